@@ -122,14 +122,3 @@ func TestCondition_NamedStreamsNeedVersion(t *testing.T) {
 		ts.post("/v1/query", `{"query":{"category":"a"}}`).check(t, 200)
 	}
 }
-
-// Followers of other events never share what was read for one of them.
-func TestSubscriber_SubjectIsUnique(t *testing.T) {
-	subject := func(types ...string) string {
-		f := &subscriber{span: span{filter: event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: types}}}}}}
-		return f.subject()
-	}
-	if subject("Order placed") == subject("Order", "placed") {
-		t.Error("one type with a space reads like two types")
-	}
-}

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,7 +8,6 @@ import (
 	"testing"
 
 	"cairn/event"
-	"cairn/fsm"
 )
 
 func checkDeletions(check func(method, path, target, body string, headers ...string)) {
@@ -122,41 +120,6 @@ func TestDelete_Refused(t *testing.T) {
 	old.do("DELETE", "/v1/streams/thread-7", "").check(t, 400, "deleting streams needs cluster version 5, and this cluster has version 4")
 }
 
-// A long read takes several steps. If events are deleted that it hasn't reached yet, it ends with an error: it would go on after a
-// gap. A follower goes on.
-func TestDelete_DuringRead(t *testing.T) {
-	for _, types := range [][]string{nil, {"Said"}} {
-		for _, follows := range []bool{false, true} {
-			ts := serve(t, newNode())
-			ts.store.add(said("thread-7", 2)...)
-			ts.do("DELETE", "/v1/streams/thread-7", "").check(t, 200) // the stream begins with version 3
-			ts.store.add(said("thread-7", 9)[2:]...)
-			sp := span{stream: "thread-7", version: 1, at: ts.store.last(), window: defaultWindow, follows: follows}
-			if types != nil {
-				sp.filter.Query.Items = []event.QueryItem{{Types: types}}
-			}
-			if err := sp.choose(testReads{ts.store}, 9); err != nil {
-				t.Fatal(err)
-			}
-			var got []uint64
-			step := func() (bool, error) {
-				return sp.step(testReads{ts.store}, func(e *event.Event) stepAction { got = append(got, e.Version); return stopAfter })
-			}
-			for _, before := range []string{"4", "5", "8"} { // the first two leave no gap
-				if _, err := step(); err != nil {
-					t.Fatal(err)
-				}
-				ts.do("DELETE", "/v1/streams/thread-7?before="+before, "").check(t, 200)
-			}
-			_, err := step()
-			var deleted *fsm.DeletedError
-			if errors.As(err, &deleted) == follows || !follows && deleted.First != 8 {
-				t.Errorf("types %v, follows %v: read %v, then %v", types, follows, got, err)
-			}
-		}
-	}
-}
-
 // A late retry brings no events back, in whichever way it comes.
 func TestDelete_LateRetry(t *testing.T) {
 	ts := serve(t, newNode())
@@ -254,18 +217,5 @@ func TestFollow_AmongDeletions(t *testing.T) {
 		if got := f.until("order-1"); len(got) != 1 || got[0] != want {
 			t.Fatalf("got %v, want %d", got, want)
 		}
-	}
-}
-
-// An event that was deleted after the hub had woken a subscriber for it is not sent.
-func TestHub_Deleted(t *testing.T) {
-	ts := serve(t, newNode())
-	sub := ts.reads.hub.subscribe(event.Filter{Category: "thread"}, 0, ts.store.last())
-	defer ts.reads.hub.unsubscribe(sub)
-	ts.store.add(event.Event{Stream: "thread-8", Type: "Said"})
-	<-sub.wake
-	ts.do("DELETE", "/v1/streams/thread-8", "").check(t, 200)
-	if got := ts.reads.hub.gather(sub, nil); len(got.events) > 0 || got.state != upToDate {
-		t.Errorf("%+v", got)
 	}
 }

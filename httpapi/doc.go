@@ -23,10 +23,8 @@
 //	append*.go, lines*.go               appends, one in a request or many
 //	decode.go, cloudevent*.go           the events in a body, as JSON and as CloudEvents
 //	timer.go, refusals.go               appends that wait for their time, and those that were refused
-//	read*.go, query.go, counts.go       reads: events one by one, in pages, and how many there are
-//	textsearch.go                       events by what their data say
-//	subscri*.go, sse.go                 subscribers: the history, then new events
 //	request/                            what a request is: its path, parameters, body, rights and problems
+//	reads/                              reads and subscriptions
 //	groups/                             work that is handed out
 //	projections/                        definitions, rows, states of streams, and schemas
 //	removals/                           erasures, deletions and expiry

@@ -98,25 +98,6 @@ func FuzzDecodeAppend(f *testing.F) {
 	})
 }
 
-// A question, whatever it holds, gives a query or a problem.
-func FuzzDecodeQuestion(f *testing.F) {
-	f.Add([]byte(`{"query":{"items":[{"types":["T"],"tags":["x:1"]}]},"after":0,"limit":100}`))
-	f.Add([]byte(`{"query":{"items":[]}}`))
-	f.Add([]byte(`{"query":{"items":[{"types":[`))
-	f.Fuzz(func(t *testing.T, body []byte) {
-		q, err := decodeQuestion(body)
-		var p *request.Problem
-		switch {
-		case err != nil && !errors.As(err, &p):
-			t.Fatalf("%v is no problem", err)
-		case err == nil && !strict(body):
-			t.Fatalf("accepted what is not strict JSON: %q", body)
-		case err == nil && (q.query.Check() != nil || len(q.query.Items) == 0):
-			t.Fatalf("accepted %+v", q)
-		}
-	})
-}
-
 // Any query string and headers of any route give an answer that is not 500, and
 // a GET writes nothing.
 func FuzzRequest(f *testing.F) {
@@ -125,7 +106,7 @@ func FuzzRequest(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	f.Cleanup(s.reads.hub.close)
+	f.Cleanup(func() { s.node.End(); s.reads.Close() })
 	on := func(path string) uint8 {
 		return uint8(slices.IndexFunc(routes, func(r request.Route) bool { return r.Path == path }))
 	}

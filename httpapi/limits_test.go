@@ -276,11 +276,15 @@ func TestLimits_IdleFollowers(t *testing.T) {
 	if each > most && !raceEnabled {
 		t.Errorf("a follower costs %d bytes, more than %d", each, most)
 	}
+	last := ts.follow(ts.h1, "/v1/events?type=Last", asEventStream)
+	last.history()
 	store.set(func() { store.readings = 0 })
 	for range 200 {
 		ts.post("/v1/streams/a/events", `{"type":"Often"}`).check(t, 201)
 	}
-	eventually.True(t, "the hub has seen it all", func() bool { seen, _ := ts.reads.hub.state(); return seen == store.last() })
+	ts.post("/v1/streams/a/events", `{"type":"Last"}`).check(t, 201)
+	for !strings.Contains(last.message(), `"type":"Last"`) { // then the node has looked at all of them
+	}
 	selects := 0
 	store.set(func() { selects = store.readings })
 	if selects > 250 {
@@ -384,26 +388,19 @@ func TestLimits_LongLines(t *testing.T) {
 
 // What has far too many parts is refused before they are read: in memory each is
 // many times as large as its text.
-func TestLimits_Parts(t *testing.T) {
+func TestDecode_TooManyParts(t *testing.T) {
 	items, texts := "["+strings.Repeat("{},", request.MaxBody/3-100)+"{}]", "["+strings.Repeat(`"",`, request.MaxBody/3-100)+`""]`
-	appended := func(body string) error { _, _, err := decodeTimed([]byte(body)); return err }
-	asked := func(body string) error { _, err := decodeQuestion([]byte(body)); return err }
-	for _, c := range []struct {
-		decode func(string) error
-		body   string
-	}{
-		{asked, `{"query":{"items":` + items + `}}`},
-		{asked, `{"query":{"items":[{"types":` + texts + `}]}}`},
-		{appended, `{"conditions":[{"query":{"items":` + items + `}}]}`},
-		{appended, `{"events":[{"tags":` + texts + `}]}`},
+	for _, body := range []string{
+		`{"conditions":[{"query":{"items":` + items + `}}]}`,
+		`{"events":[{"tags":` + texts + `}]}`,
 	} {
 		allocs := testing.AllocsPerRun(1, func() {
-			if err := c.decode(c.body); err == nil || !strings.Contains(err.Error(), "over the limit") {
-				t.Errorf("%.40s: %v", c.body, err)
+			if _, _, err := decodeTimed([]byte(body)); err == nil || !strings.Contains(err.Error(), "over the limit") {
+				t.Errorf("%.40s: %v", body, err)
 			}
 		})
 		if allocs > 10_000 {
-			t.Errorf("%.40s: %.0f allocations", c.body, allocs)
+			t.Errorf("%.40s: %.0f allocations", body, allocs)
 		}
 	}
 }

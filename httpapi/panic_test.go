@@ -4,11 +4,8 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"time"
 
 	"cairn/event"
-	"cairn/fsm"
-	"cairn/httpapi/request"
 )
 
 // A panic while lines are proposed ends none but these lines: nothing is said to be appended that may not be,
@@ -36,23 +33,5 @@ func TestPanic_OfLines(t *testing.T) {
 		if after := ts.post("/v1/append", one("b")); after.status != 201 {
 			t.Errorf("%s: then %d %s", path, after.status, after.body)
 		}
-	}
-}
-
-// brokenReads panic when somebody reads the log.
-type brokenReads struct{ testReads }
-
-func (brokenReads) View(uint64) *fsm.View { panic("a fault") }
-
-// Subscribers learn of new events although they can't be read for all of them together.
-func TestPanic_OfTheHub(t *testing.T) {
-	store := filled(5)
-	h := startHub(brokenReads{testReads{store}}, func() uint64 { return 0 }, store.Machine.Deletions, time.Millisecond, discard, request.NewMetrics(nil))
-	defer h.close()
-	s := h.subscribe(event.Filter{}, 0, store.last())
-	store.add(event.Event{Stream: "a", Type: "T"})
-	h.showsAll(t, store)
-	if g := h.gather(s, nil); g.state != behind {
-		t.Errorf("the subscriber is told %v, not to read the log itself", g.state)
 	}
 }

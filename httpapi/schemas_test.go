@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 
@@ -210,28 +209,6 @@ func TestSchemas_BeyondFar(t *testing.T) {
 	defer resp.Body.Close()
 	if got, err := io.ReadAll(resp.Body); err == nil {
 		t.Errorf("status %d, and %d bytes that look whole", resp.StatusCode, len(got))
-	}
-}
-
-// A new name that comes while a subscriber reads its history is not missed afterwards.
-func TestSchemas_NewNameBetweenChunks(t *testing.T) {
-	ts := serve(t, newNode())
-	ts.registers(t, "Paid", euros)
-	query := event.Query{Items: []event.QueryItem{{Types: []string{"Paid"}}}}
-	f := &subscriber{s: ts.reads, ctx: t.Context(), query: query, span: span{filter: event.Filter{Query: query}, window: defaultWindow}}
-	defer f.release()
-	if err := f.refreshSchemas(); err != nil {
-		t.Fatal(err)
-	}
-	ts.do("PUT", "/v1/types/Paid/schemas/2", `{"schema":{},"renamed":"Received","upcast":"data","examples":[{"old":{"amount":5},"new":{"amount":5}}]}`, isJSON).check(t, 201)
-	if _, _, err := f.next(f.subject()); err != nil { // the next chunk of the history
-		t.Fatal(err)
-	}
-	if err := f.refreshSchemas(); err != nil {
-		t.Fatal(err)
-	}
-	if got := f.span.filter.Query.Items[0].Types; !slices.Contains(got, "Received") {
-		t.Errorf("from now on it gets events of the types %q", got)
 	}
 }
 

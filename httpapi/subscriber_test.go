@@ -501,29 +501,3 @@ func TestFollow_HeartbeatData(t *testing.T) {
 		}
 	}
 }
-
-// Followers that read the same history have it read once.
-func TestFollow_SharesHistory(t *testing.T) {
-	store := newNode()
-	for i := range 400 {
-		store.add(event.Event{Stream: fmt.Sprint("s-", i%3), Type: "T", Data: fmt.Appendf(nil, `"%0*d"`, 500, i)})
-	}
-	ts := serve(t, store)
-	last := store.last()
-	others := &subscriber{frame: framer{sse: true, logID: testLog}}
-	defer ts.reads.shared.join(others.subject())() // there is somebody behind
-	for i, path := range []string{"/v1/events", "/v1/events", "/v1/events?after=0", "/v1/events?category=s"} {
-		store.set(func() { store.readings = 0 })
-		f := ts.follow(ts.h1, path, asEventStream)
-		got, at := f.history()
-		if at != last || len(got) == 0 || got[len(got)-1] != last || i < 3 && !slices.Equal(got, upTo(1, last)) {
-			t.Errorf("%s: %d events, caught up at %d", path, len(got), at)
-		}
-		store.set(func() {
-			if read := store.readings > 0; read != (i == 0 || i == 3) {
-				t.Errorf("reader %d of %s: %d readings of the log", i, path, store.readings)
-			}
-		})
-		f.close()
-	}
-}

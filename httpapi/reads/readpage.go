@@ -1,4 +1,4 @@
-package httpapi
+package reads
 
 import (
 	"cmp"
@@ -39,7 +39,7 @@ type listing struct {
 }
 
 // readEvents is GET /v1/events.
-func (s *readsService) readEvents(x *request.Exchange) error {
+func (s *Service) readEvents(x *request.Exchange) error {
 	p := x.Params()
 	if p.Has("row") != p.Has("projection") {
 		p.Fault("row", "and projection belong together")
@@ -56,7 +56,7 @@ func (s *readsService) readEvents(x *request.Exchange) error {
 }
 
 // readStream is GET /v1/streams/{stream}/events.
-func (s *readsService) readStream(x *request.Exchange, name string) error {
+func (s *Service) readStream(x *request.Exchange, name string) error {
 	p := x.Params()
 	f := selection{stream: name, from: p.Number("from", 0, 1, request.MaxNumber), filter: filterOf(p)}
 	if event.IsSystem(name) && len(f.filter.Query.Items) > 0 {
@@ -81,7 +81,7 @@ type selection struct {
 }
 
 // events answers with a page, with NDJSON, or with a subscription.
-func (s *readsService) events(x *request.Exchange, p *request.Params, from selection) error {
+func (s *Service) events(x *request.Exchange, p *request.Params, from selection) error {
 	as := p.Format(x, request.AsPage, request.AsLines, request.AsSSE, request.AsBatch)
 	q := p.ReadOptions()
 	p.Previews(as)
@@ -147,7 +147,7 @@ func (l *listing) bounds(p *request.Params, as request.Format, limit uint64) {
 }
 
 // list answers with a listing as of position at.
-func (s *readsService) list(l *listing, q request.ReadOptions, at uint64, as request.Format) error {
+func (s *Service) list(l *listing, q request.ReadOptions, at uint64, as request.Format) error {
 	var err error
 	if l.form, err = s.Converter(l.x.Request.Context(), q); err != nil {
 		return err

@@ -1,4 +1,4 @@
-package httpapi
+package reads
 
 import (
 	"slices"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cairn/event"
+	"cairn/fsm"
 	"cairn/fsm/projection"
 	"cairn/httpapi/request"
 	"cairn/internal/eventually"
@@ -19,13 +20,8 @@ func testHub(t *testing.T, store *testNode) *hub {
 }
 
 func testHubErased(t *testing.T, store *testNode, erased func() uint64) *hub {
-	h := startHub(testReads{store}, erased, store.Machine.Deletions, time.Millisecond, discard, request.NewMetrics(nil))
-	t.Cleanup(func() {
-		h.close()
-		if err := store.close(); err != nil {
-			t.Error(err)
-		}
-	})
+	h := startHub(store.reads(), erased, store.Machine.Deletions, time.Millisecond, discard, request.NewMetrics(nil))
+	t.Cleanup(h.close)
 	return h
 }
 
@@ -53,7 +49,7 @@ func (h *hub) drain(t *testing.T, s *subscription, store *testNode) (got []uint6
 			sp := span{filter: s.filter, after: g.from - 1, at: g.through, window: 3}
 			for done := false; !done; sp.window = 3 { // quick steps make it grow
 				var err error
-				if done, err = sp.step(testReads{store}, func(e *event.Event) stepAction { take(e); return goOn }); err != nil {
+				if done, err = sp.step(store.reads(), func(e *event.Event) stepAction { take(e); return goOn }); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -69,7 +65,7 @@ func (h *hub) showsAll(t *testing.T, store *testNode) {
 }
 
 func TestHub_LateSubscriber(t *testing.T) {
-	store := filled(5)
+	store := filled(t, 5)
 	h := testHub(t, store)
 	first := h.subscribe(event.Filter{}, 0, 6)
 	store.add(event.Event{Stream: "a", Type: "T"}, event.Event{Stream: "b", Type: "T"})
@@ -89,7 +85,7 @@ func TestHub_LateSubscriber(t *testing.T) {
 
 // The ring never has a gap, whatever sizes come together.
 func TestHub_RingHasNoGap(t *testing.T) {
-	store := filled(1)
+	store := filled(t, 1)
 	h := testHub(t, store)
 	s := h.subscribe(event.Filter{}, 0, 2)
 	text := func(n int) []byte { return []byte(`"` + strings.Repeat("x", n) + `"`) }
@@ -123,7 +119,7 @@ func TestHub_RingHasNoGap(t *testing.T) {
 
 // A hub that is far behind does not read what nobody may want.
 func TestHub_Jumps(t *testing.T) {
-	store := filled(1)
+	store := filled(t, 1)
 	h := testHub(t, store)
 	rare := h.subscribe(event.Filter{Category: "rare"}, 0, 2)
 	var events []event.Event
@@ -160,7 +156,7 @@ func TestHub_KeysFindWhatFiltersMatch(t *testing.T) {
 
 // A key alone wakes nobody.
 func TestHub_WakesOnlyForAMatch(t *testing.T) {
-	store := filled(1)
+	store := filled(t, 1)
 	h := testHub(t, store)
 	s := h.subscribe(event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: []string{"T"}, Tags: []string{"x"}}}}}, 0, 2)
 	store.add(event.Event{Stream: "a", Type: "U", Tags: []string{"x"}}, event.Event{Stream: "a", Type: "T"})
@@ -177,19 +173,19 @@ func TestHub_WakesOnlyForAMatch(t *testing.T) {
 
 // Nobody follows: nothing is read.
 func TestHub_RestsWithoutFollowers(t *testing.T) {
-	store := filled(1)
+	store := filled(t, 1)
 	h := testHub(t, store)
 	h.unsubscribe(h.subscribe(event.Filter{Stream: "x"}, 0, 2))
 	eventually.True(t, "the hub rests", func() bool { _, idle := h.state(); return idle })
-	store.set(func() { store.readings = 0 })
+	store.readings.Store(0)
 	for range 50 {
 		store.add(event.Event{Stream: "a", Type: "T"})
 	}
 	s := h.subscribe(event.Filter{}, 0, 52)
 	store.add(event.Event{Stream: "a", Type: "T"})
 	h.showsAll(t, store)
-	if got := h.drain(t, s, store); !slices.Equal(got, []uint64{53}) || store.readings != 1 {
-		t.Errorf("got %v by %d reads", got, store.readings)
+	if got := h.drain(t, s, store); !slices.Equal(got, []uint64{53}) || store.readings.Load() != 1 {
+		t.Errorf("got %v by %d reads", got, store.readings.Load())
 	}
 	if len(h.byKey) != 0 {
 		t.Errorf("%d keys are left behind", len(h.byKey))
@@ -198,7 +194,7 @@ func TestHub_RestsWithoutFollowers(t *testing.T) {
 
 // What the hub holds from before an erasure is given to nobody: it may be erased.
 func TestHub_Erasure(t *testing.T) {
-	store := filled(1)
+	store := filled(t, 1)
 	var erased atomic.Uint64
 	h := testHubErased(t, store, erased.Load)
 	s := h.subscribe(event.Filter{}, 0, store.last())
@@ -218,7 +214,7 @@ func TestHub_Erasure(t *testing.T) {
 
 // A schema wakes every subscriber, but not past the events that were committed with it.
 func TestHub_SchemaAmongEvents(t *testing.T) {
-	store := filled(1)
+	store := filled(t, 1)
 	h := testHub(t, store)
 	all, some := h.subscribe(event.Filter{}, 0, 2), h.subscribe(event.Filter{Stream: "a"}, 0, 2)
 	schema, err := event.SystemCommand(event.StreamTypes, event.TypeSchemaRegistered, event.SchemaRegistered{
@@ -239,5 +235,36 @@ func TestHub_SchemaAmongEvents(t *testing.T) {
 	}
 	if got := h.drain(t, some, store); !slices.Equal(got, []uint64{3, 6}) {
 		t.Errorf("a subscriber of one stream got %v", got)
+	}
+}
+
+// An event that was deleted after the hub had woken a subscriber for it is not sent.
+func TestHub_Deleted(t *testing.T) {
+	ts := serve(t, newNode(t))
+	sub := ts.hub.subscribe(event.Filter{Category: "thread"}, 0, ts.store.last())
+	defer ts.hub.unsubscribe(sub)
+	ts.store.add(event.Event{Stream: "thread-8", Type: "Said"})
+	<-sub.wake
+	ts.do("DELETE", "/v1/streams/thread-8", "", 200)
+	if got := ts.hub.gather(sub, nil); len(got.events) > 0 || got.state != upToDate {
+		t.Errorf("%+v", got)
+	}
+}
+
+// brokenReads panic when somebody reads the log.
+type brokenReads struct{ testReads }
+
+func (brokenReads) View(uint64) *fsm.View { panic("a fault") }
+
+// Subscribers learn of new events although they can't be read for all of them together.
+func TestPanic_OfTheHub(t *testing.T) {
+	store := filled(t, 5)
+	h := startHub(brokenReads{store.reads()}, func() uint64 { return 0 }, store.Machine.Deletions, time.Millisecond, discard, request.NewMetrics(nil))
+	defer h.close()
+	s := h.subscribe(event.Filter{}, 0, store.last())
+	store.add(event.Event{Stream: "a", Type: "T"})
+	h.showsAll(t, store)
+	if g := h.gather(s, nil); g.state != behind {
+		t.Errorf("the subscriber is told %v, not to read the log itself", g.state)
 	}
 }

@@ -1,4 +1,4 @@
-package httpapi
+package reads
 
 import (
 	"cmp"
@@ -17,7 +17,7 @@ import (
 // subscriber sends the events that a filter matches: first the history, then new events as they are
 // committed. It holds a buffer only while it has something to send.
 type subscriber struct {
-	s       *readsService
+	s       *Service
 	x       *request.Exchange
 	ctx     context.Context
 	frame   framer
@@ -41,7 +41,7 @@ type subscriber struct {
 }
 
 // follow answers with events until the client leaves.
-func (s *readsService) follow(x *request.Exchange, q request.ReadOptions, from selection, as request.Format) error {
+func (s *Service) follow(x *request.Exchange, q request.ReadOptions, from selection, as request.Format) error {
 	if err := resume(x, &from); err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func resume(x *request.Exchange, from *selection) error {
 
 // awaitSubscription waits for what must be known before the first byte is sent: the log, and the
 // least position that the client asked for. A subscriber waits for the rest while it is connected.
-func (s *readsService) awaitSubscription(ctx context.Context, q request.ReadOptions, after, version request.Position) error {
+func (s *Service) awaitSubscription(ctx context.Context, q request.ReadOptions, after, version request.Position) error {
 	born := request.ReadOptions{Local: true, At: request.Position{N: max(1, q.Min.N)}, Timeout: q.Timeout}
 	if _, err := s.AwaitRead(ctx, born, []request.Position{after, q.Min, version}); err != nil {
 		if p, ok := errors.AsType[*request.Problem](err); ok && p.Code == api.CodeLogChanged {
@@ -158,7 +158,7 @@ func (s *readsService) awaitSubscription(ctx context.Context, q request.ReadOpti
 
 // checkSeen reports a position that a subscriber has seen but that is beyond the end of the log. If
 // it waited for that position instead, it would miss the events up to there.
-func (s *readsService) checkSeen(ctx context.Context, local bool, after request.Position) error {
+func (s *Service) checkSeen(ctx context.Context, local bool, after request.Position) error {
 	if local {
 		return nil
 	}

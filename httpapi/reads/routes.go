@@ -1,9 +1,9 @@
-package httpapi
+package reads
 
 import "cairn/httpapi/request"
 
 // Routes returns the routes of this package.
-func (s *readsService) Routes() []request.Route {
+func (s *Service) Routes() []request.Route {
 	return []request.Route{
 		{
 			Method: "GET", Path: request.PathStreamEvents, Handle: request.WithStream(s.readStream), May: request.MayReadHere, Traits: request.TakesParams,

@@ -1,4 +1,4 @@
-package httpapi
+package reads
 
 import (
 	"fmt"
@@ -13,7 +13,7 @@ import (
 )
 
 // readEvent is GET /v1/events/{position}.
-func (s *readsService) readEvent(x *request.Exchange) error {
+func (s *Service) readEvent(x *request.Exchange) error {
 	at, err := x.PathPosition()
 	if err != nil {
 		return err
@@ -22,7 +22,7 @@ func (s *readsService) readEvent(x *request.Exchange) error {
 }
 
 // readVersion is GET /v1/streams/{stream}/events/{version}.
-func (s *readsService) readVersion(x *request.Exchange, name string) error {
+func (s *Service) readVersion(x *request.Exchange, name string) error {
 	n, err := x.PathNumber("version")
 	if err != nil {
 		return err
@@ -35,7 +35,7 @@ func (s *readsService) readVersion(x *request.Exchange, name string) error {
 }
 
 // readID is GET /v1/streams/{stream}/ids/{id}.
-func (s *readsService) readID(x *request.Exchange, name string) error {
+func (s *Service) readID(x *request.Exchange, name string) error {
 	id, err := x.PathText("id")
 	if err != nil {
 		return err
@@ -50,7 +50,7 @@ func (s *readsService) readID(x *request.Exchange, name string) error {
 }
 
 // answerEvent answers with a single event. find finds it, and at is where the request says it is.
-func (s *readsService) answerEvent(x *request.Exchange, at request.Position, find func(*fsm.View) (event.Event, error)) error {
+func (s *Service) answerEvent(x *request.Exchange, at request.Position, find func(*fsm.View) (event.Event, error)) error {
 	p := x.Params()
 	q, as := p.ReadOptions(), p.Format(x, request.AsPage, request.AsCloudEvent)
 	p.Previews(as)
@@ -91,7 +91,7 @@ func (s *readsService) answerEvent(x *request.Exchange, at request.Position, fin
 }
 
 // headStream is HEAD /v1/streams/{stream}.
-func (s *readsService) headStream(x *request.Exchange, name string) error {
+func (s *Service) headStream(x *request.Exchange, name string) error {
 	at, err := x.AwaitRead(x.Params())
 	if err != nil {
 		return err
@@ -104,7 +104,7 @@ func (s *readsService) headStream(x *request.Exchange, name string) error {
 }
 
 // version returns the version of a stream, or an error if the stream does not exist.
-func (s *readsService) version(stream string, at uint64) (uint64, error) {
+func (s *Service) version(stream string, at uint64) (uint64, error) {
 	v := s.Reads.View(at)
 	defer v.Close()
 	version, err := v.Version(stream)
@@ -115,7 +115,7 @@ func (s *readsService) version(stream string, at uint64) (uint64, error) {
 }
 
 // listStreams is GET /v1/streams.
-func (s *readsService) listStreams(x *request.Exchange) error {
+func (s *Service) listStreams(x *request.Exchange) error {
 	p := x.Params()
 	prefix, after := p.Name("prefix"), p.Name("after")
 	limit := int(p.Number("limit", request.DefaultLimit, 1, request.MaxLimit))

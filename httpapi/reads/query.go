@@ -1,4 +1,4 @@
-package httpapi
+package reads
 
 import (
 	"cmp"
@@ -10,7 +10,7 @@ import (
 )
 
 // query is POST /v1/query.
-func (s *readsService) query(x *request.Exchange) error {
+func (s *Service) query(x *request.Exchange) error {
 	p := x.Params()
 	if p.ReadOptions(); p.Err != nil {
 		return p.Err

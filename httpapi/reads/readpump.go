@@ -1,4 +1,4 @@
-package httpapi
+package reads
 
 import "cairn/httpapi/request"
 

@@ -1,4 +1,4 @@
-package httpapi
+package reads
 
 import (
 	"net/http"
@@ -18,7 +18,7 @@ const (
 )
 
 // readCounts is GET /v1/counts.
-func (s *readsService) readCounts(x *request.Exchange) error {
+func (s *Service) readCounts(x *request.Exchange) error {
 	p := x.Params()
 	q, parts := p.ReadOptions(), int(p.Number("parts", defaultParts, 1, maxParts))
 	filter := chosen(x, filterOf(p), p.Choice("system", "true", "false") == "true")
@@ -64,7 +64,7 @@ func (s *readsService) readCounts(x *request.Exchange) error {
 }
 
 // listNames is GET /v1/names. Of categories it lists those that the caller may read.
-func (s *readsService) listNames(x *request.Exchange) error {
+func (s *Service) listNames(x *request.Exchange) error {
 	p := x.Params()
 	q := p.ReadOptions()
 	kind, limit := fsm.Names[p.Text("kind")], int(p.Number("limit", request.DefaultLimit, 1, maxNames))

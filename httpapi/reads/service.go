@@ -1,0 +1,47 @@
+// Package reads answers reads and subscriptions: events one by one, in pages, as they are committed, and how many there are. All
+// pages of one read are as of the same position, and a subscriber gets each matching event once, in order.
+//
+// New returns its Service, and Routes says what it answers. Any number of goroutines may use it.
+//
+// # Where to find what
+//
+//	read*.go, query.go, counts.go   events one by one, in pages, and how many there are
+//	cloudeventbatch.go              a page as CloudEvents
+//	textsearch.go                   events by what their data say
+//	subscri*.go, sse.go             subscribers: the history, then new events
+package reads
+
+import (
+	"sync"
+	"time"
+
+	"cairn/httpapi/request"
+)
+
+// Service answers reads and subscriptions.
+type Service struct {
+	*request.Node
+	hub        *hub
+	leader     *leaderWatch
+	shared     shared
+	background sync.WaitGroup
+}
+
+const wakeDelay = 2 * time.Millisecond // least time between two wake-ups of subscribers
+
+// New returns what answers reads and subscriptions. Subscribers are sent to other nodes when this one has been without a leader
+// for that long. Close ends its goroutines, after the node has ended.
+func New(n *request.Node, leaderlessAfter time.Duration) *Service {
+	s := &Service{
+		Node: n, leader: &leaderWatch{leaderless: n.Cluster.Leaderless, patience: leaderlessAfter, lost: make(chan struct{})},
+		hub: startHub(n.Reads, func() uint64 { return n.Machine.Erasures().Newest() }, n.Machine.Deletions, wakeDelay, n.Logger, n.Metrics),
+	}
+	s.background.Go(func() { s.leader.run(n.Ending.Done()) })
+	return s
+}
+
+// Close ends what New began.
+func (s *Service) Close() {
+	s.hub.close()
+	s.background.Wait()
+}
