@@ -31,7 +31,7 @@ func (s *appendsService) Routes() []request.Route {
 			},
 		},
 		{
-			Method: "POST", Path: "/v1/append", Handle: s.appendToStreams, May: mayAppendSomewhere, Traits: request.Writes | request.TakesParams,
+			Method: "POST", Path: "/v1/append", Handle: s.appendToStreams, May: request.MayAppendSomewhere, Traits: request.Writes | request.TakesParams,
 			ID: "append", Summary: "Append to several streams, all or nothing",
 			Params: []request.Param{
 				{Name: "on_error", Form: "string enum=stop|continue default=stop", Text: "Of lines: whether those behind one that failed are attempted. With `continue` the lines of one stream keep their order, " +
@@ -55,39 +55,6 @@ func (s *appendsService) Routes() []request.Route {
 				{Status: 202, Form: "TimerSet", Text: "The append waits for its time, because of `at` or `in`. `Location` is the timer.", Headers: "Location"},
 				{Status: 200, Form: "Appended application/x-ndjson=LineAnswer", Text: "Was appended before; or the answers to lines, one a line, in the same order but for those with a `request`.", Headers: "ETag Location"},
 			},
-		},
-		{
-			Method: "GET", Path: "/v1/timers", Handle: s.listTimers, May: request.MayAdminister, Traits: request.TakesParams,
-			ID: "listTimers", Summary: "List the timers that wait",
-			More: "The earliest comes first.",
-			Params: []request.Param{
-				{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Most timers of a page."},
-				{Name: "after", Form: "string", Text: "Where the page begins; `next` of the page before has it."},
-			},
-			Answers: []request.Given{{Status: 200, Form: "Timers", Text: "A page of timers."}},
-		},
-		{
-			Method: "GET", Path: "/v1/timers/{id}", Handle: s.readTimer, May: mayAppendSomewhere,
-			ID: "readTimer", Summary: "Read a timer",
-			Answers: []request.Given{{Status: 200, Form: "Timer", Text: "The timer."}},
-		},
-		{
-			Method: "DELETE", Path: "/v1/timers/{id}", Handle: s.cancelTimer, May: mayAppendSomewhere, Traits: request.Writes,
-			ID: "cancelTimer", Summary: "Cancel a timer",
-			More:    "A timer that has ended already is refused with `already-settled`.",
-			Answers: []request.Given{{Status: 200, Form: "Timer", Text: "The cancelled timer."}},
-		},
-		{
-			Method: "GET", Path: "/v1/refusals", Handle: s.readRefusals, Traits: request.TakesParams | request.ForNodes,
-			ID: "readRefusals", Summary: "Read what a node refused lately",
-			Params: []request.Param{
-				{Name: "code", Form: "string", Text: "Only refusals with this code, such as `guard-failed`."},
-				{Name: "stream", Form: "string", Text: "Only refusals of appends to this stream."},
-				{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Most refusals in the answer."},
-				{Name: "nodes", Form: "string enum=self|all default=self", Text: "`all`: the other nodes are asked, too."},
-			},
-			Answers: []request.Given{{Status: 200, Form: "Refusals", Text: "The last 1,000 appends that this node refused, without data: those whose streams the caller may all read.", Headers: "-"}},
-			NoLog:   true,
 		},
 	}
 }

@@ -3,29 +3,25 @@ package httpapi
 import (
 	"context"
 
+	"cairn/event"
 	"cairn/httpapi/groups"
 	"cairn/httpapi/proofs"
 	"cairn/httpapi/request"
 )
 
-// Peers are the other nodes of the cluster.
-type Peers interface {
-	// Ask sends a GET to all of them at the same time, and returns their responses by their ids; nil = a node didn't answer, or
-	// doesn't know the route yet. They take it for a request of a node, which may see everything.
-	Ask(ctx context.Context, path string) map[string][]byte
-}
+// Refused is told of each append that was refused. o is zero if the cluster has not decided it.
+type Refused func(ctx context.Context, a *event.Append, o *event.Outcome, p *request.Problem)
 
 // appendsService answers appends.
 type appendsService struct {
 	*request.Node
-	groups *groups.Service // whose events an append may settle
-	proofs *proofs.Service // makes the receipts of events
-	peers  Peers           // nil = there are none
-
-	refusals refusals
+	groups  *groups.Service // whose events an append may settle
+	timers  *timersService  // keeps appends that wait for their time
+	proofs  *proofs.Service // makes the receipts of events
+	refused Refused
 }
 
-// newAppends returns what answers appends. peers may be nil.
-func newAppends(n *request.Node, groups *groups.Service, proofs *proofs.Service, peers Peers) *appendsService {
-	return &appendsService{Node: n, groups: groups, proofs: proofs, peers: peers, refusals: refusals{since: n.ClusterTime().UTC(), now: n.ClusterTime}}
+// newAppends returns what answers appends.
+func newAppends(n *request.Node, groups *groups.Service, timers *timersService, proofs *proofs.Service, refused Refused) *appendsService {
+	return &appendsService{Node: n, groups: groups, timers: timers, proofs: proofs, refused: refused}
 }

@@ -27,7 +27,7 @@ func (s *Service) lease(x *request.Exchange, name string) error {
 	}
 	want := dispatch.Request{Max: 1, Run: 1}
 	wait := time.Duration(0)
-	if err := x.ReadObject(request.FreeBytes, func(member string, d *event.Decoder) error { return leaseMember(member, d, &want, &wait) }); err != nil {
+	if err := x.ReadObject(request.FreeBytes, func(member string, d *event.Decoder) error { return LeaseMember(member, d, &want, &wait) }); err != nil {
 		return err
 	}
 	key, err := s.IdempotencyKey(x.Request.Header)
@@ -37,7 +37,7 @@ func (s *Service) lease(x *request.Exchange, name string) error {
 	if key != "" {
 		want.ID = idempotency.ID(key, 0)
 	}
-	g, err := s.groupNamed(x.Request.Context(), name)
+	g, err := s.Named(x.Request.Context(), name)
 	if err != nil {
 		return err
 	}
@@ -45,33 +45,45 @@ func (s *Service) lease(x *request.Exchange, name string) error {
 		return err
 	}
 	s.Readers.Add(x.Caller, g.Match.Filter().Query, q)
-	if wait > 0 {
-		if err := x.BecomeStream(); err != nil {
-			return err
-		}
-		x.LiftDeadline()
+	l, err := s.Lease(x, name, want, wait)
+	if err != nil {
+		return err
 	}
-	ctx := x.Within(wait + request.AppendTimeout)
-	polling, stop := context.WithCancel(ctx)
-	defer stop()
-	defer context.AfterFunc(x.Ending, stop)()
-	l, err := s.queue.Lease(polling, name, want, wait)
 	if l != nil {
 		l.Again = l.Again && key != "" // otherwise nobody can have seen an earlier response
 		return s.deliver(x, g, l, q, key == "")
-	}
-	if p := x.EndReason(); p != nil {
-		return p
-	}
-	if err != nil && x.Ending.Err() == nil {
-		return err
 	}
 	x.SetPosition(s.Applied())
 	return x.Answer(http.StatusOK, []byte(`{"deliveries":[]}`))
 }
 
-// leaseMember reads a member of a request for events.
-func leaseMember(name string, d *event.Decoder, want *dispatch.Request, wait *time.Duration) error {
+// Lease takes events of a group for the caller of x, who has the right to. It writes no response. If there are no events it waits
+// for them, and returns nil after that time or when the node ends. What can't reach the worker goes back with ReturnEvents.
+func (s *Service) Lease(x *request.Exchange, name string, want dispatch.Request, wait time.Duration) (*dispatch.Lease, error) {
+	if wait > 0 {
+		if err := x.BecomeStream(); err != nil {
+			return nil, err
+		}
+		x.LiftDeadline()
+	}
+	polling, stop := context.WithCancel(x.Within(wait + request.AppendTimeout))
+	defer stop()
+	defer context.AfterFunc(x.Ending, stop)()
+	l, err := s.queue.Lease(polling, name, want, wait)
+	if l != nil {
+		return l, nil
+	}
+	if p := x.EndReason(); p != nil {
+		return nil, p
+	}
+	if x.Ending.Err() != nil {
+		return nil, nil
+	}
+	return nil, err
+}
+
+// LeaseMember reads a member of a request for events.
+func LeaseMember(name string, d *event.Decoder, want *dispatch.Request, wait *time.Duration) error {
 	switch name {
 	case "worker":
 		return decodeWorker(d, &want.Worker)
@@ -139,7 +151,7 @@ func (s *Service) deliver(x *request.Exchange, g *group.Group, l *dispatch.Lease
 	if err != nil {
 		d.returned = d.all
 	}
-	s.returnEvents(ctx, g, d.returned)
+	s.ReturnEvents(ctx, g, d.returned)
 	if err != nil {
 		return err
 	}

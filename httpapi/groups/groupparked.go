@@ -22,7 +22,7 @@ func (s *Service) listParked(x *request.Exchange, name string) error {
 		return err
 	}
 	ctx := x.Within(request.MaxTimeout)
-	g, err := s.groupNamed(ctx, name)
+	g, err := s.Named(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (s *Service) decideParked(x *request.Exchange, name string) error {
 		return err
 	}
 	ctx := x.Within(request.ClusterTimeout)
-	g, err := s.groupNamed(ctx, name)
+	g, err := s.Named(ctx, name)
 	if err == nil {
 		err = s.Cluster.ReadIndex(ctx)
 	}
@@ -146,7 +146,7 @@ func (s *Service) listDelayed(x *request.Exchange, name string) error {
 	}
 	ctx, cancel := context.WithTimeout(x.Request.Context(), request.MaxTimeout)
 	defer cancel()
-	g, err := s.groupNamed(ctx, name)
+	g, err := s.Named(ctx, name)
 	if err != nil {
 		return err
 	}

@@ -41,9 +41,9 @@ func (s *Service) needsVersion(what string, version uint32) error {
 	return nil
 }
 
-// groupNamed returns a group. Before it says that there is none, this node applies everything that is
+// Named returns a group. Before it says that there is none, this node applies everything that is
 // committed.
-func (s *Service) groupNamed(ctx context.Context, name string) (*group.Group, error) {
+func (s *Service) Named(ctx context.Context, name string) (*group.Group, error) {
 	if g := s.Machine.Groups().Find(name); g != nil {
 		return g, nil
 	}
@@ -190,7 +190,7 @@ func (s *Service) readGroup(x *request.Exchange, name string) error {
 // deleteGroup is DELETE /v1/groups/{name}.
 func (s *Service) deleteGroup(x *request.Exchange, name string) error {
 	ctx := x.Within(request.AppendTimeout)
-	if _, err := s.groupNamed(ctx, name); err != nil {
+	if _, err := s.Named(ctx, name); err != nil {
 		return err
 	}
 	return s.AnswerChange(ctx, x, event.StreamGroups, event.TypeGroupDeleted, event.GroupDeleted{Name: name})
@@ -222,7 +222,7 @@ func (s *Service) listGroups(x *request.Exchange) error {
 
 // answerGroup answers with a group as it is now.
 func (s *Service) answerGroup(ctx context.Context, x *request.Exchange, status int, name string) error {
-	g, err := s.groupNamed(ctx, name)
+	g, err := s.Named(ctx, name)
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func (s *Service) settleWork(x *request.Exchange, name string) error {
 	if err := s.hasFence(ctx, last, x.Log); err != nil {
 		return err
 	}
-	g, err := s.groupNamed(ctx, name)
+	g, err := s.Named(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -201,9 +201,9 @@ func (s *Service) settleResults(ctx context.Context, g *group.Group, worker stri
 	return o.Settled(), err
 }
 
-// returnEvents has events handed out to others that did not reach their worker. Otherwise they would wait until
+// ReturnEvents has events handed out to others that did not reach their worker. Otherwise they would wait until
 // the lease ends.
-func (s *Service) returnEvents(ctx context.Context, g *group.Group, results []event.Result) {
+func (s *Service) ReturnEvents(ctx context.Context, g *group.Group, results []event.Result) {
 	if len(results) == 0 {
 		return
 	}

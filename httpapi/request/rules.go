@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cairn/client/api"
+	"cairn/event"
 	"cairn/internal/access"
 )
 
@@ -38,3 +39,21 @@ func MayReadSomething(x *Exchange) error {
 }
 
 func MayReadAll(x *Exchange) error { return x.Needs("read *", x.Caller.MayReadAll()) }
+
+func MayAppendSomewhere(x *Exchange) error {
+	return x.Needs("append", x.Caller.Rights.Admin || len(x.Caller.Rights.Append) > 0)
+}
+
+// MayAppendEvent returns an error if the caller may not append an event of this type to its stream. If a schema gave
+// the type another name, the right to either name counts.
+func (x *Exchange) MayAppendEvent(e *event.Event) error {
+	if x.Caller.MayAppendType(e.Stream, e.Type) {
+		return nil
+	}
+	for _, name := range x.Node.Machine.Catalog().Types().Names(e.Type) {
+		if x.Caller.MayAppendType(e.Stream, name) {
+			return nil
+		}
+	}
+	return x.Missing(x.Caller.MissingAppend(e.Stream, e.Type))
+}

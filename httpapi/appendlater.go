@@ -1,0 +1,63 @@
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"cairn/client/api"
+	"cairn/event"
+	"cairn/httpapi/request"
+)
+
+// decodeTimed decodes the body of an append that may wait for its time; nil = it does not.
+func decodeTimed(body []byte) (event.Append, *Moment, error) {
+	var when *Moment
+	a, err := decodeMembers(body, func(name string, raw []byte) error {
+		if name != "at" && name != "in" {
+			return &event.InvalidError{Field: "body", Reason: fmt.Sprintf("%q is not a known member; they are events, conditions, settles, at and in", request.Clip(name))}
+		}
+		if when != nil {
+			return &event.InvalidError{Field: name, Reason: `can't be combined with another "at" or "in": send only one of them`}
+		}
+		when = &Moment{}
+		return when.Read(name, raw)
+	})
+	return a, when, err
+}
+
+// appendLater sets a timer for an append, and answers with it.
+func (s *appendsService) appendLater(x *request.Exchange, a *event.Append, when *Moment, key string) error {
+	set, err := s.SetTimer(x.Request.Context(), x, a, when, key)
+	if err != nil {
+		return err
+	}
+	x.Header()["Location"] = []string{x.Prefixed("/v1/timers/" + url.PathEscape(set.Timer))}
+	x.SetPosition(s.Applied())
+	return x.AnswerJSON(http.StatusAccepted, &set)
+}
+
+// SetTimer is Append for an append that waits for its time. Conditions and guards count when that time has come.
+func (s *appendsService) SetTimer(ctx context.Context, x *request.Exchange, a *event.Append, when *Moment, key string) (api.TimerSet, error) {
+	if len(a.Settles) > 0 {
+		return api.TimerSet{}, request.Problemf(api.CodeInvalidRequest, "settles: an append that waits can't settle events, because their leases would end before")
+	}
+	if x.WithReceipt {
+		return api.TimerSet{}, request.Problemf(api.CodeInvalidRequest, "receipt: there is none before the events are appended")
+	}
+	at, err := when.Due(time.Unix(0, s.Now()))
+	if err != nil {
+		return api.TimerSet{}, err
+	}
+	if err := prepare(x, a, key); err != nil {
+		return api.TimerSet{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, request.AppendTimeout)
+	defer cancel()
+	if err := checkConditions(x, ctx, a.Conditions); err != nil {
+		return api.TimerSet{}, err
+	}
+	return s.timers.Set(ctx, a, when, at, key)
+}
