@@ -20,10 +20,9 @@
 //
 //	server.go, routes.go, limits.go     the server, all routes, and their limits
 //	listener*.go, cors.go, origin.go    connections, and what web pages may do
-//	append*.go, lines*.go               appends, one in a request or many
-//	decode.go, cloudevent*.go           the events in a body, as JSON and as CloudEvents
-//	timer.go, refusals.go               appends that wait for their time, and those that were refused
+//	refusals*.go                        the appends that were refused lately
 //	request/                            what a request is: its path, parameters, body, rights and problems
+//	appends/, timers/                   appends, and those that wait for their time
 //	reads/                              reads and subscriptions
 //	groups/                             work that is handed out
 //	projections/                        definitions, rows, states of streams, and schemas

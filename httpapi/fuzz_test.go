@@ -1,9 +1,7 @@
 package httpapi
 
 import (
-	"bytes"
 	"encoding/json"
-	"errors"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -11,92 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/go-json-experiment/json/jsontext"
-
-	"cairn/event"
 	"cairn/httpapi/request"
 )
-
-// strict reports whether b is one JSON value by the rules of the contract:
-// the decoder of another author, which is told the same.
-func strict(b []byte) bool {
-	v := jsontext.Value(bytes.Clone(b))
-	return v.IsValid() && event.CheckDepth(b) == nil
-}
-
-// ofForm reports whether err is one that a client gets a 4xx for.
-func ofForm(err error) bool {
-	var invalid *event.InvalidError
-	var large *event.TooLargeError
-	return errors.As(err, &invalid) || errors.As(err, &large)
-}
-
-// What is accepted is strict JSON, though the scanner only looks for ends; and
-// nothing panics.
-func FuzzDecodeEvents(f *testing.F) {
-	for _, seed := range []string{`{"type":"T"}`, `[{"type":"T","data":[1,2,{"a":"]}\"\\"}]},{"type":"U"}]`, "{\"type\":\"T\"}\n{\"type\":\"U\"}", `[]`, `[{},]`, `[1`, `[{"type":"T"}]]`, `["\\"`, `[{"type":"\"}`} {
-		f.Add([]byte(seed), false)
-		f.Add([]byte(seed), true)
-	}
-	f.Fuzz(func(t *testing.T, body []byte, lines bool) {
-		events, err := decodeEvents(body, lines)
-		if err != nil {
-			if !ofForm(err) {
-				t.Fatalf("%v is not an error of form", err)
-			}
-			return
-		}
-		if !lines {
-			if !strict(body) {
-				t.Fatalf("accepted what is not strict JSON: %q", body)
-			}
-			return
-		}
-		n := 0
-		for _, line := range bytes.Split(body, []byte("\n")) {
-			if line = bytes.Trim(line, request.JSONSpace); len(line) > 0 {
-				n++
-				if !strict(line) {
-					t.Fatalf("accepted a line that is not strict JSON: %q", line)
-				}
-			}
-		}
-		if n != len(events) {
-			t.Fatalf("%d lines gave %d events", n, len(events))
-		}
-	})
-}
-
-func FuzzDecodeAppend(f *testing.F) {
-	for _, seed := range []string{
-		one("a"), `{"events":[{"stream":"a","type":"T","data":{"x":1}}],"conditions":[{"stream":"a","version":7},{"stream":"b","exists":false},{"query":{"items":[{"types":["T"],"tags":["x:1"]}]},"after":123}]}`,
-		`{}`, `{"events":[]}`, `{"events":[],"events":[]}`, `{"a`, `{"events" : [ ] , "conditions":[]} `, `{"\u0065vents":[]}`, `{"events":{}}`, `{"events":[{"stream":"a","type":"T"}],}`,
-	} {
-		f.Add([]byte(seed))
-	}
-	f.Fuzz(func(t *testing.T, body []byte) {
-		a, _, err := decodeTimed(body)
-		if err != nil {
-			if !ofForm(err) {
-				t.Fatalf("%v is not an error of form", err)
-			}
-			return
-		}
-		if !strict(body) {
-			t.Fatalf("accepted what is not strict JSON: %q", body)
-		}
-		var form struct {
-			Events     []json.RawMessage `json:"events"`
-			Conditions []json.RawMessage `json:"conditions"`
-		}
-		if err := json.Unmarshal(body, &form); err != nil || len(form.Events) != len(a.Events) || len(form.Conditions) != len(a.Conditions) {
-			t.Fatalf("%d events and %d conditions of %q (%v)", len(a.Events), len(a.Conditions), body, err)
-		}
-		if err := a.Check(); err != nil && !ofForm(err) {
-			t.Fatal(err)
-		}
-	})
-}
 
 // Any query string and headers of any route give an answer that is not 500, and
 // a GET writes nothing.

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"cairn/event"
+	"cairn/httpapi/appends"
 	"cairn/httpapi/request"
 )
 
@@ -42,8 +43,8 @@ func TestLimit_Told(t *testing.T) {
 	} {
 		c.answer.check(t, 413, fmt.Sprintf(`"limit":%d`, limits[c.name]), fmt.Sprintf(`"actual":%d`, c.actual))
 	}
-	lines := strings.Repeat(one("a")+"\n", maxLines) + strings.Repeat(" ", 2*request.MaxBody) + "7\n\n" + one("a")
-	ts.do("POST", "/v1/append?on_error=continue", lines, isLines).check(t, 200, fmt.Sprintf(`"limit":%d,"actual":%d`, maxLines, maxLines+2))
+	lines := strings.Repeat(one("a")+"\n", appends.MaxLines) + strings.Repeat(" ", 2*request.MaxBody) + "7\n\n" + one("a")
+	ts.do("POST", "/v1/append?on_error=continue", lines, isLines).check(t, 200, fmt.Sprintf(`"limit":%d,"actual":%d`, appends.MaxLines, appends.MaxLines+2))
 	ts.do("POST", "/v1/append", "\""+strings.Repeat("x", 2*request.MaxBody)+"\"\n", isLines).check(t, 200, fmt.Sprintf(`"limit":%d,"actual":%d`, request.MaxBody, 2*request.MaxBody+2))
 	ts.do("POST", "/v1/append", strings.Repeat("x", request.MaxBody+1), isLines).check(t, 200, fmt.Sprintf(`"limit":%d,"actual":%d`, request.MaxBody, request.MaxBody+1))
 	ts.get("/v1/events?limit=10005").check(t, 400, `"limit":10000,"actual":10005`)

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"cairn/event"
+	"cairn/httpapi/appends"
 	"cairn/httpapi/request"
 )
 
@@ -16,7 +17,7 @@ var limits = []struct {
 	{"data", event.MaxData}, {"meta", event.MaxMeta}, {"stream", event.MaxStream}, {"type", event.MaxType}, {"id", event.MaxID},
 	{"tag", event.MaxTag}, {"tags_of_event", event.MaxTags}, {"content_type", event.MaxContentType}, {"nesting_levels", event.MaxDepth},
 	{"events_of_append", event.MaxAppendEvents}, {"append", event.MaxAppendBytes}, {"conditions_of_append", event.MaxConditions},
-	{"terms_of_query", event.MaxQueryTerms}, {"idempotency_key", request.MaxIdempotencyKey}, {"body", request.MaxBody}, {"lines_of_body", maxLines},
+	{"terms_of_query", event.MaxQueryTerms}, {"idempotency_key", request.MaxIdempotencyKey}, {"body", request.MaxBody}, {"lines_of_body", appends.MaxLines},
 	{"events_of_page", request.MaxLimit}, {"row_key", request.MaxRowKey}, {"request", request.MaxRequest},
 }
 

@@ -386,25 +386,6 @@ func TestLimits_LongLines(t *testing.T) {
 	eventually.True(t, "the budget is whole again", func() bool { return ts.hasFree(4 * request.MaxBody) })
 }
 
-// What has far too many parts is refused before they are read: in memory each is
-// many times as large as its text.
-func TestDecode_TooManyParts(t *testing.T) {
-	items, texts := "["+strings.Repeat("{},", request.MaxBody/3-100)+"{}]", "["+strings.Repeat(`"",`, request.MaxBody/3-100)+`""]`
-	for _, body := range []string{
-		`{"conditions":[{"query":{"items":` + items + `}}]}`,
-		`{"events":[{"tags":` + texts + `}]}`,
-	} {
-		allocs := testing.AllocsPerRun(1, func() {
-			if _, _, err := decodeTimed([]byte(body)); err == nil || !strings.Contains(err.Error(), "over the limit") {
-				t.Errorf("%.40s: %v", body, err)
-			}
-		})
-		if allocs > 10_000 {
-			t.Errorf("%.40s: %.0f allocations", body, allocs)
-		}
-	}
-}
-
 func TestLimits_Connections(t *testing.T) {
 	ts := serve(t, newNode(), func(o *Options) { o.MaxConnections = 2 })
 	first := ts.dial("GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")

@@ -14,11 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
-	"cairn/client/api"
 	"cairn/cluster"
 	"cairn/event"
+	"cairn/httpapi/appends"
 	"cairn/httpapi/request"
 	"cairn/internal/eventually"
 )
@@ -294,7 +292,7 @@ func TestNDJSON_RemembersUndecidedLines(t *testing.T) {
 	})
 	ts := serve(t, store)
 	lines := []string{one("a")}
-	for i := range 4 * windowLines {
+	for i := range 4 * appends.WindowLines {
 		lines = append(lines, one(fmt.Sprint("b-", i)))
 	}
 	lines = append(lines, one("a"))
@@ -305,33 +303,6 @@ func TestNDJSON_RemembersUndecidedLines(t *testing.T) {
 	}
 	if last := got[len(got)-1]; !strings.Contains(last, `"status":424`) {
 		t.Errorf("after a line of its stream that was not decided: %s", last)
-	}
-}
-
-// A request without end does not remember ever more of what was not decided.
-func TestNDJSON_UndecidedLinesAreFew(t *testing.T) {
-	l := &lineAppends{link: event.KindAppend, newest: map[string]*pending{}}
-	undecided := func(stream string) (after []*pending) {
-		p := &pending{append: event.Append{Events: []event.Event{{Stream: stream}}}, done: make(chan struct{}), undone: true}
-		l.order(p)
-		close(p.done)
-		return p.after
-	}
-	undecided("a")
-	for i := range 10 * windowLines {
-		undecided(fmt.Sprint("b-", i%windowLines))
-	}
-	if len(l.since) > 2*windowLines || l.newest["c"] != nil || len(undecided("c")) > 0 {
-		t.Errorf("%d lines are remembered, and one of another stream depends on them", len(l.since))
-	}
-	for i := range 10 * maxLost {
-		undecided(fmt.Sprint("b-", i))
-	}
-	if len(l.newest) > 2*maxLost {
-		t.Errorf("%d streams are remembered", len(l.newest))
-	}
-	if after := undecided("a"); len(after) == 0 || !after[0].undone {
-		t.Error("a line may overtake one of its stream that was not decided")
 	}
 }
 
@@ -390,7 +361,7 @@ func testNDJSONPipelineKeepsOrder(t *testing.T) {
 	if most < 5 {
 		t.Errorf("at most %d lines were under way together", most)
 	}
-	if most > windowLines {
+	if most > appends.WindowLines {
 		t.Errorf("%d lines were under way together", most)
 	}
 }
@@ -450,13 +421,13 @@ func testNDJSONOneStreamTravelsTogether(t *testing.T) {
 func TestNDJSON_LinesOverHTTP1(t *testing.T) {
 	store := newNode()
 	ts := serve(t, store)
-	a := ts.do("POST", "/v1/append?on_error=continue", strings.Repeat(one("a")+"\n", maxLines+5), isLines)
+	a := ts.do("POST", "/v1/append?on_error=continue", strings.Repeat(one("a")+"\n", appends.MaxLines+5), isLines)
 	a.check(t, 200)
 	answers := strings.Split(strings.TrimSpace(a.body), "\n")
-	if len(answers) != maxLines+1 || !strings.Contains(answers[maxLines], "urn:cairn:error:too-large") {
+	if len(answers) != appends.MaxLines+1 || !strings.Contains(answers[appends.MaxLines], "urn:cairn:error:too-large") {
 		t.Errorf("%d answers, the last is %s", len(answers), answers[len(answers)-1])
 	}
-	if n := strings.Count(a.body, `{"status":201,`); n != maxLines || store.count() != maxLines+1 {
+	if n := strings.Count(a.body, `{"status":201,`); n != appends.MaxLines || store.count() != appends.MaxLines+1 {
 		t.Errorf("%d lines were appended", n)
 	}
 	ts.do("POST", "/v1/append", "", isLines).check(t, 200)
@@ -634,18 +605,5 @@ func TestStreams_Unbuffered(t *testing.T) {
 		ts.get("/v1/events", asEventStream, asBrowser, "Last-Event-ID: 99"),
 	} {
 		a.checkHeader(t, "X-Accel-Buffering", "no")
-	}
-}
-
-// A token ends while a line waits for another one. The client may still read the responses, and none says that the line
-// was appended.
-func TestLines_EndWhileOneWaits(t *testing.T) {
-	ctx, end := context.WithCancel(t.Context())
-	end()
-	l := &lineAppends{s: serve(t, newNode()).appends, ctx: ctx, bytes: semaphore.NewWeighted(1)}
-	p := &pending{after: []*pending{{done: make(chan struct{})}}, done: make(chan struct{})}
-	l.run(&lineGroup{lines: []*pending{p}}, p)
-	if answer := string(p.appendAnswer(nil)); !strings.Contains(answer, api.CodeNotAttempted) {
-		t.Errorf("got %s", answer)
 	}
 }

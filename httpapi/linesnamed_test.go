@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"cairn/event"
+	"cairn/httpapi/appends"
 	"cairn/httpapi/request"
 )
 
@@ -55,7 +56,7 @@ func TestLoose_Together(t *testing.T) {
 	store := newNode()
 	ts := serve(t, store)
 	d := ts.duplex("/v1/append?on_error=continue")
-	const lines = 3 * maxNamed
+	const lines = 3 * appends.MaxNamed
 	go func() {
 		var body strings.Builder
 		for i := range lines {

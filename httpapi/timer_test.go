@@ -5,6 +5,8 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"cairn/httpapi/timers"
 )
 
 // A repeated request gets the timer that it has set, also after the type got a schema. Another append with the same
@@ -58,7 +60,7 @@ func TestSetTimer_Ended(t *testing.T) {
 	}
 	set("at", `"at":"2001-01-01T00:00:00Z"`, 202)
 	set("in", `"in":"0s"`, 202) // its response may have been lost
-	later = repeatTime
+	later = timers.RepeatTime
 	set("in", `"in":"0s"`, 409, `it was fired`)
 }
 

@@ -20,7 +20,9 @@ func TestWalk(t *testing.T) {
 	}
 	_, walk, _ := strings.Cut(string(page), "## One append, from top to bottom")
 	walk, _, _ = strings.Cut(walk, "\n## ")
-	directories := map[string]string{"httpapi": "httpapi", "cluster": "cluster", "storage": "cluster/storage", "fsm": "fsm", "eventlog": "log"}
+	directories := map[string]string{
+		"appends": "httpapi/appends", "reads": "httpapi/reads", "cluster": "cluster", "storage": "cluster/storage", "fsm": "fsm", "eventlog": "log",
+	}
 	declared := map[string]map[string]bool{}
 	named := regexp.MustCompile("`([a-z]+)\\.([A-Za-z.]+)`").FindAllStringSubmatch(walk, -1)
 	if len(named) < 15 {

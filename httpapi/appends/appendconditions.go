@@ -1,4 +1,4 @@
-package httpapi
+package appends
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-package httpapi
+package appends
 
 import (
 	"net/http"
@@ -41,6 +41,10 @@ func comesBack(t *testing.T, e event.Event) {
 }
 
 func FuzzDecodeCloudEvent(f *testing.F) {
+	// ce is a CloudEvent with what every one has, and more members.
+	ce := func(id, more string) string {
+		return `{"specversion":"1.0","id":"` + id + `","source":"/shop","type":"OrderPlaced"` + more + `}`
+	}
 	for _, seed := range []string{
 		ce("1", ``), ce("1", `,"data":{"a":[1, 2]},"subject":"x","time":"2026-01-31T09:30:00Z","flag":true,"n":-5,"no":null`),
 		ce("1", `,"datacontenttype":"text/plain","data":"\u00e4\""`), ce("1", `,"datacontenttype":"a/x+json","data_base64":"e30="`), ce("1", `,"data_base64":""`),

@@ -1,4 +1,4 @@
-package httpapi
+package appends
 
 import (
 	"slices"
@@ -13,9 +13,9 @@ import (
 // A named line waits for no other line and is answered as soon as it is decided. Simple lines that arrive
 // together are proposed together.
 
-// maxNamed limits the named lines of one request that are in flight. The limit is much higher than
+// MaxNamed limits the named lines of one request that are in flight. The limit is much higher than
 // for ordered lines, so that slow named lines do not delay others.
-const maxNamed = 4 << 10
+const MaxNamed = 4 << 10
 
 // namedLines are the named lines of a request.
 type namedLines struct {
@@ -23,7 +23,7 @@ type namedLines struct {
 	bytes    int64
 	events   int
 
-	room *semaphore.Weighted // maxNamed
+	room *semaphore.Weighted // MaxNamed
 	work sync.WaitGroup      // those in flight
 }
 

@@ -1,4 +1,4 @@
-package httpapi
+package appends
 
 import (
 	"context"
@@ -19,11 +19,11 @@ import (
 
 const (
 	linesTimeout = 30 * time.Second // until lines sent over HTTP/1.1 are answered
-	// maxLines is how many lines a request may have over HTTP/1.1 if they are answered after all were
+	// MaxLines is how many lines a request may have over HTTP/1.1 if they are answered after all were
 	// read.
-	maxLines = 10_000
-	// windowLines and windowBytes bound the lines of one request that are in flight.
-	windowLines = 256
+	MaxLines = 10_000
+	// WindowLines and windowBytes bound the lines of one request that are in flight.
+	WindowLines = 256
 	windowBytes = 4 << 20
 	// maxLost bounds the streams that a request remembers because a line of theirs was not decided.
 	maxLost = 4 << 10
@@ -32,7 +32,7 @@ const (
 // appendLines is POST /v1/append with one append per line of NDJSON. One goroutine reads lines,
 // others propose them, and the goroutine of the request writes the responses in the order of the
 // lines.
-func (s *appendsService) appendLines(x *request.Exchange) error {
+func (s *Service) appendLines(x *request.Exchange) error {
 	p := x.Params()
 	duplex := p.Flag("duplex") || x.Request.ProtoMajor >= 2
 	if p.Flag("receipt") {
@@ -80,9 +80,9 @@ func (s *appendsService) appendLines(x *request.Exchange) error {
 	ctx, cancel := context.WithCancel(x.Request.Context())
 	l := &lineAppends{
 		s: s, ctx: ctx, cancel: cancel, lines: newLineReader(x, duplex), duplex: duplex, link: link, chains: s.Cluster.Chains(),
-		window: make(chan *pending, windowLines), ended: make(chan struct{}), bytes: semaphore.NewWeighted(windowBytes),
+		window: make(chan *pending, WindowLines), ended: make(chan struct{}), bytes: semaphore.NewWeighted(windowBytes),
 		newest: map[string]*pending{}, sweep: 16 << 10,
-		out: newLineWriter(x), named: namedLines{room: semaphore.NewWeighted(maxNamed)},
+		out: newLineWriter(x), named: namedLines{room: semaphore.NewWeighted(MaxNamed)},
 	}
 	l.start(&l.work, l.readAll)
 	defer func() {
@@ -156,7 +156,7 @@ func onlyStream(events []event.Event) string {
 // request: in this one the server could not distinguish them from lines that were sent before the
 // client had the response.
 type lineAppends struct {
-	s      *appendsService
+	s      *Service
 	ctx    context.Context
 	cancel context.CancelFunc // of ctx
 	lines  *lineReader
@@ -209,9 +209,9 @@ func (l *lineAppends) readAll() {
 			return
 		case err == io.EOF, errors.Is(err, request.ErrStopped), err != nil && l.ctx.Err() != nil:
 			return
-		case !l.duplex && n > maxLines:
-			fault := request.Problemf(api.CodeTooLarge, "lines: over HTTP/1.1 there may be %d; this line and those behind it are not appended", maxLines)
-			l.end(p, fault.Number("limit", maxLines).Number("actual", uint64(n+l.lines.count())))
+		case !l.duplex && n > MaxLines:
+			fault := request.Problemf(api.CodeTooLarge, "lines: over HTTP/1.1 there may be %d; this line and those behind it are not appended", MaxLines)
+			l.end(p, fault.Number("limit", MaxLines).Number("actual", uint64(n+l.lines.count())))
 			return
 		case errors.Is(err, errLineTooLong):
 			p.fault = request.OverLimit("line", l.lines.long, request.MaxBody, "bytes")
@@ -374,7 +374,7 @@ func hasQuery(a *event.Append) bool {
 // forgetDone drops lines that no later line has to wait for. Of the undecided lines it keeps one,
 // and their streams. If these are too many, all further lines depend on it.
 func (l *lineAppends) forgetDone() {
-	if len(l.since) < 2*windowLines && len(l.newest) < l.sweep {
+	if len(l.since) < 2*WindowLines && len(l.newest) < l.sweep {
 		return
 	}
 	l.since = slices.DeleteFunc(l.since, func(p *pending) bool { return l.remember(p) != p })

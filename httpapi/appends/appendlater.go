@@ -1,4 +1,4 @@
-package httpapi
+package appends
 
 import (
 	"context"
@@ -10,11 +10,12 @@ import (
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/httpapi/request"
+	"cairn/httpapi/timers"
 )
 
 // decodeTimed decodes the body of an append that may wait for its time; nil = it does not.
-func decodeTimed(body []byte) (event.Append, *Moment, error) {
-	var when *Moment
+func decodeTimed(body []byte) (event.Append, *timers.Moment, error) {
+	var when *timers.Moment
 	a, err := decodeMembers(body, func(name string, raw []byte) error {
 		if name != "at" && name != "in" {
 			return &event.InvalidError{Field: "body", Reason: fmt.Sprintf("%q is not a known member; they are events, conditions, settles, at and in", request.Clip(name))}
@@ -22,14 +23,14 @@ func decodeTimed(body []byte) (event.Append, *Moment, error) {
 		if when != nil {
 			return &event.InvalidError{Field: name, Reason: `can't be combined with another "at" or "in": send only one of them`}
 		}
-		when = &Moment{}
+		when = &timers.Moment{}
 		return when.Read(name, raw)
 	})
 	return a, when, err
 }
 
 // appendLater sets a timer for an append, and answers with it.
-func (s *appendsService) appendLater(x *request.Exchange, a *event.Append, when *Moment, key string) error {
+func (s *Service) appendLater(x *request.Exchange, a *event.Append, when *timers.Moment, key string) error {
 	set, err := s.SetTimer(x.Request.Context(), x, a, when, key)
 	if err != nil {
 		return err
@@ -40,7 +41,7 @@ func (s *appendsService) appendLater(x *request.Exchange, a *event.Append, when 
 }
 
 // SetTimer is Append for an append that waits for its time. Conditions and guards count when that time has come.
-func (s *appendsService) SetTimer(ctx context.Context, x *request.Exchange, a *event.Append, when *Moment, key string) (api.TimerSet, error) {
+func (s *Service) SetTimer(ctx context.Context, x *request.Exchange, a *event.Append, when *timers.Moment, key string) (api.TimerSet, error) {
 	if len(a.Settles) > 0 {
 		return api.TimerSet{}, request.Problemf(api.CodeInvalidRequest, "settles: an append that waits can't settle events, because their leases would end before")
 	}

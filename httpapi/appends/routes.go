@@ -1,9 +1,9 @@
-package httpapi
+package appends
 
 import "cairn/httpapi/request"
 
 // Routes returns the routes of this package.
-func (s *appendsService) Routes() []request.Route {
+func (s *Service) Routes() []request.Route {
 	return []request.Route{
 		{
 			Method: "POST", Path: request.PathStreamEvents, Handle: s.appendToStream, May: mayAppendHere, Traits: request.Writes | request.TakesParams,

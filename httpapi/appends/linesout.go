@@ -1,4 +1,4 @@
-package httpapi
+package appends
 
 import (
 	"io"
@@ -135,7 +135,7 @@ func (l *lineAppends) answerAll() error {
 			}
 			return l.out.err
 		}
-		if !p.isDone() || len(done) == windowLines {
+		if !p.isDone() || len(done) == WindowLines {
 			if err := flush(); err != nil {
 				return err
 			}

@@ -1,4 +1,4 @@
-package httpapi
+package timers
 
 import (
 	"context"
@@ -68,7 +68,7 @@ func (m *Moment) Due(now time.Time) (time.Time, error) {
 
 // Set has an append wait until at, which is when.Due. The append is complete, and the caller in ctx may make it. A second call with
 // the same idempotency key finds the timer of the first one; "" = there is no key.
-func (s *timersService) Set(ctx context.Context, a *event.Append, when *Moment, at time.Time, key string) (api.TimerSet, error) {
+func (s *Service) Set(ctx context.Context, a *event.Append, when *Moment, at time.Time, key string) (api.TimerSet, error) {
 	if err := s.groups.CheckInForce(); err != nil {
 		return api.TimerSet{}, err
 	}
@@ -109,9 +109,9 @@ func (s *timersService) Set(ctx context.Context, a *event.Append, when *Moment, 
 	return api.TimerSet{Timer: t.ID, At: time.Unix(0, t.Due).UTC()}, nil
 }
 
-// repeatTime is how long after it was set a timer may be set again in the same way, also if it has fired meanwhile: the response was
+// RepeatTime is how long after it was set a timer may be set again in the same way, also if it has fired meanwhile: the response was
 // lost, or the program that handles an event began anew.
-const repeatTime = 24 * time.Hour
+const RepeatTime = 24 * time.Hour
 
 // meant reports whether a request with the key of a known timer has what it asks for: the timer waits, or it has fired and was for
 // the same time. A repeated "in" is the same wish if it comes soon, and later a wish for another timer.
@@ -123,7 +123,7 @@ func (m *Moment) meant(t *fsm.Timer, set, now int64) bool {
 		return false
 	case m.At.IsZero():
 		differs := time.Duration(t.Due-set) - m.In
-		return differs.Abs() < time.Minute && now-set < int64(repeatTime)
+		return differs.Abs() < time.Minute && now-set < int64(RepeatTime)
 	}
 	return m.At.UnixNano() <= t.Due
 }
@@ -135,7 +135,7 @@ func sameWaiting(waits, sent event.Event) bool {
 }
 
 // listTimers is GET /v1/timers.
-func (s *timersService) listTimers(x *request.Exchange) error {
+func (s *Service) listTimers(x *request.Exchange) error {
 	p := x.Params()
 	limit := int(p.Number("limit", 100, 1, maxTimers))
 	var due int64
@@ -196,7 +196,7 @@ func timerOf(t *fsm.Timer, c *access.Caller) api.Timer {
 }
 
 // timerNamed returns the timer in the path, if the caller may append its events.
-func (s *timersService) timerNamed(ctx context.Context, x *request.Exchange) (fsm.Timer, error) {
+func (s *Service) timerNamed(ctx context.Context, x *request.Exchange) (fsm.Timer, error) {
 	id, err := x.PathText("id")
 	if err != nil {
 		return fsm.Timer{}, err
@@ -220,7 +220,7 @@ func (s *timersService) timerNamed(ctx context.Context, x *request.Exchange) (fs
 }
 
 // readTimer is GET /v1/timers/{id}.
-func (s *timersService) readTimer(x *request.Exchange) error {
+func (s *Service) readTimer(x *request.Exchange) error {
 	t, err := s.timerNamed(x.Request.Context(), x)
 	if err != nil {
 		return err
@@ -231,7 +231,7 @@ func (s *timersService) readTimer(x *request.Exchange) error {
 }
 
 // cancelTimer is DELETE /v1/timers/{id}.
-func (s *timersService) cancelTimer(x *request.Exchange) error {
+func (s *Service) cancelTimer(x *request.Exchange) error {
 	ctx := x.Within(request.AppendTimeout)
 	t, err := s.timerNamed(ctx, x)
 	if err != nil {
@@ -254,7 +254,7 @@ func (s *timersService) cancelTimer(x *request.Exchange) error {
 }
 
 // Cancel ends the timer that was set at a position, unless it has ended already. It checks no rights.
-func (s *timersService) Cancel(ctx context.Context, position uint64) error {
+func (s *Service) Cancel(ctx context.Context, position uint64) error {
 	c, err := fsm.EndTimerCommand(position, event.TimerCancelled, "")
 	if err != nil {
 		return err

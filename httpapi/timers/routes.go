@@ -1,9 +1,9 @@
-package httpapi
+package timers
 
 import "cairn/httpapi/request"
 
 // Routes returns the routes of this package.
-func (s *timersService) Routes() []request.Route {
+func (s *Service) Routes() []request.Route {
 	return []request.Route{
 		{
 			Method: "GET", Path: "/v1/timers", Handle: s.listTimers, May: request.MayAdminister, Traits: request.TakesParams,

@@ -1,4 +1,4 @@
-package httpapi
+package appends
 
 import (
 	"context"
@@ -21,7 +21,7 @@ import (
 const keyBytes = 16
 
 // appendToStream is POST /v1/streams/{stream}/events.
-func (s *appendsService) appendToStream(x *request.Exchange) error {
+func (s *Service) appendToStream(x *request.Exchange) error {
 	name, err := x.PathStream()
 	if err != nil {
 		return err
@@ -86,7 +86,7 @@ func appendParams(x *request.Exchange) error {
 
 // appendNothing answers a batch without CloudEvents, which is allowed. The conditions in the headers
 // are checked all the same.
-func (s *appendsService) appendNothing(x *request.Exchange, conditions []event.Condition) error {
+func (s *Service) appendNothing(x *request.Exchange, conditions []event.Condition) error {
 	if err := checkConditions(x, x.Request.Context(), conditions); err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (s *appendsService) appendNothing(x *request.Exchange, conditions []event.C
 }
 
 // appendToStreams is POST /v1/append.
-func (s *appendsService) appendToStreams(x *request.Exchange) error {
+func (s *Service) appendToStreams(x *request.Exchange) error {
 	media, err := x.MediaType(request.MediaJSON[0], request.MediaLines[0])
 	if err != nil {
 		return err
@@ -156,7 +156,7 @@ func eventPrefix(n, i int) string {
 // Append makes an append in the name of the caller of x, and writes no response. The caller's rights, schemas, conditions and
 // guards all count. key is an idempotency key, or "". refused is the status of the problem if a condition does not hold. If the
 // cluster refuses the append, the outcome says why, and the error is the problem for the client.
-func (s *appendsService) Append(ctx context.Context, x *request.Exchange, a *event.Append, key string, refused int) (event.Outcome, error) {
+func (s *Service) Append(ctx context.Context, x *request.Exchange, a *event.Append, key string, refused int) (event.Outcome, error) {
 	if err := prepare(x, a, key); err != nil {
 		return event.Outcome{}, err
 	}
@@ -169,7 +169,7 @@ func (s *appendsService) Append(ctx context.Context, x *request.Exchange, a *eve
 }
 
 // appendOne makes an append, and answers with its outcome.
-func (s *appendsService) appendOne(x *request.Exchange, a *event.Append, key string, refused int) error {
+func (s *Service) appendOne(x *request.Exchange, a *event.Append, key string, refused int) error {
 	o, err := s.Append(x.Request.Context(), x, a, key, refused)
 	if err != nil {
 		return err
@@ -233,7 +233,7 @@ func keyIDs(a *event.Append, key string) {
 }
 
 // propose lets the cluster decide an append. It returns either an outcome that is OK, or a problem.
-func (s *appendsService) propose(ctx context.Context, x *request.Exchange, a *event.Append, refused int) (event.Outcome, *request.Problem) {
+func (s *Service) propose(ctx context.Context, x *request.Exchange, a *event.Append, refused int) (event.Outcome, *request.Problem) {
 	ctx, cancel := context.WithTimeout(ctx, request.AppendTimeout)
 	defer cancel()
 	err := checkConditions(x, ctx, a.Conditions)
@@ -258,7 +258,7 @@ func (s *appendsService) propose(ctx context.Context, x *request.Exchange, a *ev
 
 // decided counts a decision and returns its problem, or nil if the append was accepted. It may look
 // up the event that was in conflict until ctx is done.
-func (s *appendsService) decided(ctx context.Context, a *event.Append, o *event.Outcome, err error, refused int) *request.Problem {
+func (s *Service) decided(ctx context.Context, a *event.Append, o *event.Outcome, err error, refused int) *request.Problem {
 	var p *request.Problem
 	switch {
 	case err != nil:
@@ -297,7 +297,7 @@ func (s *appendsService) decided(ctx context.Context, a *event.Append, o *event.
 
 // appendProblem returns the problem of an append that was not decided. The outcome is unknown,
 // unless the error is one that guarantees that nothing was written.
-func (s *appendsService) appendProblem(a *event.Append, err error) *request.Problem {
+func (s *Service) appendProblem(a *event.Append, err error) *request.Problem {
 	if p := request.NodeProblem(err); p != nil {
 		switch p.Code {
 		case api.CodeNoLeader, api.CodeOverloaded, api.CodeDiskFull, api.CodeTimeout, api.CodeCorrupt, api.CodeInvalidRequest, api.CodeInvalidEvent, api.CodeTooLarge:
@@ -322,7 +322,7 @@ func (s *appendsService) appendProblem(a *event.Append, err error) *request.Prob
 const conflictWait = 100 * time.Millisecond
 
 // typeAt returns the type of a committed event, or "" if this node does not apply it in time.
-func (s *appendsService) typeAt(ctx context.Context, position uint64) string {
+func (s *Service) typeAt(ctx context.Context, position uint64) string {
 	ctx, cancel := context.WithTimeout(ctx, conflictWait)
 	defer cancel()
 	if s.Reads.WaitPosition(ctx, position) != nil {

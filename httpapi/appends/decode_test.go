@@ -1,0 +1,114 @@
+package appends
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"cairn/event"
+	"cairn/httpapi/request"
+)
+
+// strict reports whether b is one JSON value by the rules of the contract:
+// the decoder of another author, which is told the same.
+func strict(b []byte) bool {
+	v := jsontext.Value(bytes.Clone(b))
+	return v.IsValid() && event.CheckDepth(b) == nil
+}
+
+// ofForm reports whether err is one that a client gets a 4xx for.
+func ofForm(err error) bool {
+	var invalid *event.InvalidError
+	var large *event.TooLargeError
+	return errors.As(err, &invalid) || errors.As(err, &large)
+}
+
+// What is accepted is strict JSON, though the scanner only looks for ends; and
+// nothing panics.
+func FuzzDecodeEvents(f *testing.F) {
+	for _, seed := range []string{`{"type":"T"}`, `[{"type":"T","data":[1,2,{"a":"]}\"\\"}]},{"type":"U"}]`, "{\"type\":\"T\"}\n{\"type\":\"U\"}", `[]`, `[{},]`, `[1`, `[{"type":"T"}]]`, `["\\"`, `[{"type":"\"}`} {
+		f.Add([]byte(seed), false)
+		f.Add([]byte(seed), true)
+	}
+	f.Fuzz(func(t *testing.T, body []byte, lines bool) {
+		events, err := decodeEvents(body, lines)
+		if err != nil {
+			if !ofForm(err) {
+				t.Fatalf("%v is not an error of form", err)
+			}
+			return
+		}
+		if !lines {
+			if !strict(body) {
+				t.Fatalf("accepted what is not strict JSON: %q", body)
+			}
+			return
+		}
+		n := 0
+		for _, line := range bytes.Split(body, []byte("\n")) {
+			if line = bytes.Trim(line, request.JSONSpace); len(line) > 0 {
+				n++
+				if !strict(line) {
+					t.Fatalf("accepted a line that is not strict JSON: %q", line)
+				}
+			}
+		}
+		if n != len(events) {
+			t.Fatalf("%d lines gave %d events", n, len(events))
+		}
+	})
+}
+
+func FuzzDecodeAppend(f *testing.F) {
+	for _, seed := range []string{
+		`{"events":[{"stream":"a","type":"T"}]}`, `{"events":[{"stream":"a","type":"T","data":{"x":1}}],"conditions":[{"stream":"a","version":7},{"stream":"b","exists":false},{"query":{"items":[{"types":["T"],"tags":["x:1"]}]},"after":123}]}`,
+		`{}`, `{"events":[]}`, `{"events":[],"events":[]}`, `{"a`, `{"events" : [ ] , "conditions":[]} `, `{"\u0065vents":[]}`, `{"events":{}}`, `{"events":[{"stream":"a","type":"T"}],}`,
+	} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, body []byte) {
+		a, _, err := decodeTimed(body)
+		if err != nil {
+			if !ofForm(err) {
+				t.Fatalf("%v is not an error of form", err)
+			}
+			return
+		}
+		if !strict(body) {
+			t.Fatalf("accepted what is not strict JSON: %q", body)
+		}
+		var form struct {
+			Events     []json.RawMessage `json:"events"`
+			Conditions []json.RawMessage `json:"conditions"`
+		}
+		if err := json.Unmarshal(body, &form); err != nil || len(form.Events) != len(a.Events) || len(form.Conditions) != len(a.Conditions) {
+			t.Fatalf("%d events and %d conditions of %q (%v)", len(a.Events), len(a.Conditions), body, err)
+		}
+		if err := a.Check(); err != nil && !ofForm(err) {
+			t.Fatal(err)
+		}
+	})
+}
+
+// What has far too many parts is refused before they are read: in memory each is
+// many times as large as its text.
+func TestDecode_TooManyParts(t *testing.T) {
+	items, texts := "["+strings.Repeat("{},", request.MaxBody/3-100)+"{}]", "["+strings.Repeat(`"",`, request.MaxBody/3-100)+`""]`
+	for _, body := range []string{
+		`{"conditions":[{"query":{"items":` + items + `}}]}`,
+		`{"events":[{"tags":` + texts + `}]}`,
+	} {
+		allocs := testing.AllocsPerRun(1, func() {
+			if _, _, err := decodeTimed([]byte(body)); err == nil || !strings.Contains(err.Error(), "over the limit") {
+				t.Errorf("%.40s: %v", body, err)
+			}
+		})
+		if allocs > 10_000 {
+			t.Errorf("%.40s: %.0f allocations", body, allocs)
+		}
+	}
+}
