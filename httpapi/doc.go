@@ -22,6 +22,7 @@
 //	listener*.go, cors.go, origin.go    connections, and what web pages may do
 //	refusals*.go                        the appends that were refused lately
 //	request/                            what a request is: its path, parameters, body, rights and problems
+//	form/, forms.go in each folder      the bodies of requests and responses, as openapi.json describes them
 //	appends/, timers/                   appends, and those that wait for their time
 //	reads/                              reads and subscriptions
 //	groups/                             work that is handed out

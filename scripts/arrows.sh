@@ -32,12 +32,12 @@ allowed() {
     httpapi/memnode) echo event internal client/api proof log fsm fsm/projection snapshot cluster ;;
     httpapi/memserver) echo httpapi httpapi/memnode ;;
     httpapi/request | httpapi/reads | httpapi/removals | httpapi/groups | httpapi/projections | httpapi/proofs | httpapi/tokens) # one resource knows no other
-      echo event internal client/api proof log fsm fsm/projection fsm/index cluster httpapi/request ;;
-    httpapi/timers) echo event internal client/api fsm httpapi/request httpapi/groups ;; # timers are in force when groups are
-    httpapi/appends) echo event internal client/api fsm httpapi/request httpapi/groups httpapi/timers httpapi/proofs ;; # an append may settle events, wait, or ask for receipts
-    httpapi/admin) echo event internal client/api log fsm snapshot cluster httpapi/request httpapi/groups httpapi/projections ;; # it says what needs a person in both
+      echo event internal client/api proof log fsm fsm/projection fsm/index cluster httpapi/request httpapi/form ;;
+    httpapi/timers) echo event internal client/api fsm httpapi/request httpapi/form httpapi/groups ;; # timers are in force when groups are
+    httpapi/appends) echo event internal client/api fsm httpapi/request httpapi/form httpapi/groups httpapi/timers httpapi/proofs ;; # an append may settle events, wait, or ask for receipts
+    httpapi/admin) echo event internal client/api log fsm snapshot cluster httpapi/request httpapi/form httpapi/groups httpapi/projections ;; # it says what needs a person in both
     httpapi) echo event internal client/api clients proof log fsm fsm/index fsm/projection snapshot cluster \
-      httpapi/request httpapi/window httpapi/admin httpapi/appends httpapi/groups httpapi/projections httpapi/proofs httpapi/reads \
+      httpapi/request httpapi/form httpapi/window httpapi/admin httpapi/appends httpapi/groups httpapi/projections httpapi/proofs httpapi/reads \
       httpapi/removals httpapi/timers httpapi/tokens ;;
     server/node) echo event internal internal/agents internal/archive internal/datadir log fsm fsm/index fsm/projection snapshot cluster httpapi proof client client/api ;; # client: the files of other nodes
     server) echo event internal internal/datadir log snapshot cluster server/node ;;

@@ -4,7 +4,8 @@ import "strings"
 
 // Route is what a method does with a path. The second group describes it in the document at /v1/openapi.json. What follows from
 // the rest is added there: problems, the header Cairn-Log, and in answers those with the position, the log, the node and the
-// leader. Forms are Go types of cairn/client/api or cairn/httpapi/form, or texts and numbers with rules.
+// leader. Forms are Go types of package api, of package form or of the file forms.go beside the route, or texts and numbers
+// with rules.
 type Route struct {
 	Method, Path string
 	Handle       func(*Exchange) error

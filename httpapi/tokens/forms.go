@@ -1,0 +1,71 @@
+package tokens
+
+import (
+	"time"
+
+	"cairn/client/api"
+	"cairn/httpapi/form"
+)
+
+// The forms that the routes here name. They only describe: see package form.
+
+//api:inline
+type ListTokensJson struct {
+	Tokens []api.Token `json:"tokens"`
+}
+
+type NewToken struct {
+	Name string `json:"name" api:"min=1 max=128"`
+	// Streams that may be read. A `*` at the end stands for any text, and `order-*` is the stream `order` too. `*` leaves out the
+	// store's own streams, which are named in full.
+	Read []Text512 `json:"read,omitzero" api:"max=64"`
+	// Streams that may be appended to, with conditions on their versions. `order-*:OrderPlaced` allows only events of this type,
+	// which needs cluster version 5.
+	Append []Text512 `json:"append,omitzero" api:"max=64"`
+	// Projections that may be read, whole; `*` is all. Who may read `*` may read all.
+	Projections []Text512 `json:"projections,omitzero" api:"max=64"`
+	// Groups whose events may be taken and settled, by name; `*` is all. Answers need the right to append, too. Needs cluster
+	// version 4.
+	Work []Text512 `json:"work,omitzero" api:"max=64"`
+	// Streams that may be deleted. No other right but `admin` includes it. Needs cluster version 5.
+	Delete []Text512 `json:"delete,omitzero" api:"max=64"`
+	// Appends may have queries as conditions. Whoever may not read `*` learns only that one failed.
+	Condition bool      `json:"condition,omitzero"`
+	Backup    bool      `json:"backup,omitzero"` // The whole log may be copied, with the store's own streams. Needs cluster version 4.
+	Admin     bool      `json:"admin,omitzero"`  // Everything may be done.
+	Expires   form.Time `json:"expires,omitzero"`
+}
+
+//api:inline min=1 max=512
+type Text512 string
+
+type CreatedToken struct {
+	Name   string        `json:"name" api:"min=1 max=128"`
+	Number form.Position `json:"number"`
+	// Streams that may be read. A `*` at the end stands for any text, and `order-*` is the stream `order` too. `*` leaves out the
+	// store's own streams, which are named in full.
+	Read []Text512 `json:"read,omitzero" api:"max=64"`
+	// Streams that may be appended to, with conditions on their versions. `order-*:OrderPlaced` allows only events of this type,
+	// which needs cluster version 5.
+	Append []Text512 `json:"append,omitzero" api:"max=64"`
+	// Projections that may be read, whole; `*` is all. Who may read `*` may read all.
+	Projections []Text512 `json:"projections,omitzero" api:"max=64"`
+	// Groups whose events may be taken and settled, by name; `*` is all. Answers need the right to append, too. Needs cluster
+	// version 4.
+	Work []Text512 `json:"work,omitzero" api:"max=64"`
+	// Streams that may be deleted. No other right but `admin` includes it. Needs cluster version 5.
+	Delete []Text512 `json:"delete,omitzero" api:"max=64"`
+	// Appends may have queries as conditions. Whoever may not read `*` learns only that one failed.
+	Condition bool      `json:"condition,omitzero"`
+	Backup    bool      `json:"backup,omitzero"` // The whole log may be copied, with the store's own streams. Needs cluster version 4.
+	Admin     bool      `json:"admin,omitzero"`  // Everything may be done.
+	Created   time.Time `json:"created,omitzero"`
+	Expires   time.Time `json:"expires,omitzero"`
+	Token     string    `json:"token"` // The token, this once.
+}
+
+// Without a token there is only `required`.
+type Identity struct {
+	api.Identity
+	Name string `json:"name,omitzero"`
+}
