@@ -154,8 +154,7 @@ func groupText(g *client.Group) string {
 		s += ", the oldest from " + oldestOf(g)
 	}
 	s += fmt.Sprintf("\nevents after position %d that match %s; handed out up to %d\n", g.After, printable(string(g.Match)), g.Cursor)
-	return s + fmt.Sprintf("in the order of each %s; lease %s; after %s parked, and later events of its key %s\n", printable(g.Key), g.Lease,
-		counted(uint64(g.Attempts), "attempt"), map[string]string{"hold": "wait", "skip": "go on"}[g.OnFailure])
+	return s + optionsText(&g.GroupDefinition)
 }
 
 func (a *app) newGroupPause() *cobra.Command {

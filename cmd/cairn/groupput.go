@@ -67,6 +67,12 @@ with customer: (tag:customer).`,
 	return cmd
 }
 
+// optionsText describes the options of a group for people.
+func optionsText(d *client.GroupDefinition) string {
+	return fmt.Sprintf("in the order of each %s; lease %s; after %s parked, and later events of its key %s\n", printable(d.Key), d.Lease,
+		counted(uint64(d.Attempts), "attempt"), map[string]string{"hold": "wait", "skip": "go on"}[d.OnFailure])
+}
+
 // undoDeleteGroup returns the command that defines a deleted group again. It begins with the first event that was not done.
 func undoDeleteGroup(g *client.Group) string {
 	var f putFlags

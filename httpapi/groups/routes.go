@@ -37,7 +37,7 @@ func (s *Service) Routes() []request.Route {
 			Body: "GroupDefinition",
 			Answers: []request.Given{
 				{Status: 201, Form: "Group", Text: "It is defined.", Headers: "Location"},
-				{Status: 200, Form: "Group", Text: "It was there. Its `lease`, `attempts` and `on_failure` are these now.", Headers: "Location"},
+				{Status: 200, Form: "Group", Text: "It was there. Its options, such as `lease`, are these now.", Headers: "Location"},
 			},
 		},
 		{

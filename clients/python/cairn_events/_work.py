@@ -72,8 +72,8 @@ class Works(Appends):
     """The methods about groups."""
 
     async def define_group(self, name: str, definition: GroupDefinition) -> Group:
-        """Define a group, such as {"match": {"category": "order"}, "start": "beginning"}. If it is there, its lease,
-        attempts and on_failure are changed."""
+        """Define a group, such as {"match": {"category": "order"}, "start": "beginning"}. If it is there, its options,
+        such as the lease, are changed."""
         target, body = path("groups", name), encode(definition).encode()
         group: Group = await self._caller.fetch(Request(target, "PUT", body, leader=True, write=True))
         return group

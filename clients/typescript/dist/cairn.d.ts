@@ -164,7 +164,7 @@ export declare abstract class Client {
     decide<E extends AnyEvent, S>(decider: Decider<E, S>): Promise<Decision<S>>;
     /**
      * Defines a group, such as `{ match: { category: "order" }, start: "beginning" }`. If it is there,
-     * its lease, attempts and on_failure are changed.
+     * its options, such as the lease, are changed.
      */
     defineGroup(name: string, definition: api.GroupDefinition): Promise<api.Group>;
     /**

@@ -192,7 +192,7 @@ export class Client {
     }
     /**
      * Defines a group, such as `{ match: { category: "order" }, start: "beginning" }`. If it is there,
-     * its lease, attempts and on_failure are changed.
+     * its options, such as the lease, are changed.
      */
     defineGroup(name, definition) {
         return this.request("PUT", `/v1/groups/${encodeURIComponent(name)}`, definition);
