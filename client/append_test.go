@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"cairn/event"
-	"cairn/event/eventtest"
 )
 
 func oneEvent() []event.Event { return []event.Event{{Type: "T", Data: []byte(`{"a":1}`)}} }
@@ -103,19 +102,6 @@ func TestAppendMany_Body(t *testing.T) {
 		`{"query":{"items":[{"types":["T"],"tags":["x:1"]},{"tags":["y"]}]},"after":123}]}`
 	if body != want {
 		t.Errorf("got  %s\nwant %s", body, want)
-	}
-}
-
-// What the client encodes, the server's decoder reads.
-func TestEncoder_RoundTrip(t *testing.T) {
-	binary := eventtest.With(eventtest.Content, eventtest.Naming)
-	for _, want := range []event.Event{binary, {Stream: "s", Type: "T", ID: "i", IDChosen: true, Tags: []string{"é", "\u2028"}, Data: []byte(`{"a":"\u00e9"}`)}} {
-		var w encoder
-		w.event(&want, true)
-		got, err := event.DecodeNew(w.b)
-		if err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("got %+v, %v; want %+v", got, err, want)
-		}
 	}
 }
 

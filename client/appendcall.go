@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cairn/event"
+	"cairn/event/appendjson"
 )
 
 // appendCall is an append, either to one stream with options or to several streams with conditions.
@@ -97,19 +98,19 @@ func (e *encodingError) Unwrap() error { return e.error }
 
 // request encodes the append as a request of its own.
 func (a *appendCall) request() (*call, error) {
-	var w encoder
+	var w appendjson.Encoder
 	r := &call{method: http.MethodPost, target: "/v1/append", position: a.position, leader: true, write: true}
 	if a.options != nil && len(a.Settles) == 0 {
 		r.target, r.header = streamPath(a.stream)+"/events", a.options.header()
-		w.events(a.Events, false)
+		w.Events(a.Events, false)
 	} else {
-		w.request(a.toStreams())
+		w.Append(a.toStreams())
 		if a.Key != "" {
 			r.header = map[string]string{headerIdempotencyKey: a.Key}
 		}
 	}
-	r.body = w.b
-	return r, w.err
+	r.body = w.B
+	return r, w.Err
 }
 
 // header returns the options as the header of a request to append to one stream.
@@ -130,9 +131,9 @@ func (o *appendOptions) header() map[string]string {
 }
 
 // line writes the members of the append as a line on a shared connection.
-func (a *appendCall) line(w *encoder) {
-	w.members(a.toStreams())
-	w.member("idempotency_key", a.Key) // older nodes refuse the line, and then it becomes a request of its own
+func (a *appendCall) line(w *appendjson.Encoder) {
+	w.Members(a.toStreams())
+	w.Member("idempotency_key", a.Key) // older nodes refuse the line, and then it becomes a request of its own
 }
 
 // toStreams returns the append as one to several streams: its events name their stream.

@@ -17,6 +17,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"cairn/event"
+	"cairn/event/appendjson"
 )
 
 // streamSilence is how long a node may send nothing on an event stream before the client gives the
@@ -144,13 +145,13 @@ func (f *subscription) setTarget() error {
 		path = streamPath(filter.Stream) + "/events"
 	}
 	if (len(filter.Query.Items) > 1 || filter.Query.NamesStreams()) && reflect.DeepEqual(filter, event.Filter{Query: filter.Query}) {
-		var w encoder
-		w.raw(`{"query":`)
-		w.query(filter.Query)
-		w.raw("}")
+		var w appendjson.Encoder
+		w.Raw(`{"query":`)
+		w.Query(filter.Query)
+		w.Raw("}")
 		v.Set("follow", "true")
-		f.query, f.target = w.b, withQuery("/v1/query", v)
-		return w.err
+		f.query, f.target = w.B, withQuery("/v1/query", v)
+		return w.Err
 	}
 	if err := filterParameters(&filter, v); err != nil {
 		return err

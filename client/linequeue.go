@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cairn/event"
+	"cairn/event/appendjson"
 )
 
 // lineQueue holds the unanswered lines of an AppendStream, the oldest first. One goroutine adds
@@ -71,7 +72,7 @@ func newLineQueue(o *PipelineOptions) *lineQueue {
 // feed adds lines until there are no more, or the queue is stopped.
 func (q *lineQueue) feed(lines iter.Seq[event.Append]) {
 	for a := range lines {
-		w := encoder{marksErased: q.keepErased}
+		w := appendjson.Encoder{MarksErased: q.keepErased}
 		var line queuedLine
 		if q.complete != nil {
 			a.Events = q.complete(&a)
@@ -85,11 +86,11 @@ func (q *lineQueue) feed(lines iter.Seq[event.Append]) {
 				line.others = append(line.others, stream)
 			}
 		}
-		w.raw("{")
-		w.members(&a)
-		w.member("idempotency_key", a.Key)
-		w.raw("}\n")
-		line.b, line.err = w.b, w.err
+		w.Raw("{")
+		w.Members(&a)
+		w.Member("idempotency_key", a.Key)
+		w.Raw("}\n")
+		line.b, line.err = w.B, w.Err
 		if !q.push(line) {
 			break
 		}

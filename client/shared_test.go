@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cairn/event"
+	"cairn/event/appendjson"
 	"cairn/httpapi/memserver"
 )
 
@@ -346,7 +347,7 @@ func TestShared_UnsentLines(t *testing.T) {
 	s.usable.Store(true)
 	var last *sharedLine
 	for lines := 0; ; lines++ {
-		l := &sharedLine{done: make(chan struct{}, 1), encoder: encoder{b: make([]byte, sharedBytes)}}
+		l := &sharedLine{done: make(chan struct{}, 1), encoder: appendjson.Encoder{B: make([]byte, sharedBytes)}}
 		if !s.send(l) {
 			break
 		}

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"cairn/event/appendjson"
 )
 
 // sharedConn is one endless request to a node. Each of its lines is an append with a number, and the
@@ -41,8 +43,8 @@ type sharedConn struct {
 // sharedLine is the append of one caller. While it is in flight, the connection owns the fields after
 // done, until it sends to done. Otherwise the caller owns everything.
 type sharedLine struct {
-	encoder
-	done chan struct{}
+	encoder appendjson.Encoder
+	done    chan struct{}
 
 	number uint64
 	begin  uint64 // how many bytes come before the line on the connection
@@ -64,7 +66,7 @@ func (s *sharedConn) isOver() bool {
 var errNotShared = errors.New("the connection accepts no more appends")
 
 // append sends the members of an append, which write writes, and waits for the answer.
-func (s *sharedConn) append(ctx context.Context, write func(*encoder)) (Result, error) {
+func (s *sharedConn) append(ctx context.Context, write func(*appendjson.Encoder)) (Result, error) {
 	if ctx.Err() != nil {
 		return Result{}, &notSentError{context.Cause(ctx)}
 	}
@@ -72,10 +74,10 @@ func (s *sharedConn) append(ctx context.Context, write func(*encoder)) (Result, 
 	if !again {
 		l = &sharedLine{done: make(chan struct{}, 1)}
 	}
-	l.encoder = encoder{b: l.b[:0]}
+	l.encoder = appendjson.Encoder{B: l.encoder.B[:0]}
 	write(&l.encoder)
 	// An append that can't be encoded gets its error as a request of its own.
-	if l.encoder.err != nil || len(l.b) > sharedBytes || !s.send(l) {
+	if l.encoder.Err != nil || len(l.encoder.B) > sharedBytes || !s.send(l) {
 		return Result{}, errNotShared
 	}
 	select {
@@ -108,7 +110,7 @@ func (s *sharedConn) send(l *sharedLine) bool {
 	}
 	// The number comes first, so that the server finds it even if the rest of the line is wrong.
 	s.out = strconv.AppendUint(append(s.out, `{"request":`...), l.number, 10)
-	s.out = append(append(append(s.out, ','), l.b...), "}\n"...)
+	s.out = append(append(append(s.out, ','), l.encoder.B...), "}\n"...)
 	s.inFlight = append(s.inFlight, l)
 	if s.open++; s.open == 1 {
 		s.timer.Reset(s.c.cfg.AttemptTimeout)

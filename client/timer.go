@@ -10,6 +10,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/event/appendjson"
 )
 
 // AppendAt has an append wait until a time. Until then it is a timer. When the time has come, the cluster
@@ -36,9 +37,9 @@ func (c *Client) setTimer(ctx context.Context, member, when string, a event.Appe
 	if key == "" {
 		key = event.NewID()
 	}
-	var w encoder
-	w.request(&a)
-	body := fmt.Appendf(w.b[:len(w.b)-1], `,%q:%q}`, member, when)
+	var w appendjson.Encoder
+	w.Append(&a)
+	body := fmt.Appendf(w.B[:len(w.B)-1], `,%q:%q}`, member, when)
 	r := change(http.MethodPost, withQuery("/v1/append", c.cfg.readAs(nil, false)), nil)
 	r.body, r.header = body, map[string]string{headerIdempotencyKey: key}
 	for i := range a.Conditions {

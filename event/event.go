@@ -29,7 +29,7 @@ import (
 //
 // Tests in event, log, client and httpapi fail until the field passes through each of them. A field
 // that is not such a text, or that clients don't send, is also in event/json.go and
-// client/eventform.go, and in event/rules.go, event/same.go and client/encode.go if clients send
+// client/eventform.go, and in event/rules.go, event/same.go and event/appendjson if clients send
 // it. Its kind is in event/eventtest/fields.go.
 
 // Event is one immutable fact. Position, Version, Time, AppendSize and AppendPlace are zero until

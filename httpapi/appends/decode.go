@@ -3,11 +3,11 @@ package appends
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
+	"cairn/event/appendjson"
 	"cairn/event/cloudevent"
 	"cairn/httpapi/request"
 )
@@ -39,19 +39,19 @@ func decodeEvents(body []byte, lines bool) ([]event.Event, error) {
 	if err := request.CheckDepth(body); err != nil {
 		return nil, err
 	}
-	switch first := bytes.TrimLeft(body, request.JSONSpace); {
+	switch first := bytes.TrimLeft(body, appendjson.Space); {
 	case len(first) > 0 && first[0] == '{':
 		return only(event.DecodeNew(body))
 	case len(first) > 0 && first[0] == '[':
-		return request.DecodeArray("events", body, event.MaxAppendEvents, event.DecodeNew)
+		return appendjson.DecodeArray("events", body, event.MaxAppendEvents, event.DecodeNew)
 	}
 	return nil, &event.InvalidError{Field: "body", Reason: "must be an event or an array of events"}
 }
 
 func decodeEventLines(body []byte) ([]event.Event, error) {
-	events := request.List[event.Event]{Field: "events", Most: event.MaxAppendEvents, Decode: event.DecodeNew}
+	events := appendjson.List[event.Event]{Field: "events", Most: event.MaxAppendEvents, Decode: event.DecodeNew}
 	for line := range bytes.SplitSeq(body, []byte{'\n'}) {
-		if line = bytes.Trim(line, request.JSONSpace); len(line) == 0 {
+		if line = bytes.Trim(line, appendjson.Space); len(line) == 0 {
 			continue
 		}
 		if err := events.Add(line); err != nil {
@@ -71,7 +71,7 @@ func decodeLine(line []byte) (a event.Append, named []byte, key *string, err err
 	takeRequest := func(name string, raw []byte) error {
 		switch {
 		case named != nil:
-			return errTwice(name)
+			return appendjson.Twice(name)
 		case len(raw) > request.MaxRequest:
 			return &event.TooLargeError{Field: name, Size: len(raw), Limit: request.MaxRequest}
 		case !isNumber(raw) && (raw[0] != '"' || !jsontext.Value(raw).IsValid()):
@@ -87,7 +87,7 @@ func decodeLine(line []byte) (a event.Append, named []byte, key *string, err err
 		case name != keyMember:
 			return &event.InvalidError{Field: "body", Reason: fmt.Sprintf("%q is not a known member; they are events, conditions, settles, request and %s", request.Clip(name), keyMember)}
 		case key != nil:
-			return errTwice(name)
+			return appendjson.Twice(name)
 		}
 		text, err := jsontext.AppendUnquote(nil, raw)
 		if err != nil {
@@ -98,7 +98,7 @@ func decodeLine(line []byte) (a event.Append, named []byte, key *string, err err
 		return nil
 	})
 	if err != nil && named == nil {
-		_ = request.EachMember(line, func(name string, raw []byte) error {
+		_ = appendjson.EachMember(line, func(name string, raw []byte) error {
 			if name == "request" {
 				return takeRequest(name, raw)
 			}
@@ -120,78 +120,10 @@ func isNumber(raw []byte) bool {
 
 // decodeMembers decodes an append. It calls other with members that not every append may have.
 func decodeMembers(body []byte, other func(name string, raw []byte) error) (event.Append, error) {
-	var a event.Append
 	if err := request.CheckDepth(body); err != nil {
-		return a, err
+		return event.Append{}, err
 	}
-	var seen [3]bool
-	err := request.EachMember(body, func(name string, raw []byte) (err error) {
-		i := slices.Index([]string{"events", "conditions", "settles"}, name)
-		switch {
-		case i < 0:
-			return other(name, raw)
-		case seen[i]:
-			return errTwice(name)
-		}
-		seen[i] = true
-		switch name {
-		case "events":
-			a.Events, err = request.DecodeArray(name, raw, event.MaxAppendEvents, event.DecodeNew)
-		case "conditions":
-			a.Conditions, err = request.DecodeArray(name, raw, event.MaxConditions, decodeCondition)
-		case "settles":
-			a.Settles, err = request.DecodeArray(name, raw, event.MaxSettles, event.DecodeSettlement)
-		}
-		return err
-	})
-	return a, err
-}
-
-func errTwice(name string) error { return &event.InvalidError{Field: name, Reason: "is there twice"} }
-
-// decodeCondition decodes a condition, which has one of three forms.
-func decodeCondition(raw []byte) (event.Condition, error) {
-	var c event.Condition
-	var exists bool
-	var has struct{ stream, version, exists, query, after bool }
-	err := event.DecodeObject(raw, func(name string, d *event.Decoder) (err error) {
-		switch name {
-		case "stream":
-			has.stream = true
-			return d.Text(&c.Stream)
-		case "version":
-			has.version = true
-			return d.Place(&c.Version, &c.Log)
-		case "exists":
-			has.exists = true
-			return d.Bool(&exists)
-		case "query":
-			has.query = true
-			c.Query, err = request.DecodeQuery(d)
-			return err
-		case "after":
-			has.after = true
-			return d.Place(&c.After, &c.Log)
-		}
-		return event.ErrUnknownMember
-	})
-	if err != nil {
-		return c, err
-	}
-	switch {
-	case has.stream && has.version && !has.exists && !has.query && !has.after:
-		c.Kind = event.StreamAtVersion
-	case has.stream && has.exists && !has.version && !has.query && !has.after:
-		c.Kind = event.StreamMissing
-		if exists {
-			c.Kind = event.StreamExists
-		}
-	case has.query && !has.stream && !has.version && !has.exists:
-		c.Kind = event.NoMatch
-	default:
-		return c, &event.InvalidError{Field: "body", Reason: "must be stream and version, or stream and exists, or query and after"}
-	}
-	return c, nil
+	return appendjson.Decode(body, other)
 }
 
 // decodeBatch decodes CloudEvents in batched mode.
@@ -199,5 +131,5 @@ func decodeBatch(body []byte) ([]event.Event, error) {
 	if err := request.CheckDepth(body); err != nil {
 		return nil, err
 	}
-	return request.DecodeArray("events", body, event.MaxAppendEvents, cloudevent.Decode)
+	return appendjson.DecodeArray("events", body, event.MaxAppendEvents, cloudevent.Decode)
 }

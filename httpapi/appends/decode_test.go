@@ -10,6 +10,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
+	"cairn/event/appendjson"
 	"cairn/httpapi/request"
 )
 
@@ -50,7 +51,7 @@ func FuzzDecodeEvents(f *testing.F) {
 		}
 		n := 0
 		for _, line := range bytes.Split(body, []byte("\n")) {
-			if line = bytes.Trim(line, request.JSONSpace); len(line) > 0 {
+			if line = bytes.Trim(line, appendjson.Space); len(line) > 0 {
 				n++
 				if !strict(line) {
 					t.Fatalf("accepted a line that is not strict JSON: %q", line)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cairn/event/appendjson"
 	"cairn/httpapi/request"
 )
 
@@ -53,7 +54,7 @@ func (l *lineReader) next() ([]byte, error) {
 	for {
 		rest := l.buf.B[l.start:]
 		if end := bytes.IndexByte(rest[l.scanned:], '\n'); end >= 0 {
-			line := bytes.Trim(rest[:l.scanned+end], request.JSONSpace)
+			line := bytes.Trim(rest[:l.scanned+end], appendjson.Space)
 			l.start += l.scanned + end + 1
 			l.scanned = 0
 			l.ended()
@@ -86,7 +87,7 @@ func (l *lineReader) ready() bool {
 // last returns the text behind the last line end when nothing more can be read.
 func (l *lineReader) last(rest []byte) ([]byte, error) {
 	l.start, l.scanned = len(l.buf.B), 0
-	line := bytes.Trim(rest, request.JSONSpace)
+	line := bytes.Trim(rest, appendjson.Space)
 	if l.err != io.EOF && l.stopped.Load() {
 		return nil, request.ErrStopped
 	}

@@ -11,6 +11,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/event/appendjson"
 	"cairn/fsm/group"
 	"cairn/httpapi/request"
 	"cairn/internal/access"
@@ -32,7 +33,7 @@ func (s *Service) settleWork(x *request.Exchange, name string) error {
 		case "results":
 			raw, err := d.Raw()
 			if err == nil {
-				given, fault = request.DecodeArray(member, raw, maxWork, decodeResult)
+				given, fault = appendjson.DecodeArray(member, raw, maxWork, decodeResult)
 			}
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cairn/event"
+	"cairn/event/appendjson"
 	"cairn/httpapi/request"
 )
 
@@ -80,7 +81,7 @@ func decodeQuestion(body []byte) (question, error) {
 		switch name {
 		case "query":
 			given = true
-			q.query, err = request.DecodeQuery(d)
+			q.query, err = appendjson.DecodeQuery(d)
 			return err
 		case "after":
 			return d.Place(&q.after.N, &q.after.Log)

@@ -14,6 +14,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/event/appendjson"
 	"cairn/fsm"
 	"cairn/fsm/dispatch"
 	"cairn/httpapi/request"
@@ -94,7 +95,7 @@ func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []reques
 			if err != nil {
 				return err
 			}
-			return request.EachElement("positions", raw, func(raw []byte) error {
+			return appendjson.EachElement("positions", raw, func(raw []byte) error {
 				at, ok := request.ParsePosition(strings.Trim(string(raw), `"`), log)
 				if isText := raw[0] == '"'; !ok || at.N == 0 || isText != bytes.Contains(raw, []byte{'@'}) {
 					return &event.InvalidError{Field: "positions", Reason: "must be whole numbers from 1, or texts such as \"7@<log id>\""}

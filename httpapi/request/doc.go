@@ -11,7 +11,7 @@
 //	route.go, routeparams.go, router.go          a route with its description, and how a request finds it
 //	exchange*.go, forwarded.go, eventsource.go   one request from its beginning to its end
 //	params.go, body*.go, etag.go, limit.go       what it asks for
-//	decode*.go, idempotencykey.go                parts of bodies that several resources take
+//	idempotencykey.go                            the key by which a retry is recognised
 //	position.go, readconsistency.go              positions of other logs, and how recent a response is
 //	access*.go, rules.go                         who calls, and requests that end with their token
 //	problem*.go, panic.go                        errors as clients get them, with their codes

@@ -1,4 +1,4 @@
-package request
+package appendjson
 
 import (
 	"bytes"
@@ -18,7 +18,7 @@ func FuzzValueEnd(f *testing.F) {
 		if !jsontext.Value(bytes.Clone(value)).IsValid() || len(behind) == 0 || !strings.ContainsRune(",]} \n", rune(behind[0])) {
 			return
 		}
-		value = bytes.Trim(value, JSONSpace)
+		value = bytes.Trim(value, Space)
 		if got := valueEnd(append(bytes.Clone(value), behind...), 0); got != len(value) {
 			t.Fatalf("%q ends at %d, not %d", value, got, len(value))
 		}

@@ -1,4 +1,4 @@
-package request
+package appendjson
 
 import (
 	"bytes"
@@ -13,7 +13,8 @@ import (
 // strict decoder of package event then reads each value. Between values they accept exactly what JSON
 // allows there, so that the whole is checked strictly.
 
-const JSONSpace = " \t\r\n"
+// Space has the characters that JSON allows between values.
+const Space = " \t\r\n"
 
 // EachElement calls each with every element of the JSON array b, as text.
 func EachElement(field string, b []byte, each func(raw []byte) error) error {

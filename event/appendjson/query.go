@@ -1,10 +1,36 @@
-package request
+package appendjson
 
 import (
 	"errors"
 
 	"cairn/event"
 )
+
+// Query appends a query.
+func (w *Encoder) Query(q event.Query) {
+	w.Raw(`{"items":`)
+	list(w, q.Items, func(item *event.QueryItem) {
+		w.Raw("{")
+		if len(item.Types) > 0 {
+			w.Raw(`"types":`)
+			w.texts(item.Types)
+		}
+		if len(item.Tags) > 0 {
+			if len(item.Types) > 0 {
+				w.Raw(",")
+			}
+			w.Raw(`"tags":`)
+			w.texts(item.Tags)
+		}
+		w.Raw("}")
+	})
+	w.Member("category", q.Category)
+	if q.Streams != nil { // the cluster refuses an empty list, which may be a mistake
+		w.Raw(`,"streams":`)
+		w.texts(q.Streams)
+	}
+	w.Raw("}")
+}
 
 // DecodeQuery decodes a query. It stops when there are too many terms, because they take many times
 // the memory of their JSON.
