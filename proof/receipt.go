@@ -20,7 +20,7 @@ import (
 
 // Receipt proves one event without a server. It holds the event's record, a signed head of the
 // tree, and the inclusion proof between them. Its format is C2SP's tlog-proof, with the record as
-// extra data. A node makes receipts in httpapi/receipt.go.
+// extra data. A node makes receipts in httpapi/proofs/receipt.go.
 type Receipt struct {
 	Position uint64
 	Record   api.Record
