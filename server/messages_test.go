@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -9,15 +10,12 @@ import (
 	"testing"
 )
 
-// Whoever reads a warning or an error in a node's log finds it in docs/messages.md.
+// Each warning and error of the code says what to do: it is in hints, or its call gives a hint.
 func TestMessages(t *testing.T) {
-	page, err := os.ReadFile("../docs/messages.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	// Most stand in the call. Others are chosen before it: they are assigned to text, given to warn,
 	// or have their level beside them.
-	said := regexp.MustCompile(`(?:(?:[lL]ogger|log)\.(?:Warn|Error)\(|\.Log\(ctx, level, |\btext :?= |\.warn\(.*, )"([^"]+)"|"([^"]+)", slog\.Level(?:Warn|Error)`)
+	said := regexp.MustCompile(`(?:(?:[lL]ogger|log)\.(?:Warn|Error)\(|\.Log\(ctx, level, )"([^"]+)"|(?:\btext :?= |\.warn\(.*, )"([^"]{2,})"|"([^"]+)", slog\.Level(?:Warn|Error)`)
+	chosenHasHint := regexp.MustCompile(`\.(?:Warn|Error|Log)\(.*\b(?:text|message), .*"hint"`)
 	unknown, messages := regexp.MustCompile(`[lL]ogger\.(?:Warn|Error)\((?:[^"t]|t[^e])`), 0
 	for _, dir := range []string{"cluster", "fsm", "httpapi", "internal", "log", "server", "snapshot"} {
 		err := filepath.WalkDir(filepath.Join("..", dir), func(path string, _ fs.DirEntry, err error) error {
@@ -26,8 +24,11 @@ func TestMessages(t *testing.T) {
 			}
 			source, err := os.ReadFile(path)
 			for _, m := range said.FindAllSubmatch(source, -1) {
-				if text := string(m[1]) + string(m[2]); !strings.Contains(string(page), text) {
-					t.Errorf("%s: %q is not in docs/messages.md", path, text)
+				_, call, _ := bytes.Cut(source, m[0])
+				call, _, _ = bytes.Cut(call, []byte(")\n"))
+				own := m[1] != nil && bytes.Contains(call, []byte(`"hint"`)) || m[1] == nil && chosenHasHint.Match(source)
+				if text := string(m[1]) + string(m[2]) + string(m[3]); !own && hints[text] == "" {
+					t.Errorf("%s: %q does not say what to do: add it to server/hints.go", path, text)
 				}
 				messages++
 			}
@@ -42,5 +43,22 @@ func TestMessages(t *testing.T) {
 	}
 	if messages < 50 {
 		t.Errorf("only %d messages were found", messages)
+	}
+}
+
+func TestMessages_HaveOneHint(t *testing.T) {
+	for _, format := range []string{"text", "json"} {
+		var out bytes.Buffer
+		logger := newLogger(&Config{LogFormat: format}, &out).With("component", "test")
+		logger.Info("segment is damaged")
+		logger.Error("segment is damaged")
+		logger.Warn("segment not packed", "hint", "its own", "segment", 7)
+		logger.Warn("said by a library")
+		lines := strings.Split(out.String(), "\n")
+		for i, want := range []string{"", "replace the disk", "its own", ofLibrary} {
+			if strings.Count(lines[i], "hint") != min(1, len(want)) || !strings.Contains(lines[i], want) {
+				t.Errorf("got %s, want the hint %q", lines[i], want)
+			}
+		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 func TestRepeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
-		logger := newLogger(&Config{LogFormat: "text"}, &out)
+		logger := slog.New(newRepeats(newHandler(&Config{LogFormat: "text"}, &out)))
 		lines := func(want ...string) {
 			t.Helper()
 			got := strings.Split(strings.TrimSpace(out.String()), "\n")
@@ -61,7 +61,7 @@ func TestRepeats(t *testing.T) {
 func TestRepeats_Lasting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
-		logger := newLogger(&Config{LogFormat: "text"}, &out)
+		logger := slog.New(newRepeats(newHandler(&Config{LogFormat: "text"}, &out)))
 		for range 24 * 60 * 6 {
 			logger.Warn("away")
 			time.Sleep(10 * time.Second)
@@ -81,7 +81,7 @@ func TestRepeats_Lasting(t *testing.T) {
 // Who looks at everything sees the repeated ones too.
 func TestRepeats_Debug(t *testing.T) {
 	var out bytes.Buffer
-	logger := newLogger(&Config{LogFormat: "text", LogLevel: slog.LevelDebug}, &out)
+	logger := slog.New(newRepeats(newHandler(&Config{LogFormat: "text", LogLevel: slog.LevelDebug}, &out)))
 	for range 3 {
 		logger.Warn("away")
 	}

@@ -19,7 +19,7 @@ import (
 func serve(ctx context.Context, c *Config, stderr io.Writer) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	lines := newRepeats(newHandler(c, stderr))
+	lines := newRepeats(hinting{newHandler(c, stderr)})
 	logger := slog.New(lines)
 	var terminated atomic.Bool
 	defer onSignal(logger, func(s os.Signal) {
@@ -83,7 +83,9 @@ func onSignal(logger *slog.Logger, stop func(os.Signal)) (release func()) {
 	}
 }
 
-func newLogger(c *Config, w io.Writer) *slog.Logger { return slog.New(newRepeats(newHandler(c, w))) }
+func newLogger(c *Config, w io.Writer) *slog.Logger {
+	return slog.New(newRepeats(hinting{newHandler(c, w)}))
+}
 
 func newHandler(c *Config, w io.Writer) slog.Handler {
 	options := &slog.HandlerOptions{Level: c.LogLevel}
