@@ -1,4 +1,4 @@
-# Three nodes on one machine, to try Cairn or for tests: docs/containers.md.
+# Three nodes on one machine, to try Cairn or for tests: deploy/README.md.
 x-node: &node
   image: cairn
   pull_policy: never # it is in no registry: cairn-1 builds it

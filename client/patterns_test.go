@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"bytes"
 	"context"
 	"database/sql"
 	"encoding/json"
@@ -269,6 +270,12 @@ func TestPatterns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	forgetting, err := os.ReadFile("../examples/readmodel/README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, forgetting, _ = bytes.Cut(forgetting, []byte("\n## Forget what was erased\n"))
+	text = append(text, forgetting...)
 	blocks := 0
 	for i, part := range strings.Split(string(text), "```go\n") {
 		if i == 0 {
@@ -279,26 +286,21 @@ func TestPatterns(t *testing.T) {
 			t.Errorf("this code of docs/patterns.md is not compiled:\n%s", code)
 		}
 	}
-	if blocks < 5 {
+	if blocks < 6 {
 		t.Errorf("%d pieces of code were found in docs/patterns.md", blocks)
 	}
-	// The tests of the other clients run the code on their own pages, and have the rest.
-	for language, files := range map[string][]string{
-		"python": {"../clients/python/README.md", "../clients/python/tests/test_patterns.py"},
-		"ts":     {"../clients/typescript/README.md", "../clients/typescript/test/patterns.test.ts"},
+	// The tests of the other clients run the code of the manual from the page itself, and have the rest.
+	for language, file := range map[string]string{
+		"python": "../clients/python/tests/test_patterns.py",
+		"ts":     "../clients/typescript/test/patterns.test.ts",
 	} {
-		var tested []byte
-		for _, file := range files {
-			content, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			tested = append(tested, content...)
+		tested, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
 		}
-		for _, part := range strings.Split(string(text), "```"+language+"\n")[1:] {
-			if code, _, _ := strings.Cut(part, "```"); !strings.Contains(string(tested), code) {
-				t.Errorf("this code of docs/patterns.md is not in %s:\n%s", files, code)
-			}
+		_, code, _ := strings.Cut(string(forgetting), "```"+language+"\n")
+		if code, _, found := strings.Cut(code, "```"); !found || !strings.Contains(string(tested), code) {
+			t.Errorf("this code of examples/readmodel/README.md is not in %s:\n%s", file, code)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-# Three nodes on Kubernetes: docs/containers.md. Create the secret first:
+# Three nodes on Kubernetes: deploy/README.md. Create the secret first:
 #   kubectl create secret generic cairn --from-literal=secret="$(head -c 32 /dev/urandom | base64)"
 
 # For clients: any node that is ready.

@@ -1,5 +1,5 @@
 # Posts the events of the group shop to another system, beside the nodes of kubernetes.yaml:
-# docs/patterns.md. Create the secret that signs, and the group:
+# docs/import.md. Create the secret that signs, and the group:
 #   kubectl create secret generic cairn-push-shop --from-literal=secret="whsec_$(head -c 32 /dev/urandom | base64)"
 #   kubectl exec cairn-0 -- /cairn group put shop --category order
 apiVersion: apps/v1

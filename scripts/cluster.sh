@@ -77,7 +77,7 @@ build() {
     [ -n "$newer" ] || return 0
   fi
   command -v go >/dev/null 2>&1 || fail "Go is not installed; it is needed to build bin/cairn-node (https://go.dev/dl)"
-  say "building bin/cairn-node and bin/cairn"
+  say "building bin/cairn-node and bin/cairn; the first time this takes some minutes"
   (
     # Before || errexit is off: each step must say that it failed.
     cd "$repo" || exit

@@ -131,7 +131,7 @@ say "one lost its volume, and has everything again"
 compose down -v
 
 # A node alone, as the page has it.
-alone=$(eval "$(sed -n 's/^docker run --rm/docker run -d/p' "$repo/docs/containers.md")")
+alone=$(eval "$(sed -n 's/^docker run --rm/docker run -d/p' "$repo/deploy/README.md")")
 healthy "$alone"
 curl -fsS http://127.0.0.1:7070/readyz >/dev/null
 docker rm -fv "$alone" >/dev/null

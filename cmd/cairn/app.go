@@ -60,7 +60,10 @@ func (a *app) newRoot() *cobra.Command {
 
 On a terminal it prints tables, in a pipe NDJSON: one JSON document per line. It exits
 with 0, 1 for an error, 2 for wrong usage, and 3 if an append was refused because of
-events in the log.`,
+events in the log.
+
+The commands below stream, log and node also work alone: 'cairn import' is the same as
+'cairn log import'.`,
 		Example: `  cairn dev                # start a cluster on this machine
   cairn append account-42 --type FundsDeposited --data '{"amount":100}'
   cairn read account-42
@@ -80,29 +83,7 @@ events in the log.`,
 	settings(flags, "context", "ca", "token-file", "token", "output")
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return a.checkFlags(cmd) }
 	root.SetFlagErrorFunc(badFlag)
-	for _, g := range []struct {
-		title    string
-		commands []*cobra.Command
-	}{
-		{"Write and read events:", []*cobra.Command{a.newAppend(), a.newRead(), a.newFind(), a.newTail(), a.newStreams(), a.newTrace(), a.newTimer(),
-			a.newImport(), a.newExport(), a.newErase(), a.newDelete(), a.newExpire()}},
-		{"Share work:", []*cobra.Command{a.newGroup(), a.newWork(), a.newProcess(), a.newMCP(), a.newResume()}},
-		{"Read states, define projections and schemas:", []*cobra.Command{a.newState(), a.newDiff(), a.newWhy(),
-			a.newProjection(), a.newSchema(), a.newSQL(), a.newMirror()}},
-		{"Start a cluster:", []*cobra.Command{a.newDev(), a.newServe(), a.newCert()}},
-		{"Look after a running cluster:", []*cobra.Command{a.newUI(), a.newCluster(), a.newToken(), a.newContext(), a.newBackup(), a.newBench()}},
-		{"Work on backups and the files of stopped nodes:", []*cobra.Command{a.newRestore(), a.newCheck(), a.newRepair(),
-			a.newRebuild(), a.newRecover(), a.newDump()}},
-		{"Prove that events are unchanged:", []*cobra.Command{a.newVerify(), a.newReceipt()}},
-		{"Help:", []*cobra.Command{a.newMan()}},
-	} {
-		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
-		for _, cmd := range g.commands {
-			cmd.GroupID = g.title
-			cmd.Flags().SortFlags = false
-			root.AddCommand(cmd)
-		}
-	}
+	a.addCommands(root)
 	root.SetHelpCommandGroupID("Help:")
 	root.InitDefaultHelpCmd()
 	if help, _, err := root.Find([]string{"help"}); err == nil {

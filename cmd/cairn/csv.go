@@ -9,8 +9,8 @@ import (
 
 // tabular are the commands that also write their table as CSV.
 var tabular = []string{
-	"cairn sql", "cairn streams", "cairn projection rows", "cairn projection list", "cairn group list", "cairn group parked", "cairn schema list",
-	"cairn timer list", "cairn token list", "cairn context list",
+	"cairn sql", "cairn streams", "cairn stream list", "cairn projection rows", "cairn projection list", "cairn group list", "cairn group parked", "cairn schema list",
+	"cairn timer list", "cairn token list", "cairn context list", "cairn cluster context list",
 }
 
 // asCSV has a table write CSV. Its titles are in the first line, also if there are no rows.

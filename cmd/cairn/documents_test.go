@@ -38,7 +38,7 @@ func TestDocuments_NameWhatExists(t *testing.T) {
 	})
 	routes := readRoutes(t)
 	found := 0
-	for _, file := range append(files, "../../README.md", "../../ARCHITECTURE.md") {
+	for _, file := range append(files, "../../README.md", "../../ARCHITECTURE.md", "../../deploy/README.md", "../../examples/cloudevents/README.md") {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -136,54 +136,5 @@ func readRoutes(t *testing.T) func(method, path string) bool {
 			}
 		}
 		return false
-	}
-}
-
-// Links between the documents lead to a file, and to a heading that is there.
-func TestDocuments_Links(t *testing.T) {
-	link := regexp.MustCompile(`\]\(([^):#]*)(?:#([^)]*))?\)`)
-	heading := regexp.MustCompile(`(?m)^#+ (.*)$`)
-	dropped := regexp.MustCompile(`[^\p{L}\p{N} _-]`)
-	var files []string
-	for _, pattern := range []string{"*.md", "*/*.md", "examples/*/*.md"} {
-		found, err := filepath.Glob("../../" + pattern)
-		if err != nil {
-			t.Fatal(err)
-		}
-		files = append(files, found...)
-	}
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		dir := filepath.Dir(file)
-		if strings.HasSuffix(file, "packaging/archive.md") { // the README of an archive, above its docs/
-			dir = filepath.Dir(dir)
-		}
-		for _, m := range link.FindAllStringSubmatch(string(text), -1) {
-			to := file
-			if m[1] != "" {
-				to = filepath.Join(dir, m[1])
-			}
-			if _, err := os.Stat(to); err != nil {
-				t.Errorf("%s: %v", file, err)
-				continue
-			}
-			if m[2] == "" {
-				continue
-			}
-			target, err := os.ReadFile(to)
-			if err != nil {
-				t.Fatal(err)
-			}
-			there := false
-			for _, h := range heading.FindAllStringSubmatch(string(target), -1) {
-				there = there || strings.ReplaceAll(dropped.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-") == m[2]
-			}
-			if !there {
-				t.Errorf("%s: %s has no heading #%s", file, to, m[2])
-			}
-		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"context"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -21,7 +22,7 @@ import (
 var version = "devel"
 
 func main() {
-	if len(os.Args) > 1 && os.Args[1] == "serve" {
+	if line := strings.Join(os.Args[1:], " ") + " "; strings.HasPrefix(line, "serve ") || strings.HasPrefix(line, "node serve ") {
 		server.CoarsenTimers()
 	}
 	snapshot.KeepPrivate()

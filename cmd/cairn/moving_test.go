@@ -1,14 +1,12 @@
 package main
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 )
 
-// movedLines are lines as other systems' tools write them, by the beginning of the command in docs/moving.md
-// that writes them.
+// movedLines are lines as other systems' tools write them, by the beginning of the command that writes them.
 var movedLines = []struct{ tool, lines, want string }{
 	{"psql", `{"id":17,"total":12.50,"placed":"2023-11-03T10:00:00+00:00"}`,
 		`{"type":"OrderPlaced","stream":"order-17","id":"17","data":{"id":17,"total":12.50,"placed":"2023-11-03T10:00:00+00:00"}}`},
@@ -22,15 +20,12 @@ var movedLines = []struct{ tool, lines, want string }{
 		`{"type":"Paid","stream":"order-17","id":"e1","data":{"a":"1"}}`},
 }
 
-// The page about moving has the right flags for the lines of each tool.
+// The pages about moving have the right flags for the lines of each tool.
 func TestMoving(t *testing.T) {
-	page, err := os.ReadFile("../../docs/moving.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := readText(t, "../../docs/import.md") + readText(t, "../../examples/kurrentdb/README.md")
 	command := regexp.MustCompile(`(?s)\n\x60\x60\x60sh\n(\w+)[^\x60]*?\| ?\n? *cairn import ([^\n]*)\n`)
 	flags := map[string][]string{}
-	for _, m := range command.FindAllStringSubmatch(string(page), -1) {
+	for _, m := range command.FindAllStringSubmatch(page, -1) {
 		for _, arg := range regexp.MustCompile(`'[^']*'|\S+`).FindAllString(m[2], -1) {
 			flags[m[1]] = append(flags[m[1]], strings.Trim(arg, "'"))
 		}

@@ -15,26 +15,26 @@ import (
 	"cairn/server"
 )
 
-var writeReference = flag.Bool("write-reference", false, "write docs/reference.md anew")
+var writeReference = flag.Bool("write-reference", false, "write the generated pages of docs/ anew")
 
-// docs/reference.md has every flag and command there is: `make generate`
-// writes it.
-func TestReference(t *testing.T) {
-	const file = "../../docs/reference.md"
-	want := reference()
+// docs/reference.md has every flag and command there is, and the limits: `make generate` writes it.
+func TestReference(t *testing.T) { checkGenerated(t, "../../docs/reference.md", reference(t)) }
+
+// checkGenerated compares a page with what it should be. With -write-reference it writes the page first.
+func checkGenerated(t *testing.T, file, want string) {
 	if *writeReference {
 		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got, err := os.ReadFile(file); err != nil || string(got) != want {
-		t.Errorf("%s is not what the programs say (%v): make generate", file, err)
+	if readText(t, file) != want {
+		t.Errorf("%s is not what its source says: make generate", file)
 	}
 }
 
-func reference() string {
+func reference(t *testing.T) string {
 	var b strings.Builder
-	b.WriteString("# Flags and variables\n\nGenerated from the programs. `--help` of a command has examples.\n\n" +
+	b.WriteString("# Commands, flags and limits\n\nGenerated from the programs. `--help` of a command has examples.\n\n" +
 		"## A node\n\n`cairn-node` and `cairn serve` are the same command. " +
 		"In the config file a setting is written as `advertise_http: …`.\n\n" +
 		"| flag | variable | |\n|---|---|---|\n")
@@ -61,6 +61,10 @@ func reference() string {
 		case c.HasSubCommands():
 			fmt.Fprintf(&b, "\n### `%s`\n\n", c.CommandPath())
 			for _, sub := range c.Commands() {
+				if short := sub.Annotations[shortName]; short != "" {
+					fmt.Fprintf(&b, "- `%s` %s: see `cairn %s`\n", sub.Name(), sub.Short, short)
+					continue
+				}
 				fmt.Fprintf(&b, "- `%s` %s\n", strings.TrimPrefix(useOf(sub), c.CommandPath()+" "), sub.Short)
 				writeFlags(&b, sub, shared, "  ")
 			}
@@ -76,6 +80,7 @@ func reference() string {
 		}
 	}
 	b.WriteString("\n### `cairn completion`\n\nPrint the completion script for bash, fish, powershell or zsh.\n")
+	writeLimits(t, &b)
 	return b.String()
 }
 
@@ -126,7 +131,7 @@ var values = map[string]string{
 func sharedFlags(root *cobra.Command) map[string]described {
 	count, shared := map[described]int{}, map[string]described{}
 	eachCommand(root, func(c *cobra.Command) {
-		if c == root || c.HasSubCommands() || c.Name() == "serve" {
+		if c == root || c.HasSubCommands() || c.Name() == "serve" || c.Annotations[shortName] != "" || c.Parent().Annotations[shortName] != "" {
 			return
 		}
 		for _, f := range flagsOf(c.LocalFlags()) {

@@ -14,7 +14,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// The tests speak HTTP by hand, from api.md alone: a fault of the Go client
+// The tests speak HTTP by hand, from openapi.json alone: a fault of the Go client
 // must not hide one of the server.
 
 var httpClient = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64, DisableCompression: true}}

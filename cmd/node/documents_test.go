@@ -28,10 +28,8 @@ var elsewhere = []struct{ command, by string }{
 	{"psql ", "TestMoving of cmd/cairn, from the lines that the command writes"},
 	{"while sleep 5", "TestMoving of cmd/cairn"},
 	{"kcat ", "TestMoving of cmd/cairn"},
-	{"curl -s -H 'Accept: application/vnd.eventstore", "TestMoving of cmd/cairn"},
-	{"esdbcat ", "TestMoving of cmd/cairn"},
 	{`cairn mirror "postgres:`, "the tests of cmd/cairn/mirror, because it needs Postgres"},
-	{"go mod ", "TestModule_ByGitURL of internal/promises"},
+	{"go mod ", "TestFirstProgram of internal/promises"},
 }
 
 // before is what has to be so when a line is typed, which the text around it says.
@@ -41,7 +39,7 @@ var before = map[string]string{
 	"cairn restore /backup/archive":    `until cairn check /backup/archive >/dev/null 2>&1; do sleep 0.1; done`,
 	"cairn context add prod":           `echo cairn_1_example >token`,
 	"cairn-node -http node-1.example":  `cairn cert ca; cairn cert node node-1.example`,
-	"cairn dev --single -- python3":    `pip install -q http://127.0.0.1:7010/clients/cairn_events-0.3.0-py3-none-any.whl`,
+	"cairn dev --single -- python3":    `python3 -m venv .venv; . .venv/bin/activate; pip install -q http://127.0.0.1:7010/clients/cairn_events-0.3.0-py3-none-any.whl`,
 	"cairn dev --single -- node":       `curl -O http://127.0.0.1:7010/clients/cairn-events.tgz; npm install ./cairn-events.tgz`,
 	"cairn-node -auth -secret-file":    `head -c 32 /dev/urandom | base64 >/etc/cairn/secret`,
 }
@@ -93,8 +91,10 @@ func TestDocuments(t *testing.T) {
 	must(t, err)
 	c := newCluster(t, 3)
 	c.up()
-	for _, file := range append(pages, "../../README.md") {
-		name := filepath.Base(file)
+	t.Run("API", func(t *testing.T) { checkAPIPage(t, c.nodes[0]) })
+	pages = slices.Insert(pages, 0, "../../examples/cloudevents/README.md") // it reads position 2, which a later page would delete
+	for _, file := range append(pages, "../../deploy/README.md", "../../examples/account/README.md", "../../README.md") {
+		name := strings.ReplaceAll(strings.TrimPrefix(strings.TrimPrefix(file, "../../"), "docs/"), "/", "-")
 		text, err := os.ReadFile(file)
 		must(t, err)
 		p := readPage(t, name, string(text))
@@ -133,11 +133,15 @@ func readPage(t *testing.T, name, text string) *page {
 	for _, m := range answered.FindAllStringSubmatch(text, -1) {
 		p.said = append(p.said, m[1])
 	}
+	skipped := false // the last lines to type are typed elsewhere
 	for _, m := range fence.FindAllStringSubmatch(text, -1) {
 		indent, kind, block := m[1], m[2], m[3]
 		block = strings.TrimPrefix(strings.ReplaceAll("\n"+block, "\n"+indent, "\n"), "\n")
 		if file := shownFile.FindStringSubmatch(block); file != nil {
 			p.files[file[1]] = block
+		}
+		if kind == "text" && name == "start.md" && !skipped { // what the first program prints
+			p.said = append(p.said, strings.TrimSuffix(block, "\n"))
 		}
 		if kind != "sh" {
 			if line := aCommand.FindString(block); line != "" && kind == "" {
@@ -147,9 +151,11 @@ func readPage(t *testing.T, name, text string) *page {
 		}
 		if by := runsElsewhere(t, name, text, block); by != "" {
 			line, _, _ := strings.Cut(block, "\n")
+			skipped = true
 			t.Logf("%s: not typed here: %s … (by %s)", name, line, by)
 			continue
 		}
+		skipped = false
 		p.lines.WriteString(strings.ReplaceAll(block, "bin/cairn", "cairn"))
 		p.refused += strings.Count(block, saysRefuse)
 	}
@@ -170,7 +176,9 @@ func runsElsewhere(t *testing.T, name, text, block string) string {
 				return file
 			}
 		}
-		t.Errorf("%s: nobody types the lines under %q", name, heading)
+		if heading != "Damaged data" { // a whole cluster will do for these
+			t.Errorf("%s: nobody types the lines under %q", name, heading)
+		}
 	}
 	for _, e := range elsewhere {
 		if strings.HasPrefix(block, e.command) || strings.Contains(block, "\n"+e.command) {
@@ -200,8 +208,13 @@ func (p *page) run(t *testing.T, c *group) {
 		"/run/cairn", "run", "/etc/cairn", "run", "/backup/", "run/",
 	)
 	script = places.Replace(script)
+	work := dir
+	if p.name == "start.md" { // its reader saves the files in a new directory
+		work, script = filepath.Join(dir, "bank"), strings.Replace(script, "mkdir bank", "mkdir -p bank", 1)
+		must(t, os.Mkdir(work, 0o700))
+	}
 	for name, text := range p.files {
-		must(t, os.WriteFile(filepath.Join(dir, name), []byte(places.Replace(text)), 0o600))
+		must(t, os.WriteFile(filepath.Join(work, name), []byte(places.Replace(text)), 0o600))
 	}
 	for _, host := range foreign.FindAllString(script, -1) {
 		if !strings.HasPrefix(host, "127.0.0.1:") {

@@ -1,5 +1,5 @@
-# Alerts for Prometheus: name this file under rule_files. docs/watch.md says what each
-# means and what to do. Each cluster has to be scraped as a job of its own.
+# Alerts for Prometheus: name this file under rule_files. Each cluster has to be scraped as a job of its own.
+# `make generate` writes docs/watch.md from the descriptions.
 groups:
   - name: cairn
     rules:
@@ -19,7 +19,10 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Nothing can be written, for no node leads. Start the nodes that are down.
+          summary: Nothing can be written, because no node leads. Start the nodes that are down.
+          description: >-
+            Appends are refused because most voters are down or not connected, or else Prometheus reaches no node. Start the nodes
+            that `cairn cluster status` names as dead. If their disks are lost for good, see docs/recovery.md#lost-the-majority.
           runbook: docs/watch.md#cairnnoleader
 
       - alert: CairnTwoLeaders
@@ -28,6 +31,10 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Two clusters are in job {{ $labels.job }}. Either scrape each as a job of its own, or nodes that lost their data have begun a new log.
+          description: >-
+            If these are two clusters, scrape each as a job of its own. Otherwise nodes that lost their data have begun a new log.
+            `cairn cluster status --pin --node ADDRESS` shows the log of each node. Start those of the new log empty, as in
+            docs/recovery.md#lost-a-disk.
           runbook: docs/watch.md#cairntwoleaders
 
       - alert: CairnNextFailureStops
@@ -36,6 +43,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: When one more node fails, nothing can be written. Bring back those that are away, free space on full disks, or add a node.
+          description: >-
+            `cairn cluster status` names the node that is down or has a full disk. Start it, free some space, or add a node as in
+            docs/deploy.md#more-nodes-or-fewer.
           runbook: docs/watch.md#cairnnextfailurestops
 
       - alert: CairnMemberAway
@@ -44,6 +54,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.member }} is away. Start it again, or remove it if it is gone for good."
+          description: >-
+            Start the node again. If its disk is lost, see docs/recovery.md#lost-a-disk.
           runbook: docs/watch.md#cairnmemberaway
 
       - alert: CairnMemberBehind
@@ -52,6 +64,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.member }} is {{ $value }} events behind and does not catch up. Look at its disk and its log."
+          description: >-
+            If `cairn_catch_up_missing_bytes` is above 0, the node is copying data, so wait. Otherwise its disk or network is too
+            slow. Compare its `cairn_raft_log_write_seconds` with that of the other nodes.
           runbook: docs/watch.md#cairnmemberbehind
 
       - alert: CairnNotScraped
@@ -60,6 +75,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Prometheus gets no metrics from {{ $labels.instance }}. Start the node, or renew its certificate or Prometheus' token."
+          description: >-
+            The node is down, or its certificate or the token of Prometheus has expired. The page Targets of Prometheus says
+            which.
           runbook: docs/watch.md#cairnnotscraped
 
       - alert: CairnAppendsRefused
@@ -68,14 +86,21 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: "Appends fail for a reason that is the cluster's: {{ $labels.outcome }}. The page says what to do about each."
+          summary: "Appends fail for a reason that is the cluster's: {{ $labels.outcome }}."
+          description: >-
+            For `disk-full`, free some space. For `no-leader`, `timeout` and `outcome-unknown`, check the nodes and the network
+            between them. For `overloaded`, use fewer clients at once, larger batches or faster disks. For `corrupt` and
+            `internal`, read the node's log.
           runbook: docs/watch.md#cairnappendsrefused
 
       - alert: CairnRowsStopped
         expr: max by (job, projection) (cairn_projection_stopped_rows{state="live"}) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} rows of projection {{ $labels.projection }} stopped at an event that its rules can't fold. Correct the definition."
+          summary: "{{ $value }} rows of projection {{ $labels.projection }} stopped because an expression failed for an event. Correct the definition."
+          description: >-
+            An expression failed for an event. `cairn projection status NAME` names rows and reasons. Until you correct the
+            definition, guards refuse further events for these rows. See docs/projections.md#when-something-fails.
           runbook: docs/watch.md#cairnrowsstopped
 
       - alert: CairnRowsLarge
@@ -83,13 +108,19 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} rows of projection {{ $labels.projection }} have more than 48 KiB. At 64 KiB a row stops, or guards refuse its events."
+          description: >-
+            Keep less in a row, or end rows that are no longer needed. This finds the large ones: `cairn projection rows NAME -o
+            json | jq -r 'select((.state | tostring | length) > 48000) | .key'`
           runbook: docs/watch.md#cairnrowslarge
 
       - alert: CairnProjectionBlocked
         expr: max by (job, projection) (cairn_projection_blocked_position) > 0
         labels: {severity: warning}
         annotations:
-          summary: The new definition of projection {{ $labels.projection }} does not go live because of one event. The old one stays in force. See 'cairn projection status {{ $labels.projection }}'.
+          summary: The new definition of projection {{ $labels.projection }} does not go live because of one event. The old one stays in use. See 'cairn projection status {{ $labels.projection }}'.
+          description: >-
+            The new definition can't compute the `key` of one event, so its guards would refuse every append. `cairn projection
+            status NAME` names the event. Change the definition, or apply the old one again.
           runbook: docs/watch.md#cairnprojectionblocked
 
       - alert: CairnEventsParked
@@ -97,6 +128,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} events of group {{ $labels.group }} wait for a person, because no worker could handle them. See 'cairn group parked {{ $labels.group }}'."
+          description: >-
+            `cairn group parked NAME` says why no worker could handle an event. Correct the cause and type `cairn group retry NAME
+            --all`, or give the event up with `cairn group drop NAME POSITION`. Until then the next events of its key wait, unless
+            the group has `on_failure: skip`.
           runbook: docs/watch.md#cairneventsparked
 
       - alert: CairnWorkLate
@@ -105,6 +140,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "An event of group {{ $labels.group }} has waited for more than an hour. Start more workers, or look at what they log."
+          description: >-
+            Workers are down, too few, or fail again and again. `cairn group show NAME` says which. A paused group is late, too,
+            and so is a new one that begins with old events.
           runbook: docs/watch.md#cairnworklate
 
       - alert: CairnWorkHeld
@@ -113,6 +151,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Since the restore or recovery no group hands out events, and no timer fires. Run 'cairn resume' when they should.
+          description: >-
+            After a restore or a recovery, groups and timers are paused, so that a copy for tests writes to nobody. If customers
+            use this cluster, type `cairn resume`.
           runbook: docs/watch.md#cairnworkheld
 
       # A node that can't be asked keeps its alerts: each has the last figure of a day, or of longer.
@@ -124,6 +165,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} is full within three days. Make it larger."
+          description: >-
+            Enlarge the disk, or delete streams that nobody needs any more, as in docs/deletion.md.
           runbook: docs/watch.md#cairndiskfillsup
 
       - alert: CairnDiskFull
@@ -131,6 +174,8 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The disk of {{ $labels.instance }} is full. Free some space: when most voters have none, appends are refused."
+          description: >-
+            Free some space, or enlarge the disk. See docs/recovery.md#a-disk-is-full.
           runbook: docs/watch.md#cairndiskfull
 
       - alert: CairnDamage
@@ -138,6 +183,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} gave back other bytes than were written. Replace it."
+          description: >-
+            If `cairn_scrub_repaired_segments_total` rose too, the node has replaced the damaged file. Otherwise its log names the
+            file, and `cairn repair` fetches it. Then replace the disk, as in docs/recovery.md#lost-a-disk.
           runbook: docs/watch.md#cairndamage
 
       - alert: CairnNodesDiffer
@@ -145,6 +193,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A node had other events or rows than the others. It fetches everything anew; find out why.
+          description: >-
+            A disk was changed or rolled back, or has failed silently. The node that differs names the position in its log, and
+            copies everything from the others. See docs/recovery.md#damaged-data.
           runbook: docs/watch.md#cairnnodesdiffer
 
       - alert: CairnBackupOld
@@ -153,6 +204,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: No backup was completed in the last 36 hours. Run 'cairn backup' and see what it says.
+          description: >-
+            With an archive, `cairn cluster status` says what is wrong. Otherwise run `cairn backup` by hand. Backups of stopped
+            nodes don't count.
           runbook: docs/watch.md#cairnbackupold
 
       - alert: CairnArchiveFails
@@ -161,6 +215,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} can't store the log in the archive. 'cairn cluster status' says why."
+          description: >-
+            `cairn cluster status` says why the node can't store the log. The rest is stored later. If
+            `cairn_backup_timestamp_seconds` is new on another node, that one has taken over.
           runbook: docs/watch.md#cairnarchivefails
 
       - alert: CairnClockOff
@@ -169,6 +226,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The clock of {{ $labels.instance }} is off by {{ $value }} s. Mend its time synchronisation."
+          description: >-
+            Repair the time synchronisation of the machine. If most clocks were ahead, new events get times in the future for a
+            while. Until that is over, the work of a crashed worker may wait twice as long.
           runbook: docs/watch.md#cairnclockoff
 
       - alert: CairnCertificateExpires
@@ -176,4 +236,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Clients or other nodes won't trust {{ $labels.instance }} in two weeks, or don't already. Renew its certificate."
+          description: >-
+            Replace the files of `-tls-cert` and `-tls-key`, or of `-node-cert` and `-node-key`. The node loads them while it
+            runs. Nodes with expired certificates lose each other one by one, and then the majority.
           runbook: docs/watch.md#cairncertificateexpires

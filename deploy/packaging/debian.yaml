@@ -32,6 +32,7 @@ contents:
   - {src: "${WORK}/completions/cairn.fish", dst: /usr/share/fish/vendor_completions.d/cairn.fish, file_info: {mode: 0644}}
   - {src: "${SOURCE}/LICENSE", dst: /usr/share/doc/cairn/copyright, file_info: {mode: 0644}}
   - {src: "${WORK}/docs/*", dst: /usr/share/doc/cairn/docs, file_info: {mode: 0644}}
+  - {src: "${SOURCE}/deploy/README.md", dst: /usr/share/doc/cairn/deploy/README.md, file_info: {mode: 0644}}
   - {src: "${SOURCE}/deploy/kubernetes.yaml", dst: /usr/share/doc/cairn/deploy/kubernetes.yaml, file_info: {mode: 0644}}
   - {src: "${SOURCE}/deploy/push.yaml", dst: /usr/share/doc/cairn/deploy/push.yaml, file_info: {mode: 0644}}
   - {src: "${SOURCE}/deploy/monitoring/alerts.yaml", dst: /usr/share/doc/cairn/deploy/monitoring/alerts.yaml, file_info: {mode: 0644}}

@@ -8,9 +8,9 @@ import (
 )
 
 // packed are the files beside docs/ to which the manual may refer.
-var packed = []string{"deploy/monitoring/alerts.yaml", "deploy/monitoring/dashboard.json", "deploy/kubernetes.yaml", "deploy/push.yaml"}
+var packed = []string{"deploy/README.md", "deploy/monitoring/alerts.yaml", "deploy/monitoring/dashboard.json", "deploy/kubernetes.yaml", "deploy/push.yaml"}
 
-var outwards = regexp.MustCompile(`\[([^\]]+)\]\(\.\./([^)]+)\)`)
+var outwards = regexp.MustCompile(`\[([^\]]+)\]\(\.\./([^)#]+)[^)]*\)`)
 
 // manual writes the pages of docs/ as they are packed: links to what only the repository has are
 // plain text there.

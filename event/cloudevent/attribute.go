@@ -18,8 +18,8 @@ import (
 	"cairn/event"
 )
 
-// CloudEvents 1.0 (https://cloudevents.io) can be appended and read; docs/cloudevents.md says how they
-// are mapped to events. Attributes for which an Event has no field are kept in its meta:
+// CloudEvents 1.0 (https://cloudevents.io) can be appended and read; examples/cloudevents/README.md
+// says how they are mapped to events. Attributes for which an Event has no field are kept in its meta:
 //
 //	{"cloudevent":{"id":…,"source":…,"subject":…,…}}
 //

@@ -1,3 +1,3 @@
 // Package cloudevent converts events to CloudEvents 1.0 (https://cloudevents.io) and back, as
-// docs/cloudevents.md says. All of it is a pure function of its arguments.
+// examples/cloudevents/README.md says. All of it is a pure function of its arguments.
 package cloudevent

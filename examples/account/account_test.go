@@ -1,4 +1,4 @@
-// Package account has the test in Go of docs/test.md.
+// Package account has the test in Go of README.md.
 package account
 
 import (
@@ -64,7 +64,7 @@ func TestSecondOpeningIsRefused(t *testing.T) {
 
 // The page shows the test as it stands here.
 func TestPage(t *testing.T) {
-	page, err := os.ReadFile("../../docs/test.md")
+	page, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,6 +75,6 @@ func TestPage(t *testing.T) {
 	_, code, _ := strings.Cut(string(page), "```go\n")
 	code, _, found := strings.Cut(code, "```")
 	if !found || !strings.Contains(string(here), code) {
-		t.Errorf("this code of docs/test.md is not tested:\n%s", code)
+		t.Errorf("this code of README.md is not tested:\n%s", code)
 	}
 }

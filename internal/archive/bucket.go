@@ -36,7 +36,7 @@ type Bucket struct {
 // bucketTries is how often a request is sent. Repeating one does no harm.
 const bucketTries = 3
 
-// The rights that requests need, as Amazon calls them. docs/archive.md lists them.
+// The rights that requests need, as Amazon calls them. deploy/README.md lists them.
 const (
 	rightWrite          = "s3:PutObject"
 	rightRead           = "s3:GetObject and s3:ListBucket" // without the latter Amazon refuses to say that there is no such file

@@ -9,48 +9,64 @@ import (
 	"testing"
 )
 
-// A program in a module of its own, and Cairn in a git repository: the lines of
-// docs/clients.md, as they stand there.
-func TestModule_ByGitURL(t *testing.T) {
-	page, err := os.ReadFile("../../docs/clients.md")
+// The first program in Go, in a module of its own, by the lines of docs/start.md: it runs with a clone of
+// Cairn, and builds with Cairn's git repository.
+func TestFirstProgram(t *testing.T) {
+	page, err := os.ReadFile("../../docs/start.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, doc, _ := strings.Cut(string(page), "\n## Go\n")
-	block := func(language string) string {
-		m := regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindStringSubmatch(doc)
-		if m == nil {
-			t.Fatalf("docs/clients.md has no lines of %s under Go", language)
+	rule, section, _ := strings.Cut(string(page), "\n## Go\n")
+	block := func(text, language string, n int) string {
+		all := regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(text, -1)
+		if len(all) <= n {
+			t.Fatalf("docs/start.md has only %d blocks of %s", len(all), language)
 		}
-		return m[1]
-	}
-	dir := t.TempDir()
-	program, repository := filepath.Join(dir, "hello"), filepath.Join(dir, "cairn.git")
-	run := func(name string, args ...string) {
-		t.Helper()
-		cmd := exec.CommandContext(t.Context(), name, args...)
-		cmd.Dir = program
-		// The address is that of a host which isn't there; git knows a better one.
-		cmd.Env = append(os.Environ(), "GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+repository+".insteadOf",
-			"GIT_CONFIG_VALUE_0=https://git.example.com/team/cairn", "GIT_TERMINAL_PROMPT=0")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", name, err, out)
-		}
-	}
-	if err := os.Mkdir(program, 0o755); err != nil {
-		t.Fatal(err)
+		return all[n][1]
 	}
 	here, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	run("git", "clone", "--quiet", "--bare", here, repository)
-	run("git", "-C", repository, "update-ref", "--no-deref", "refs/heads/main", "HEAD")
-	if err := os.WriteFile(filepath.Join(program, "main.go"), []byte(block("go")), 0o644); err != nil {
+	dir := t.TempDir()
+	program, repository := filepath.Join(dir, "bank"), filepath.Join(dir, "cairn.git")
+	run := func(name string, args ...string) string {
+		t.Helper()
+		cmd := exec.CommandContext(t.Context(), name, args...)
+		cmd.Dir = program
+		// The address is that of a host which isn't there; git knows a better one.
+		cmd.Env = append(os.Environ(), "GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+repository+".insteadOf",
+			"GIT_CONFIG_VALUE_0=https://git.example.com/team/cairn", "GIT_TERMINAL_PROMPT=0", "PATH="+dir+":"+os.Getenv("PATH"))
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", name, err, out)
+		}
+		return string(out)
+	}
+	if err := os.Mkdir(program, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	run("bash", "-ec", block("sh"))
-	if _, err := os.Stat(filepath.Join(program, "hello")); err != nil {
+	for name, text := range map[string]string{"main.go": block(section, "go", 0), "account.yaml": block(rule, "yaml", 0)} {
+		if err := os.WriteFile(filepath.Join(program, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if built := os.Getenv("TEST_CAIRN"); built == "" {
+		run("go", "build", "-C", here, "-ldflags=-s", "-o", dir, "./cmd/cairn")
+	} else if err := os.Symlink(built, filepath.Join(dir, "cairn")); err != nil {
+		t.Fatal(err)
+	}
+
+	lines := `sed -i "s|http://127.0.0.1:7010|$CAIRN_NODE|" main.go` + "\n" + block(rule, "sh", 1) +
+		strings.Replace(block(section, "sh", 0), "cairn=..", "cairn='"+here+"'", 1)
+	if got, want := run(filepath.Join(dir, "cairn"), "dev", "--single", "--", "bash", "-ec", lines), block(section, "text", 0); !strings.Contains(got, want) {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+
+	run("git", "clone", "--quiet", "--bare", here, repository)
+	run("git", "-C", repository, "update-ref", "--no-deref", "refs/heads/main", "HEAD")
+	run("bash", "-ec", block(section, "sh", 1)+"go build")
+	if _, err := os.Stat(filepath.Join(program, "bank")); err != nil {
 		t.Error(err)
 	}
 }

@@ -87,13 +87,23 @@ func flags(t *testing.T) []string {
 				continue
 			}
 			for _, c := range commandLine.FindAllStringSubmatch(commands, -1) {
-				if c[1] != "help" {
+				if len(command) > 0 && c[1] != "help" {
 					walk(program, append(slices.Clone(command), c[1])...)
 				}
 			}
 		}
 	}
 	walk("cairn")
+	// The first help leaves out the short names of commands, but completion knows them all.
+	names, err := exec.Command(filepath.Join(bin, "cairn"), "__complete", "").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(names)) {
+		if name, _, found := strings.Cut(line, "\t"); found && name != "help" {
+			walk("cairn", name)
+		}
+	}
 	walk("node")
 	return all
 }

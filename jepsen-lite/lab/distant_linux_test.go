@@ -15,7 +15,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// Figures for docs/choose.md, on a machine with nothing else to do:
+// Figures for bench/README.md, on a machine with nothing else to do:
 //
 //	go test ./jepsen-lite/lab -run Distant -v -distances 2ms,10ms,30ms,100ms,200ms -distant-rounds 50
 var (

@@ -44,9 +44,11 @@ class Readme(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             os.chdir(folder)
             try:
-                for page in (Path(__file__).parents[1] / "README.md", CASES.parents[1] / "docs/clients.md"):
+                for page in (Path(__file__).parents[1] / "README.md", CASES.parents[1] / "docs/patterns.md"):
                     names: dict[str, Any] = {"index": take, "mail": take, "charge": str, "refund": print, "ship": ship}
                     for block in re.findall(r"```python\n(.*?)```", page.read_text(), re.DOTALL):
+                        if block in Path(__file__).with_name("test_patterns.py").read_text():
+                            continue
                         with self.subTest(block):
                             try:
                                 exec(compile(block.replace("http://127.0.0.1:7010", node), page, "exec"), names)
@@ -54,7 +56,7 @@ class Readme(unittest.TestCase):
                                 seen.append(Event("end"))
                             except Shipped:
                                 pass
-                    if page.name == "README.md":
+                    if page.name == "patterns.md":
                         with self.assertRaisesRegex(ValueError, "not enough money"):
                             names["cairn"].decide("account-9", begin=0, fold=names["fold"], decide=names["withdraw"])
                     names["cairn"].close()

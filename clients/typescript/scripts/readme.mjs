@@ -1,12 +1,17 @@
-// Writes test/readme.ts, the code of README.md as a program that ends, and test/page.ts, graphs of docs/agents.md.
+// Writes test/readme.ts, the code of README.md and docs/patterns.md as a program that ends,
+// and test/page.ts, graphs of docs/agents.md.
 import { readFile, writeFile } from "node:fs/promises";
 
 const text = await readFile(new URL("../README.md", import.meta.url), "utf8");
-const blocks = [...text.matchAll(/```ts\n(.*?)```/gs)].map(([, code]) => code);
+const patterns = await readFile(new URL("../../../docs/patterns.md", import.meta.url), "utf8");
+const elsewhere = await readFile(new URL("../test/patterns.test.ts", import.meta.url), "utf8");
+const blocks = [...(text + patterns).matchAll(/```ts\n(.*?)```/gs)]
+  .map(([, code]) => code)
+  .filter((code) => !elsewhere.includes(code));
 const [begin, ...tasks] = blocks;
 // Nobody has paid into this account.
 const poor = tasks.find((code) => code.includes("cairn.decide"))?.replace('"account-7"', '"account-9"');
-const types = tasks.flatMap((code) => code.match(/^(type|import) .*$/gm) ?? []);
+const types = [...new Set(tasks.flatMap((code) => code.match(/^(type|import) .*$/gm) ?? []))];
 
 await writeFile(
   new URL("../test/readme.ts", import.meta.url),

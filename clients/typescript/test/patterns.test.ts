@@ -1,4 +1,4 @@
-// The code of docs/patterns.md that is not in README.md. client/patterns_test.go checks that it is here.
+// Code of docs/patterns.md and examples/readmodel/README.md that needs a program around it.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { Cairn, type Recorded, reactionId } from "cairn-events";

@@ -1,13 +1,11 @@
-package main
+package apipage
 
 import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
-	"testing"
 )
 
 // members are the members of a JSON object, in their order.
@@ -37,7 +35,7 @@ func (m *members[T]) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// apiDocument is what docs/api.md shows of httpapi/openapi.json.
+// apiDocument is what the page shows of the OpenAPI document.
 type apiDocument struct {
 	Info       struct{ Description string }
 	Paths      members[members[json.RawMessage]]
@@ -83,15 +81,11 @@ type apiType struct {
 	Default     any
 }
 
-func readAPI(t *testing.T) (*apiDocument, []apiRoute) {
-	t.Helper()
-	text, err := os.ReadFile("../../httpapi/openapi.json")
-	if err != nil {
-		t.Fatal(err)
-	}
+// parse reads a document, and returns its routes with all references to parameters and responses resolved.
+func parse(text []byte) (*apiDocument, []apiRoute, error) {
 	d := new(apiDocument)
 	if err := json.Unmarshal(text, d); err != nil {
-		t.Fatal(err)
+		return nil, nil, fmt.Errorf("read the OpenAPI document: %w", err)
 	}
 	for name, p := range d.Components.Parameters {
 		p.common = bytes.Count(text, []byte(`"#/components/parameters/`+name+`"`)) > 4 && p.In != "path"
@@ -103,7 +97,7 @@ func readAPI(t *testing.T) (*apiDocument, []apiRoute) {
 		for _, m := range path.Value {
 			if m.Name == "parameters" {
 				if err := json.Unmarshal(m.Value, &shared); err != nil {
-					t.Fatal(path.Name, err)
+					return nil, nil, fmt.Errorf("read %s in the OpenAPI document: %w", path.Name, err)
 				}
 			}
 		}
@@ -113,7 +107,7 @@ func readAPI(t *testing.T) (*apiDocument, []apiRoute) {
 			}
 			r := apiRoute{method: strings.ToUpper(m.Name), path: path.Name}
 			if err := json.Unmarshal(m.Value, &r); err != nil {
-				t.Fatal(path.Name, err)
+				return nil, nil, fmt.Errorf("read %s in the OpenAPI document: %w", path.Name, err)
 			}
 			r.Parameters = slices.Concat(shared, r.Parameters)
 			for i, p := range r.Parameters {
@@ -129,7 +123,7 @@ func readAPI(t *testing.T) (*apiDocument, []apiRoute) {
 			routes = append(routes, r)
 		}
 	}
-	return d, routes
+	return d, routes, nil
 }
 
 func lastPart(ref string) string { return ref[strings.LastIndexByte(ref, '/')+1:] }

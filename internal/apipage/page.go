@@ -1,15 +1,13 @@
-package main
+package apipage
 
 import (
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
-	"testing"
 )
 
-// apiTopics are the headings of docs/api.md, with the beginnings of the paths below them. The longest one counts.
+// apiTopics are the headings of the page, with the beginnings of the paths below them. The longest one counts.
 var apiTopics = []struct {
 	title string
 	paths []string
@@ -38,114 +36,109 @@ func (r *apiRoute) topic() (found int) {
 	return found
 }
 
-// docs/api.md says what httpapi/openapi.json does: `make generate` writes it.
-func TestReference_API(t *testing.T) {
-	const file = "../../docs/api.md"
-	want := apiPage(readAPI(t))
-	if *writeReference {
-		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got, err := os.ReadFile(file); err != nil || string(got) != want {
-		t.Errorf("%s is not what httpapi/openapi.json says (%v): make generate", file, err)
-	}
-}
+const head = `<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<title>Cairn's HTTP API</title>
+<style>
+:root { color-scheme: light dark }
+body { font: 16px/1.5 system-ui, sans-serif; max-width: 64rem; margin: auto; padding: 1rem }
+h3 { font-family: ui-monospace, monospace; margin-top: 2.5rem; overflow-wrap: anywhere }
+table { border-collapse: collapse; display: block; overflow-x: auto; margin: 1rem 0 }
+th, td { border-top: 1px solid #8886; padding: .3rem 1rem .3rem 0; text-align: left; vertical-align: top }
+</style>
+<h1>Cairn's HTTP API</h1>
+<p>This page shows <a href="v1/openapi.json">the OpenAPI document</a> of this node.
+Errors are <a href="#problem">problem documents</a>. Fields with a * are required.</p>
+`
 
-func apiPage(d *apiDocument, routes []apiRoute) string {
+// render returns the page of an OpenAPI document.
+func render(document []byte) ([]byte, error) {
+	d, routes, err := parse(document)
+	if err != nil {
+		return nil, err
+	}
 	var b strings.Builder
-	b.WriteString("# HTTP API\n\nGenerated from the document that every node serves at `/v1/openapi.json`. [Clients](clients.md) do most of this for you. " +
-		"If you write one, begin with [what it has to do](http.md).\n\n" + d.Info.Description + "\n\n" +
-		"Errors are problem documents ([Problem](#problem)). Members with a * are required.\n")
+	b.WriteString(head)
+	paragraph(&b, prose(d.Info.Description))
 	byTopic := make([][]apiRoute, len(apiTopics))
 	for _, r := range routes {
 		byTopic[r.topic()] = append(byTopic[r.topic()], r)
 	}
-	b.WriteString("\n| | |\n|---|---|\n")
+	var contents [][]string
 	for i, topic := range apiTopics {
 		var links []string
 		for _, r := range byTopic[i] {
-			links = append(links, fmt.Sprintf("[%s %s](#%s)", r.method, strings.TrimPrefix(r.path, "/v1"), anchor(r.title())))
+			links = append(links, link(r.title()))
 		}
-		fmt.Fprintf(&b, "| %s | %s |\n", topic.title, strings.Join(links, " · "))
+		contents = append(contents, []string{topic.title, strings.Join(links, "<br>")})
 	}
+	table(&b, "routes", contents)
 	for i, topic := range apiTopics {
-		fmt.Fprintf(&b, "\n## %s\n", topic.title)
+		fmt.Fprintf(&b, "<h2>%s</h2>\n", topic.title)
 		for _, r := range byTopic[i] {
 			r.write(&b)
 		}
 	}
-	b.WriteString("\n## Common parameters\n\n")
+	heading(&b, 2, common)
 	writeParameters(&b, commonParameters(d))
-	b.WriteString("\n## Types\n")
+	b.WriteString("<h2>Types</h2>\n")
 	for _, s := range d.Components.Schemas {
-		fmt.Fprintf(&b, "\n### %s\n", s.Name)
+		heading(&b, 3, s.Name)
 		s.Value.write(&b)
 	}
-	return b.String()
+	return []byte(b.String()), nil
 }
+
+// common is the heading of the parameters that many routes share.
+const common = "Common parameters"
 
 func (r *apiRoute) title() string { return r.method + " " + r.path }
-
-// anchor is what a link to a heading has after #.
-func anchor(heading string) string {
-	return strings.Map(func(c rune) rune {
-		switch {
-		case c == ' ':
-			return '-'
-		case c >= 'a' && c <= 'z', c >= '0' && c <= '9', c == '-', c == '_':
-			return c
-		}
-		return -1
-	}, strings.ToLower(heading))
-}
 
 func (r *apiRoute) write(b *strings.Builder) {
 	summary := r.Summary
 	if !strings.HasSuffix(summary, "?") {
 		summary = strings.TrimSuffix(summary, ".") + "."
 	}
-	fmt.Fprintf(b, "\n### %s\n\n%s\n", r.title(), summary)
-	if r.Description != "" {
-		fmt.Fprintf(b, "\n%s\n", r.Description)
-	}
+	heading(b, 3, r.title())
+	paragraph(b, prose(summary))
+	paragraph(b, prose(r.Description))
 	var own []apiParameter
-	var common []string
+	var shared []string
 	for _, p := range r.Parameters {
 		if p.common {
-			common = append(common, "`"+p.Name+"`")
+			shared = append(shared, code(p.Name))
 		} else {
 			own = append(own, p)
 		}
 	}
-	if len(own) > 0 {
-		b.WriteString("\n")
-		writeParameters(b, own)
+	writeParameters(b, own)
+	if len(shared) > 0 {
+		paragraph(b, link(common)+": "+strings.Join(shared, ", ")+".")
 	}
-	if len(common) > 0 {
-		fmt.Fprintf(b, "\n[Common parameters](#common-parameters): %s.\n", strings.Join(common, ", "))
-	}
-	b.WriteString("\n| | | |\n|---|---|---|\n")
+	var bodies [][]string
 	if r.RequestBody != nil {
-		fmt.Fprintf(b, "| request | %s | %s |\n", r.RequestBody.types(), inTable(r.RequestBody.Description))
+		bodies = append(bodies, []string{"request", r.RequestBody.types(), prose(r.RequestBody.Description)})
 	}
 	for _, a := range r.Responses {
-		if a.Name == "default" { // a problem document
-			continue
+		if a.Name != "default" { // a problem document
+			bodies = append(bodies, []string{prose(a.Name), a.Value.types(), prose(a.Value.Description)})
 		}
-		fmt.Fprintf(b, "| %s | %s | %s |\n", a.Name, a.Value.types(), inTable(a.Value.Description))
 	}
+	table(b, "bodies", bodies)
 }
 
 func writeParameters(b *strings.Builder, all []apiParameter) {
-	b.WriteString("| parameter | | |\n|---|---|---|\n")
+	var rows [][]string
 	for _, p := range all {
-		name := "`" + p.Name + "`"
+		name := code(p.Name)
 		if p.In != "query" {
-			name += " in the " + p.In
+			name += " in the " + prose(p.In)
 		}
-		fmt.Fprintf(b, "| %s | %s | %s |\n", name, p.Schema.name(), p.Schema.about(p.Description))
+		rows = append(rows, []string{name, p.Schema.name(), p.Schema.about(p.Description)})
 	}
+	table(b, "parameters", rows)
 }
 
 // commonParameters returns the parameters that many routes share.
@@ -165,7 +158,7 @@ func (c *apiContent) types() string {
 	for _, m := range c.Content {
 		name := m.Value.Schema.name()
 		if name == "text" || name == "" {
-			name = m.Name
+			name = prose(m.Name)
 		}
 		if !slices.Contains(all, name) {
 			all = append(all, name)
@@ -176,34 +169,30 @@ func (c *apiContent) types() string {
 
 // write describes a type of the document.
 func (s *apiType) write(b *strings.Builder) {
-	if s.Description != "" {
-		fmt.Fprintf(b, "\n%s\n", s.Description)
-	}
+	paragraph(b, prose(s.Description))
 	if len(s.OneOf) > 0 {
-		b.WriteString("\nOne of these:\n")
+		paragraph(b, "One of these:")
 		for _, one := range s.OneOf {
 			if one.Ref != "" {
-				fmt.Fprintf(b, "\n- %s\n", one.name())
+				paragraph(b, one.name())
 			} else {
 				one.write(b)
 			}
 		}
 		return
 	}
-	if len(s.Properties) == 0 {
-		if s.Type != "object" {
-			fmt.Fprintf(b, "\nIt is of type %s.\n", s.name())
-		}
-		return
+	if len(s.Properties) == 0 && s.Type != "object" {
+		paragraph(b, "It is of type "+s.name()+".")
 	}
-	b.WriteString("\n| member | | |\n|---|---|---|\n")
+	var rows [][]string
 	for _, p := range s.Properties {
-		name := "`" + p.Name + "`"
+		name := code(p.Name)
 		if slices.Contains(s.Required, p.Name) {
 			name += " *"
 		}
-		fmt.Fprintf(b, "| %s | %s | %s |\n", name, p.Value.name(), p.Value.about(p.Value.Description))
+		rows = append(rows, []string{name, p.Value.name(), p.Value.about(p.Value.Description)})
 	}
+	table(b, "fields", rows)
 }
 
 // name is the type in a word, with a link if it has a heading of its own.
@@ -212,11 +201,11 @@ func (s *apiType) name() string {
 	case s == nil:
 		return ""
 	case s.Ref != "":
-		return fmt.Sprintf("[%[1]s](#%[2]s)", lastPart(s.Ref), strings.ToLower(lastPart(s.Ref)))
+		return link(lastPart(s.Ref))
 	case len(s.Enum) > 0:
 		var all []string
 		for _, value := range s.Enum {
-			all = append(all, fmt.Sprintf("`%v`", value))
+			all = append(all, code(value))
 		}
 		return strings.Join(all, ", ")
 	case len(s.OneOf) > 0:
@@ -232,25 +221,12 @@ func (s *apiType) name() string {
 	case s.Type == "":
 		return "any"
 	}
-	return s.Type
-}
-
-// inTable makes a text one of a table. In code, < stands for itself.
-func inTable(text string) string {
-	parts := strings.Split(text, "`")
-	for i := range parts {
-		if i%2 == 0 {
-			parts[i] = inCell.Replace(parts[i])
-		} else {
-			parts[i] = strings.ReplaceAll(parts[i], "|", `\|`)
-		}
-	}
-	return strings.Join(parts, "`")
+	return prose(s.Type)
 }
 
 // about is a description in a cell, with the members of a type that has no heading, and the default.
 func (s *apiType) about(description string) string {
-	text := inTable(description)
+	text := prose(description)
 	if s == nil {
 		return text
 	}
@@ -260,13 +236,13 @@ func (s *apiType) about(description string) string {
 	}
 	var names []string
 	for _, p := range inner.Properties {
-		names = append(names, "`"+p.Name+"`")
+		names = append(names, code(p.Name))
 	}
 	if len(names) > 0 {
-		text = strings.TrimSpace(text + " Members: " + strings.Join(names, ", ") + ".")
+		text = strings.TrimSpace(text + " Fields: " + strings.Join(names, ", ") + ".")
 	}
 	if s.Default != nil {
-		text = strings.TrimSpace(fmt.Sprintf("%s Default: `%v`.", text, s.Default))
+		text = strings.TrimSpace(text + " Default: " + code(s.Default) + ".")
 	}
 	return text
 }

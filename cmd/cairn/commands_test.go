@@ -1,0 +1,47 @@
+package main
+
+import (
+	"bytes"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+)
+
+// The help lists about twenty commands. Each of the others is found below one of them.
+func TestCommands_AboutTwenty(t *testing.T) {
+	var out bytes.Buffer
+	if err := run(t.Context(), []string{"--help"}, strings.NewReader(""), &out, &out); err != nil {
+		t.Fatal(err)
+	}
+	_, lists, _ := strings.Cut(out.String(), "\nWrite and read events:")
+	lists, _, _ = strings.Cut(lists, "\nFlags:")
+	found := map[string]bool{}
+	for _, m := range regexp.MustCompile(`(?m)^  ([a-z]+) `).FindAllStringSubmatch(lists, -1) {
+		found[m[1]] = true
+	}
+	if len(found) > 23 { // with help, man and completion
+		t.Errorf("the help lists %d commands:%s", len(found), lists)
+	}
+	root := new(app).newRoot()
+	eachCommand(root, func(c *cobra.Command) { found[c.Annotations[shortName]] = true })
+	for _, c := range root.Commands() {
+		if !found[c.Name()] {
+			t.Errorf("no help leads to %s", c.Name())
+		}
+	}
+}
+
+func TestCommands_BothNames(t *testing.T) {
+	n := newTestNode(t)
+	n.ok(t, "", "append", "order-1", "--type", "Placed", "--data", `{"note":"ring twice"}`)
+	for short, long := range map[string]string{"streams -o csv": "stream list -o csv", "export": "log export", "find ring": "log find ring", "why order-1": "stream why order-1"} {
+		if got, want := n.ok(t, "", strings.Fields(long)...), n.ok(t, "", strings.Fields(short)...); got != want || got == "" {
+			t.Errorf("%s prints %q, and %s %q", long, got, short, want)
+		}
+	}
+	if _, _, errs := n.run(t, "", "imprt"); !strings.Contains(errs, "did you mean import?") {
+		t.Errorf("got %s", errs)
+	}
+}

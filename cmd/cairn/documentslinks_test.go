@@ -1,0 +1,114 @@
+package main
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// released are the places in the manual that released programs, settings and alerts name. They must stay for good.
+var released = []string{
+	"agents.md", "deploy.md", "patterns.md", "projections.md", "reference.md", "recovery.md#lost-the-majority",
+	"watch.md#cairnappendsrefused", "watch.md#cairnarchivefails", "watch.md#cairnbackupold", "watch.md#cairncertificateexpires",
+	"watch.md#cairnclockoff", "watch.md#cairndamage", "watch.md#cairndiskfillsup", "watch.md#cairndiskfull", "watch.md#cairneventsparked",
+	"watch.md#cairnmemberaway", "watch.md#cairnmemberbehind", "watch.md#cairnnextfailurestops", "watch.md#cairnnodesdiffer",
+	"watch.md#cairnnoleader", "watch.md#cairnnotscraped", "watch.md#cairnprojectionblocked", "watch.md#cairnrowslarge",
+	"watch.md#cairnrowsstopped", "watch.md#cairntwoleaders", "watch.md#cairnworkheld", "watch.md#cairnworklate",
+}
+
+// The pages that programs name are there: those of releases, and those of today's messages, settings and comments.
+func TestDocuments_NamedByPrograms(t *testing.T) {
+	for _, place := range released {
+		page, heading, _ := strings.Cut(place, "#")
+		checkPlace(t, "a release", "../../docs/"+page, heading)
+	}
+	named := regexp.MustCompile(`\bdocs/([a-z]+\.md)(?:#([a-z-]+)|,? '([A-Z][a-z ]+)')?`)
+	sources := []string{".go", ".py", ".ts", ".js", ".mjs", ".sh", ".yaml", ".env", ".service"}
+	found := 0
+	err := filepath.WalkDir("../..", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return nil // other tests make and remove files meanwhile
+		}
+		if name := entry.Name(); entry.IsDir() && path != "../.." && (name[0] == '.' || slices.Contains([]string{"bin", "dist", "node_modules", "testdata"}, name)) {
+			return fs.SkipDir
+		}
+		if !entry.Type().IsRegular() || !slices.Contains(sources, filepath.Ext(path)) {
+			return nil
+		}
+		for _, m := range named.FindAllStringSubmatch(readText(t, path), -1) {
+			found++
+			checkPlace(t, path, "../../docs/"+m[1], m[2]+anchorOf(m[3]))
+		}
+		return nil
+	})
+	if err != nil || found < 30 {
+		t.Errorf("%d places are named: %v", found, err)
+	}
+}
+
+// checkPlace looks whether a file is there, with a heading unless that is "".
+func checkPlace(t *testing.T, from, file, heading string) {
+	t.Helper()
+	if _, err := os.Stat(file); err != nil {
+		t.Errorf("%s: %v", from, err)
+		return
+	}
+	if heading == "" {
+		return
+	}
+	for _, h := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(readText(t, file), -1) {
+		if anchorOf(h[1]) == heading {
+			return
+		}
+	}
+	t.Errorf("%s: %s has no heading #%s", from, file, heading)
+}
+
+var notInAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
+
+// anchorOf is what a link to a heading has after #.
+func anchorOf(heading string) string {
+	return strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(heading), ""), " ", "-")
+}
+
+// Links between the documents lead to a file, and to a heading that is there.
+func TestDocuments_Links(t *testing.T) {
+	link := regexp.MustCompile(`\]\(([^):#]*)(?:#([^)]*))?\)`)
+	for _, pattern := range []string{"*.md", "*/*.md", "examples/*/*.md", "clients/*/*.md"} {
+		files, err := filepath.Glob("../../" + pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, file := range files {
+			for _, m := range link.FindAllStringSubmatch(readText(t, file), -1) {
+				to := file
+				if m[1] != "" {
+					to = filepath.Join(filepath.Dir(file), m[1])
+				}
+				checkPlace(t, file, to, m[2])
+			}
+		}
+	}
+	const packed = "../../deploy/packaging/archive.md" // the README of an archive, above its docs/
+	for _, m := range link.FindAllStringSubmatch(readText(t, packed), -1) {
+		checkPlace(t, packed, "../../"+m[1], m[2])
+	}
+}
+
+// The table of contents has every page.
+func TestDocuments_Contents(t *testing.T) {
+	pages, err := filepath.Glob("../../docs/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	contents := readText(t, "../../docs/README.md")
+	for _, page := range pages {
+		if name := filepath.Base(page); name != "README.md" && !strings.Contains(contents, "]("+name+")") {
+			t.Errorf("docs/README.md lacks %s", name)
+		}
+	}
+}
