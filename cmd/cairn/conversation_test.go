@@ -36,3 +36,17 @@ func TestRead_Conversation(t *testing.T) {
 		}
 	}
 }
+
+// A message is found once, where it was said, also if the data are packed or later checkpoints repeat it.
+func TestFind_Conversation(t *testing.T) {
+	f := newTestNode(t)
+	f.Add(
+		event.Event{Stream: "langgraph-7", Type: "CheckpointSaved", Data: []byte(`{"bytes":"eAEr"}`), Meta: []byte(`{"said":[{"who":"user","text":"To Lisbon?"}]}`)},
+		event.Event{Stream: "langgraph-8", Type: "CheckpointSaved", Data: []byte(`{"value":["To Lisbon?"]}`), Meta: []byte(`{"said":[{"who":"lisbon","text":"Yes."}]}`)},
+		event.Event{Stream: "trip-9", Type: "Booked", Data: []byte(`{"to":"Lisbon"}`), Meta: []byte(`{"said":[{"who":"planner","text":"Booked."}]}`)},
+	)
+	got := f.ok(t, "", "find", "lisbon", "-o", "text")
+	if !strings.Contains(got, "user: To Lisbon?") || strings.Contains(got, "eAEr") || strings.Contains(got, "langgraph-8") || !strings.Contains(got, "trip-9") {
+		t.Errorf("%s", got)
+	}
+}

@@ -57,7 +57,7 @@ func (a *app) find(cmd *cobra.Command, text string, filters *filterFlags, limit 
 		bar.stage(p)
 	}), func(e event.Event) {
 		bar.clear()
-		w.write(e)
+		w.writeConversation(e)
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"cairn/event"
 	"cairn/httpapi/request"
+	"cairn/internal/conversation"
 )
 
 const (
@@ -38,10 +39,13 @@ func searched(p *request.Params) *textSearch {
 	return &textSearch{text: []byte(text), page: time.Now()}
 }
 
-// finds reports whether an event has the text, or has it as its id.
+// finds reports whether an event has the text in its data or in what was said, or has it as its id.
 func (t *textSearch) finds(e *event.Event) bool {
-	if strings.EqualFold(e.ID, string(t.text)) {
+	if strings.EqualFold(e.ID, string(t.text)) || conversation.Mentions(e, string(t.text)) {
 		return true
+	}
+	if conversation.IsCheckpoint(e) { // each later one would be found, too
+		return false
 	}
 	small := bytes.ToLower(e.Data)
 	if e.ContentType != "" {

@@ -139,9 +139,12 @@ func listable(e *event.Event, most int) (text string, rest int) {
 	return text, rest
 }
 
-// whole returns what was said in an event, and its data.
+// whole returns what was said in an event, and its data unless they are a framework's checkpoint.
 func whole(e *event.Event) string {
 	said, _ := conversation.Text(e)
+	if conversation.IsCheckpoint(e) {
+		return said
+	}
 	return strings.TrimSpace(said + " " + content(e))
 }
 

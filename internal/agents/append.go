@@ -232,6 +232,9 @@ func (b *toolset) answerConflict(ctx context.Context, seen map[string]uint64, ta
 		if news[i].Position > now.position {
 			break
 		}
+		if err := b.withMeta(ctx, &news[i]); err != nil {
+			return nil, err
+		}
 		if !out.quote(listed(&news[i])) {
 			now.position = last
 			break

@@ -30,7 +30,46 @@ func TestFind_Conversation(t *testing.T) {
 				t.Errorf("%v: %s", args, s)
 			}
 		}
-		if s := a.ask("find_events", arguments{"position": 3}); !strings.Contains(s, "| correlation_id: case-1\n") || !strings.Contains(s, "user: A train?") || !strings.Contains(s, "langchain_core") {
+		if s := a.ask("find_events", arguments{"position": 3}); !strings.Contains(s, "| correlation_id: case-1\n") || !strings.Contains(s, "user: A train?") || strings.Contains(s, "langchain_core") {
+			t.Errorf("%s", s)
+		}
+	})
+}
+
+// A preview lacks a long meta. The message is shown all the same, in each tool that lists events.
+func TestFind_LongMessage(t *testing.T) {
+	each(t, func(t *testing.T, n *memserver.Server, a *agent) {
+		meta := fmt.Appendf(nil, `{"said":[{"who":"user","text":"A train?%s The end."}]}`, strings.Repeat(" Please.", 200))
+		n.Add(event.Event{Stream: "task-7", Type: "CheckpointSaved", Data: []byte(`{"id":["langchain_core"]}`), Meta: meta})
+		for _, s := range []string{
+			a.ask("find_events", nil), a.ask("find_events", arguments{"stream": "task-7"}), a.ask("find_events", arguments{"after": 0}), a.ask("describe_log", nil),
+		} {
+			if !strings.Contains(s, "CheckpointSaved user: A train? Please.") || strings.Contains(s, "langchain_core") {
+				t.Errorf("%s", s)
+			}
+		}
+		if s := a.ask("find_events", arguments{"position": 2}); !strings.Contains(s, "Please. The end.") || strings.Contains(s, "langchain_core") {
+			t.Errorf("%s", s)
+		}
+	})
+}
+
+// Checkpoints in which nothing was said don't push messages out of a list. Events of other programs keep their data.
+func TestFind_OnlyWhatWasSaid(t *testing.T) {
+	each(t, func(t *testing.T, n *memserver.Server, a *agent) {
+		n.Add(event.Event{Stream: "langgraph-7", Type: "Booked", Data: []byte(`{"seat":14}`), Meta: []byte(`{"said":[{"who":"user","text":"A train?"}]}`)})
+		for range 2 * maxLines {
+			n.Add(event.Event{Stream: "langgraph-7", Type: "WritesSaved", Data: []byte(`{}`), Meta: []byte(`{"said":[]}`)})
+		}
+		for _, args := range []arguments{nil, {"stream": "langgraph-7"}, {"after": 0}} {
+			if s := a.ask("find_events", args); !strings.Contains(s, "user: A train?") || strings.Contains(s, "WritesSaved") {
+				t.Errorf("%v: %s", args, s)
+			}
+		}
+		if s := a.ask("find_events", arguments{"types": []string{"WritesSaved"}}); strings.Count(s, "WritesSaved") != maxLines {
+			t.Errorf("%s", s)
+		}
+		if s := a.ask("find_events", arguments{"position": 2}); !strings.Contains(s, `user: A train? {"seat":14}`) {
 			t.Errorf("%s", s)
 		}
 	})

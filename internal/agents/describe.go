@@ -49,7 +49,17 @@ func (b *toolset) describeLog(ctx context.Context, a describeArguments) (*answer
 	}
 	b.largest(ctx, out, "category", "Streams, by what stands before the first - of their names, with the number of their events:")
 	types := b.largest(ctx, out, "type", "Types, with the number of their events:")
-	out.sampled(append(seen, b.rare(ctx, types, seen)...))
+	seen = append(seen, b.rare(ctx, types, seen)...)
+	shown := make(map[string]bool)
+	for i := range seen {
+		if e := &seen[i]; !shown[e.Type] && len(shown) < maxNames { // it is the example of its type
+			shown[e.Type] = true
+			if err := b.withMeta(ctx, e); err != nil {
+				return nil, err
+			}
+		}
+	}
+	out.sampled(seen)
 	return out, nil
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"cairn/client"
 	"cairn/event"
+	"cairn/internal/conversation"
 )
 
 const (
@@ -43,21 +44,25 @@ type findArguments struct {
 type selection struct {
 	filter event.Filter // what a node is asked for: of a single stream it returns all events
 	wanted event.Filter
+	typed  bool // the call names types
 }
 
 func selectEvents(stream string, types, tags []string, correlationID string) selection {
 	f := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: types, Tags: tags}}}, CorrelationID: correlationID}
 	if begin, open := strings.CutSuffix(stream, "*"); open || stream == "" {
 		f.StreamPrefix = begin
-		return selection{filter: f, wanted: f}
+		return selection{filter: f, wanted: f, typed: len(types) > 0}
 	}
 	if len(types)+len(tags) == 0 {
 		f.Query = event.Query{} // which the store's own streams match, too
 	}
-	return selection{filter: event.Filter{Stream: stream}, wanted: f}
+	return selection{filter: event.Filter{Stream: stream}, wanted: f, typed: len(types) > 0}
 }
 
-func (w *selection) matches(e *event.Event) bool { return w.wanted.Matches(e) }
+// matches leaves out checkpoints in which nothing was said, unless the call names their type. Most events of a thread are such.
+func (w *selection) matches(e *event.Event) bool {
+	return w.wanted.Matches(e) && (w.typed || !conversation.IsSilent(e))
+}
 
 func (b *toolset) findEvents(ctx context.Context, a findArguments) (*answer, error) {
 	wait, err := waiting(a.Wait)
@@ -126,6 +131,21 @@ func (b *toolset) page(ctx context.Context, f event.Filter, o client.ReadOptions
 	return b.c.Events(ctx, f, o)
 }
 
+// withMeta reads an event again if its preview lacks the meta, which has what was said. One that was deleted meanwhile stays as it is.
+func (b *toolset) withMeta(ctx context.Context, e *event.Event) error {
+	if e.MetaSize == 0 {
+		return nil
+	}
+	p, err := b.c.ReadStream(ctx, e.Stream, client.ReadOptions{AtPosition: e.Position, Descending: true, Limit: 1, Preview: event.MaxMeta})
+	if client.IsNotFound(err) {
+		return nil
+	}
+	if err == nil && len(p.Events) == 1 && p.Events[0].Position == e.Position {
+		e.Meta, e.MetaSize = p.Events[0].Meta, 0
+	}
+	return err
+}
+
 // newest are the newest events before a position.
 type newest struct {
 	lines     []string    // the newest first
@@ -155,6 +175,9 @@ func (b *toolset) newest(ctx context.Context, w *selection, before logPosition) 
 				n.older = true
 				return n, nil
 			default:
+				if err := b.withMeta(ctx, e); err != nil {
+					return n, err
+				}
 				n.lines, n.positions = append(n.lines, listed(e)), append(n.positions, e.Position)
 			}
 		}
