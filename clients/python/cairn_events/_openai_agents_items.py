@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Sequence
 from typing import Any, cast
 
 from ._agents import LARGEST
@@ -38,3 +39,19 @@ def _depth(value: Any) -> int:
 def canonical(item: Any) -> str:
     """Return the same text for equal items, in whatever order their members are."""
     return json.dumps(plain(item), sort_keys=True)
+
+
+def result_of(item: Any) -> str | None:
+    """Return the id of the call of a tool whose result an item is; None = it is something else."""
+    call: str | None = item.get("call_id") if str(item.get("type")).endswith("_output") else None
+    return call
+
+
+def approved(items: Sequence[Any]) -> list[str]:
+    """Return the calls that have a result among the items, but were made before them. A person had to approve these."""
+    return [call for i, item in enumerate(items) if (call := result_of(item)) and all(one.get("call_id") != call for one in items[:i])]
+
+
+def has_result(items: Sequence[Any], call: str) -> bool:
+    """Tell whether a call has its result. Some models use an id again, so the last call with it counts."""
+    return next((result_of(item) == call for item in reversed(items) if item.get("call_id") == call), False)

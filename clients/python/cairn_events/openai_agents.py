@@ -21,7 +21,7 @@ from ._client import AsyncCairn
 from ._erasures import SinceRead
 from ._event import Event, new_id
 from ._json import encode
-from ._openai_agents_items import FORM, canonical, fits, plain
+from ._openai_agents_items import FORM, approved, canonical, fits, has_result, plain, result_of
 from ._openai_agents_said import current_agent, said_by
 from .errors import CairnError, ConditionFailed, NotFound
 from .types import Condition
@@ -100,6 +100,12 @@ class CairnSession(SessionABC):
     async def get_items(self, limit: int | None = None) -> list[TResponseInputItem]:
         if limit is None and self.session_settings:
             limit = self.session_settings.limit
+        items = await self._look(limit)
+        self._since = time.monotonic()
+        return items
+
+    async def _look(self, limit: int | None) -> list[TResponseInputItem]:
+        """Return the last items, and note that the run knows them."""
         looks = bool(self._key) and self._earlier is None
         history = await self._last(None if limit is None or looks else limit + self._hidden)
         items = self._items(history)
@@ -113,7 +119,6 @@ class CairnSession(SessionABC):
             _run.set(run)
         self._seen[run] = history.position
         self._asked = limit
-        self._since = time.monotonic()
         items = items[:len(items) - self._hidden]
         return items if limit is None else items[max(len(items) - limit, 0):]
 
@@ -124,15 +129,32 @@ class CairnSession(SessionABC):
             given = [plain(item) for item in items]
         except (TypeError, ValueError) as error:
             raise TypeError(f"session {self.session_id} stays as it was: an item can't be saved: {error}") from error
+        history = await self._look_again() if approved(given) else []
         earlier = self._earlier or []
         same = 0
-        while same < min(len(earlier), len(given)) and canonical(earlier[same]) == canonical(given[same]):
+        while same < min(len(earlier), len(given)) and self._repeats(earlier[same], given[same]):
             same += 1
+        if any(has_result(history, call) for call in approved(given[same:])):
+            raise self._overtaken()
         if same < len(given):
             added = await self._added(given[same:])
             await self._append([*_removing(len(earlier) - same if self._hidden else 0), *added], self._alone())
         elif self._earlier:
             self._earlier = earlier[same:]
+
+    async def _look_again(self) -> list[TResponseInputItem]:
+        """Return all items. A run that goes on after an approval has its history from its state, and somebody else may have approved
+        the same call. If the run has looked before, its model has not seen what came since."""
+        run = _run.get()
+        seen = self._seen.get(run) if run else None
+        items = await self._look(None)
+        if seen is not None and (run := _run.get()):
+            self._seen[run] = seen
+        return items
+
+    def _repeats(self, earlier: Any, item: Any) -> bool:
+        """Tell whether an earlier attempt of the step has added an item. A result that can't be replaced any more stays the only one."""
+        return canonical(earlier) == canonical(item) or self._is_past and result_of(item) is not None and result_of(earlier) == result_of(item)
 
     async def pop_item(self) -> TResponseInputItem | None:
         while True:

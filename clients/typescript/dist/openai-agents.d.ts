@@ -35,7 +35,7 @@ export declare class CairnSession implements RunContextAwareSession, SessionHist
     constructor(id?: string, cairn?: Cairn, options?: string | CairnSessionOptions);
     getSessionId(): Promise<string>;
     getItems(limit?: number, { usage: run }?: Run): Promise<AgentInputItem[]>;
-    addItems(items: AgentInputItem[], { usage: run }?: Run): Promise<void>;
+    addItems(items: AgentInputItem[], context?: Run): Promise<void>;
     popItem({ usage: run }?: Run): Promise<AgentInputItem | undefined>;
     clearSession({ usage: run }?: Run): Promise<void>;
     /**

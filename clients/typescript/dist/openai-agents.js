@@ -4,7 +4,7 @@ import { SinceRead } from "./erasures.js";
 import { CairnError, ConditionFailed, IdReused, NotFound } from "./errors.js";
 import { newId } from "./ids.js";
 import { Cairn } from "./index.js";
-import { canonical, itemOf, textOf } from "./openaiitems.js";
+import { approved, canonical, hasResult, itemOf, resultOf, textOf } from "./openaiitems.js";
 import { currentAgent, saidBy } from "./openaisaid.js";
 import { overtaken } from "./overtaken.js";
 import { appendParts, fits, joined, part } from "./parts.js";
@@ -87,15 +87,22 @@ export class CairnSession {
         const end = items.length - this.#hidden;
         return items.slice(Math.max(end - limit, 0), end);
     }
-    async addItems(items, { usage: run } = {}) {
+    async addItems(items, context = {}) {
+        const { usage: run } = context;
+        const took = Date.now() - this.#since;
+        // A run that goes on after an approval has its history from its state. Somebody else may have approved the same call.
+        const history = approved(items).length > 0 ? await this.getItems(Infinity, context) : [];
         const earlier = this.#earlier ?? [];
-        const isRepeated = (item, i) => i < earlier.length && canonical(earlier[i]) === canonical(item);
+        const isSame = (old, item) => canonical(old) === canonical(item) ||
+            (this.#isPast && resultOf(item) !== undefined && resultOf(old) === resultOf(item));
+        const isRepeated = (item, i) => i < earlier.length && isSame(earlier[i], item);
         const first = items.findIndex((item, i) => !isRepeated(item, i));
         if (first < 0) {
             this.#earlier = this.#earlier?.slice(items.length);
             return;
         }
-        const took = Date.now() - this.#since;
+        if (approved(items.slice(first)).some((call) => hasResult(history, call)))
+            throw this.#overtaken();
         const added = await this.#added(items.slice(first), { took, run, step: this.#key });
         await this.#append([...removing(this.#hidden && earlier.length - first), ...added], {}, run);
     }

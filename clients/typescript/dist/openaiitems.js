@@ -20,3 +20,21 @@ export function canonical(value) {
         ? Object.fromEntries(Object.entries(one).sort(([a], [b]) => (a < b ? -1 : 1)))
         : one);
 }
+/** Returns the id of the call of a tool whose result an item is; undefined = it is something else. */
+export function resultOf(item) {
+    return item && "callId" in item && /_(result|output)$/.test(item.type ?? "") ? (item.callId ?? undefined) : undefined;
+}
+/** Returns the calls that have a result among the items, but were made before them. A person had to approve these. */
+export function approved(items) {
+    return items.flatMap((item, i) => {
+        const call = resultOf(item);
+        return call === undefined || items.slice(0, i).some((one) => isOf(one, call)) ? [] : [call];
+    });
+}
+/** Reports whether a call has its result. Some models use an id again, so the last call with it counts. */
+export function hasResult(items, call) {
+    return resultOf(items.findLast((item) => isOf(item, call))) !== undefined;
+}
+function isOf(item, call) {
+    return "callId" in item && item.callId === call;
+}

@@ -13,7 +13,7 @@ import { CairnError, ConditionFailed, IdReused, NotFound } from "./errors.js";
 import type { NewEvent, Recorded } from "./events.js";
 import { newId } from "./ids.js";
 import { type AppendOptions, Cairn } from "./index.js";
-import { canonical, type ItemData, itemOf, textOf } from "./openaiitems.js";
+import { approved, canonical, hasResult, type ItemData, itemOf, resultOf, textOf } from "./openaiitems.js";
 import { currentAgent, saidBy } from "./openaisaid.js";
 import { overtaken } from "./overtaken.js";
 import { appendParts, fits, joined, part } from "./parts.js";
@@ -136,16 +136,22 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     return items.slice(Math.max(end - limit, 0), end);
   }
 
-  async addItems(items: AgentInputItem[], { usage: run }: Run = {}): Promise<void> {
+  async addItems(items: AgentInputItem[], context: Run = {}): Promise<void> {
+    const { usage: run } = context;
+    const took = Date.now() - this.#since;
+    // A run that goes on after an approval has its history from its state. Somebody else may have approved the same call.
+    const history = approved(items).length > 0 ? await this.getItems(Infinity, context) : [];
     const earlier = this.#earlier ?? [];
-    const isRepeated = (item: AgentInputItem, i: number) =>
-      i < earlier.length && canonical(earlier[i]) === canonical(item);
+    const isSame = (old: AgentInputItem | undefined, item: AgentInputItem) =>
+      canonical(old) === canonical(item) ||
+      (this.#isPast && resultOf(item) !== undefined && resultOf(old) === resultOf(item));
+    const isRepeated = (item: AgentInputItem, i: number) => i < earlier.length && isSame(earlier[i], item);
     const first = items.findIndex((item, i) => !isRepeated(item, i));
     if (first < 0) {
       this.#earlier = this.#earlier?.slice(items.length);
       return;
     }
-    const took = Date.now() - this.#since;
+    if (approved(items.slice(first)).some((call) => hasResult(history, call))) throw this.#overtaken();
     const added = await this.#added(items.slice(first), { took, run, step: this.#key });
     await this.#append([...removing(this.#hidden && earlier.length - first), ...added], {}, run);
   }

@@ -5,6 +5,7 @@ import {
   type AgentInputItem,
   type AgentOutputItem,
   Runner,
+  RunState,
   type SessionHistoryTransaction,
   setTracingDisabled,
   tool,
@@ -310,6 +311,65 @@ test("a step that is done again says nothing twice", { timeout: 60_000 }, async 
     who: string;
   }[];
   assert.equal(said.filter(({ who }) => who === "user").length, 3);
+});
+
+/** Lets an agent ask for an approval, or goes on with its state. Its tool returns something else each time. */
+async function careful(session: CairnSession, asked?: string) {
+  const book = tool({
+    ...{ name: "book", description: "Books a train.", needsApproval: true },
+    parameters: z.object({}),
+    execute: async () => crypto.randomUUID(),
+  });
+  const output = asked ? assistantMessage(crypto.randomUUID()) : functionCall("book", {}, { callId: "1" });
+  const agent = new Agent({ name: "planner", model: new ScriptedModel([[output]]), tools: [book] });
+  const state = asked ? await RunState.fromString(agent, asked) : undefined;
+  for (const call of state?.getInterruptions() ?? []) state?.approve(call);
+  return new Runner({ tracingDisabled: true }).run(agent, state ?? "Book a train.", { session });
+}
+
+const kinds = async (id: string) => (await new CairnSession(id, cairn).getItems()).map(({ type }) => type);
+const booked = ["message", "function_call", "function_call_result", "message"];
+
+test("a call that is approved twice has one result", { timeout: 120_000 }, async () => {
+  for (const id of ["in turn", "at once"]) {
+    const asked = `${(await careful(new CairnSession(id, cairn))).state}`;
+    const first = careful(new CairnSession(id, cairn), asked);
+    if (id === "in turn") await first;
+    const ends = await Promise.allSettled([first, careful(new CairnSession(id, cairn), asked)]);
+    const refusals = ends.flatMap((end) => (end.status === "rejected" ? [end.reason instanceof ConditionFailed] : []));
+    assert.deepEqual(refusals, [true]);
+    assert.deepEqual(await kinds(id), booked);
+  }
+  // The model may use the id of a call again.
+  await careful(new CairnSession("in turn", cairn), `${(await careful(new CairnSession("in turn", cairn))).state}`);
+  assert.deepEqual(await kinds("in turn"), [...booked, ...booked]);
+});
+
+test("steps with an approval say nothing twice, with a crash at each save", { timeout: 120_000 }, async () => {
+  const append = cairn.append.bind(cairn);
+  const crash = new Error("the worker crashes");
+  // 0 = after each step.
+  for (let at = 0; ; at++) {
+    let saves = 0;
+    cairn.append = (...given: unknown[]) =>
+      ++saves === at ? Promise.reject(crash) : append(...(given as Parameters<Cairn["append"]>));
+    const step = async (key: string, asked?: string) => {
+      const attempt = () => careful(new CairnSession(`${at}`, cairn, { key }), asked);
+      const first = await attempt().catch((error) => assert.equal(error, crash));
+      return first && at > 0 ? first : attempt();
+    };
+    const asked = `${(await step("ask")).state}`;
+    const { finalOutput } = await step("act", asked);
+    assert.deepEqual(await kinds(`${at}`), booked);
+    assert.match(JSON.stringify(await new CairnSession(`${at}`, cairn).getItems(1)), new RegExp(`${finalOutput}`));
+    if (saves >= at) continue;
+    assert.ok(at > 3);
+    // Others have carried on the session, so the result can't be replaced. It stays the only one.
+    cairn.append = append;
+    await new CairnSession(`${at}`, cairn).addItems([user("Thanks")]);
+    await step("act", asked);
+    return assert.equal((await kinds(`${at}`)).filter((type) => type === "function_call_result").length, 1);
+  }
 });
 
 test("a session of Python is named, and never cleared", async () => {

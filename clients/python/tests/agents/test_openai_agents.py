@@ -1,13 +1,15 @@
 """CairnSession with the runner of the OpenAI Agents SDK, a model that needs no network, and a node in memory."""
 
 import asyncio
+import itertools
 import unittest
 import uuid
 from collections.abc import Awaitable, Callable
 from tempfile import NamedTemporaryFile
 from typing import Any
+from unittest import mock
 
-from agents import Agent, ModelResponse, Runner, Usage, function_tool, set_tracing_disabled
+from agents import Agent, ModelResponse, Runner, RunState, Usage, function_tool, set_tracing_disabled
 from agents.memory import SessionABC
 from agents.models.interface import Model
 from openai.types.responses import ResponseFunctionToolCall, ResponseOutputMessage, ResponseOutputText
@@ -52,6 +54,23 @@ def find_train(to: str) -> str:
 
 def agent(**options: Any) -> Agent[Any]:
     return Agent("planner", model=Small(**options), tools=[find_train])
+
+
+def careful() -> Agent[Any]:
+    """An agent whose tool needs a person's approval, and returns something else each time."""
+    return Agent("planner", model=Small(), tools=[function_tool(lambda to: uuid.uuid4().hex, name_override="find_train", needs_approval=True)])
+
+
+async def approve(asked: str, session: CairnSession) -> Any:
+    """Go on with a run whose state was kept as a text."""
+    planner = careful()
+    state = await RunState.from_string(planner, asked)
+    state.approve(state.get_interruptions()[0])
+    return await Runner.run(planner, state, session=session)
+
+
+def kinds(items: list[Any]) -> list[str]:
+    return [one.get("type", one.get("role")) for one in items]
 
 
 def user(text: Any) -> Any:
@@ -199,12 +218,54 @@ class Sessions(unittest.IsolatedAsyncioTestCase):
                 await Runner.run(Agent("planner", model=model, tools=[find_train]), "A train?", session=self.session(key=key))
                 self.assertEqual(len(model.inputs[0]), before + 1)
                 items: list[Any] = await self.session().get_items()
-                self.assertEqual([one.get("type", one.get("role")) for one in items[before:]], ["user", "function_call", "function_call_output", "message"])
+                self.assertEqual(kinds(items[before:]), ["user", "function_call", "function_call_output", "message"])
         # Others have carried on the session. The question is there once, and what was answered stays.
         before = len(await self.session().get_items())
         await Runner.run(agent(), "A train?", session=self.session(key="key 1"))
         self.assertEqual(len(await self.session().get_items()), before + 3)
         self.assertEqual((await self.said()).count("user: A train?"), 3)
+
+    async def test_a_call_that_is_approved_twice_has_one_result(self) -> None:
+        for id in ("in turn", "at once"):
+            asked = (await Runner.run(careful(), "A train?", session=self.session(id))).to_state().to_string()
+            first, second = (approve(asked, self.session(id)) for _ in range(2))
+            groups = [[first], [second]] if id == "in turn" else [[first, second]]
+            results = [one for group in groups for one in await asyncio.gather(*group, return_exceptions=True)]
+            self.assertEqual(sum(isinstance(one, ConditionFailed) for one in results), 1, results)
+            self.assertEqual(kinds(await self.session(id).get_items()), ["user", "function_call", "function_call_output", "message"])
+
+    async def test_steps_with_an_approval_and_a_crash_at_each_save(self) -> None:
+        append = self.cairn.append
+        for crash in itertools.count():  # 0 = after each step
+            id, saves = str(crash), 0
+
+            async def save(*arguments: Any, **options: Any) -> Any:
+                nonlocal saves
+                saves += 1
+                if saves == crash:
+                    raise InterruptedError
+                return await append(*arguments, **options)
+
+            async def step(attempt: Callable[[], Awaitable[Any]]) -> Any:
+                try:
+                    result = await attempt()
+                except InterruptedError:
+                    return await attempt()
+                return result if crash else await attempt()
+
+            with mock.patch.object(self.cairn, "append", save):
+                asked = await step(lambda: Runner.run(careful(), "A train?", session=self.session(id, key="ask")))
+                done = await step(lambda: approve(asked.to_state().to_string(), self.session(id, key="act")))
+            items = await self.session(id).get_items()
+            self.assertEqual(kinds(items), ["user", "function_call", "function_call_output", "message"], crash)
+            self.assertEqual(items[1:], done.to_input_list()[1:], "the session has what the last attempt said")
+            if saves < crash:
+                break
+        self.assertGreater(crash, 3)
+        # Others have carried on the session, so the result can't be replaced. It stays the only one.
+        await Runner.run(agent(), "Thanks", session=self.session(id))
+        await approve(asked.to_state().to_string(), self.session(id, key="act"))
+        self.assertEqual(kinds(await self.session(id).get_items()).count("function_call_output"), 1)
 
     async def test_a_session_of_javascript_is_named_and_never_cleared(self) -> None:
         await self.cairn.append("openai-7", Event("ItemAdded", {"item": user("Hello")}))
