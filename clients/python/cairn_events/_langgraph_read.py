@@ -8,13 +8,13 @@ from typing import Any
 from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import BaseCheckpointSaver, Checkpoint, CheckpointTuple
 from langgraph.checkpoint.serde.base import SerializerProtocol
-from langgraph.checkpoint.serde.types import INTERRUPT
+from langgraph.checkpoint.serde.types import INTERRUPT, RESUME
 
 from ._agents import PART, collect
 from ._client import Client
 from ._erasures import SinceRead
 from ._event import Event, new_id
-from ._langgraph_thread import RUN, SAVED, WRITTEN, Known, Thread, is_foreign, place_of, remember, stream_of, tag
+from ._langgraph_thread import ATTEMPT, RUN, SAVED, WRITTEN, Known, Thread, is_foreign, place_of, remember, stream_of, tag
 from ._langgraph_turn import Way
 from ._langgraph_value import unpack
 from .errors import NotFound
@@ -49,8 +49,16 @@ class Reads(BaseCheckpointSaver[int]):
         newest = found = await self._newest(way, thread, tag("namespace", graph))
         if id and newest and (newest.erased or thread.head(newest)["checkpoint"] != id):
             found = await self._newest(way, thread, tag("checkpoint", id, graph))
-        if found:
-            return await self._load(way, thread, found, place[RUN], newest.position if newest else 0, bool(id))
+        loaded = found and await self._load(way, thread, found, place[RUN], newest.position if newest else 0, bool(id))
+        # An earlier attempt of a step may still run, and have taken the input since it was chosen for this one.
+        if (attempt := place.get(ATTEMPT)) and attempt.seen is not None:
+            if await self._last_change(way, thread) != attempt.seen:
+                raise thread.overtaken()
+            attempt.seen = None
+        if found and loaded:
+            if found is newest and any(channel not in (INTERRUPT, RESUME) for _, channel, _ in loaded.pending_writes or ()):
+                await self._hear_inner(way, thread, found)
+            return loaded
         if not newest and not graph:
             await self._check_beginning(way, thread)
             thread.forget()
@@ -60,6 +68,20 @@ class Reads(BaseCheckpointSaver[int]):
     async def _newest(self, way: Way, thread: Thread, tag: str) -> Event | None:
         found = way.client.query({"items": [{"types": [SAVED], "tags": [tag]}], "streams": [thread.stream]}, descending=True, limit=1, raw=True)
         return next(iter(await collect(found)), None)
+
+    async def _last_change(self, way: Way, thread: Thread) -> int:
+        """Return the position of the newest event of a thread; 0 = it has none."""
+        found = way.client.query({"items": [{"types": [SAVED, WRITTEN]}], "streams": [thread.stream]}, descending=True, limit=1, raw=True)
+        return max((event.position for event in await collect(found)), default=0)
+
+    async def _hear_inner(self, way: Way, thread: Thread, checkpoint: Event) -> None:
+        """Learn what was said in the graphs of tasks that are done. They don't run again, and the next checkpoint gets their messages."""
+        later = way.client.query({"items": [{"types": [SAVED]}], "streams": [thread.stream]}, after=checkpoint.position, raw=True)
+        async for event in later:
+            if not event.erased and "parts" not in event.data:
+                thread.heard.news(self._value(thread, event, [])["checkpoint"]["channel_values"].items())
+            elif not event.erased:
+                await self._load(way, thread, event)
 
     async def _check_beginning(self, way: Way, thread: Thread) -> None:
         """Raise an error if the thread has lost its beginning: a program that found nothing would take it for new."""
@@ -111,7 +133,8 @@ class Reads(BaseCheckpointSaver[int]):
             if chosen:
                 remember(thread.chosen, (run, graph), True)
         pending = self._pending(thread, events, tag("writes", id, graph))
-        thread.heard.questions([(channel, one) for _, channel, one in pending if channel == INTERRUPT], "")
+        for task, channel, one in pending:
+            thread.heard.questions([(channel, one)], task)
         place = {"thread_id": thread.id, "checkpoint_ns": graph} | ({RUN: run} if run else {})
         return CheckpointTuple(
             config={"configurable": place | {"checkpoint_id": id}},

@@ -41,13 +41,14 @@ class Heard:
         return news
 
     def questions(self, writes: Sequence[tuple[str, Any]], task: str) -> News:
-        """Return what a graph asks a person, and what the person answers."""
+        """Return the answers of a person that a task has taken, and what it asks next."""
         news = News(self._ids)
         for channel, value in writes:
-            if channel == RESUME and task == _PERSON:
-                news.said.append({"who": "user", "text": _words_of(value)})
+            if channel == RESUME and task != _PERSON:  # a task writes all its answers, however they were given
+                news.said += [{"who": "user", "text": _words_of(one)} for i, one in enumerate(listed(value)) if news.note(f"{task} {i}", True)]
+        for channel, value in writes:
             if channel == INTERRUPT:
-                for asked in _listed(value):
+                for asked in listed(value):
                     words = _words_of(getattr(asked, "value", asked))
                     if news.note(f"{getattr(asked, 'id', '')} {words}", True):  # a graph around this one asks the same
                         news.said.append({"who": "assistant", "text": words})
@@ -80,9 +81,11 @@ def _messages_in(channel: str, value: Any) -> Iterator[BaseMessage]:
     """Yield the messages in a channel, which may be one, or a list."""
     if channel == "__start__" and isinstance(value, dict):
         for name, one in cast("dict[str, Any]", value).items():
-            yield from _messages_in(name, one)
+            # ("user", "Hello") is a list when it is read again.
+            pairs = [tuple(listed(given)) if isinstance(given, list) else given for given in listed(one)]
+            yield from _messages_in(name, one if _may_be_message(one) else pairs)
         return
-    for one in [value] if _may_be_message(value) else _listed(value):
+    for one in [value] if _may_be_message(value) else listed(value):
         if _may_be_message(one):
             with contextlib.suppress(TypeError, ValueError, NotImplementedError):  # it is something else
                 yield from convert_to_messages([one])
@@ -90,7 +93,7 @@ def _messages_in(channel: str, value: Any) -> Iterator[BaseMessage]:
             yield one
 
 
-def _listed(value: Any) -> list[Any]:
+def listed(value: Any) -> list[Any]:
     return list(cast("list[Any]", value)) if isinstance(value, (list, tuple)) else [value]
 
 

@@ -32,7 +32,10 @@ WRITTEN = "WritesSaved"
 RUN = "__cairn_run"
 """Tells runs apart. It is in the config of all graphs of a run. LangGraph keeps members that begin so out of the metadata."""
 
-_OWN_TAGS = ("namespace:", "checkpoint:", "writes:")
+ATTEMPT = "__cairn_attempt"
+"""The Attempt of a run in a step of a process. It is in the config of all graphs of the run."""
+
+_OWN_TAGS = ("namespace:", "checkpoint:", "writes:", "once:")
 # So many checkpoints and runs of a thread are remembered.
 _MOST_KNOWN = 1000
 
@@ -50,6 +53,16 @@ class Known:
     versions: ChannelVersions
     time: float = 0
     """When the run had it; 0 = an earlier run has saved it."""
+
+
+@dataclass(slots=True)
+class Attempt:
+    """One attempt to do a step of a process."""
+
+    tag: str
+    """All events of all attempts have it."""
+    seen: int | None
+    """The position of the newest event of the thread when the input was chosen; None = the run has begun."""
 
 
 @dataclass(slots=True)
@@ -89,7 +102,7 @@ class Thread:
     def tags_of(self, place: Mapping[str, Any]) -> list[str]:
         """Return the tags of all new events."""
         self.tags = [*dict.fromkeys([*self.tags, *as_tags(place.get("tags") or ())])]
-        return self.tags
+        return [*self.tags, place[ATTEMPT].tag] if ATTEMPT in place else self.tags
 
     def case_of(self, place: Mapping[str, Any]) -> str:
         self.case = place.get("correlation_id") or self.case

@@ -1,4 +1,5 @@
-"""How the saver for LangGraph waits: invoke blocks its threads, and ainvoke suspends its tasks."""
+"""How the adapters for LangGraph wait: invoke blocks its threads, and ainvoke suspends its tasks."""
+# pyright: reportPrivateUsage=false
 
 from __future__ import annotations
 
@@ -9,7 +10,9 @@ from collections import deque
 from concurrent.futures import Future
 from dataclasses import dataclass
 
-from ._client import Client
+from ._aio import AsyncIO
+from ._blocking import BlockingIO
+from ._client import AsyncCairn, Cairn, Client
 
 
 @dataclass(slots=True)
@@ -23,6 +26,15 @@ class Way:
             concurrent.futures.wait([future], timeout)
         else:
             await asyncio.wait([asyncio.wrap_future(future)], timeout=timeout)
+
+
+def ways(cairn: Cairn | AsyncCairn | None) -> tuple[Client, Way, Way]:
+    """Return the client that a program has given, a way that blocks, and one that suspends. One of the two has that client."""
+    cairn = cairn or Cairn()
+    given = cairn._client if isinstance(cairn, Cairn) else cairn
+    options, io = given._caller.options, given._caller.io
+    return (given, Way(given if isinstance(io, BlockingIO) else Client(BlockingIO(), options), True),
+            Way(given if isinstance(io, AsyncIO) else Client(AsyncIO(), options), False))
 
 
 class Turn:

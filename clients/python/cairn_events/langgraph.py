@@ -1,5 +1,4 @@
-"""A checkpoint saver for LangGraph: from cairn_events.langgraph import CairnSaver. It needs the package langgraph."""
-# pyright: reportPrivateUsage=false
+"""The memory of LangGraph: from cairn_events.langgraph import CairnSaver, CairnStore. It needs the package langgraph."""
 
 from __future__ import annotations
 
@@ -11,13 +10,13 @@ from langgraph.checkpoint.base import ChannelVersions, Checkpoint, CheckpointMet
 from langgraph.checkpoint.serde.base import SerializerProtocol
 
 from ._agents import as_tags
-from ._aio import AsyncIO
-from ._blocking import BlockingIO, iterate, run
-from ._client import AsyncCairn, Cairn, Client
-from ._langgraph_save import Saves
-from ._langgraph_turn import Way
+from ._blocking import iterate, run
+from ._client import AsyncCairn, Cairn
+from ._langgraph_once import Steps
+from ._langgraph_store import CairnStore
+from ._langgraph_turn import ways
 
-__all__ = ["CairnSaver", "thread"]
+__all__ = ["CairnSaver", "CairnStore", "thread"]
 
 
 def thread(thread_id: str, *, tags: str | Sequence[str] = (), correlation_id: str = "", causation_id: str = "") -> RunnableConfig:
@@ -31,7 +30,7 @@ def thread(thread_id: str, *, tags: str | Sequence[str] = (), correlation_id: st
     return {"configurable": {"thread_id": thread_id} | {name: value for name, value in about.items() if value}}
 
 
-class CairnSaver(Saves):
+class CairnSaver(Steps):
     """Keeps the threads of LangGraph in Cairn: thread 7 is the stream langgraph-7, unless category says otherwise. The function thread
     says what a run can tell about its thread.
 
@@ -44,12 +43,21 @@ class CairnSaver(Saves):
     def __init__(self, cairn: Cairn | AsyncCairn | None = None, *, category: str = "langgraph", serde: SerializerProtocol | None = None) -> None:
         if not category or "-" in category:
             raise ValueError(f"a category can't be {category!r}")
-        cairn = cairn or Cairn()
-        given = cairn._client if isinstance(cairn, Cairn) else cairn
+        given, self._blocking, self._async = ways(cairn)
         super().__init__(given, category, serde)
-        options, io = given._caller.options, given._caller.io
-        self._blocking = Way(given if isinstance(io, BlockingIO) else Client(BlockingIO(), options), True)
-        self._async = Way(given if isinstance(io, AsyncIO) else Client(AsyncIO(), options), False)
+
+    def once(self, input: Any, config: RunnableConfig, key: str) -> tuple[Any, RunnableConfig]:
+        """Return the input and the config for a run in a step of a process. key is step.key.
+
+            graph.invoke(*saver.once(input, thread("7"), step.key), durability="sync")
+
+        If the step is done again, the run goes on where it was, and nothing is said twice. A Command must name the questions that it
+        answers by their ids. No other run may carry on the thread until the step is done."""
+        return run(self._once(self._blocking, input, config, key))
+
+    async def aonce(self, input: Any, config: RunnableConfig, key: str) -> tuple[Any, RunnableConfig]:
+        """The same as once, for asyncio."""
+        return await self._once(self._async, input, config, key)
 
     def close(self) -> None:
         """Close the connections of invoke, also those of the client that was given."""

@@ -1,6 +1,7 @@
 import type { RunnableConfig } from "@langchain/core/runnables";
 import { BaseCheckpointSaver, type ChannelVersions, type Checkpoint, type CheckpointListOptions, type CheckpointMetadata, type CheckpointTuple, type DeltaChannelHistory, type PendingWrite, type SerializerProtocol } from "@langchain/langgraph-checkpoint";
 import { Cairn } from "./index.js";
+export { CairnStore, type CairnStoreOptions } from "./langgraphstore.js";
 /**
  * What `configurable` of a run may have for the saver:
  * `{ configurable: { thread_id: "7", tags: ["customer:4001"] } satisfies CairnThread }`.
@@ -29,6 +30,14 @@ export interface CairnSaverOptions {
 export declare class CairnSaver extends BaseCheckpointSaver {
     #private;
     constructor(cairn?: Cairn, { category, serde }?: CairnSaverOptions);
+    /**
+     * Returns the input and the config for a run in a step of a process. `key` is `step.key`:
+     * `graph.invoke(...(await saver.once(input, config, step.key)))`.
+     *
+     * If the step is done again, the run goes on where it was, and nothing is said twice. A `Command` must name the questions
+     * that it answers by their ids. No other run may carry on the thread until the step is done.
+     */
+    once<I, C extends RunnableConfig>(input: I, config: C, key: string): Promise<[I | null, C]>;
     getTuple(config: RunnableConfig): Promise<CheckpointTuple | undefined>;
     list(config: RunnableConfig, { limit, before, filter }?: CheckpointListOptions): AsyncGenerator<CheckpointTuple>;
     put(config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, newVersions: ChannelVersions): Promise<RunnableConfig>;

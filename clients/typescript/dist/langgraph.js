@@ -3,12 +3,14 @@ import { NotFound } from "./errors.js";
 import { newId } from "./ids.js";
 import { Cairn } from "./index.js";
 import { historyOf } from "./langgraphdelta.js";
+import { checkAttempt, once, stepTags } from "./langgraphonce.js";
 import { Heard } from "./langgraphsaid.js";
 import { alone, caseOf, changed, explain, originOf, overtaken, settle, tagsOf, underWay, unerased, wasRefused, } from "./langgraphsave.js";
 import { isForeign, saved, ThreadStream, tagOf, written } from "./langgraphthread.js";
-import { know, load, remember, seenBy, writerOf, writesFor, } from "./langgraphtuple.js";
+import { hearInner, know, load, remember, seenBy, writerOf, writesFor, } from "./langgraphtuple.js";
 import { settledAround, turnOf } from "./langgraphturn.js";
 import { saidIn } from "./said.js";
+export { CairnStore } from "./langgraphstore.js";
 /** A program remembers so many threads on which no run works. */
 const mostThreads = 1_000;
 /**
@@ -38,6 +40,19 @@ export class CairnSaver extends BaseCheckpointSaver {
         this.#cairn = cairn;
         this.#category = category;
     }
+    /**
+     * Returns the input and the config for a run in a step of a process. `key` is `step.key`:
+     * `graph.invoke(...(await saver.once(input, config, step.key)))`.
+     *
+     * If the step is done again, the run goes on where it was, and nothing is said twice. A `Command` must name the questions
+     * that it answers by their ids. No other run may carry on the thread until the step is done.
+     */
+    async once(input, config, key) {
+        const { thread_id } = config.configurable ?? {};
+        if (thread_id === undefined)
+            throw new TypeError('the config lacks "thread_id", which says where the run is kept');
+        return once(this.#thread(thread_id).stream, input, config, key);
+    }
     async getTuple(config) {
         const { thread_id, checkpoint_ns: namespace = "" } = config.configurable ?? {};
         if (thread_id === undefined)
@@ -46,8 +61,13 @@ export class CairnSaver extends BaseCheckpointSaver {
         const id = getCheckpointId(config);
         const tags = [id ? tagOf("checkpoint", id, namespace) : tagOf("namespace", namespace)];
         const { event, seen } = await thread.stream.newest({ types: [saved], tags });
-        if (event)
-            return load(thread, event, seen, Boolean(id));
+        const tuple = event && (await load(thread, event, seen, Boolean(id)));
+        await checkAttempt(thread.stream, config);
+        if (event && tuple) {
+            if (!id)
+                await hearInner(thread, event, tuple);
+            return tuple;
+        }
         await thread.stream.checkBeginning();
         if (!id)
             thread.empty.add(namespace);
@@ -124,7 +144,12 @@ export class CairnSaver extends BaseCheckpointSaver {
             .append({
             ...{ id: event, type: saved },
             ...(isTold && { correlation_id, ...(cause !== undefined && { causation_id: cause }) }),
-            tags: [tagOf("namespace", namespace), tagOf("checkpoint", id, namespace), ...tagsOf(thread, config)],
+            tags: [
+                tagOf("namespace", namespace),
+                tagOf("checkpoint", id, namespace),
+                ...tagsOf(thread, config),
+                ...stepTags(config),
+            ],
             ...(heard.any && { meta: saidIn(news.said) }),
         }, {
             ...{ thread: thread.stream.thread, namespace, checkpoint: id, from },
@@ -166,7 +191,7 @@ export class CairnSaver extends BaseCheckpointSaver {
             WRITES_IDX_MAP[channel] ?? i,
             value,
         ]);
-        const saving = turn.append(checkpoint.position, (tags, alone) => stream.append({ ...event, tags: [tagOf("namespace", namespace), ...tags, ...tagsOf(thread, config)] }, { thread: stream.thread, namespace, checkpoint: id }, { task, path, writes: all }, { conditions: [{ stream: stream.name, exists: true }, alone] }, unerased(thread, config, namespace)));
+        const saving = turn.append(checkpoint.position, (tags, alone) => stream.append({ ...event, tags: [tagOf("namespace", namespace), ...tags, ...tagsOf(thread, config), ...stepTags(config)] }, { thread: stream.thread, namespace, checkpoint: id }, { task, path, writes: all }, { conditions: [{ stream: stream.name, exists: true }, alone] }, unerased(thread, config, namespace)));
         await underWay(thread, config, saving).catch((error) => {
             news.takeBack();
             return explain(stream)(error);

@@ -7,7 +7,7 @@ export declare class Heard {
     get any(): boolean;
     /** Returns what is new in the values of channels. The graph needed `took` milliseconds for it. */
     news(values: readonly (readonly [channel: string, value: unknown])[], took?: number): News;
-    /** Returns what a graph asks a person, and what the person answers. */
+    /** Returns the answers of a person that a task has taken, and what it asks next. */
     questions(writes: readonly PendingWrite[], task: string): News;
 }
 /** What an event says for the first time. It counts as heard at once, because another event may be about to say it, too. */
@@ -20,3 +20,5 @@ export declare class News {
     /** Takes everything back, because the event could not be saved. The next one says it. */
     takeBack(): void;
 }
+/** Reports whether a text is the id of an interrupt. LangGraph notes an answer with such an id in its name. */
+export declare function isQuestionId(text: string): boolean;

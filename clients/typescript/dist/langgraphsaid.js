@@ -24,12 +24,18 @@ export class Heard {
         }
         return news;
     }
-    /** Returns what a graph asks a person, and what the person answers. */
+    /** Returns the answers of a person that a task has taken, and what it asks next. */
     questions(writes, task) {
         const news = new News(this.#ids);
         for (const [channel, value] of writes) {
-            if (channel === RESUME && task === person)
-                news.said.push({ who: "user", text: wordsOf(value) });
+            // A task writes all its answers, however they were given.
+            if (channel !== RESUME || task === person || isQuestionId(task))
+                continue;
+            for (const [i, answer] of [value].flat().entries())
+                if (news.note(`${task} ${i}`, true))
+                    news.said.push({ who: "user", text: wordsOf(answer) });
+        }
+        for (const [channel, value] of writes) {
             if (channel !== INTERRUPT)
                 continue;
             const all = [value].flat();
@@ -64,6 +70,10 @@ export class News {
 }
 /** The task in whose name LangGraph notes what it is told. */
 const person = "00000000-0000-0000-0000-000000000000";
+/** Reports whether a text is the id of an interrupt. LangGraph notes an answer with such an id in its name. */
+export function isQuestionId(text) {
+    return /^[0-9a-f]{32}$/.test(text);
+}
 function wordsOf(value) {
     return typeof value === "string" ? value : (JSON.stringify(value) ?? "");
 }

@@ -34,7 +34,9 @@ export declare class ThreadStream {
     readonly thread: string;
     constructor(cairn: Cairn, serde: SerializerProtocol, category: string, thread: string);
     /** Finds events that one of the items matches. A token needs no more than the right to read the stream. */
-    find(items: readonly QueryItem[], options?: ReadOptions): Promise<Recorded<{
+    find(items: readonly QueryItem[], options?: ReadOptions & {
+        after?: number;
+    }): Promise<Recorded<{
         type: string;
         data: Data;
     }>[]>;
@@ -68,7 +70,7 @@ export declare class ThreadStream {
 export declare function isForeign(data: object & {
     format?: string;
 }): boolean;
-declare const kinds: readonly ["namespace", "checkpoint", "writes", "turn"];
+declare const kinds: readonly ["namespace", "checkpoint", "writes", "turn", "once"];
 /** Returns the tags of an event that a program has given. */
 export declare function givenTags({ tags }: Recorded): string[];
 /** Returns the tag of what belongs to a graph or a checkpoint. It may have 256 bytes. */

@@ -115,7 +115,7 @@ export class ThreadStream {
 export function isForeign(data) {
     return "bytes" in data || data.format?.endsWith("+zlib") === true || data.format?.startsWith("msgpack") === true;
 }
-const kinds = ["namespace", "checkpoint", "writes", "turn"];
+const kinds = ["namespace", "checkpoint", "writes", "turn", "once"];
 /** Returns the tags of an event that a program has given. */
 export function givenTags({ tags = [] }) {
     return tags.filter((tag) => !kinds.some((kind) => tag.startsWith(`${kind}:`)));

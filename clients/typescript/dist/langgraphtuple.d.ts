@@ -53,6 +53,8 @@ export interface Thread {
 }
 /** Returns a checkpoint with all its values. `seen` says how far the log was read for it, and `chosen` that it was asked for by its id. */
 export declare function load(thread: Thread, event: Recorded, seen: number, chosen?: boolean): Promise<CheckpointTuple>;
+/** Learns what was said in the graphs of tasks that are done. They don't run again, and the next checkpoint gets their messages. */
+export declare function hearInner(thread: Thread, checkpoint: Recorded, { pendingWrites }: CheckpointTuple): Promise<void>;
 /** Returns the events with what a checkpoint has besides its own event: parts, values of earlier ones, and writes. */
 export declare function belonging(stream: ThreadStream, event: Recorded): Promise<Recorded[]>;
 /** Notes a checkpoint that was loaded or saved. */

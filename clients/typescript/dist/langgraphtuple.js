@@ -1,4 +1,4 @@
-import { compareWritesSortKeys, maxChannelVersion, TASKS, writesSortKey, } from "@langchain/langgraph-checkpoint";
+import { compareWritesSortKeys, INTERRUPT, maxChannelVersion, RESUME, TASKS, writesSortKey, } from "@langchain/langgraph-checkpoint";
 import { newId } from "./ids.js";
 import { givenTags, saved, tagOf, written } from "./langgraphthread.js";
 import { part } from "./parts.js";
@@ -43,6 +43,9 @@ export async function load(thread, event, seen, chosen = true) {
         const all = Object.values(versions);
         versions[TASKS] = all.length > 0 ? maxChannelVersion(...all) : 1;
     }
+    const pendingWrites = await pending(stream, events);
+    for (const [task, ...write] of pendingWrites)
+        thread.heard.questions([write], task);
     const place = {
         ...{ thread_id: stream.thread, checkpoint_ns: namespace },
         ...noted({ namespace, seen, id: newId(), chosen }),
@@ -51,9 +54,26 @@ export async function load(thread, event, seen, chosen = true) {
         config: { configurable: { ...place, checkpoint_id: id } },
         checkpoint: { ...checkpoint, channel_values: values, channel_versions: versions },
         metadata,
-        pendingWrites: await pending(stream, events),
+        pendingWrites,
         ...(parent !== undefined && { parentConfig: { configurable: { ...place, checkpoint_id: parent } } }),
     };
+}
+/** Learns what was said in the graphs of tasks that are done. They don't run again, and the next checkpoint gets their messages. */
+export async function hearInner(thread, checkpoint, { pendingWrites = [] }) {
+    if (pendingWrites.every(([, channel]) => channel === INTERRUPT || channel === RESUME))
+        return;
+    const { stream, heard } = thread;
+    const later = await stream.find([{ types: [saved, written, part] }], { after: checkpoint.position });
+    for (const event of later.filter(({ type, erased }) => type === saved && !erased)) {
+        const { namespace, parent } = event.data;
+        const { channel_values: values } = (await stream.valueOf(event, later)).checkpoint;
+        // Only the writes have what is new in a channel without a value.
+        const writes = await pending(stream, later.filter(({ tags }) => tags?.includes(tagOf("writes", parent ?? "", namespace))));
+        heard.news([
+            ...writes.map(([, ...write]) => write).filter(([name]) => !Object.hasOwn(values, name)),
+            ...Object.entries(values),
+        ]);
+    }
 }
 /** Returns the events with what a checkpoint has besides its own event: parts, values of earlier ones, and writes. */
 export function belonging(stream, event) {

@@ -57,27 +57,19 @@ ${poor}} catch (error) {
 );
 
 const page = await readFile(new URL("../../../docs/agents.md", import.meta.url), "utf8");
-const [refunds, answer] = ["const refunds", "async function answer"].map((begin) => {
-  const code = page.slice(page.indexOf(`\n${begin}`));
-  return code.slice(0, code.search(/\n(\n|```)/));
-});
+const graph = [...page.matchAll(/```ts\n(.*?)```/gs)].find(([, code]) => code.includes("const refunds"))[1];
 
 await writeFile(
   new URL("../test/page.ts", import.meta.url),
   `// Made of docs/agents.md by scripts/readme.mjs.
-import { AIMessage, type BaseMessage } from "@langchain/core/messages";
+import { AIMessage, HumanMessage } from "@langchain/core/messages";
 import { Command, END, interrupt, MessagesAnnotation, START, StateGraph } from "@langchain/langgraph";
 import type { Process } from "cairn-events";
 import type { CairnSaver as Saver } from "cairn-events/langgraph";
 
-export function refundsOf(CairnSaver: new () => Saver, payBack: (amount: number) => Promise<string>) {
-${refunds}
-  return refunds;
-}
-
-export function answerOf(graph: ReturnType<typeof refundsOf>) {
-${answer}
-  return answer;
+export function pageOf(CairnSaver: new () => Saver, payBack: (amount: number, key: string) => Promise<string>) {
+${graph}
+  return { refunds, refund };
 }
 `,
 );

@@ -1,4 +1,4 @@
-// A checkpoint saver for LangGraph: import { CairnSaver } from "cairn-events/langgraph".
+// The memory of LangGraph: import { CairnSaver, CairnStore } from "cairn-events/langgraph".
 import type { RunnableConfig } from "@langchain/core/runnables";
 import {
   BaseCheckpointSaver,
@@ -17,6 +17,7 @@ import { NotFound } from "./errors.js";
 import { newId } from "./ids.js";
 import { Cairn } from "./index.js";
 import { historyOf } from "./langgraphdelta.js";
+import { checkAttempt, once, stepTags } from "./langgraphonce.js";
 import { Heard } from "./langgraphsaid.js";
 import {
   alone,
@@ -33,6 +34,7 @@ import {
 } from "./langgraphsave.js";
 import { isForeign, saved, ThreadStream, tagOf, written } from "./langgraphthread.js";
 import {
+  hearInner,
   type Known,
   know,
   load,
@@ -46,6 +48,8 @@ import {
 } from "./langgraphtuple.js";
 import { settledAround, type Turn, turnOf } from "./langgraphturn.js";
 import { saidIn } from "./said.js";
+
+export { CairnStore, type CairnStoreOptions } from "./langgraphstore.js";
 
 /**
  * What `configurable` of a run may have for the saver:
@@ -98,6 +102,19 @@ export class CairnSaver extends BaseCheckpointSaver {
     this.#category = category;
   }
 
+  /**
+   * Returns the input and the config for a run in a step of a process. `key` is `step.key`:
+   * `graph.invoke(...(await saver.once(input, config, step.key)))`.
+   *
+   * If the step is done again, the run goes on where it was, and nothing is said twice. A `Command` must name the questions
+   * that it answers by their ids. No other run may carry on the thread until the step is done.
+   */
+  async once<I, C extends RunnableConfig>(input: I, config: C, key: string): Promise<[I | null, C]> {
+    const { thread_id } = config.configurable ?? {};
+    if (thread_id === undefined) throw new TypeError('the config lacks "thread_id", which says where the run is kept');
+    return once(this.#thread(thread_id).stream, input, config, key);
+  }
+
   async getTuple(config: RunnableConfig): Promise<CheckpointTuple | undefined> {
     const { thread_id, checkpoint_ns: namespace = "" } = config.configurable ?? {};
     if (thread_id === undefined) return undefined;
@@ -105,7 +122,12 @@ export class CairnSaver extends BaseCheckpointSaver {
     const id = getCheckpointId(config);
     const tags = [id ? tagOf("checkpoint", id, namespace) : tagOf("namespace", namespace)];
     const { event, seen } = await thread.stream.newest({ types: [saved], tags });
-    if (event) return load(thread, event, seen, Boolean(id));
+    const tuple = event && (await load(thread, event, seen, Boolean(id)));
+    await checkAttempt(thread.stream, config);
+    if (event && tuple) {
+      if (!id) await hearInner(thread, event, tuple);
+      return tuple;
+    }
     await thread.stream.checkBeginning();
     if (!id) thread.empty.add(namespace);
     if (!id && namespace === "") Object.assign(thread, { tags: [], caseId: undefined });
@@ -195,7 +217,12 @@ export class CairnSaver extends BaseCheckpointSaver {
         {
           ...{ id: event, type: saved },
           ...(isTold && { correlation_id, ...(cause !== undefined && { causation_id: cause }) }),
-          tags: [tagOf("namespace", namespace), tagOf("checkpoint", id, namespace), ...tagsOf(thread, config)],
+          tags: [
+            tagOf("namespace", namespace),
+            tagOf("checkpoint", id, namespace),
+            ...tagsOf(thread, config),
+            ...stepTags(config),
+          ],
           ...(heard.any && { meta: saidIn(news.said) }),
         },
         {
@@ -252,7 +279,7 @@ export class CairnSaver extends BaseCheckpointSaver {
     ]);
     const saving = turn.append(checkpoint.position, (tags, alone) =>
       stream.append(
-        { ...event, tags: [tagOf("namespace", namespace), ...tags, ...tagsOf(thread, config)] },
+        { ...event, tags: [tagOf("namespace", namespace), ...tags, ...tagsOf(thread, config), ...stepTags(config)] },
         { thread: stream.thread, namespace, checkpoint: id },
         { task, path, writes: all } satisfies Writes,
         { conditions: [{ stream: stream.name, exists: true }, alone] },

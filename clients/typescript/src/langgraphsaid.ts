@@ -28,11 +28,16 @@ export class Heard {
     return news;
   }
 
-  /** Returns what a graph asks a person, and what the person answers. */
+  /** Returns the answers of a person that a task has taken, and what it asks next. */
   questions(writes: readonly PendingWrite[], task: string): News {
     const news = new News(this.#ids);
     for (const [channel, value] of writes) {
-      if (channel === RESUME && task === person) news.said.push({ who: "user", text: wordsOf(value) });
+      // A task writes all its answers, however they were given.
+      if (channel !== RESUME || task === person || isQuestionId(task)) continue;
+      for (const [i, answer] of [value].flat().entries())
+        if (news.note(`${task} ${i}`, true)) news.said.push({ who: "user", text: wordsOf(answer) });
+    }
+    for (const [channel, value] of writes) {
       if (channel !== INTERRUPT) continue;
       const all = [value].flat() as { id?: string; value?: unknown }[];
       for (const asked of all) // a graph around this one asks the same
@@ -68,6 +73,11 @@ export class News {
 
 /** The task in whose name LangGraph notes what it is told. */
 const person = "00000000-0000-0000-0000-000000000000";
+
+/** Reports whether a text is the id of an interrupt. LangGraph notes an answer with such an id in its name. */
+export function isQuestionId(text: string): boolean {
+  return /^[0-9a-f]{32}$/.test(text);
+}
 
 function wordsOf(value: unknown): string {
   return typeof value === "string" ? value : (JSON.stringify(value) ?? "");

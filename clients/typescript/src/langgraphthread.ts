@@ -54,7 +54,10 @@ export class ThreadStream {
   }
 
   /** Finds events that one of the items matches. A token needs no more than the right to read the stream. */
-  find(items: readonly QueryItem[], options: ReadOptions = {}): Promise<Recorded<{ type: string; data: Data }>[]> {
+  find(
+    items: readonly QueryItem[],
+    options: ReadOptions & { after?: number } = {},
+  ): Promise<Recorded<{ type: string; data: Data }>[]> {
     return this.#cairn
       .query<{ type: string; data: Data }>({ items: [...items], streams: [this.name] }, { raw: true, ...options })
       .toArray();
@@ -159,7 +162,7 @@ export function isForeign(data: object & { format?: string }): boolean {
   return "bytes" in data || data.format?.endsWith("+zlib") === true || data.format?.startsWith("msgpack") === true;
 }
 
-const kinds = ["namespace", "checkpoint", "writes", "turn"] as const;
+const kinds = ["namespace", "checkpoint", "writes", "turn", "once"] as const;
 
 /** Returns the tags of an event that a program has given. */
 export function givenTags({ tags = [] }: Recorded): string[] {

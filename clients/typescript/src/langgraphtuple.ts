@@ -6,8 +6,10 @@ import {
   type CheckpointPendingWrite,
   type CheckpointTuple,
   compareWritesSortKeys,
+  INTERRUPT,
   maxChannelVersion,
   type PendingWrite,
+  RESUME,
   TASKS,
   writesSortKey,
 } from "@langchain/langgraph-checkpoint";
@@ -109,6 +111,8 @@ export async function load(thread: Thread, event: Recorded, seen: number, chosen
     const all = Object.values(versions);
     versions[TASKS] = all.length > 0 ? maxChannelVersion(...all) : 1;
   }
+  const pendingWrites = await pending(stream, events);
+  for (const [task, ...write] of pendingWrites) thread.heard.questions([write], task);
   const place = {
     ...{ thread_id: stream.thread, checkpoint_ns: namespace },
     ...noted({ namespace, seen, id: newId(), chosen }),
@@ -117,9 +121,33 @@ export async function load(thread: Thread, event: Recorded, seen: number, chosen
     config: { configurable: { ...place, checkpoint_id: id } },
     checkpoint: { ...checkpoint, channel_values: values, channel_versions: versions },
     metadata,
-    pendingWrites: await pending(stream, events),
+    pendingWrites,
     ...(parent !== undefined && { parentConfig: { configurable: { ...place, checkpoint_id: parent } } }),
   };
+}
+
+/** Learns what was said in the graphs of tasks that are done. They don't run again, and the next checkpoint gets their messages. */
+export async function hearInner(
+  thread: Thread,
+  checkpoint: Recorded,
+  { pendingWrites = [] }: CheckpointTuple,
+): Promise<void> {
+  if (pendingWrites.every(([, channel]) => channel === INTERRUPT || channel === RESUME)) return;
+  const { stream, heard } = thread;
+  const later = await stream.find([{ types: [saved, written, part] }], { after: checkpoint.position });
+  for (const event of later.filter(({ type, erased }) => type === saved && !erased)) {
+    const { namespace, parent } = event.data;
+    const { channel_values: values } = (await stream.valueOf<Value>(event, later)).checkpoint;
+    // Only the writes have what is new in a channel without a value.
+    const writes = await pending(
+      stream,
+      later.filter(({ tags }) => tags?.includes(tagOf("writes", parent ?? "", namespace))),
+    );
+    heard.news([
+      ...writes.map(([, ...write]) => write).filter(([name]) => !Object.hasOwn(values, name)),
+      ...Object.entries(values),
+    ]);
+  }
 }
 
 /** Returns the events with what a checkpoint has besides its own event: parts, values of earlier ones, and writes. */

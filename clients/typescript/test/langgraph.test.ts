@@ -16,11 +16,11 @@ import {
   StateGraph,
   StateSchema,
 } from "@langchain/langgraph";
-import { Cairn, ConditionFailed, type Process, type Recorded } from "cairn-events";
+import { Cairn, ConditionFailed, type Recorded } from "cairn-events";
 import { CairnSaver, type CairnThread } from "cairn-events/langgraph";
 import { z } from "zod";
 import { FaultyNodes } from "./faulty.js";
-import { answerOf, refundsOf } from "./page.js";
+import { pageOf } from "./page.js";
 
 setFlagsFromString("--expose-gc");
 const gc: () => void = runInNewContext("gc");
@@ -336,10 +336,10 @@ test("two people answer, and the money goes out once", async () => {
   }
   for (let round = 0; round < 5; round++) {
     const run = { ...thread(`t${round}`), durability: "sync" } as const;
-    await refundsOf(Saver, payBack).invoke({ messages: [new HumanMessage("500 € back, please.")] }, run);
+    await pageOf(Saver, payBack).refunds.invoke({ messages: [new HumanMessage("500 € back, please.")] }, run);
     const before = paid;
     const answers = ["yes", "yes", "no"].map((resume) =>
-      refundsOf(Saver, payBack).invoke(new Command({ resume }), run),
+      pageOf(Saver, payBack).refunds.invoke(new Command({ resume }), run),
     );
     const ends = (await Promise.allSettled(answers)).map(({ status }) => status);
     assert.equal(ends.filter((status) => status === "fulfilled").length, 1, `${ends}`);
@@ -349,22 +349,19 @@ test("two people answer, and the money goes out once", async () => {
 
 test("a step of a process that is done again says nothing twice", async () => {
   let calls = 0;
-  const graph = () =>
+  const graph = (checkpointer = new CairnSaver(cairn)) =>
     new StateGraph(MessagesAnnotation)
       .addNode("model", () => {
         if (++calls === 1) throw new Error("the model is tired");
         return { messages: [new AIMessage(`answer ${calls}`)] };
       })
       .addEdge(START, "model")
-      .compile({ checkpointer: new CairnSaver(cairn) });
+      .compile({ checkpointer });
   const attempt = async () => {
-    let result: unknown;
-    const done = async (_: string, step: (step: object) => Promise<unknown>) => {
-      result = await step({ key: "key-1" });
-    };
-    const begun = { data: { thread: "t", question: "A train?" } };
-    await answerOf(graph() as never)({ begun, do: done } as unknown as Process);
-    return result;
+    const saver = new CairnSaver(cairn);
+    const input = { messages: [new HumanMessage("A train?")] };
+    const { messages } = await graph(saver).invoke(...(await saver.once(input, thread("t"), "key-1")));
+    return { text: messages.at(-1)?.text };
   };
   await assert.rejects(attempt(), /the model is tired/);
   for (let i = 0; i < 2; i++) assert.deepEqual(await attempt(), { text: "answer 2" }); // the second time the result was lost

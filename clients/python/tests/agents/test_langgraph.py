@@ -408,11 +408,9 @@ class Processes(WithNode):
                         raise RuntimeError("the model is tired")
                     return f"answer {len(calls)}"
 
-                def answer(step: Any) -> Any:  # as docs/agents.md has it
-                    graph = chat(CairnSaver(self.cairn), model)
-                    question = HumanMessage("A train?", id=step.key)
-                    is_there = any(message.id == step.key for message in graph.get_state(T).values.get("messages", []))
-                    return {"text": graph.invoke(None if is_there else {"messages": [question]}, T)["messages"][-1].text}
+                def answer(step: Any) -> Any:
+                    saver = CairnSaver(self.cairn)
+                    return {"text": chat(saver, model).invoke(*saver.once(say("A train?"), T, step.key))["messages"][-1].text}
 
                 test = ProcessTest("trip", lambda p: p.do("Answered", answer), key="trip", begins="TripAsked", crash=lambda step: not fails)
                 with self.assertRaisesRegex(Exception, "the model is tired") if fails else nullcontext():

@@ -1,0 +1,136 @@
+"""CairnStore, with LangGraph's own store in memory as the model of what is right."""
+
+import asyncio
+import random
+import unittest
+from tempfile import NamedTemporaryFile
+from typing import Any
+from unittest import mock
+
+from langgraph.graph import START, MessagesState, StateGraph
+from langgraph.store.base import BaseStore
+from langgraph.store.memory import InMemoryStore
+
+from cairn_events import Cairn, CairnError
+from cairn_events._erasures import SinceRead
+from cairn_events.langgraph import CairnStore
+from tests.proxy import Proxy
+
+ANN, BOB = ("customers", "1"), ("customers", "2")
+DEEP = tuple("abcdefgh")
+NAMESPACES = [("a",), ("a", "b"), ("ab",), ("a", "b", "c"), ("b", "é b"), (*DEEP, "i"), (*DEEP, "j")]
+FILTERS: list[Any] = [None, {"n": 1}, {"n": {"$gt": 1}}, {"n": {"$gte": 1, "$lt": 3}}, {"n": {"$lte": "1"}}, {"n": {"$ne": 2}}, {"n": {"$eq": 2}},
+                      {"of": {"n": 0}}, {"list": (1, 2)}, {"missing": None}, {"missing": 1}]
+
+
+def contents(items: Any) -> list[Any]:
+    return sorted((item.namespace, item.key, item.value) for item in items if item)
+
+
+class Store(unittest.TestCase):
+    proxy: Proxy
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.proxy = Proxy()
+        cls.addClassCleanup(cls.proxy.close)
+
+    def setUp(self) -> None:
+        self.cairn = Cairn(**self.proxy.begin())
+        self.addCleanup(self.cairn.close)
+        self.store = CairnStore(self.cairn, tags=lambda namespace: f"customer:{namespace[-1]}")
+
+    def erase(self) -> None:
+        self.cairn.request("POST", "/v1/erasures", {"tag": "customer:1", "reason": "a test"})
+
+    def test_like_the_store_in_memory(self) -> None:
+        model, chance = InMemoryStore(), random.Random(1)
+        for round in range(70):
+            namespace, key, n = chance.choice(NAMESPACES), chance.choice(["b", "", "k/é"]), chance.randrange(5)
+            prefix = chance.choice(NAMESPACES)[:chance.randrange(10)]
+            seen = []
+            for store in (model, self.store):
+                if n == 4:
+                    store.delete(namespace, key)
+                else:
+                    store.put(namespace, key, {"n": n, "of": {"n": n % 2, "more": True}, "list": [1, n]})
+                seen.append([contents([store.get(namespace, key)]), contents(store.search(prefix, filter=FILTERS[round % len(FILTERS)], limit=99))])
+            self.assertEqual(seen[1], seen[0], round)
+        for namespace in NAMESPACES:  # the model also lists namespaces that have become empty
+            for store in (model, self.store):
+                store.put(namespace, "last", {"n": 0})
+        wishes: list[Any] = [{}, {"prefix": ("a",)}, {"prefix": ("*", "b")}, {"suffix": ("b", "*")}, {"prefix": ("a",), "suffix": ("c",)}, {"max_depth": 2},
+                             {"limit": 2, "offset": 1}, {"prefix": (*DEEP, "j")}]
+        for wish in wishes:
+            self.assertEqual(self.store.list_namespaces(**wish), model.list_namespaces(**wish), wish)
+
+    def test_order_times_and_filters(self) -> None:
+        for n, key in enumerate("abca"):
+            self.store.put(ANN, key, {"n": n})
+        self.assertEqual([[item.key for item in self.store.search(ANN, limit=2, offset=offset)] for offset in (0, 2)], [["a", "c"], ["b"]])
+        a, c, b = self.store.search(ANN)
+        self.assertTrue(a.created_at <= b.created_at == b.updated_at <= c.created_at <= a.updated_at and a.created_at < a.updated_at)
+        for filter, keys in (({"n": {"$in": [1, 3]}}, "ab"), ({"n": {"$nin": [1, 3]}}, "c"), ({"missing": {"$lt": 1}}, "")):
+            self.assertEqual("".join(item.key for item in self.store.search(ANN, filter=filter)), keys)
+        with self.assertRaisesRegex(ValueError, r"can't have \$like"):
+            self.store.search(ANN, filter={"n": {"$like": 1}})
+        self.assertRaises((TypeError, ValueError), self.store.put, ANN, "a", {"n": object()})
+        self.assertEqual(contents([self.store.get(ANN, "a")]), [(ANN, "a", {"n": 3})])
+
+    def test_in_a_graph(self) -> None:
+        async def remember(state: MessagesState, *, store: BaseStore) -> None:
+            await store.aput(ANN, str(len(await store.asearch(ANN))), {"text": state["messages"][0].content})
+
+        async def run() -> None:
+            graph: Any = StateGraph(MessagesState).add_node(remember).add_edge(START, "remember").compile(store=self.store)
+            for text in ("tea", "milk"):
+                await graph.ainvoke({"messages": [("user", text)]})
+            await self.store.aclose()
+
+        asyncio.run(run())
+        self.assertEqual(contents(self.store.search(ANN)), [(ANN, "0", {"text": "tea"}), (ANN, "1", {"text": "milk"})])
+
+    def test_what_was_erased_is_gone_and_not_written_back(self) -> None:
+        self.store.put(ANN, "ann@example.org", {"name": "Ann"})
+        CairnStore(self.cairn).put(ANN, "likes", {"Ann": "tea"})  # it names no tags
+        self.store.put(BOB, "name", {"name": "Bob"})
+        self.erase()
+        self.assertNotIn("ann", repr(list(self.cairn.read(category="store"))).lower())
+        self.assertEqual([self.store.get(ANN, "likes"), self.store.search(ANN), self.store.list_namespaces()], [None, [], [BOB]])
+        for key in ("likes", "new"):
+            with self.assertRaisesRegex(CairnError, r"were erased. To use it again, call delete_erased\(\('customers', '1'\)\)"):
+                self.store.put(ANN, key, {"name": "Ann"})
+        self.store.put(BOB, "likes", {"drink": "milk"})
+        for namespace in (ANN, BOB):
+            self.store.delete_erased(namespace)
+        self.store.put(ANN, "likes", {"drink": "water"})
+        self.assertEqual(len(self.store.search(())), 3)
+
+    def test_an_erasure_between_the_look_and_the_append(self) -> None:
+        self.store.put(ANN, "name", {"name": "Ann"})
+        append = SinceRead.append
+
+        async def late(*arguments: Any) -> int:
+            self.erase()
+            return await append(*arguments)
+
+        with mock.patch.object(SinceRead, "append", late), self.assertRaisesRegex(CairnError, "were erased"):
+            self.store.put(ANN, "again", {"name": "Ann"})
+        self.assertEqual(self.store.search(ANN), [])
+
+    def test_a_token_needs_only_the_rights_for_the_store(self) -> None:
+        options = self.proxy.begin({"secure": True, "rights": {"name": "agents", **{name: ["store-*"] for name in ("read", "append", "delete")}}})
+        with NamedTemporaryFile("w") as authority:
+            authority.write(options["ca"])
+            authority.flush()
+            options["ca"] = authority.name
+            store = CairnStore(Cairn(**options))
+            self.addCleanup(store.close)
+            for namespace in (ANN, BOB):
+                store.put(namespace, "name", {})
+            store.delete(BOB, "name")
+            self.assertEqual(store.list_namespaces(), [ANN])
+
+
+if __name__ == "__main__":
+    unittest.main()

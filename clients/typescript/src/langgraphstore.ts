@@ -1,0 +1,167 @@
+// The long-term memory of LangGraph. The client for Python stores it in the same form.
+import { createHash } from "node:crypto";
+import {
+  BaseStore,
+  type Item,
+  type ListNamespacesOperation,
+  type Operation,
+  type OperationResults,
+  type PutOperation,
+  type SearchOperation,
+} from "@langchain/langgraph-checkpoint";
+import { SinceRead } from "./erasures.js";
+import { CairnError, NotFound } from "./errors.js";
+import type { Recorded } from "./events.js";
+import { Cairn } from "./index.js";
+import { matches } from "./langgraphfilter.js";
+
+export interface CairnStoreOptions {
+  /** What the names of the streams begin with: `store`, unless this says otherwise. */
+  category?: string;
+  /** Returns the tags of the items in a namespace, such as `customer:4001`. So an erasure by a person's tag finds them. */
+  tags?: (namespace: readonly string[]) => readonly string[];
+}
+
+const stored = "ItemStored";
+/** `created` is the time of the item's first event; left out: this is the first. */
+type Stored = { type: string; data: { namespace: string[]; key: string; value: Item["value"]; created?: string } };
+
+/** An item has a tag for each beginning of its namespace, up to so many labels. */
+const mostLabels = 8;
+
+/**
+ * Keeps the long-term memory of LangGraph in Cairn. Each item is a stream, and its newest event has the value, as JSON.
+ * A search returns the items that were changed last first. It has no index of meanings, so it ignores `query`.
+ *
+ * A token needs the rights to read, append to and delete `store-*`. The cluster needs version 5.
+ */
+export class CairnStore extends BaseStore {
+  readonly #cairn: Cairn;
+  readonly #category: string;
+  readonly #tags: CairnStoreOptions["tags"];
+
+  constructor(cairn: Cairn = new Cairn(), { category = "store", tags }: CairnStoreOptions = {}) {
+    super();
+    if (category === "" || category.includes("-"))
+      throw new TypeError(`a category can't be ${JSON.stringify(category)}`);
+    this.#cairn = cairn;
+    this.#category = category;
+    this.#tags = tags;
+  }
+
+  /** Does the operations one after the other. If one fails, those before it are done. */
+  async batch<Op extends Operation[]>(operations: Op): Promise<OperationResults<Op>> {
+    const results: unknown[] = [];
+    for (const operation of operations) results.push(await this.#do(operation));
+    return results as OperationResults<Op>;
+  }
+
+  /** Deletes the erased items of a namespace. Until then it takes no new ones, so that no running agent writes them back. */
+  async deleteErased(namespace: readonly string[]): Promise<void> {
+    for await (const { erased, stream } of this.#newestOfEach([`in:${digest(namespace)}`]))
+      if (erased) await this.#delete(stream);
+  }
+
+  async #do(operation: Operation): Promise<unknown> {
+    if ("namespacePrefix" in operation) return this.#search(operation);
+    if (!("key" in operation)) return this.#namespaces(operation);
+    const stream = `${this.#category}-${digest([...operation.namespace, operation.key])}`;
+    if ("value" in operation) return operation.value === null ? this.#delete(stream) : this.#put(stream, operation);
+    const event = await this.#newest(stream);
+    return event && !event.erased ? itemOf(event) : null;
+  }
+
+  async #put(stream: string, { namespace, key, value }: PutOperation): Promise<void> {
+    const within = `in:${digest(namespace)}`;
+    const unerased = async () => {
+      const query = { items: [{ tags: [within] }], category: this.#category };
+      const [[last], before] = await Promise.all([
+        this.#cairn.query(query, { raw: true, descending: true, limit: 1 }).toArray(),
+        this.#newest(stream),
+      ]);
+      if (last?.erased || before?.erased) throw wasErased(namespace);
+      return { last, before };
+    };
+    const append = new SinceRead(this.#cairn).unlessErased(async () => void (await unerased()));
+    const { last, before } = await unerased();
+    const below = namespace.slice(0, mostLabels).map((_, i) => `below:${digest(namespace.slice(0, i + 1))}`);
+    // A namespace keeps its tags, also if another program names none.
+    const tags = [...new Set([within, ...below, ...(last?.tags ?? []), ...(this.#tags?.(namespace) ?? [])])];
+    const data = { namespace, key, value, ...(before && { created: before.data.created ?? before.time }) };
+    await append(stream, { type: stored, data, tags }, {});
+  }
+
+  async #delete(stream: string): Promise<void> {
+    await this.#cairn.delete(stream).catch(unlessMissing);
+  }
+
+  async #search({ namespacePrefix, filter = {}, limit = 10, offset = 0 }: SearchOperation): Promise<Item[]> {
+    const found: Item[] = [];
+    for await (const item of this.#items(namespacePrefix)) {
+      if (matches(item.value, filter)) found.push(item);
+      if (found.length >= offset + limit) break;
+    }
+    return found.slice(offset, offset + limit);
+  }
+
+  async #namespaces({ matchConditions = [], maxDepth, limit, offset }: ListNamespacesOperation): Promise<string[][]> {
+    const prefix = matchConditions.find(({ matchType }) => matchType === "prefix")?.path ?? [];
+    const found = new Map<string, string[]>();
+    for await (const { namespace } of this.#items(
+      prefix.includes("*") ? prefix.slice(0, prefix.indexOf("*")) : prefix,
+    )) {
+      const isWanted = matchConditions.every(({ matchType, path }) => {
+        const start = matchType === "prefix" ? 0 : namespace.length - path.length;
+        return path.length <= namespace.length && path.every((one, i) => one === "*" || one === namespace[start + i]);
+      });
+      const cut = namespace.slice(0, maxDepth);
+      if (isWanted) found.set(cut.join("\0"), cut);
+    }
+    const sorted = [...found].sort(([a], [b]) => (a < b ? -1 : 1));
+    return sorted.slice(offset, offset + limit).map(([, namespace]) => namespace);
+  }
+
+  /** Yields the items whose namespaces begin with these labels, the one that was changed last first. */
+  async *#items(prefix: readonly string[]): AsyncGenerator<Item> {
+    const tags = prefix.length > 0 ? [`below:${digest(prefix.slice(0, mostLabels))}`] : [];
+    for await (const event of this.#newestOfEach(tags))
+      if (!event.erased && prefix.every((label, i) => label === event.data.namespace[i])) yield itemOf(event);
+  }
+
+  async *#newestOfEach(tags: string[]): AsyncGenerator<Recorded<Stored>> {
+    const streams = new Set<string>();
+    const query = { items: [{ types: [stored], tags }], category: this.#category };
+    for await (const event of this.#cairn.query<Stored>(query, { raw: true, descending: true })) {
+      if (!streams.has(event.stream)) yield event;
+      streams.add(event.stream);
+    }
+  }
+
+  async #newest(stream: string): Promise<Recorded<Stored> | undefined> {
+    const events = this.#cairn.read<Stored>(stream, { raw: true, descending: true, limit: 1 });
+    return (await events.toArray().catch(unlessMissing))?.[0];
+  }
+}
+
+function itemOf({ data: { namespace, key, value, created }, time }: Recorded<Stored>): Item {
+  return { namespace, key, value, createdAt: new Date(created ?? time), updatedAt: new Date(time) };
+}
+
+/** Names of streams and tags are never erased, so they have only a digest of labels and keys. */
+function digest(labels: readonly string[]): string {
+  const text = labels.map((label) => `${Buffer.byteLength(label)}:${label}`).join("");
+  return createHash("sha256").update(text).digest("hex").slice(0, 32);
+}
+
+function unlessMissing(error: unknown): undefined {
+  if (!(error instanceof NotFound)) throw error;
+  return undefined;
+}
+
+function wasErased(namespace: readonly string[]): CairnError {
+  const name = JSON.stringify(namespace);
+  return new CairnError(
+    "namespace-erased",
+    `nothing was stored, because items of the namespace ${name} were erased. To use it again, call deleteErased(${name})`,
+  );
+}
