@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Checks the Python client: types, tests, the cases that all clients must pass, the adapters for agents, and the packages.
+# Checks the Python client: types, tests, the cases that all clients must pass, the adapters for agents with their
+# example, and the packages.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export CGO_ENABLED=0 GOFLAGS=-trimpath # as in the Makefile, so that nothing is compiled twice
@@ -28,15 +29,25 @@ adapter() {
 		micromamba create --quiet --yes --prefix "$environment" --override-channels --channel conda-forge python=3.12 mypy=1.20.0 "$@"
 		echo "$*" > "$environment/made-for"
 	fi
-	"$environment/bin/mypy" cairn_events/*"$name"*.py "tests/agents/test_$name.py"
+	"$environment/bin/mypy" cairn_events/*"$name"*.py tests/agents/test_"$name"*.py
 	cat > "$test/pyright-$name.json" <<-END
 		{"include": ["../../clients/python/cairn_events/*$name*"], "typeCheckingMode": "strict", "pythonVersion": "3.10"}
 	END
 	npx --yes pyright@1.1.414 --pythonpath "$environment/bin/python" --project "$test/pyright-$name.json"
-	PYTHONPATH=. "$environment/bin/python" "tests/agents/test_$name.py"
+	PYTHONPATH=. "$environment/bin/python" -m unittest discover --start-directory tests/agents --pattern "test_$name*.py"
 }
 adapter langgraph langgraph=1.1.3 langgraph-checkpoint=4.0.1
 adapter openai_agents openai-agents=0.10.5
+
+# The desk of agents has workers in both languages, and a real node.
+if [ -e "$test/langgraph/made-for" ]; then
+	make --no-print-directory -C ../.. test-programs
+	[ -d ../typescript/node_modules ] || (cd ../typescript && npm ci --no-audit --no-fund)
+	"$test/langgraph/bin/mypy" ../../examples/desk/*.py
+	PYTHONPATH=$PWD TEST_CAIRN=$test/cairn "$test/cairn" dev --single -- "$test/langgraph/bin/python" ../../examples/desk/test_story.py
+else
+	echo "SKIPPED: examples/desk, because LangGraph for Python is missing"
+fi
 
 # pip must make the same package as a node.
 rm -rf "$test/pip"
