@@ -17,7 +17,7 @@ from ._erasures import SinceRead
 from ._event import Event, datetime_of
 from ._langgraph_filter import matches
 from ._langgraph_turn import ways
-from .errors import CairnError, NotFound
+from .errors import CairnError, Forbidden, NotFound
 
 _STORED = "ItemStored"
 # An item has a tag for each beginning of its namespace, up to so many labels.
@@ -29,17 +29,19 @@ class CairnStore(BaseStore):
     the value, as JSON. A search returns the items that were changed last first. It has no index of meanings, so it ignores query.
 
     tags returns the tags of the items in a namespace, such as customer:4001. So an erasure by a person's tag finds them.
+    threads is the category of the saver. The store looks there whether a person was erased.
 
     A token needs the rights to read, append to and delete store-*. The cluster needs version 5.
     """
 
-    def __init__(self, cairn: Cairn | AsyncCairn | None = None, *, category: str = "store",
+    def __init__(self, cairn: Cairn | AsyncCairn | None = None, *, category: str = "store", threads: str = "langgraph",
                  tags: Callable[[tuple[str, ...]], str | Sequence[str]] | None = None) -> None:
         if not category or "-" in category:
             raise ValueError(f"a category can't be {category!r}")
         _, blocking, suspending = ways(cairn)
         self._blocking, self._async = blocking.client, suspending.client
         self._category = category
+        self._threads = threads
         self._tags = tags
 
     def close(self) -> None:
@@ -80,6 +82,7 @@ class CairnStore(BaseStore):
 
     async def _put(self, client: Client, stream: str, op: PutOp) -> None:
         namespace, within = op.namespace, f"in:{_digest(op.namespace)}"
+        given = as_tags(self._tags(namespace) if self._tags else ())
         last: list[Event] = []
         before: Event | None = None
 
@@ -88,18 +91,25 @@ class CairnStore(BaseStore):
             last = await collect(client.query({"items": [{"tags": [within]}], "category": self._category}, descending=True, limit=1, raw=True))
             before = await _newest(client, stream)
             if last and last[0].erased or before and before.erased:
-                error = CairnError(f"nothing was stored, because items of the namespace {namespace!r} were erased. "
-                                   f"To use it again, call delete_erased({namespace!r})")
-                error.code = "namespace-erased"
-                raise error
+                raise _erased(f"items of the namespace {namespace!r} were erased. To use it again, call delete_erased({namespace!r})")
+            if not last and given:
+                await self._check_threads(client, given)
 
         since_read = SinceRead(client)
         await look()
         below = [f"below:{_digest(namespace[:n + 1])}" for n in range(min(len(namespace), _MOST_LABELS))]
         # A namespace keeps its tags, also if another program names none.
-        tags = [within, *below, *(last[0].tags if last else ()), *as_tags(self._tags(namespace) if self._tags else ())]
+        tags = [within, *below, *(last[0].tags if last else ()), *given]
         data = {"namespace": list(namespace), "key": op.key, "value": op.value} | _created(before)
         await since_read.append(client, stream, Event(_STORED, data, tags=[*dict.fromkeys(tags)]), [], look)
+
+    async def _check_threads(self, client: Client, tags: list[str]) -> None:
+        """Raise an error if the newest thread with these tags was erased. Its run may be about to store a person's first item."""
+        with contextlib.suppress(Forbidden):  # a program that may not read threads runs none
+            last = await collect(client.query({"items": [{"tags": tags}], "category": self._threads}, descending=True, limit=1, raw=True))
+            if last and last[0].erased:
+                raise _erased(f"the last thread with {' and '.join(tags)} was erased. Begin a new thread, or delete the erased ones, "
+                              f"such as {last[0].stream}")
 
     async def _delete_erased(self, client: Client, namespace: tuple[str, ...]) -> None:
         for event in await collect(self._newest_of_each(client, [f"in:{_digest(namespace)}"])):
@@ -150,6 +160,12 @@ async def _newest(client: Client, stream: str) -> Event | None:
 async def _delete(client: Client, stream: str) -> None:
     with contextlib.suppress(NotFound):
         await client.delete(stream)
+
+
+def _erased(why: str) -> CairnError:
+    error = CairnError(f"nothing was stored, because {why}")
+    error.code = "namespace-erased"
+    return error
 
 
 def _created(event: Event | None) -> dict[str, Any]:

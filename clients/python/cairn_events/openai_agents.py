@@ -7,7 +7,7 @@ import json
 import time
 import weakref
 from collections.abc import Sequence
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from typing import Any
@@ -170,7 +170,10 @@ class CairnSession(SessionABC):
             return last
 
     async def clear_session(self) -> None:
-        appended = await self._cairn.append(self._stream, Event(_CLEARED, tags=self._tags))
+        with suppress(NotFound):  # the session keeps its tags and its case, also if its items can't be loaded
+            async for event in self._cairn.read(self._stream, descending=True, raw=True, limit=1):
+                self._learn(event)
+        appended = await self._cairn.append(self._stream, Event(_CLEARED, tags=self._tags, correlation_id=self._case))
         self._note(appended["last_position"])
 
     @property

@@ -5,6 +5,8 @@ export interface CairnStoreOptions {
     category?: string;
     /** Returns the tags of the items in a namespace, such as `customer:4001`. So an erasure by a person's tag finds them. */
     tags?: (namespace: readonly string[]) => readonly string[];
+    /** The category of the saver: `langgraph`, unless this says otherwise. The store looks there whether a person was erased. */
+    threads?: string;
 }
 /**
  * Keeps the long-term memory of LangGraph in Cairn. Each item is a stream, and its newest event has the value, as JSON.
@@ -14,7 +16,7 @@ export interface CairnStoreOptions {
  */
 export declare class CairnStore extends BaseStore {
     #private;
-    constructor(cairn?: Cairn, { category, tags }?: CairnStoreOptions);
+    constructor(cairn?: Cairn, { category, threads, tags }?: CairnStoreOptions);
     /** Does the operations one after the other. If one fails, those before it are done. */
     batch<Op extends Operation[]>(operations: Op): Promise<OperationResults<Op>>;
     /** Deletes the erased items of a namespace. Until then it takes no new ones, so that no running agent writes them back. */

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { BaseStore, } from "@langchain/langgraph-checkpoint";
 import { SinceRead } from "./erasures.js";
-import { CairnError, NotFound } from "./errors.js";
+import { CairnError, Forbidden, NotFound } from "./errors.js";
 import { Cairn } from "./index.js";
 import { matches } from "./langgraphfilter.js";
 const stored = "ItemStored";
@@ -17,13 +17,15 @@ const mostLabels = 8;
 export class CairnStore extends BaseStore {
     #cairn;
     #category;
+    #threads;
     #tags;
-    constructor(cairn = new Cairn(), { category = "store", tags } = {}) {
+    constructor(cairn = new Cairn(), { category = "store", threads = "langgraph", tags } = {}) {
         super();
         if (category === "" || category.includes("-"))
             throw new TypeError(`a category can't be ${JSON.stringify(category)}`);
         this.#cairn = cairn;
         this.#category = category;
+        this.#threads = threads;
         this.#tags = tags;
     }
     /** Does the operations one after the other. If one fails, those before it are done. */
@@ -52,6 +54,7 @@ export class CairnStore extends BaseStore {
     }
     async #put(stream, { namespace, key, value }) {
         const within = `in:${digest(namespace)}`;
+        const given = this.#tags?.(namespace) ?? [];
         const unerased = async () => {
             const query = { items: [{ tags: [within] }], category: this.#category };
             const [[last], before] = await Promise.all([
@@ -60,15 +63,31 @@ export class CairnStore extends BaseStore {
             ]);
             if (last?.erased || before?.erased)
                 throw wasErased(namespace);
+            if (!last && given.length > 0)
+                await this.#checkThreads(given);
             return { last, before };
         };
         const append = new SinceRead(this.#cairn).unlessErased(async () => void (await unerased()));
         const { last, before } = await unerased();
         const below = namespace.slice(0, mostLabels).map((_, i) => `below:${digest(namespace.slice(0, i + 1))}`);
         // A namespace keeps its tags, also if another program names none.
-        const tags = [...new Set([within, ...below, ...(last?.tags ?? []), ...(this.#tags?.(namespace) ?? [])])];
+        const tags = [...new Set([within, ...below, ...(last?.tags ?? []), ...given])];
         const data = { namespace, key, value, ...(before && { created: before.data.created ?? before.time }) };
         await append(stream, { type: stored, data, tags }, {});
+    }
+    /** Throws if the newest thread with these tags was erased. Its run may be about to store a person's first item. */
+    async #checkThreads(tags) {
+        const query = { items: [{ tags: [...tags] }], category: this.#threads };
+        const [last] = await this.#cairn
+            .query(query, { raw: true, descending: true, limit: 1 })
+            .toArray()
+            .catch((error) => {
+            if (error instanceof Forbidden)
+                return []; // a program that may not read threads runs none
+            throw error;
+        });
+        if (last?.erased)
+            throw new CairnError("namespace-erased", `nothing was stored, because the last thread with ${tags.join(" and ")} was erased. Begin a new thread, or delete the erased ones, such as ${last.stream}`);
     }
     async #delete(stream) {
         await this.#cairn.delete(stream).catch(unlessMissing);

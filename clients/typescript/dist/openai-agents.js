@@ -33,6 +33,8 @@ export class CairnSession {
     #stream;
     #tags;
     #caseId;
+    /** An event of the session was read for its tags and its case. */
+    #hasLearned = false;
     #causationId;
     #key;
     /** What an earlier attempt of the step has added and this one has not repeated yet; undefined = nobody has looked. */
@@ -103,6 +105,7 @@ export class CairnSession {
         }
         if (approved(items.slice(first)).some((call) => hasResult(history, call)))
             throw this.#overtaken();
+        await this.#learnOnce();
         const added = await this.#added(items.slice(first), { took, run, step: this.#key });
         await this.#append([...removing(this.#hidden && earlier.length - first), ...added], {}, run);
     }
@@ -169,7 +172,13 @@ export class CairnSession {
         return this.#isPast ? 0 : (this.#earlier?.length ?? 0);
     }
     async clearSession({ usage: run } = {}) {
-        const { last_position } = await this.#cairn.append(this.#stream, { type: "SessionCleared" });
+        await this.#learnOnce();
+        const cleared = {
+            type: "SessionCleared",
+            tags: [...this.#tags],
+            ...(this.#caseId && { correlation_id: this.#caseId }),
+        };
+        const { last_position } = await this.#cairn.append(this.#stream, cleared);
         if (run && this.#runs.has(run))
             this.#runs.set(run, last_position);
         if (this.#earlier)
@@ -181,6 +190,7 @@ export class CairnSession {
      * another program has changed the session since `getItems`: the new history would lack that.
      */
     async replaceHistoryWithCompaction(items, { usage: run } = {}) {
+        await this.#learnOnce();
         // What stays was said before.
         const kept = (await this.#added(items, { run })).map((event) => ({ ...event, meta: saidIn([]) }));
         const query = { items: [{ types: changes }], streams: [this.#stream] };
@@ -271,13 +281,12 @@ export class CairnSession {
                 version ||= event.version;
                 position ||= event.position;
                 cleared ||= event.type === "SessionCleared";
+                if (event.type === "SessionCleared")
+                    this.#learn(event);
                 whole = (cleared || added.length >= limit) && !missing();
                 if (whole)
                     break;
-                for (const tag of event.tags ?? [])
-                    this.#tags.add(tag);
-                if (event.correlation_id !== this.#stream)
-                    this.#caseId ??= event.correlation_id;
+                this.#learn(event);
                 if (event.type === part)
                     pieces.unshift(event);
                 else if (cleared)
@@ -305,6 +314,27 @@ export class CairnSession {
         if (missing())
             throw this.#lost("parts of an item were erased or deleted");
         return { added, items: added.map(({ data }) => itemOf(data, pieces)), version, position };
+    }
+    /** Learns the tags and the case of the session from one of its events. */
+    #learn({ tags = [], correlation_id }) {
+        for (const tag of tags)
+            this.#tags.add(tag);
+        if (correlation_id !== this.#stream)
+            this.#caseId ??= correlation_id;
+        this.#hasLearned = true;
+    }
+    /** Learns them from the newest event, if the program adds something before it has read anything. */
+    async #learnOnce() {
+        if (this.#hasLearned)
+            return;
+        try {
+            for await (const event of this.#cairn.read(this.#stream, { descending: true, raw: true, limit: 1 }))
+                this.#learn(event);
+        }
+        catch (error) {
+            if (!(error instanceof NotFound))
+                throw error;
+        }
     }
     #overtaken(refusal) {
         return overtaken(`session ${this.#id}`, "run the agent again", refusal);

@@ -10,7 +10,7 @@ import {
   type SearchOperation,
 } from "@langchain/langgraph-checkpoint";
 import { SinceRead } from "./erasures.js";
-import { CairnError, NotFound } from "./errors.js";
+import { CairnError, Forbidden, NotFound } from "./errors.js";
 import type { Recorded } from "./events.js";
 import { Cairn } from "./index.js";
 import { matches } from "./langgraphfilter.js";
@@ -20,6 +20,8 @@ export interface CairnStoreOptions {
   category?: string;
   /** Returns the tags of the items in a namespace, such as `customer:4001`. So an erasure by a person's tag finds them. */
   tags?: (namespace: readonly string[]) => readonly string[];
+  /** The category of the saver: `langgraph`, unless this says otherwise. The store looks there whether a person was erased. */
+  threads?: string;
 }
 
 const stored = "ItemStored";
@@ -38,14 +40,16 @@ const mostLabels = 8;
 export class CairnStore extends BaseStore {
   readonly #cairn: Cairn;
   readonly #category: string;
+  readonly #threads: string;
   readonly #tags: CairnStoreOptions["tags"];
 
-  constructor(cairn: Cairn = new Cairn(), { category = "store", tags }: CairnStoreOptions = {}) {
+  constructor(cairn: Cairn = new Cairn(), { category = "store", threads = "langgraph", tags }: CairnStoreOptions = {}) {
     super();
     if (category === "" || category.includes("-"))
       throw new TypeError(`a category can't be ${JSON.stringify(category)}`);
     this.#cairn = cairn;
     this.#category = category;
+    this.#threads = threads;
     this.#tags = tags;
   }
 
@@ -73,6 +77,7 @@ export class CairnStore extends BaseStore {
 
   async #put(stream: string, { namespace, key, value }: PutOperation): Promise<void> {
     const within = `in:${digest(namespace)}`;
+    const given = this.#tags?.(namespace) ?? [];
     const unerased = async () => {
       const query = { items: [{ tags: [within] }], category: this.#category };
       const [[last], before] = await Promise.all([
@@ -80,15 +85,33 @@ export class CairnStore extends BaseStore {
         this.#newest(stream),
       ]);
       if (last?.erased || before?.erased) throw wasErased(namespace);
+      if (!last && given.length > 0) await this.#checkThreads(given);
       return { last, before };
     };
     const append = new SinceRead(this.#cairn).unlessErased(async () => void (await unerased()));
     const { last, before } = await unerased();
     const below = namespace.slice(0, mostLabels).map((_, i) => `below:${digest(namespace.slice(0, i + 1))}`);
     // A namespace keeps its tags, also if another program names none.
-    const tags = [...new Set([within, ...below, ...(last?.tags ?? []), ...(this.#tags?.(namespace) ?? [])])];
+    const tags = [...new Set([within, ...below, ...(last?.tags ?? []), ...given])];
     const data = { namespace, key, value, ...(before && { created: before.data.created ?? before.time }) };
     await append(stream, { type: stored, data, tags }, {});
+  }
+
+  /** Throws if the newest thread with these tags was erased. Its run may be about to store a person's first item. */
+  async #checkThreads(tags: readonly string[]): Promise<void> {
+    const query = { items: [{ tags: [...tags] }], category: this.#threads };
+    const [last] = await this.#cairn
+      .query(query, { raw: true, descending: true, limit: 1 })
+      .toArray()
+      .catch((error) => {
+        if (error instanceof Forbidden) return []; // a program that may not read threads runs none
+        throw error;
+      });
+    if (last?.erased)
+      throw new CairnError(
+        "namespace-erased",
+        `nothing was stored, because the last thread with ${tags.join(" and ")} was erased. Begin a new thread, or delete the erased ones, such as ${last.stream}`,
+      );
   }
 
   async #delete(stream: string): Promise<void> {

@@ -80,6 +80,8 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
   readonly #stream: string;
   readonly #tags: Set<string>;
   #caseId: string | undefined;
+  /** An event of the session was read for its tags and its case. */
+  #hasLearned = false;
   readonly #causationId: string | undefined;
   readonly #key: string | undefined;
   /** What an earlier attempt of the step has added and this one has not repeated yet; undefined = nobody has looked. */
@@ -152,6 +154,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
       return;
     }
     if (approved(items.slice(first)).some((call) => hasResult(history, call))) throw this.#overtaken();
+    await this.#learnOnce();
     const added = await this.#added(items.slice(first), { took, run, step: this.#key });
     await this.#append([...removing(this.#hidden && earlier.length - first), ...added], {}, run);
   }
@@ -220,7 +223,13 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
   }
 
   async clearSession({ usage: run }: Run = {}): Promise<void> {
-    const { last_position } = await this.#cairn.append(this.#stream, { type: "SessionCleared" });
+    await this.#learnOnce();
+    const cleared = {
+      type: "SessionCleared",
+      tags: [...this.#tags],
+      ...(this.#caseId && { correlation_id: this.#caseId }),
+    };
+    const { last_position } = await this.#cairn.append(this.#stream, cleared);
     if (run && this.#runs.has(run)) this.#runs.set(run, last_position);
     if (this.#earlier) this.#earlier = [];
     this.#seen = undefined;
@@ -231,6 +240,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
    * another program has changed the session since `getItems`: the new history would lack that.
    */
   async replaceHistoryWithCompaction(items: AgentInputItem[], { usage: run }: Run = {}): Promise<void> {
+    await this.#learnOnce();
     // What stays was said before.
     const kept = (await this.#added(items, { run })).map((event) => ({ ...event, meta: saidIn([]) }));
     const query = { items: [{ types: changes }], streams: [this.#stream] };
@@ -340,10 +350,10 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
         version ||= event.version;
         position ||= event.position;
         cleared ||= event.type === "SessionCleared";
+        if (event.type === "SessionCleared") this.#learn(event);
         whole = (cleared || added.length >= limit) && !missing();
         if (whole) break;
-        for (const tag of event.tags ?? []) this.#tags.add(tag);
-        if (event.correlation_id !== this.#stream) this.#caseId ??= event.correlation_id;
+        this.#learn(event);
         if (event.type === part) pieces.unshift(event);
         else if (cleared)
           continue; // a compaction has the parts of its items before it
@@ -360,6 +370,24 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     if (!whole && read === most) return this.#last(limit, Number.POSITIVE_INFINITY);
     if (missing()) throw this.#lost("parts of an item were erased or deleted");
     return { added, items: added.map(({ data }) => itemOf(data, pieces)), version, position };
+  }
+
+  /** Learns the tags and the case of the session from one of its events. */
+  #learn({ tags = [], correlation_id }: Recorded): void {
+    for (const tag of tags) this.#tags.add(tag);
+    if (correlation_id !== this.#stream) this.#caseId ??= correlation_id;
+    this.#hasLearned = true;
+  }
+
+  /** Learns them from the newest event, if the program adds something before it has read anything. */
+  async #learnOnce(): Promise<void> {
+    if (this.#hasLearned) return;
+    try {
+      for await (const event of this.#cairn.read(this.#stream, { descending: true, raw: true, limit: 1 }))
+        this.#learn(event);
+    } catch (error) {
+      if (!(error instanceof NotFound)) throw error;
+    }
   }
 
   #overtaken(refusal?: ConditionFailed): ConditionFailed {

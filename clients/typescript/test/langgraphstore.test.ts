@@ -1,9 +1,10 @@
 // CairnStore, with LangGraph's own store in memory as the model of what is right.
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
+import { MessagesAnnotation, START, StateGraph } from "@langchain/langgraph";
 import { InMemoryStore, type Item } from "@langchain/langgraph-checkpoint";
-import { Cairn } from "cairn-events";
-import { CairnStore } from "cairn-events/langgraph";
+import { Cairn, CairnError } from "cairn-events";
+import { CairnSaver, CairnStore } from "cairn-events/langgraph";
 import { FaultyNodes } from "./faulty.js";
 
 let faulty: FaultyNodes;
@@ -111,6 +112,26 @@ test("what was erased is gone, and is not written back", async () => {
   assert.equal((await store.search([])).length, 3);
 });
 
+test("a run that was erased stores no first item", async () => {
+  const graph = new StateGraph(MessagesAnnotation)
+    .addNode("remember", async ({ messages: [message] }, config) => {
+      if (message?.text === "I am Ann") await erase();
+      await config.store?.put(ann, "said", { text: message?.text });
+      return {};
+    })
+    .addEdge(START, "remember")
+    .compile({ checkpointer: new CairnSaver(cairn), store });
+  const say = (thread_id: string, content: string) =>
+    graph.invoke(
+      { messages: [{ role: "user", content }] },
+      { configurable: { thread_id, tags: ["customer:1"] }, durability: "sync" },
+    );
+  await assert.rejects(say("1", "I am Ann"), CairnError);
+  assert.deepEqual(await store.search(ann), []);
+  await say("2", "I am back");
+  assert.deepEqual((await store.get(ann, "said"))?.value, { text: "I am back" });
+});
+
 test("an erasure between the look and the append is noticed", async () => {
   await store.put(ann, "name", { name: "Ann" });
   const append = cairn.append.bind(cairn);
@@ -125,7 +146,9 @@ test("an erasure between the look and the append is noticed", async () => {
 
 test("a token needs no more than the rights for the store", async () => {
   const rights = { name: "agents", read: ["store-*"], append: ["store-*"], delete: ["store-*"] };
-  const limited = new CairnStore(new Cairn(await faulty.begin(JSON.stringify({ secure: true, rights }))));
+  const limited = new CairnStore(new Cairn(await faulty.begin(JSON.stringify({ secure: true, rights }))), {
+    tags: () => ["customer:1"],
+  });
   for (const namespace of [ann, bob]) await limited.put(namespace, "name", {});
   await limited.delete(bob, "name");
   assert.deepEqual(await limited.listNamespaces(), [ann]);

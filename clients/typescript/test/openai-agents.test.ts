@@ -268,6 +268,17 @@ test("what a person said is found by tag and case, and a running agent can't wri
   await other.addItems([user("b")]); // the erasure was about somebody else
 });
 
+test("a session keeps its tags and its case, also if it is cleared or nobody reads it first", async () => {
+  await new CairnSession("7", cairn, { tags: ["customer:1"], correlationId: "order-9" }).addItems([user("I am Ann")]);
+  await new CairnSession("7", cairn).addItems([user("Still Ann")]);
+  await new CairnSession("7", cairn).clearSession();
+  const session = new CairnSession("7", cairn);
+  await session.getItems();
+  await session.addItems([user("Ann again")]);
+  const about = (await cairn.read("openai-7").toArray()).map(({ tags, correlation_id }) => `${tags} ${correlation_id}`);
+  assert.deepEqual(about, Array(4).fill("customer:1 order-9"));
+});
+
 test("a node of an earlier version need not know whether something was erased", async () => {
   class Earlier extends Cairn {
     override append(...given: unknown[]): ReturnType<Cairn["append"]> {

@@ -13,7 +13,7 @@ from langgraph.store.memory import InMemoryStore
 
 from cairn_events import Cairn, CairnError
 from cairn_events._erasures import SinceRead
-from cairn_events.langgraph import CairnStore
+from cairn_events.langgraph import CairnSaver, CairnStore, thread
 from tests.proxy import Proxy
 
 ANN, BOB = ("customers", "1"), ("customers", "2")
@@ -106,6 +106,18 @@ class Store(unittest.TestCase):
         self.store.put(ANN, "likes", {"drink": "water"})
         self.assertEqual(len(self.store.search(())), 3)
 
+    def test_a_run_that_was_erased_stores_no_first_item(self) -> None:
+        def remember(state: MessagesState) -> None:
+            if state["messages"][0].content == "I am Ann":
+                self.erase()
+            self.store.put(ANN, "said", {"text": state["messages"][0].content})
+
+        graph: Any = StateGraph(MessagesState).add_node(remember).add_edge(START, "remember").compile(checkpointer=CairnSaver(self.cairn))
+        self.assertRaises(CairnError, graph.invoke, {"messages": [("user", "I am Ann")]}, thread("1", tags="customer:1"), durability="sync")
+        self.assertEqual(self.store.search(ANN), [])
+        graph.invoke({"messages": [("user", "I am back")]}, thread("2", tags="customer:1"), durability="sync")
+        self.assertEqual(contents(self.store.search(ANN)), [(ANN, "said", {"text": "I am back"})])
+
     def test_an_erasure_between_the_look_and_the_append(self) -> None:
         self.store.put(ANN, "name", {"name": "Ann"})
         append = SinceRead.append
@@ -124,7 +136,7 @@ class Store(unittest.TestCase):
             authority.write(options["ca"])
             authority.flush()
             options["ca"] = authority.name
-            store = CairnStore(Cairn(**options))
+            store = CairnStore(Cairn(**options), tags=lambda namespace: "customer:1")
             self.addCleanup(store.close)
             for namespace in (ANN, BOB):
                 store.put(namespace, "name", {})

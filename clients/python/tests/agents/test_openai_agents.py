@@ -197,6 +197,12 @@ class Sessions(unittest.IsolatedAsyncioTestCase):
         await self.session().clear_session()
         self.assertEqual(await self.session().get_items(), [])
 
+    async def test_a_session_that_is_cleared_keeps_its_tags_and_its_case(self) -> None:
+        await self.session(tags="customer:1", correlation_id="order-9").add_items([user("I am Ann")])
+        await self.session().clear_session()
+        await Runner.run(agent(), "Ann again", session=self.session())
+        self.assertEqual({(*event.tags, event.correlation_id) for event in await self.events()}, {("customer:1", "order-9")})
+
     async def test_a_deleted_session_does_not_come_back(self) -> None:
         async def delete() -> None:
             await self.cairn.delete("openai-7")
