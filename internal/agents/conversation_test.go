@@ -43,6 +43,7 @@ func TestFind_LongMessage(t *testing.T) {
 		n.Add(event.Event{Stream: "task-7", Type: "CheckpointSaved", Data: []byte(`{"id":["langchain_core"]}`), Meta: meta})
 		for _, s := range []string{
 			a.ask("find_events", nil), a.ask("find_events", arguments{"stream": "task-7"}), a.ask("find_events", arguments{"after": 0}), a.ask("describe_log", nil),
+			a.ask("append_events", arguments{"as": "Ada", "looked_at": "1", "events": []any{arguments{"stream": "task-7", "type": "Done"}}}),
 		} {
 			if !strings.Contains(s, "CheckpointSaved user: A train? Please.") || strings.Contains(s, "langchain_core") {
 				t.Errorf("%s", s)

@@ -89,6 +89,7 @@ async function converse(build: typeof desk, id: string, at: number) {
     const config = { ...thread(id), durability: "sync" } as const;
     const state = await build(saver)
       .invoke(...(await saver.once(input as never, config, key)))
+      .catch((error) => Promise.reject(isDead ? crash : error)) // several saves may fail, in any order
       .finally(() => Promise.allSettled(sent));
     return state as { messages: BaseMessage[]; __interrupt__?: { id: string; value: string }[] };
   };
