@@ -20,7 +20,9 @@ func (a *app) newContext() *cobra.Command {
 stored in your configuration directory, in a file that only you can read.
 
 Without --node and CAIRN_NODE, commands go to the context in use. --context NAME selects
-another one for a single command and takes precedence over the environment.`,
+another one for a single command and takes precedence over the environment.
+
+The token of a context is never sent to a node that you name yourself.`,
 		Example: `  cairn context add prod --node https://node-1.example:7070 --ca ca.crt --token-file token
   cairn context use prod
   cairn cluster status --context test`,

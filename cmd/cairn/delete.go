@@ -30,7 +30,15 @@ events. A deletion can't be undone.
 Afterwards the stream is as if it were new, but its versions go on. Rows of the stream
 end with it. Totals keep what they have counted, also when they are built again.
 
-To remove what events say about a person, and keep the events, use 'cairn erase'.`,
+To remove what events say about a person, and keep the events, use 'cairn erase'.
+
+Ids stay used, so a late retry of an append writes nothing. Projections that are defined or
+changed later never get the events. A program that reads on from a deleted version gets the
+error 410 deleted, and should read the stream again from its beginning.
+
+The data leaves the disks later, except for the fields that totals read. If a projection
+reads event.data as a whole, all of it stays while that projection exists. 'cairn expire'
+names such projections.`,
 		Example: `  cairn delete session-7 --dry-run
   cairn delete session-7 --yes
   cairn delete thread-3 --before 41`,

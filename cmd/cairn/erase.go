@@ -45,7 +45,12 @@ An erasure can't be undone. Its reason stays in the log for good, so it should n
 nobody. Events appended later are not erased: if the stream continues, erase again.
 
 --status shows the progress of each node. --certificate writes a statement for your
-files. It also lists what no node can know of, such as older backups and exports.`,
+files. It also lists what no node can know of, such as older backups and exports.
+
+The length of the data stays, and a digest that reveals nothing. The source and id of a
+CloudEvent leave a fingerprint, so someone who guesses both can check the guess. If a row
+needs an erased event, it stops. To avoid that, write state.?total.orValue(0) instead of
+state.total. The cache of 'cairn sql' is cleaned at its next question.`,
 		Example: `  cairn erase --tag customer:9 --dry-run
   cairn erase --tag customer:9 --stream customer-9 --reason 'request 2026-17'
   cairn erase --projection email --row ann@example.org --reason 'request 2026-17'
@@ -194,7 +199,7 @@ func printPlan(w io.Writer, p *client.ErasurePlan) bool {
 	if row := p.Changed; row != nil {
 		fmt.Fprintf(w, "  for example %s of %s: now %s, afterwards %s\n", printable(row.Key), printable(row.Projection), printable(string(row.Before)), printable(string(row.After)))
 	}
-	printEach(w, "these rows will stop, because their remaining events can't be folded without the erased data; a definition that does not need the data avoids that:",
+	printEach(w, "these rows will stop, because their remaining events can't be applied without the erased data; a definition that does not need the data avoids that:",
 		p.Stops, stoppedText)
 	printIdentifying(w, p.Identifying)
 	return true

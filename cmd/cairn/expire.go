@@ -26,11 +26,14 @@ func (a *app) newExpire() *cobra.Command {
 		Long: `Delete each stream of a category some time after its last event, as 'cairn delete' does.
 The category of session-7 is session. The rule holds until --never ends it.
 
-A stream waits until groups have settled its events, for timers that will append to it, and
-until the processes have ended that need it. After a restore, rules rest until 'cairn resume'.
+A stream waits until groups are done with its events, for timers that will append to it, and
+until the processes have ended that need it. After a restore, rules wait for 'cairn resume'.
+
+Cairn doesn't trust a clock that jumps. For example, if all nodes were off for a week, they
+run for another day before they delete by the new time.
 
 Without a category the command lists the rules, what streams wait for, and which
-projections hold the data of deleted events.`,
+projections keep the data of deleted events.`,
 		Example: `  cairn expire session --after 30d --dry-run
   cairn expire session --after 30d
   cairn expire

@@ -17,7 +17,7 @@ func (a *app) newGroup() *cobra.Command {
 		Use:   "group",
 		Short: "Define groups, which hand events out to workers, and look after them",
 		Long: `Manage groups. A group hands each event that it selects to one worker, in order, until a
-worker has settled it. Workers are programs that use client.Work, 'cairn work' and
+worker is done with it. Workers are programs that use client.Work, 'cairn work' and
 'cairn group push'.`,
 		Example: `  cairn group put mailer --type OrderPlaced
   cairn work mailer -- ./send.sh

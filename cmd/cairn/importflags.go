@@ -91,6 +91,11 @@ appended again if they have an id, come from 'cairn export' of this log, or were
 --map of the same row of a file. With an id of the row's own, such as its number, the log
 refuses a row that has changed instead of taking it for a new one.
 
+Without such an id, two equal rows of one file become two events, and a changed row is a
+new event. So for what can happen again, such as an old price, make ids with a date. Lines
+from a pipe need an id. Empty cells are left out. A spreadsheet's formulas need results: if
+they have none, open the file in Excel and save it.
+
 Appended events stay. A tag lets 'cairn erase --tag' take back the data of an import. Use
 the same tag each time. --erased-anew then appends the rows again, with new ids.
 

@@ -17,7 +17,7 @@ func (a *app) newMirror() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "mirror DATABASE PROJECTION...",
 		Short: "Keep the rows of projections in tables of Postgres or SQLite",
-		Long: `Keep a table for each projection: key, and a column for each member of its rows. DATABASE is
+		Long: `Keep a table for each projection: key, and a column for each field of its rows. DATABASE is
 postgres://USER@HOST/DATABASE, or a file that ends with .sqlite, .sqlite3 or .db.
 
 The tables follow the log until Ctrl-C. Each always has the rows as of one position, whatever
@@ -26,7 +26,25 @@ rights. The password for Postgres can be in PGPASSWORD or in ~/.pgpass.
 
 A fault stops one table alone. The state of each table is in the table cairn_tables, and with
 --output json each change of it is a line. With --once the exit code is 1 if a table has
-stopped, rows have stopped, or a column has lost values.`,
+stopped, rows have stopped, or a column has lost values.
+
+  complete    the table has all that the projection has
+  incomplete  rows have stopped, or a new definition or schema has emptied a column
+  waiting     there is an error that may pass; it is tried again every 30 seconds
+  stopped     somebody must change something, and the column reason says what
+
+Columns get these types in Postgres: text, numeric, boolean, timestamptz for times in UTC
+(with six of nine digits), date, and jsonb for the rest. SQLite rounds numbers to about 16
+digits, unless they are whole or you declare their column as TEXT. If a field gets values
+of another kind, its column gets a wider type. Fields whose names differ only in case share
+a column. Fields beyond the first 100, and those with names such as rowid, share the column
+more. A table that you make yourself needs a unique column key.
+
+A second mirror of a table waits for the first. Behind a pooler such as PgBouncer, set
+search_path with ALTER ROLE. After a new definition, an erasure or a restore, all rows are
+compared, and until then readers see the old ones. Erased data leaves the tables and the
+SQLite file, but not the database's backups, nor free space in Postgres. The token needs
+--projection for each table.`,
 		Example: `  cairn mirror shop.sqlite orders customers
   cairn mirror postgres://shop@db.example.org/shop orders
   cairn mirror --once shop.sqlite orders    # and end when the table has everything`,

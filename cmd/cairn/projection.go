@@ -19,10 +19,28 @@ func (a *app) newProjection() *cobra.Command {
 		Short: "Define projections and read their rows",
 		Long: `Define projections and read their rows.
 
-A projection folds events into rows, each a JSON object. One event can change several
+A projection computes rows from events, each a JSON object. One event can change several
 rows, such as those of an order's lines. Rules can end a row, so that a list of open
 orders has only the open ones. A projection can have guards: rules that refuse an append
-which would break them. See docs/projections.md.`,
+which would break them. See docs/projections.md.
+
+Expressions have CEL's operators, has() and cel.bind(), and these functions:
+
+  any value  type dyn string int double bool size
+  numbers    math.abs math.round math.floor math.ceil math.trunc math.sign math.greatest
+             math.least
+  texts      contains startsWith endsWith matches indexOf lastIndexOf charAt substring
+             replace split trim lowerAscii upperAscii reverse format
+  lists      all exists exists_one map filter transformList transformMap sum sort sortBy
+             distinct slice reverse join first last
+  times      timestamp duration getFullYear getMonth getDate getDayOfMonth getDayOfWeek
+             getDayOfYear getHours getMinutes getSeconds getMilliseconds
+  optionals  hasValue value orValue or optMap optFlatMap optional.of optional.none
+
+math.round rounds a half away from zero. matches takes a literal pattern of RE2. format is
+used as '%s owes %.2f'.format([state.name, state.balance]). first, last, state.?name and
+list[?0] are optionals. getMonth and getDayOf… count from 0. A time zone is an offset, as in
+event.time.getHours('+02:00'). In YAML, quote texts that look like numbers: '007'.`,
 		Example: `  cairn projection apply -f account.yaml
   cairn projection status account
   cairn projection rows account --prefix account-4`,
@@ -233,7 +251,11 @@ func (a *app) newProjectionRows() *cobra.Command {
 		Use:   "rows NAME",
 		Short: "Read the rows of a projection, now or at an earlier time",
 		Long: `Read the rows of a projection in the order of their keys, all as of the same position:
-now, or as of the given time or position.`,
+now, or as of the given time or position.
+
+A date is a day in your local time. Past rows are computed with today's definition, and
+those of streams that were deleted since are missing. Rows that have ended are not listed,
+but 'cairn why' still shows their history.`,
 		Example: `  cairn projection rows account
   cairn projection rows account --prefix account-4 --limit 10
   cairn projection rows account --where 'state.balance < 0'

@@ -43,15 +43,29 @@ func (a *app) newSchemaPut() *cobra.Command {
 		Short: "Register the next schema of a type",
 		Long: `Register the next schema of a type. The file (YAML or JSON) has "schema" and, except for
 the first schema of a type, "upcast" and "examples" with which the upcast is tested.
-"renamed" gives the type a new name. "assert_format": true also enforces the formats
-that the schema names. "downcast", "unnamed" and "from" are for programs and data of
-older schemas.
+It may also have:
+
+  downcast       converts new data for programs that know only an older schema
+  unnamed        the schema for programs that name none; later schemas keep this setting
+  from           upcasts straight from older schemas, by number; "0" is for events from
+                 before schema 1
+  renamed        the type's new name. Reads and conditions for one name also find the
+                 other, unless there were events of the new type before. Projections see
+                 the new name, so give them rules for both first, and keep both in "match"
+  assert_format  true enforces "format": date, date-time, time, duration, email, hostname,
+                 ipv4, ipv6, uri, uri-reference, iri, iri-reference, uri-template, uuid,
+                 json-pointer and relative-json-pointer
+
+A schema may not have references to other documents, $dynamicRef, or patterns with
+lookahead, lookbehind or references to groups. An event that names no schema is stored
+under the newest one that accepts it. If an upcast fails for an event, readers get the
+event as it is stored, with "upcast_error".
 
 It first prints what the schema would change: for stored events, for projections, and
 for the programs that append events of the type. If it found something, it asks on a
 terminal whether to continue.
 
-A schema is refused if projections with guards could no longer fold some of their rows,
+A schema is refused if projections with guards could no longer compute some of their rows,
 because nothing could be appended to those rows any more. The rows are listed.
 --stop-rows registers the schema anyway.
 

@@ -28,7 +28,7 @@ and exit with 1 if there are any. Events of types that were renamed to TYPE are
 included.
 
 --file treats the schema in a file as the next schema of TYPE, to see the effect before
-you register it. It also prints which projections could not go on or would fold other
+you register it. It also prints which projections could not go on or would compute other
 values, what programs that name no schema would read, who appended the newest events, and
 what would happen if they sent them again. With --output json, the last line has that as trial.
 If 'cairn schema put' would refuse the schema, the exit code is 1, too.`,

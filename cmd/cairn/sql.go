@@ -33,13 +33,23 @@ func (a *app) newSQL() *cobra.Command {
 		Use:   "sql QUERY",
 		Short: "Ask in SQL about the rows of projections, and about events",
 		Long: `Answer a query in the SQL of SQLite. Each projection is a table, with '_' for '-' and '.' in
-its name. Its columns are key and the members of the rows. The table events has all events:
+its name. Its columns are key and the fields of the rows. The table events has all events:
 position, time, stream, category, type, version, id, data, meta, tags, correlation_id,
 causation_id, compensates, content_type and erased.
 
 All tables are as of one position, and have what was acknowledged before. They are kept in
 your cache directory, so that the next answer comes sooner. With --at they are made for this
-answer alone. A query can't change anything. '-' reads it from stdin.`,
+answer alone. A query can't change anything. '-' reads it from stdin.
+
+Times are in UTC, and 'localtime' converts them to the zone of TZ. Numbers of rows are
+divided as in Postgres, so total/2 of 81 is 40.5. But % drops fractions, and mod(total, 2)
+keeps them. Put names that SQL needs for itself into double quotes: "order". With more than
+a million events, choose some with --category or --since. In CSV, a text that a spreadsheet
+would take for a formula begins with an apostrophe.
+
+The cache is cairn/sql in your cache directory, and you can delete it at any time. Each
+question first removes what was erased or deleted, and the tables of tokens that have asked
+nothing for a week. Events are cached only if your token may read $erasures and $deletions.`,
 		Example: `  cairn sql "select customer, sum(total) from orders group by 1 order by 2 desc limit 10"
   cairn sql --at 2026-11-30 "select count(*) from orders where status = 'open'"
   cairn sql "select type, count(*) from events group by 1" --category order --since 2026-01-01

@@ -18,7 +18,11 @@ func (a *app) newTimer() *cobra.Command {
 		Use:   "timer",
 		Short: "Look after appends that wait for their time",
 		Long: `List, show and cancel timers. A timer is an append that waits for its time. 'cairn append
---at' sets one, and so do programs. Its conditions are checked when it fires.`,
+--at' sets one, and so do programs. Its conditions are checked when it fires.
+
+A timer can wait for 100 years. Its key sets only one timer: the same request may be
+repeated for a day. Another request with the key of a timer that has ended is refused as
+already-settled.`,
 		Example: `  cairn append order-7 --type PaymentTimedOut --at 15m
   cairn timer list`,
 	}

@@ -43,9 +43,13 @@ You need a token with the right admin, or the file with the cluster's secret: wi
 		Args:    noArgs,
 		RunE:    a.request(a.tokenList),
 	}, &cobra.Command{
-		Use:     "revoke NAME",
-		Short:   "Revoke a token for good",
-		Long:    "Revoke a token for good. Its open connections are closed.",
+		Use:   "revoke NAME",
+		Short: "Revoke a token for good",
+		Long: `Revoke a token for good. Its open connections are closed, but its timers still fire unless
+you cancel them. To remove its name, erase the event in $access that created it.
+
+A node that has had no leader for a minute can't know what was revoked, so it refuses all
+tokens except those that --secret-file signs.`,
 		Example: `  cairn token revoke billing`,
 		Args:    exactArgs(1, "the name of a token"),
 		RunE:    a.request(a.tokenRevoke),
@@ -100,7 +104,12 @@ A '*' at the end of a stream's name matches any text. 'order-*' also matches the
 'order'. '*' does not match internal streams, whose names begin with '$'.
 
 --append 'order-*:OrderPlaced' allows only events of this type. Repeat the flag for
-more types.`,
+more types.
+
+A query needs the right to read what it can find. So name its streams or their category,
+as in {"category":"order","items":[…]}. Other queries need --read '*', or as a condition
+--condition. --work also allows queries for the types by which its group selects events.
+Whoever may append to a stream learns its version, and why a guard refuses an event.`,
 		Example: `  cairn token create billing --append 'invoice-*' --read 'order-*' --expires 90d
   cairn token create shop --append 'order-*:OrderPlaced' --append 'order-*:OrderChanged'
   cairn token create dashboard --projection totals

@@ -36,7 +36,11 @@ its events and compare it with the stored heads, that of the backup, and that of
 --receipt checks the receipt of a single event.
 
 It exits with 0 if everything is proved, 1 if something was changed, 2 if the check was
-not possible or there is no head to compare with.`,
+not possible or there is no head to compare with.
+
+A new key is trusted only if a known one has signed the same head. After a restore that
+lacks events, one run reports a change, and later runs go on from there. Any token may
+verify, but --full needs --admin, and a receipt needs the right to read its stream.`,
 		Example: `  cairn verify
   cairn verify --full
   cairn verify /backup/orders
