@@ -150,6 +150,9 @@ const (
 	// left, which were deleted later. Older programs take such a stream for one that is still there.
 	ClusterVersionRestoredDeletions = 6
 
+	// ClusterVersionArchivedState lets nodes store their state in the archive. Older programs would leave erased data in it.
+	ClusterVersionArchivedState = 6
+
 	// ClusterVersionNewest is the version of a new log, if all nodes know it.
 	ClusterVersionNewest = 6
 )

@@ -29,6 +29,8 @@ type FoldOptions struct {
 	Agreed bool
 	// Explained says that nothing but the events up to Position may have taken payloads away. Otherwise the error is ErrOverwritten.
 	Explained bool
+	// Wiped has events without a payload that Explained covers, too. Fold itself only finds those after the state in StateDir.
+	Wiped *positions.Set
 	// SavepointBytes is how much memory the state may take before it is written, in bytes. While it
 	// is written, up to twice as much is used. 0 means 64 MiB.
 	SavepointBytes int64
@@ -135,7 +137,7 @@ func openStateFold(o *FoldOptions) (*stateFold, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open the state in %s: %w", o.StateDir, err), log.Close())
 	}
-	f := &stateFold{options: o, log: log, index: x}
+	f := &stateFold{options: o, log: log, index: x, wiped: o.Wiped}
 	f.state, err = decodeState(saved.Index, saved.Position, saved.Extra)
 	switch {
 	case err != nil:

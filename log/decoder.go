@@ -24,6 +24,8 @@ type decoder struct {
 	// string keeps its whole block in memory.
 	texts strings.Builder
 	block int // size of a block that several events share; 0 = each event has its own
+
+	onWiped func(position uint64) // verify calls it for an event whose payload was overwritten; may be nil
 }
 
 func (d *decoder) digest() []byte {

@@ -21,6 +21,26 @@ func VerifySegment(fs vfs.FS, path string) (SegmentInfo, error) {
 	return s.info(), nil
 }
 
+// VerifyWiped checks a sealed segment as VerifySegment does, or another one up to the position last as PrefixTo does. It returns the hash
+// of a sealed one, and the positions of the events whose payloads were overwritten.
+func VerifyWiped(fs vfs.FS, path string, last uint64, sealed bool) (hash [32]byte, wiped []uint64, err error) {
+	f, err := openSegment(fs, path)
+	if err != nil {
+		return hash, nil, err
+	}
+	defer f.Close()
+	d := &decoder{onWiped: func(position uint64) { wiped = append(wiped, position) }}
+	if !sealed {
+		err = newCheckedPart(f).extend(f, f.size, last, d)
+		return hash, wiped, err
+	}
+	s, err := f.verifyWith(d)
+	if err != nil {
+		return hash, nil, err
+	}
+	return s.hash, wiped, nil
+}
+
 // SealedInfo describes a sealed segment as its footer does. It reads nothing else.
 func SealedInfo(fs vfs.FS, path string) (SegmentInfo, error) {
 	f, err := openSegment(fs, path)
@@ -49,13 +69,15 @@ func openSegment(fs vfs.FS, path string) (*file, error) {
 }
 
 // verify checks all of a sealed segment and returns it.
-func (f *file) verify() (*segment, error) {
+func (f *file) verify() (*segment, error) { return f.verifyWith(new(decoder)) }
+
+func (f *file) verifyWith(d *decoder) (*segment, error) {
 	t, err := f.trailer()
 	if err != nil {
 		return nil, err
 	}
 	read := newCheckedPart(f)
-	if err := read.extend(f, t.footer, math.MaxUint64, new(decoder)); err != nil {
+	if err := read.extend(f, t.footer, math.MaxUint64, d); err != nil {
 		return nil, err
 	}
 	same, err := f.ends(t.footer, read.footer())
@@ -106,6 +128,9 @@ func (d *decoder) verify(r rawRecord, position uint64, time int64) error {
 	wiped, err := d.checkDigest(r)
 	if err == nil && !wiped {
 		_, _, err = splitPayload(r.payload())
+	}
+	if wiped && d.onWiped != nil && d.number[fieldErasedCopy] != 1 {
+		d.onWiped(position)
 	}
 	return err
 }

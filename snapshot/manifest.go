@@ -3,6 +3,8 @@ package snapshot
 import (
 	"fmt"
 	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // File is a file, or the beginning of one, with its expected contents.
@@ -10,6 +12,28 @@ type File struct {
 	Name string `json:"name"`
 	Size int64  `json:"size"`
 	Hash string `json:"hash"` // SHA-256 of the contents, hex
+}
+
+// Check returns what is wrong with the description of a file of the state.
+func (f File) Check() error {
+	switch {
+	case !isName(f.Name):
+		return fmt.Errorf("state file: bad name %q", f.Name)
+	case f.Size < 0 || f.Size > maxStreamSize:
+		return fmt.Errorf("state file %s: bad size %d", f.Name, f.Size)
+	case !isHash(f.Hash):
+		return fmt.Errorf("state file %s: %q is not a hash", f.Name, f.Hash)
+	}
+	return nil
+}
+
+// Verify returns nil if the file at a path begins with the expected contents.
+func (f File) Verify(fs vfs.FS, path string) error {
+	hash, err := hashPrefix(fs, path, f.Size, false)
+	if err == nil && hash != f.Hash {
+		err = &CorruptError{f.Name, "it does not have the hash in the manifest"}
+	}
+	return err
 }
 
 // Segment is a sealed segment of the event log.
@@ -59,15 +83,11 @@ func (m *Manifest) Check() error {
 	}
 	seen := make(map[string]bool, len(m.StateFiles))
 	for _, f := range m.StateFiles {
-		switch {
-		case !isName(f.Name):
-			return fmt.Errorf("state file: bad name %q", f.Name)
-		case seen[f.Name]:
+		if err := f.Check(); err != nil {
+			return err
+		}
+		if seen[f.Name] {
 			return fmt.Errorf("state file %s is there twice", f.Name)
-		case f.Size < 0 || f.Size > maxStreamSize:
-			return fmt.Errorf("state file %s: bad size %d", f.Name, f.Size)
-		case !isHash(f.Hash):
-			return fmt.Errorf("state file %s: %q is not a hash", f.Name, f.Hash)
 		}
 		seen[f.Name] = true
 	}

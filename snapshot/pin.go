@@ -1,0 +1,34 @@
+package snapshot
+
+import "github.com/cockroachdb/pebble/v2/vfs"
+
+// Pin keeps the state of a snapshot on the disk, also when there is a newer one.
+type Pin struct {
+	Manifest *Manifest // must not be changed
+	store    *Store
+	ref      *snapshotRef
+}
+
+// Pin pins the newest snapshot. It returns nil if there is none.
+func (s *Store) Pin() *Pin {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.newest == nil {
+		return nil
+	}
+	s.newest.readers++
+	return &Pin{s.newest.manifest, s, s.newest}
+}
+
+// OpenState opens a file of the state.
+func (p *Pin) OpenState(name string) (vfs.File, error) {
+	f, _, err := p.store.OpenState(p.ref.id, name)
+	return f, err
+}
+
+// Release ends the pin. Call it once.
+func (p *Pin) Release() {
+	if err := p.store.release(p.ref); err != nil {
+		p.store.log.Warn("superseded snapshot not removed", "id", p.ref.id, "error", err)
+	}
+}
