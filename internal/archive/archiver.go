@@ -66,6 +66,7 @@ type Archiver struct {
 	stored     map[part]int64  // sizes of files in the store; 0 = it is damaged, not needed, or it may have arrived although Put returned an error
 	last       uint64          // last position in the store
 	head       []byte          // the signed tree head in the store; nil = this node has stored none
+	loan       *loan           // what the store says of old segments that it lacks; nil = this node has not looked
 	noDelete   bool            // the store allows no deletion
 	unanswered time.Time       // when an upload last got no answer, so that it may still arrive
 	sums       map[File]string // MD5 of the contents of files, while an erasure is under way
@@ -94,8 +95,8 @@ func (a *Archiver) Forget() {
 	a.log = ""
 }
 
-// Upload stores what the store lacks, up to the last applied position, which it returns. After an
-// error it can be called again.
+// Upload stores what the store lacks, up to the last applied position, which it returns. It leaves the segments from before a restore or
+// a recovery to StoreOld. After an error it can be called again.
 func (a *Archiver) Upload(ctx context.Context) (position uint64, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -122,11 +123,14 @@ func (a *Archiver) Upload(ctx context.Context) (position uint64, err error) {
 		}
 	}
 	sealed := uint64(0)
+	if n := len(segments); n > 0 {
+		sealed = segments[n-1].Last
+	}
+	_, segments = a.splitOld(segments)
 	for _, s := range segments {
-		if err := a.put(ctx, part{s.Base, s.Last, true}); err != nil {
+		if err := a.put(ctx, finishedPart(s)); err != nil {
 			return 0, err
 		}
-		sealed = s.Last
 	}
 	recent := a.storedAfter(sealed)
 	if n := len(recent); n > 0 {
@@ -234,13 +238,18 @@ func (a *Archiver) deleteUnneeded(ctx context.Context, needed []part) {
 			continue
 		}
 		delete(a.stored, p)
-		if a.noDelete {
-			continue
-		}
-		if err := a.Store.Delete(ctx, a.dir()+"/"+p.name()); err != nil {
-			a.noDelete = errors.Is(err, ErrReadOnly)
-			a.Logger.Debug("a file that is not needed stays in the archive", "file", p.name(), "error", err)
-		}
+		a.discard(ctx, p.name())
+	}
+}
+
+// discard deletes a file that does no harm if it stays.
+func (a *Archiver) discard(ctx context.Context, name string) {
+	if a.noDelete {
+		return
+	}
+	if err := a.Store.Delete(ctx, a.dir()+"/"+name); err != nil {
+		a.noDelete = errors.Is(err, ErrReadOnly)
+		a.Logger.Debug("a file that is not needed stays in the archive", "file", name, "error", err)
 	}
 }
 
@@ -261,7 +270,7 @@ func (a *Archiver) read(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.log, a.head = log, nil
+	a.log, a.head, a.loan = log, nil, nil
 	return nil
 }
 

@@ -6,6 +6,8 @@
 //	LOG/log/<base>.seg               finished segments
 //	LOG/recent/<first>-<last>.seg    events of the newest segment: eventlog.Log.Excerpt
 //	LOG/tree-head                    a signed tree head, which covers all but the newest events
+//	LOG/borrowed                     where segments from before a restore are, until they are here, too: old.go
+//	LOG/state/                       the state of a snapshot, which makes a restore faster: state.go
 //
 // Which events a file has follows from its name and the log. So it does not matter how often, how late
 // or by which node a file is stored, except for payloads that are gone: Archiver.Erase and RemoveDeleted replace files that

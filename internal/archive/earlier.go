@@ -71,7 +71,10 @@ func (a *Archiver) eraseOther(ctx context.Context, other archived, positions []u
 		return has.last, err
 	}
 	inUse := other.Log == own || end.Time.After(restoredAt)
-	e := &erasure{a.Store, other.dir, setOf(positions), map[string]part{}}
+	e := &erasure{a.Store, other.dir, setOf(positions), map[string]part{}, allRows}
+	if inUse { // its own cluster removes the rows when it erases the same events, and wipe says if it has not
+		e.through = 0
+	}
 	for _, p := range slices.Concat(has.finished, has.damaged) { // damaged files may have payloads, too
 		e.finished[p.name()] = p
 	}

@@ -18,11 +18,11 @@ import (
 const late = 15 * time.Minute
 
 // Erase replaces all files that may have the payloads of some events, and removes older versions of
-// them. The log must not have these payloads any more. positions are sorted.
+// them. It removes the rows of states from before the position through, too. The log must not have these payloads any more. positions are sorted.
 //
 // Every node with an archive must call it. A node that was paused in the middle of an upload stores
 // the payloads again, and then removes them itself, because its methods wait for each other.
-func (a *Archiver) Erase(ctx context.Context, positions []uint64) error {
+func (a *Archiver) Erase(ctx context.Context, positions []uint64, through uint64) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(positions) == 0 {
@@ -34,7 +34,7 @@ func (a *Archiver) Erase(ctx context.Context, positions []uint64) error {
 		}
 		defer func() { a.log = "" }() // it may be another node's turn
 	}
-	e, err := a.newErasure(setOf(positions))
+	e, err := a.newErasure(setOf(positions), through)
 	if err == nil {
 		err = e.replace(ctx, func(f File, p part) error { return a.replaceErased(ctx, f, p) })
 	}
@@ -57,13 +57,14 @@ type erasure struct {
 	dir       string
 	positions *positions.Set
 	finished  map[string]part // the log's finished segments, by name
+	through   uint64          // rows of states that are not wiped up to this position are removed
 }
 
 func setOf(sorted []uint64) *positions.Set { return (*positions.Set)(nil).With(sorted) }
 
-func (a *Archiver) newErasure(events *positions.Set) (*erasure, error) {
+func (a *Archiver) newErasure(events *positions.Set, through uint64) (*erasure, error) {
 	segments, _, err := a.Log.Sealed()
-	e := &erasure{a.Store, a.dir(), events, map[string]part{}}
+	e := &erasure{a.Store, a.dir(), events, map[string]part{}, through}
 	for _, s := range segments {
 		p := part{s.Base, s.Last, true}
 		e.finished[p.name()] = p
@@ -74,15 +75,16 @@ func (a *Archiver) newErasure(events *positions.Set) (*erasure, error) {
 // ErrNotRead means that it is not known what the store has. Upload finds out.
 var ErrNotRead = errors.New("the archive was not read yet")
 
-// RemoveDeleted replaces the files that still have payloads of deleted events. The log must not have these payloads any more.
+// RemoveDeleted replaces the files that still have payloads of deleted events, and removes the rows of states from before the position
+// through. The log must not have these payloads any more.
 // Older versions of the files stay until the store removes them.
-func (a *Archiver) RemoveDeleted(ctx context.Context, deleted *positions.Set) error {
+func (a *Archiver) RemoveDeleted(ctx context.Context, deleted *positions.Set, through uint64) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.log == "" || a.log != a.Log.LogID() {
 		return ErrNotRead
 	}
-	e, err := a.newErasure(deleted)
+	e, err := a.newErasure(deleted, through)
 	if err != nil {
 		return err
 	}
@@ -109,8 +111,11 @@ func (e *erasure) affected(name string) (p part, affected bool) {
 	return p, known && some && next <= p.last
 }
 
-// replace calls visit with each file that may have the payloads.
+// replace removes the rows of older states, and calls visit with each segment that may have the payloads.
 func (e *erasure) replace(ctx context.Context, visit func(File, part) error) error {
+	if err := dropRows(ctx, e.store, e.dir, e.through); err != nil {
+		return err
+	}
 	for _, dir := range []string{finishedDir, recentDir} {
 		files, err := e.store.List(ctx, e.dir+"/"+dir)
 		if err != nil {
@@ -130,10 +135,10 @@ func (e *erasure) replace(ctx context.Context, visit func(File, part) error) err
 // purge removes older versions of these files.
 func (e *erasure) purge(ctx context.Context) error {
 	var kept error
-	for _, dir := range []string{e.dir + "/" + finishedDir, e.dir + "/" + recentDir} {
+	for _, dir := range []string{e.dir + "/" + finishedDir, e.dir + "/" + recentDir, e.dir + "/" + stateDir} {
 		err := e.store.Purge(ctx, dir, func(name string) bool {
 			_, affected := e.affected(name)
-			return affected
+			return affected || hasOldRows(e.dir, name, e.through)
 		})
 		if err != nil {
 			kept = errors.Join(kept, fmt.Errorf("remove older versions in %s: %w", e.store.String(dir), err))

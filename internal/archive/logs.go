@@ -101,7 +101,7 @@ func archives(ctx context.Context, store Store) (found []archived, err error) {
 
 func summarize(ctx context.Context, store Store, a archived) (Summary, error) {
 	s := Summary{History: event.History{Log: a.Log, Ancestors: a.Ancestors}, Place: store.String(a.dir)}
-	has, err := list(ctx, store, a.dir)
+	has, err := listBorrowed(ctx, store, a.dir, a.mark)
 	if err != nil {
 		return s, err
 	}

@@ -21,6 +21,7 @@ func (a *Archiver) Complete(ctx context.Context) (bool, error) {
 	if a.log == "" || a.log != a.Log.LogID() {
 		return true, nil // the next Upload looks what there is
 	}
+	a.loan = nil // the other directory may be gone
 	missing, err := a.firstMissing(ctx)
 	if err != nil {
 		a.log = "" // some files were not inspected

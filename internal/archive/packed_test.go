@@ -163,13 +163,13 @@ func TestArchiver_RemoveDeleted(t *testing.T) {
 			upload(t, a)
 		}
 		deleted := (*positions.Set)(nil).With(gone)
-		if err := newArchiver(n, store).RemoveDeleted(t.Context(), deleted); !errors.Is(err, archive.ErrNotRead) {
+		if err := newArchiver(n, store).RemoveDeleted(t.Context(), deleted, 100); !errors.Is(err, archive.ErrNotRead) {
 			t.Errorf("before it has looked: %v", err)
 		}
 		remove(t, n, gone...)
 		upload(t, a)
 		store.calls = nil
-		must(t, a.RemoveDeleted(t.Context(), deleted))
+		must(t, a.RemoveDeleted(t.Context(), deleted, 100))
 		if _, text := finished(t, store); strings.Contains(text, "secret") || !strings.Contains(text, "living") || hasText(t, store, "secret") {
 			t.Errorf("packs = %t: the archive still has them", packs)
 		}
@@ -180,7 +180,7 @@ func TestArchiver_RemoveDeleted(t *testing.T) {
 			t.Errorf("packs = %t: %q", packs, store.calls)
 		}
 		store.calls = nil
-		must(t, a.RemoveDeleted(t.Context(), deleted))
+		must(t, a.RemoveDeleted(t.Context(), deleted, 100))
 		upload(t, a)
 		if puts() > 0 {
 			t.Errorf("packs = %t: again: %q", packs, store.calls)

@@ -80,6 +80,7 @@ type Dir struct {
 	vfs.FS // empty, for what nobody calls
 	ctx    context.Context
 	store  Store
+	dir    string // in the store
 	path   string
 	files  map[string]dirFile // by path
 
@@ -87,13 +88,15 @@ type Dir struct {
 	Finished []uint64 // positions of the first events of the finished segments
 	Sealed   uint64   // last position of them
 	Last     uint64   // last position of all, as the names of the files say
+	// Mixed says that some segments are those of an earlier log. They have the same events, but only the events fit together, not the files.
+	Mixed bool
 
 	Joined string                 // path of the segment that is put together; "" = there is none
 	Damage *eventlog.CorruptError // of the first damaged file in it; nil = they are intact
 }
 
 func newDir(ctx context.Context, store Store, dir string) *Dir {
-	return &Dir{FS: vfs.NewMem(), ctx: ctx, store: store, path: store.String(dir), files: map[string]dirFile{}}
+	return &Dir{FS: vfs.NewMem(), ctx: ctx, store: store, dir: dir, path: store.String(dir), files: map[string]dirFile{}}
 }
 
 // onlyFile returns a file system with a single file of the store, and its path there.
@@ -139,7 +142,7 @@ func open(ctx context.Context, store Store, dir string) (*Dir, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	has, err := list(ctx, store, dir)
+	has, err := listBorrowed(ctx, store, dir, mark)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +150,7 @@ func open(ctx context.Context, store Store, dir string) (*Dir, error) {
 	if len(head) > 0 {
 		d.Add(HeadFile, head)
 	}
-	d.Log, d.Sealed, d.Last = mark.Log, has.sealed, has.last
+	d.Log, d.Sealed, d.Last, d.Mixed = mark.Log, has.sealed, has.last, has.rewritten
 	for _, p := range has.finished {
 		d.Finished = append(d.Finished, p.first)
 		d.files[d.PathJoin(d.path, p.name())] = dirFile{File: has.files[p.name()], finished: true}

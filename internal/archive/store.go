@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -139,32 +141,43 @@ type listing struct {
 	last     uint64          // last position of all
 
 	sealedTime int64 // of the event at sealed
+	rewritten  bool  // some segments are borrowed, and are other files than the log's
 }
 
-// list reads what there is in a log's directory. It ignores files with other names.
-func list(ctx context.Context, store Store, log string) (listing, error) {
+// inLog returns the name of a file without the directory of its log.
+func inLog(f File) string {
+	_, name, _ := strings.Cut(f.Name, "/")
+	return name
+}
+
+// list reads what there is in a log's directory. It ignores files with other names. Borrowed files count where it has none.
+func list(ctx context.Context, store Store, log string, borrowed ...File) (listing, error) {
 	l := listing{files: map[string]File{}}
+	for _, f := range borrowed {
+		l.files[inLog(f)] = f
+	}
 	for _, dir := range []string{finishedDir, recentDir} {
 		files, err := store.List(ctx, log+"/"+dir)
 		if err != nil {
 			return l, err
 		}
 		for _, f := range files {
-			name := strings.TrimPrefix(f.Name, log+"/")
-			l.files[name] = f
-			p, ok := parseName(name)
-			switch n := len(l.finished); {
-			case !ok:
-			case !p.finished:
-				l.recent = append(l.recent, p)
-				l.last = max(l.last, p.last)
-			default:
-				if n > 0 {
-					l.finished[n-1].last = p.first - 1
-				}
-				p.last = math.MaxUint64 // until it is read
-				l.finished = append(l.finished, p)
+			l.files[strings.TrimPrefix(f.Name, log+"/")] = f
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(l.files)) {
+		p, ok := parseName(name)
+		switch n := len(l.finished); {
+		case !ok:
+		case !p.finished:
+			l.recent = append(l.recent, p)
+			l.last = max(l.last, p.last)
+		default:
+			if n > 0 {
+				l.finished[n-1].last = p.first - 1
 			}
+			p.last = math.MaxUint64 // until it is read
+			l.finished = append(l.finished, p)
 		}
 	}
 	all := l.finished

@@ -15,6 +15,7 @@ import (
 	"cairn/fsm"
 	"cairn/internal/archive"
 	"cairn/internal/datadir"
+	"cairn/snapshot"
 )
 
 const (
@@ -40,14 +41,15 @@ const (
 // each other how they are doing, and so agree on one of them, a follower if there is one. If two
 // nodes think that it is their turn, they store the same files.
 type archiver struct {
-	archive *archive.Archiver
-	machine *fsm.Machine
-	cluster func() *cluster.Node // nil while it starts
-	id      string
-	head    func(ctx context.Context, size uint64) ([]byte, error)
-	note    func(time.Time) // for the metric of backups
-	logger  *slog.Logger
-	every   time.Duration // between two uploads of new events
+	archive   *archive.Archiver
+	machine   *fsm.Machine
+	snapshots *snapshot.Store
+	cluster   func() *cluster.Node // nil while it starts
+	id        string
+	head      func(ctx context.Context, size uint64) ([]byte, error)
+	note      func(time.Time) // for the metric of backups
+	logger    *slog.Logger
+	every     time.Duration // between two uploads of new events
 
 	wanted     atomic.Uint64               // erasures up to here must reach the archive
 	erasedTo   atomic.Uint64               // newest erasure whose payloads are gone from the archive
@@ -70,7 +72,13 @@ type archiver struct {
 	removed   uint64             // deletions that were released up to here have left the archive since the node's turn began
 	nextSweep time.Time          // when more of them may leave it
 
-	storing, erasing, erasingEarlier, removing retries
+	backlog     archive.Backlog // of old segments; each upload has them looked at again
+	unfinished  bool            // some were left at the last look
+	stored      *archive.State  // the state in the archive; nil = none
+	storedKnown bool            // stored is up to date
+	sending     *stateUpload    // nil = no state is being stored
+
+	storing, storingState, erasing, erasingEarlier, removing retries
 	*loop
 }
 
@@ -92,7 +100,7 @@ func newArchiver(n *Node, place string) (*archiver, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &archiver{machine: n.machine, cluster: n.started.Load, id: n.dir.Server(), head: n.heads.Head, logger: n.options.Logger, every: cmp.Or(n.options.ArchiveEvery, archiveEvery)}
+	a := &archiver{machine: n.machine, snapshots: n.store, cluster: n.started.Load, id: n.dir.Server(), head: n.heads.Head, logger: n.options.Logger, every: cmp.Or(n.options.ArchiveEvery, archiveEvery)}
 	a.archive = &archive.Archiver{
 		Log: n.machine, Logger: a.logger,
 		Store: archive.Watch(store, func() { a.begun.Store(time.Now().UnixNano()) }),
@@ -142,6 +150,7 @@ func (a *archiver) close() {
 	ended := make(chan struct{})
 	go func() {
 		a.loop.close()
+		a.dropState()
 		close(ended)
 	}()
 	select {
@@ -180,6 +189,9 @@ func (a *archiver) step(ctx context.Context) {
 		return
 	}
 	a.ready = true
+	if a.stateOutdated() {
+		a.dropState()
+	}
 	a.erase(ctx)
 	if a.own.Reached { // it is known which directory has this log
 		a.eraseEarlier(ctx)
@@ -195,6 +207,8 @@ func (a *archiver) step(ctx context.Context) {
 		a.archive.Forget()
 		a.through, a.headed, a.own.Active = 0, 0, false
 		a.removed, a.nextSweep = 0, time.Time{}
+		a.backlog, a.storedKnown = archive.Backlog{}, false
+		a.dropState()
 		a.publish()
 	}
 	if !a.own.Reached && a.storing.due() {
@@ -214,8 +228,9 @@ func (a *archiver) update(ctx context.Context, members *cluster.Node) error {
 		if err != nil {
 			return err
 		}
-		a.nextCheck = at.Add(archiveChecks * a.every)
+		a.nextCheck, a.storedKnown = at.Add(archiveChecks*a.every), false
 		if !complete {
+			a.backlog = archive.Backlog{}
 			a.through, a.headed, a.uploaded = 0, 0, time.Time{}
 			a.own.Moment, a.own.Position = 0, 0
 			a.publish()
@@ -226,28 +241,39 @@ func (a *archiver) update(ctx context.Context, members *cluster.Node) error {
 	cancel()
 	saved, _ := a.machine.Packed() // packed segments replace those in the archive
 	if _, position := a.machine.Applied(); position > a.through || a.through == 0 || saved != a.saved {
-		if !a.storing.due() || at.Before(a.uploaded.Add(a.every)) {
+		if !a.storing.due() {
 			return nil
+		}
+		if at.Before(a.uploaded.Add(a.every)) {
+			err := a.storeOld(ctx)
+			if err == nil {
+				a.storeState(ctx, behind == nil)
+			}
+			return err
 		}
 		a.uploaded = at
 		through, err := a.archive.Upload(ctx)
 		if err != nil {
 			return err
 		}
-		a.through, a.saved = through, saved
+		a.through, a.saved, a.backlog.Done = through, saved, false
 		a.reached()
+	}
+	if err := a.storeOld(ctx); err != nil {
+		return err
 	}
 	if a.through > a.headed && time.Now().After(a.nextHead) {
 		if err := a.storeHead(ctx); err != nil {
 			return err
 		}
 	}
-	if behind == nil && moment > 0 { // all that was acknowledged before is in the archive
+	if behind == nil && moment > 0 && a.backlog.Restorable && a.through > 0 { // all that was acknowledged before is in the archive
 		a.own.Moment, a.own.Position = moment, a.through
 		a.publish()
 		a.note(time.Unix(0, moment))
 	}
 	a.removeDeleted(ctx)
+	a.storeState(ctx, behind == nil)
 	return nil
 }
 
@@ -283,6 +309,7 @@ func (a *archiver) failed(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
+	a.dropState()
 	a.storing.failed()
 	a.uploaded, a.nextCheck, a.headed = time.Time{}, time.Time{}, 0 // another disk may be there afterwards
 	if a.storing.failures >= archiveTries || errors.Is(err, archive.ErrHistory) {

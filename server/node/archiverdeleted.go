@@ -10,7 +10,7 @@ import (
 )
 
 // archiveSweeps is how many uploads there could be between two removals of deleted data: those of a day. Whole files are stored
-// again for that. If much of a file is deleted, it is replaced earlier, by the next upload.
+// again for that, and the rows of the state. If much of a file is deleted, it is replaced earlier, by the next upload.
 const archiveSweeps = 8640
 
 // removeDeleted removes the payloads of deleted events from the archive that this node does not have any more.
@@ -25,7 +25,8 @@ func (a *archiver) removeDeleted(ctx context.Context) {
 	}
 	deleted, err := a.machine.Removals(ctx, event.StreamDeletions, a.removed, through)
 	if err == nil && deleted.Len() > 0 {
-		err = a.archive.RemoveDeleted(ctx, deleted)
+		a.storedKnown = false
+		err = a.archive.RemoveDeleted(ctx, deleted, through)
 	}
 	switch {
 	case ctx.Err() != nil, errors.Is(err, archive.ErrNotRead):

@@ -44,7 +44,11 @@ func (a *archiver) erase(ctx context.Context) {
 	}
 	erased, err := a.machine.Removals(ctx, event.StreamErasures, a.machine.Wiped(), wanted)
 	if err == nil {
-		err = a.archive.Erase(ctx, erased.Members())
+		if a.sending != nil && a.sending.Wiped < wanted {
+			a.dropState()
+		}
+		a.storedKnown = false
+		err = a.archive.Erase(ctx, erased.Members(), wanted)
 	}
 	if ctx.Err() != nil {
 		return

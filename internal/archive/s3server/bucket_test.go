@@ -2,7 +2,9 @@ package s3server
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -10,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
@@ -17,6 +20,7 @@ import (
 	"cairn/internal/archive"
 	"cairn/internal/archive/archivetest"
 	eventlog "cairn/log"
+	"cairn/snapshot"
 )
 
 func must(t testing.TB, err error) {
@@ -107,9 +111,19 @@ func TestBucket_Erase(t *testing.T) {
 	if hasText(t, "confidential") == "" {
 		t.Fatal("the server never had it")
 	}
+	for _, row := range []string{"a confidential row", "another confidential row"} { // the first one stays as an older version
+		mem := vfs.NewMem()
+		must(t, snapshot.ReplaceFile(mem, "/1.sst", []byte(row)))
+		s := &archive.State{Log: n.LogID(), Files: []archive.StateFile{{
+			File: snapshot.File{Name: "1.sst", Size: int64(len(row)), Hash: fmt.Sprintf("%x", sha256.Sum256([]byte(row)))}, Rows: true,
+		}}}
+		if done, err := a.StoreState(t.Context(), s, func(name string) (vfs.File, error) { return mem.Open("/" + name) }, time.Time{}); !done || err != nil {
+			t.Fatalf("a state: done is %t, %v", done, err)
+		}
+	}
 	n.Hide(func(p uint64) bool { return slices.Contains(erased, p) })
 	must(t, errors.Join(n.Sync(n.Last()), n.Wipe(erased)))
-	must(t, a.Erase(t.Context(), erased))
+	must(t, a.Erase(t.Context(), erased, 100))
 	if path := hasText(t, "confidential"); path != "" {
 		t.Errorf("%s has it", path)
 	}
@@ -208,7 +222,7 @@ func TestBucket_EraseLocked(t *testing.T) {
 	must(t, c.PutObjectRetention(t.Context(), "locked", name, minio.PutObjectRetentionOptions{Mode: &mode, RetainUntilDate: &until}))
 	n.Hide(func(p uint64) bool { return p == 2 })
 	must(t, errors.Join(n.Sync(n.Last()), n.Wipe([]uint64{2})))
-	err = a.Erase(t.Context(), []uint64{2})
+	err = a.Erase(t.Context(), []uint64{2}, 100)
 	if kept := archive.KeptUntil(err); !kept.Equal(until) {
 		t.Errorf("kept until %s, want %s: %v", kept, until, err)
 	}

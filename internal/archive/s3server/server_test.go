@@ -1,7 +1,6 @@
 package s3server
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -19,9 +18,6 @@ import (
 	"time"
 
 	"github.com/versity/versitygw/auth"
-	"github.com/versity/versitygw/backend/meta"
-	"github.com/versity/versitygw/backend/posix"
-	"github.com/versity/versitygw/embedgw"
 
 	"cairn/internal/built"
 	"cairn/internal/freeport"
@@ -62,43 +58,9 @@ func testMain(m *testing.M) int {
 }
 
 // serve starts the server with the first test. There can be only one in a process.
-var serve = sync.OnceValue(func() error {
-	for _, name := range []string{"data", "versions", "meta", "accounts"} {
-		if err := os.Mkdir(filepath.Join(files, name), 0o700); err != nil {
-			return err
-		}
-	}
-	side, err := meta.NewSideCar(filepath.Join(files, "meta"))
-	if err != nil {
-		return err
-	}
-	backend, err := posix.New(filepath.Join(files, "data"), side, posix.PosixOpts{
-		VersioningDir: filepath.Join(files, "versions"), SideCarDir: filepath.Join(files, "meta"), ForceNoTmpFile: true, Concurrency: 64,
-	})
-	if err != nil {
-		return err
-	}
-	if accounts, err = auth.NewInternal(auth.Account{Access: "test", Secret: "test-secret", Role: auth.RoleAdmin}, filepath.Join(files, "accounts")); err != nil {
-		return err
-	}
-	ended := make(chan error, 1)
-	go func() {
-		ended <- embedgw.RunVersityGW(context.Background(), backend, &embedgw.Config{
-			RootUserAccess: "test", RootUserSecret: "test-secret", Region: "us-east-1", Ports: []string{strings.TrimPrefix(endpoint, "http://")},
-			IAMService: accounts, MaxConnections: 256, MaxRequests: 128, MultipartMaxParts: 10000, Quiet: true, KeepAlive: true, HealthPath: "/healthz",
-		})
-	}()
-	for range 200 {
-		select {
-		case err := <-ended:
-			return fmt.Errorf("the server has ended: %w", err)
-		case <-time.After(50 * time.Millisecond):
-		}
-		if resp, err := http.Get(endpoint + "/healthz"); err == nil {
-			return resp.Body.Close()
-		}
-	}
-	return fmt.Errorf("the server does not answer")
+var serve = sync.OnceValue(func() (err error) {
+	accounts, err = Start(files, strings.TrimPrefix(endpoint, "http://"))
+	return err
 })
 
 // proxy passes requests on to the server, and breaks some.

@@ -1,0 +1,176 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	eventlog "cairn/log"
+	"cairn/snapshot"
+)
+
+// After a restore or a recovery the log has a new directory, and storing all of it again may take hours. New events must not
+// wait for that. So Upload leaves out the old segments, which have only events of an earlier log, and StoreOld stores them
+// between two uploads. Until then readers take them from the directory of the earlier log, if the store has one.
+
+// loanFile says which old segments are in another directory. It is deleted when they are in the log's own.
+const loanFile = "borrowed"
+
+// loan is the contents of loanFile.
+type loan struct {
+	Dir     string `json:"directory"`
+	Through uint64 `json:"through"` // the segments up to this position have the same events as the log's
+	// Rewritten says that they are other files, because a restore has written the events anew.
+	Rewritten bool `json:"rewritten,omitempty"`
+}
+
+// Backlog says how far StoreOld is.
+type Backlog struct {
+	Restorable bool // readers find all old segments, here or in the directory of an earlier log
+	Done       bool // all of them are here
+}
+
+// splitOld separates the old segments from the others.
+func (a *Archiver) splitOld(segments []snapshot.Segment) (old, own []snapshot.Segment) {
+	inherited := uint64(0)
+	for _, ancestor := range a.Log.Ancestors() {
+		inherited = max(inherited, ancestor.Position)
+	}
+	n := slices.IndexFunc(segments, func(s snapshot.Segment) bool { return s.Last > inherited })
+	if n < 0 {
+		n = len(segments)
+	}
+	return segments[:n], segments[n:]
+}
+
+// StoreOld stores old segments that the store lacks, first those that no other directory has. It stores at least one, and begins
+// no other after a deadline. Upload must have succeeded before: otherwise the error is ErrNotRead.
+func (a *Archiver) StoreOld(ctx context.Context, deadline time.Time) (Backlog, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.log == "" || a.log != a.Log.LogID() {
+		return Backlog{}, ErrNotRead
+	}
+	segments, _, err := a.Log.Sealed()
+	old, _ := a.splitOld(segments)
+	if err != nil || len(old) == 0 {
+		return Backlog{err == nil, err == nil}, err
+	}
+	lacks := func(s snapshot.Segment) bool { return a.stored[finishedPart(s)] == 0 }
+	if a.loan == nil && slices.ContainsFunc(old, lacks) {
+		if err := a.borrow(ctx, old); err != nil {
+			return Backlog{}, err
+		}
+	}
+	lent := 0
+	for a.loan != nil && lent < len(old) && old[lent].Last <= a.loan.Through {
+		lent++
+	}
+	sent := false
+	for _, s := range slices.Concat(old[lent:], old[:lent]) {
+		if sent && time.Now().After(deadline) {
+			return Backlog{Restorable: !slices.ContainsFunc(old[lent:], lacks)}, nil
+		}
+		before := a.stored[finishedPart(s)]
+		if err := a.put(ctx, finishedPart(s)); err != nil {
+			return Backlog{}, err
+		}
+		sent = sent || a.stored[finishedPart(s)] != before
+	}
+	if a.loan != nil {
+		a.loan = nil
+		a.discard(ctx, loanFile)
+	}
+	return Backlog{true, true}, nil
+}
+
+func finishedPart(s snapshot.Segment) part { return part{s.Base, s.Last, true} }
+
+// borrow finds the directory that has most of the old segments, and notes it for readers.
+func (a *Archiver) borrow(ctx context.Context, old []snapshot.Segment) error {
+	var best loan
+	for _, ancestor := range slices.Backward(a.Log.Ancestors()) {
+		has, err := list(ctx, a.Store, ancestor.Log)
+		if err != nil {
+			return err
+		}
+		n := 0
+		for n < min(len(old), len(has.finished)) && old[n].Last <= ancestor.Position && has.finished[n] == finishedPart(old[n]) {
+			n++
+		}
+		if n == 0 || old[n-1].Last <= best.Through {
+			continue
+		}
+		same, rewritten, err := a.sameEnd(ctx, has.files[has.finished[n-1].name()], old[n-1])
+		if err != nil && !errors.As(err, new(*eventlog.CorruptError)) {
+			return err
+		}
+		if err == nil && same {
+			best = loan{ancestor.Log, old[n-1].Last, rewritten}
+		}
+	}
+	b, err := json.Marshal(best)
+	if err == nil {
+		err = a.send(ctx, loanFile, bytes.NewReader(b), false)
+	}
+	if err == nil {
+		a.loan = &best
+	}
+	return err
+}
+
+// sameEnd reports whether a file ends with the same event as a segment of the log. Then all earlier events are the same, too. The
+// directory of an earlier log may have another history, if a copy of a machine has used it.
+func (a *Archiver) sameEnd(ctx context.Context, f File, s snapshot.Segment) (same, rewritten bool, err error) {
+	files, path := onlyFile(ctx, a.Store, f)
+	info, err := eventlog.SealedInfo(files, path)
+	if err != nil || hex.EncodeToString(info.Hash[:]) == s.Hash {
+		return err == nil, false, err
+	}
+	own, err := a.Log.Header(s.Last)
+	if err != nil {
+		return false, false, err
+	}
+	err = eventlog.Dump(files, path, func(p eventlog.Piece) error {
+		same = same || p.Record != nil && bytes.Equal(p.Record.Header, own)
+		return nil
+	})
+	return same, true, err
+}
+
+// listBorrowed is list for readers: it adds the old segments that are still in another directory.
+func listBorrowed(ctx context.Context, store Store, dir string, m mark) (listing, error) {
+	var l loan
+	if len(m.Ancestors) > 0 { // before the list, because the file is deleted when the list is complete
+		b, err := store.Get(ctx, dir+"/"+loanFile, 0, maxMarker)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return listing{}, err
+		}
+		if json.Unmarshal(b, &l) != nil || uuid.Validate(l.Dir) != nil {
+			l = loan{} // whoever needs the segments reports that they are missing
+		}
+	}
+	if l.Through == 0 {
+		return list(ctx, store, dir)
+	}
+	lent, err := store.List(ctx, l.Dir+"/"+finishedDir)
+	if err != nil {
+		return listing{}, err
+	}
+	has, err := list(ctx, store, dir, slices.DeleteFunc(lent, func(f File) bool {
+		p, ok := parseName(inLog(f))
+		return !ok || p.first > l.Through
+	})...)
+	for _, f := range has.files {
+		has.rewritten = has.rewritten || l.Rewritten && !strings.HasPrefix(f.Name, dir+"/")
+	}
+	return has, err
+}

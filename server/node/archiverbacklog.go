@@ -1,0 +1,173 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/event"
+	"cairn/fsm/index"
+	"cairn/internal/archive"
+	"cairn/snapshot"
+)
+
+// Between two uploads of new events the archiver stores what can wait: the old segments of a restored or recovered log, and the state.
+
+const (
+	// backlogShare is which part of the time between two uploads is spent on that before the node looks for other work.
+	backlogShare = 4
+	// stateGrowth has the state stored before a day is over, if the log has grown by this part: a quarter.
+	stateGrowth = 4
+)
+
+// deadline returns after when no other file of the backlog is begun.
+func (a *archiver) deadline() time.Time {
+	now := time.Now()
+	deadline := now.Add(a.every / backlogShare)
+	if next := a.uploaded.Add(a.every - archivePoll); next.Before(deadline) && now.Before(a.uploaded.Add(a.every)) {
+		return next
+	}
+	return deadline
+}
+
+// storeOld stores some old segments. As soon as they can be restored from elsewhere, the state comes first.
+func (a *archiver) storeOld(ctx context.Context) error {
+	if a.backlog.Done || a.backlog.Restorable && a.sending != nil || a.through == 0 || !a.storing.due() {
+		return nil
+	}
+	backlog, err := a.archive.StoreOld(ctx, a.deadline())
+	if errors.Is(err, archive.ErrNotRead) {
+		a.through = 0 // the next upload reads it
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if backlog.Done && a.unfinished {
+		a.logger.Info("the archive has all segments from before the restore or recovery", "place", a.archive.Place())
+	}
+	a.backlog, a.unfinished = backlog, !backlog.Done
+	if a.storing.failures > 0 {
+		a.reached()
+	}
+	return nil
+}
+
+// stateUpload is a state that is being stored.
+type stateUpload struct {
+	archive.State
+	snapshot *snapshot.Pin
+}
+
+// storeState goes on storing the state of the newest snapshot, if that is due. A failure only makes a restore slower.
+// A node that is not up to date may have missed an erasure, and older programs would leave erased data in a state.
+func (a *archiver) storeState(ctx context.Context, upToDate bool) {
+	if !upToDate || !a.backlog.Restorable || !a.storingState.due() || a.machine.ClusterVersion() < event.ClusterVersionArchivedState {
+		return
+	}
+	err := a.sendState(ctx)
+	if err == nil {
+		return
+	}
+	a.dropState()
+	if errors.Is(err, archive.ErrNotRead) {
+		a.through = 0 // the next upload reads it
+		return
+	}
+	if ctx.Err() != nil {
+		return
+	}
+	if a.storingState.failures == 0 {
+		a.logger.Warn("the archive gets no new state, so a restore takes longer; this is tried again", "error", err)
+	}
+	a.storingState.failed()
+}
+
+func (a *archiver) sendState(ctx context.Context) error {
+	if a.stateOutdated() {
+		a.dropState()
+	}
+	if a.sending == nil {
+		if due, err := a.stateDue(ctx); !due || err != nil {
+			return err
+		}
+		if err := a.beginState(); err != nil || a.sending == nil {
+			return err
+		}
+	}
+	s := a.sending
+	done, err := a.archive.StoreState(ctx, &s.State, s.snapshot.OpenState, a.deadline())
+	if done {
+		a.dropState()
+		a.stored, a.storedKnown, a.storingState = &s.State, true, retries{}
+		a.logger.Info("the archive has the state", "position", s.Position, "bytes", s.Size())
+	}
+	return err
+}
+
+// stateDue reports whether the state in the archive is missing, or a day older than the newest snapshot, or far behind it.
+func (a *archiver) stateDue(ctx context.Context) (due bool, err error) {
+	_, newest, err := a.snapshots.Newest()
+	if err != nil || newest == nil || newest.Position == 0 {
+		return false, err
+	}
+	if !a.storedKnown {
+		if a.stored, err = a.archive.StoredState(ctx); err != nil {
+			return false, err
+		}
+		a.storedKnown = true
+	}
+	has := a.stored
+	return has == nil || newest.Position > has.Position+has.Position/stateGrowth ||
+		newest.Position > has.Position && time.Since(has.Time) > archiveSweeps*a.every, nil
+}
+
+// beginState pins the newest snapshot, unless it may have rows of payloads that are being removed.
+func (a *archiver) beginState() error {
+	wiped := a.machine.Wiped()
+	pin := a.snapshots.Pin()
+	if pin == nil {
+		return nil
+	}
+	m := pin.Manifest
+	applied, reach := a.machine.Applied()
+	a.sending = &stateUpload{archive.State{Log: m.LogID, Index: m.Index, Position: m.Position, Reach: reach, Wiped: wiped}, pin}
+	if applied < m.Index || a.stateOutdated() { // the first: it is another node's, and is being installed
+		a.dropState()
+		return nil
+	}
+	header, err := a.machine.Header(reach)
+	if err != nil {
+		return err
+	}
+	a.sending.Leaf = archive.LeafText(header)
+	for _, f := range m.StateFiles {
+		var file vfs.File
+		rows := false
+		if file, err = pin.OpenState(f.Name); err == nil {
+			rows, err = index.MayHaveRows(f.Name, file)
+		}
+		if err != nil {
+			return err
+		}
+		a.sending.Files = append(a.sending.Files, archive.StateFile{File: f, Rows: rows})
+	}
+	return nil
+}
+
+// stateOutdated reports whether payloads are being removed, or were since the upload of a state began. The eraser waits for its
+// snapshot to be unpinned.
+func (a *archiver) stateOutdated() bool {
+	through, _ := a.machine.Removable()
+	return a.sending != nil && (a.sending.Wiped < through || a.sending.Wiped != a.machine.Wiped())
+}
+
+// dropState ends the upload of a state, if there is one.
+func (a *archiver) dropState() {
+	if a.sending != nil {
+		a.sending.snapshot.Release()
+		a.sending = nil
+	}
+}

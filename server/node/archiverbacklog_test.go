@@ -1,0 +1,246 @@
+package node
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/event"
+	"cairn/fsm/index"
+	"cairn/internal/archive"
+	"cairn/internal/eventually"
+	eventlog "cairn/log"
+	"cairn/offline"
+	"cairn/offline/backup"
+)
+
+// awaitState waits until an archive has a complete state from after all removals, and returns it.
+func (w *whole) awaitState(dir string) (s *archive.State) {
+	w.t.Helper()
+	eventually.True(w.t, "a state in the archive", func() bool {
+		d, err := archive.Open(w.t.Context(), archive.NewFolder(nil, dir), w.Machine().LogID())
+		if err == nil {
+			s, err = d.State()
+		}
+		through, _ := w.Machine().Removable()
+		return err == nil && s != nil && s.Wiped >= through
+	})
+	return s
+}
+
+// restoreChecked restores an archive without starting the node. Its state and its rows must be those that the log gives.
+func restoreChecked(t *testing.T, from string, o backup.RestoreOptions) (data string, made *backup.Restored) {
+	t.Helper()
+	var err error
+	o.FS, o.Data, o.NodeID, o.Raft, o.Now = vfs.Default, filepath.Join(t.TempDir(), "data"), "r1", "127.0.0.1:7071", time.Now
+	if o.FromFS, o.From, err = backup.Open(t.Context(), from); err == nil {
+		made, err = backup.Restore(t.Context(), o)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c, err := offline.Check(t.Context(), offline.CheckOptions{FS: eventlog.Disk, Dir: o.Data}); err != nil || len(c.Findings) > 0 {
+		t.Fatalf("the restored node: %+v, %v", c, err)
+	}
+	return o.Data, made
+}
+
+// storedRows counts the records of projections with a text in the state of a node that has never started.
+func storedRows(t *testing.T, data, text string) (n int) {
+	t.Helper()
+	x, _, err := index.Open(index.Options{FS: vfs.Default, Dir: filepath.Join(data, "logs", "main", "gen-000001", "state"), ReadOnly: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	pairs, _, _, err := x.Rows(nil, nil, 1000, nil)
+	for _, p := range pairs {
+		n += min(1, bytes.Count(p.Value, []byte(text)))
+	}
+	if err = errors.Join(err, x.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
+
+// withState returns a node whose archive has a state with rows of people.
+func withState(t *testing.T) (w *whole, dir string, s *archive.State) {
+	t.Helper()
+	dir = t.TempDir()
+	w = newWhole(t, "n1", func(o *Options) { onFiles(o); archiving(dir)(o) })
+	w.define("names", names)
+	w.define("guarded", guardedNames)
+	w.name("Secretia", "customer:9", 1, 2)
+	w.name("Publica", "customer:8", 4)
+	w.append(200)
+	w.expectRows("person-4")
+	w.compact()
+	return w, dir, w.awaitState(dir)
+}
+
+// A restore begins with the archive's state, which has the rows of projections. It computes the state if that is newer, damaged, or
+// of other events.
+func TestArchive_State(t *testing.T) {
+	t.Parallel()
+	w, dir, s := withState(t)
+	w.name("Later", "customer:7", 5)
+	w.awaitArchive()
+	w.stop()
+	data, made := restoreChecked(t, dir, backup.RestoreOptions{})
+	if rows := storedRows(t, data, "Publica"); made.State != s.Position || made.Position <= s.Position || rows != 2 {
+		t.Errorf("restored %+v with %d rows of a person, from a state as of %d", made, rows, s.Position)
+	}
+	restored := newWhole(t, "r1", func(o *Options) { o.Dir, o.Stores = data, nil })
+	eventually.True(t, "it to lead", func() bool { return restored.Cluster().Ready() == nil })
+	if live, next := restored.Machine().Catalog().Find("names"); live == nil || next != nil {
+		t.Errorf("the projection is %+v, and being built %+v", live, next)
+	}
+	restored.expectRows("person-4")
+	restored.stop()
+	if _, made := restoreChecked(t, dir, backup.RestoreOptions{Position: s.Reach}); made.State != s.Position {
+		t.Errorf("up to the state: %+v", made)
+	}
+	if _, made := restoreChecked(t, dir, backup.RestoreOptions{Position: s.Position - 1}); made.State != 0 || !strings.Contains(made.StateUnused, "newer") {
+		t.Errorf("up to before the state: %+v", made)
+	}
+	manifest := func(change func(*archive.State)) func(string) error {
+		return func(dir string) error {
+			other := *s
+			change(&other)
+			b, err := other.Encode()
+			return errors.Join(err, os.WriteFile(filepath.Join(dir, "MANIFEST"), b, 0o600))
+		}
+	}
+	tables := func(change func(path string) error) func(string) error {
+		return func(dir string) error {
+			paths, err := filepath.Glob(filepath.Join(dir, "*.sst"))
+			if err != nil || len(paths) == 0 {
+				return errors.Join(err, fs.ErrNotExist)
+			}
+			return change(paths[0])
+		}
+	}
+	for says, harm := range map[string]func(string) error{
+		"is missing": tables(os.Remove),
+		"hash": tables(func(path string) error {
+			b, err := os.ReadFile(path)
+			return errors.Join(err, os.WriteFile(path, make([]byte, len(b)), 0o600))
+		}),
+		"another event":  manifest(func(s *archive.State) { s.Reach-- }),
+		"files are as":   manifest(func(s *archive.State) { s.Index++ }),
+		"that of log":    manifest(func(s *archive.State) { s.Log = event.NewID() }),
+		"open the state": manifest(func(s *archive.State) { s.Files = nil }),
+	} {
+		harmed := t.TempDir()
+		if err := errors.Join(os.CopyFS(harmed, os.DirFS(dir)), harm(filepath.Join(harmed, s.Log, "state"))); err != nil {
+			t.Fatal(err)
+		}
+		if _, made := restoreChecked(t, harmed, backup.RestoreOptions{}); made.State != 0 || !strings.Contains(made.StateUnused, says) {
+			t.Errorf("want %q, got %+v", says, made)
+		}
+	}
+}
+
+// Erased and deleted data leave the archive's state, and a new one follows. If an older one comes back, nobody gets its rows.
+func TestArchive_StateLosesRemovedData(t *testing.T) {
+	t.Parallel()
+	for name, remove := range map[string]func(*whole){
+		"erased": func(w *whole) { w.awaitGone(w.erase("customer:9").ID, 1) },
+		"deleted": func(w *whole) {
+			w.delete("person-1", "person-2")
+			eventually.True(w.t, "the deleted data to leave the archive", func() bool { return w.log.count("deleted data is gone from the archive") > 0 })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w, dir, first := withState(t)
+			states, older := filepath.Join(dir, first.Log, "state"), t.TempDir()
+			if err := os.CopyFS(older, os.DirFS(states)); err != nil {
+				t.Fatal(err)
+			}
+			remove(w)
+			expectNowhere(t, dir, "Secretia")
+			s := w.awaitState(dir)
+			w.awaitArchive()
+			w.stop()
+			expectNoTrace(t, dir, "Secretia")
+			if data, made := restoreChecked(t, dir, backup.RestoreOptions{}); made.State != s.Position || storedRows(t, data, "Secretia") > 0 {
+				t.Errorf("restored %+v, from a state as of %d", made, s.Position)
+			}
+			if err := errors.Join(os.RemoveAll(states), os.CopyFS(states, os.DirFS(older))); err != nil {
+				t.Fatal(err)
+			}
+			restored, made := restore(t, "r1", dir)
+			if made.State != first.Position {
+				t.Errorf("restored %+v, from a state as of %d", made, first.Position)
+			}
+			restored.expectRows("person-4", "person-1", "person-2")
+			restored.awaitRemoved()
+			restored.stop()
+			expectNoTrace(t, restored.options.Dir, "Secretia")
+		})
+	}
+}
+
+// After a restore a new event is in the archive before any old segment, also if the events were written anew. It can be restored
+// long before all of them are.
+func TestArchive_AfterRestore(t *testing.T) {
+	t.Parallel()
+	for name, rewrites := range map[string]bool{"files are kept": false, "events are written anew": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			old := newWhole(t, "n1", archiving(dir))
+			old.append(400)
+			s := old.awaitArchive()
+			old.stop()
+			var o backup.RestoreOptions
+			if rewrites {
+				c, err := event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{
+					Erasure: event.NewID(), Reason: "test", Positions: []uint64{20}, Through: 20, History: event.History{Log: s.Log},
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
+				o.Erasures = c.Append.Events
+			}
+			data, first := restoreChecked(t, dir, o)
+			w := newWhole(t, "r1", func(o *Options) { o.Dir, o.Stores = data, nil })
+			w.name("Newcomer", "customer:1", 1)
+			a := &archive.Archiver{Log: w.Machine(), Store: archive.NewFolder(nil, dir), Logger: slog.New(slog.DiscardHandler)}
+			segments := func() int {
+				files, _ := os.ReadDir(filepath.Join(dir, first.Log, "log")) // there may be no directory
+				return len(files)
+			}
+			last, err := a.Upload(t.Context())
+			if err != nil || last <= first.Position+1 || segments() > 0 {
+				t.Fatalf("the first upload stored %d segments, and events up to %d: %v", segments(), last, err)
+			}
+			if backlog, err := a.StoreOld(t.Context(), time.Time{}); err != nil || !backlog.Restorable || backlog.Done || segments() != 1 {
+				t.Fatalf("%+v with %d segments: %v", backlog, segments(), err)
+			}
+			if _, made := restoreChecked(t, dir, backup.RestoreOptions{}); made.From != first.Log || made.Position != last {
+				t.Errorf("restored %+v, want position %d of log %s", made, last, first.Log)
+			}
+
+			w.stop()
+			archiving(dir)(&w.options)
+			w.start()
+			eventually.True(t, "all old segments", func() bool {
+				return w.log.count("the archive has all segments from before the restore or recovery") > 0
+			})
+			w.awaitState(dir)
+			w.stop()
+			if _, made := restoreChecked(t, filepath.Join(dir, first.Log), backup.RestoreOptions{}); made.Position < last || made.State == 0 {
+				t.Errorf("restored %+v, want position %d and a state", made, last)
+			}
+		})
+	}
+}
