@@ -15,11 +15,13 @@ import (
 )
 
 // progress shows the progress of long work in one line of a terminal: how much is done, how fast,
-// and the time left. Elsewhere it shows nothing.
+// and the time left. Elsewhere it shows nothing, unless lines is set.
 type progress struct {
 	w     io.Writer
 	shown bool // w is a terminal
 	width int  // of the terminal; 0 = unknown
+	// lines is the time between two lines of report if w is no terminal; 0 = there are none.
+	lines time.Duration
 
 	mu    sync.Mutex
 	begun progressState // under mu, like all fields below; the progress when the stage began
@@ -69,7 +71,7 @@ func (p *progress) stage(now offline.Progress) { p.report(progressState{Progress
 
 // report shows progress. Rate and time left are those of the current stage.
 func (p *progress) report(w progressState) {
-	if !p.shown {
+	if !p.shown && p.lines == 0 {
 		return
 	}
 	now := time.Now()
@@ -77,8 +79,16 @@ func (p *progress) report(w progressState) {
 	defer p.mu.Unlock()
 	if w.Stage != p.begun.Stage {
 		p.begun, p.since, p.next = w, now, time.Time{}
+		if !p.shown {
+			p.next = now.Add(p.lines)
+		}
 	}
 	if now.Before(p.next) {
+		return
+	}
+	if !p.shown {
+		p.next = now.Add(p.lines)
+		fmt.Fprintln(p.w, progressLine(&w, &p.begun, now.Sub(p.since)))
 		return
 	}
 	p.next = now.Add(100 * time.Millisecond)

@@ -42,6 +42,12 @@ BACKUP may also be the place of an archive, which nodes keep with -archive: a di
 or s3://BUCKET/PREFIX. If it has several logs, the newest is restored if it continues all
 others. Otherwise the command lists them with their last times.
 
+The files of the log are copied as they are, and so is the state that an archive has. It
+takes several times as long with --erasures, or if events from before the time you ask for
+were erased or deleted after it: then all events are written anew. A long restore first
+says how long it will take. If it is interrupted, type the same command again: files that
+were copied as they are stay.
+
 For the data directory of the service, name, archive and credentials come from
 /etc/cairn/node.env, so BACKUP may be left out.
 
@@ -118,9 +124,16 @@ func (a *app) restoreTo(cmd *cobra.Command, args []string, f *restoreFlags) erro
 func (a *app) restore(ctx context.Context, o backup.RestoreOptions, service bool) error {
 	bar := newProgress(a.stderr)
 	o.FS, o.Now = eventlog.Disk, time.Now
+	bar.lines = progressLines
 	o.Progress = func(step string, position, last uint64) {
 		bar.stage(offline.Progress{Stage: step, Done: position, Total: last, Unit: "events"})
 	}
+	o.Announce = func(p backup.Plan) {
+		if text := planText(p); text != "" {
+			bar.printf("%s", text)
+		}
+	}
+	place := o.From
 	var err error
 	if o.Data, err = filepath.Abs(o.Data); err != nil {
 		return err
@@ -131,6 +144,9 @@ func (a *app) restore(ctx context.Context, o backup.RestoreOptions, service bool
 	}
 	r, err := backup.Restore(ctx, o)
 	bar.clear()
+	if _, ok := errors.AsType[*backup.InterruptedError](err); ok {
+		fmt.Fprintf(a.stderr, "cairn: the files that were copied stay in %s: type the same command again to go on\n", printable(o.Data))
+	}
 	if errors.Is(err, backup.ErrUnnamedErasures) {
 		return fmt.Errorf("%w with --erasures-log; 'cairn cluster' shows the id of a cluster's log", err)
 	}
@@ -141,9 +157,51 @@ func (a *app) restore(ctx context.Context, o backup.RestoreOptions, service bool
 		return err
 	}
 	return a.printDone(r, "%s is node %s of the new log %s, with all events up to position %s (%s)\n%s"+
-		"start it with '%s', then others, with empty directories%s\n"+
+		"start it with '%s', then others, with empty directories%s\n%s"+
 		"groups hand out no events, and timers wait, until 'cairn resume'\n",
-		printable(o.Data), printable(r.NodeID), printable(r.Log), thousands(r.Position), r.LastTime, restoreNotes(r, &o), startCommand(service, o.Data), withJoin(service))
+		printable(o.Data), printable(r.NodeID), printable(r.Log), thousands(r.Position), r.LastTime, restoreNotes(r, &o), startCommand(service, o.Data), withJoin(service), archiveNote(service, place, &o))
+}
+
+// progressLines is the time between two lines of a restore's progress where there is no terminal.
+const progressLines = 30 * time.Second
+
+// planText says how long a restore will take, and why; "" = it is over before anybody wonders.
+func planText(p backup.Plan) string {
+	took := p.Duration()
+	if took < 2*time.Second && p.Kept == 0 {
+		return ""
+	}
+	var work []string
+	if p.Fetched > 0 {
+		work = append(work, "read "+bytesText(p.Fetched))
+	}
+	if p.Rewritten > 0 {
+		work = append(work, "write up to "+counted(p.Rewritten, "event")+" anew")
+	}
+	work = append(work, "compute the state of "+counted(p.Computed, "event"))
+	about := counted(max(uint64(took.Round(time.Second)/time.Second), 1), "second")
+	if took >= 2*time.Hour {
+		about = counted(uint64(took.Round(time.Hour)/time.Hour), "hour")
+	} else if took >= 2*time.Minute {
+		about = counted(uint64(took.Round(time.Minute)/time.Minute), "minute")
+	}
+	text := fmt.Sprintf("this takes roughly %s, or longer on a slow line: %s", about, strings.Join(work, ", "))
+	if p.Kept > 0 {
+		text += fmt.Sprintf("; an earlier try has copied %s", bytesText(p.Kept))
+	}
+	return text
+}
+
+// archiveNote says how the new nodes go on with the archive at a place. The settings of a service have it.
+func archiveNote(service bool, place string, o *backup.RestoreOptions) string {
+	from, archived := o.FromFS.(*archive.Dir)
+	if service || !archived {
+		return ""
+	}
+	if place = strings.TrimRight(place, "/"); filepath.Base(place) == filepath.Base(from.Path()) { // it names one log
+		place = cmp.Or(strings.TrimRight(strings.TrimSuffix(place, filepath.Base(place)), "/"), ".")
+	}
+	return fmt.Sprintf("if this replaces the old cluster, give all nodes '-archive %s'\n", printable(place))
 }
 
 // archiveTable returns a table of archives, from which the user must choose.
@@ -192,6 +250,9 @@ func restoreNotes(r *backup.Restored, o *backup.RestoreOptions) string {
 			notes += ", and so is erased data: if there is any, restore again with --erasures"
 		}
 		notes += "\n"
+	}
+	if r.StateUnused != "" {
+		notes += fmt.Sprintf("the state was computed, and the node builds the rows of projections after its start, because %s\n", printable(r.StateUnused))
 	}
 	if r.VoidTokens {
 		notes += "the tokens of the old log are void: create new ones, or restore again with --keep-tokens\n"

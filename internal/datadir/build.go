@@ -20,6 +20,8 @@ const (
 	buildingName  = "building"  // an unfinished new node
 	restoringName = "restoring" // an unfinished restore
 	readyName     = "new"       // either of them, complete
+	// copiedName is in restoringName, and has what a restore has fetched. The dot keeps it from counting as foreign there.
+	copiedName = ".copied"
 )
 
 // state says what a directory contains.
@@ -90,7 +92,7 @@ func builtHere(fs vfs.FS, dir string) (bool, error) {
 	names, err := fs.List(dir)
 	for _, name := range names {
 		switch strings.TrimSuffix(name, ".tmp") {
-		case "raft", "logs", lockFile, nodeFile, runsFile, metFile, upgradeFile, signerFile, archiveFile, buildingName, restoringName, readyName:
+		case "raft", "logs", lockFile, nodeFile, runsFile, metFile, upgradeFile, signerFile, archiveFile, buildingName, restoringName, readyName, copiedName:
 		default:
 			return false, nil
 		}

@@ -25,7 +25,7 @@ type Site struct {
 var ErrTaken = errors.New("is not empty")
 
 // Reserve locks the place of a future data directory, and creates the directory if it is missing.
-// It removes the remains of an earlier restore. dir is a result of Canonical.
+// It removes the remains of an earlier restore, except for Copied. dir is a result of Canonical.
 func Reserve(fs vfs.FS, dir string) (*Site, error) {
 	free := func() error {
 		st, err := stateOf(fs, dir)
@@ -46,7 +46,7 @@ func Reserve(fs vfs.FS, dir string) (*Site, error) {
 		return nil, inDir(dir, "data directory", err)
 	}
 	s := &Site{fs: fs, path: dir, lock: lock, Made: errors.Is(missing, os.ErrNotExist)}
-	if err := errors.Join(free(), fs.RemoveAll(s.Staged())); err != nil {
+	if err := errors.Join(free(), s.clear()); err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
 	return s, nil
@@ -55,13 +55,33 @@ func Reserve(fs vfs.FS, dir string) (*Site, error) {
 // Staged returns the directory in which to create the data.
 func (s *Site) Staged() string { return s.fs.PathJoin(s.path, restoringName) }
 
+// Copied returns a directory for files that a later restore can use if this one is interrupted. The caller creates it.
+func (s *Site) Copied() string { return s.fs.PathJoin(s.Staged(), copiedName) }
+
+// clear removes what is staged, except for Copied.
+func (s *Site) clear() error {
+	names, err := s.fs.List(s.Staged())
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	for _, name := range names {
+		if name != copiedName {
+			err = errors.Join(err, s.fs.RemoveAll(s.fs.PathJoin(s.Staged(), name)))
+		}
+	}
+	return err
+}
+
 // Lock returns the lock file.
 func (s *Site) Lock() string { return s.fs.PathJoin(s.path, lockFile) }
 
 // Place puts the complete and durable contents of Staged in place. After an error they may be there
 // or not.
 func (s *Site) Place() error {
-	err := activate(s.fs, s.path, s.Staged())
+	err := s.fs.RemoveAll(s.Copied())
+	if err == nil {
+		err = activate(s.fs, s.path, s.Staged())
+	}
 	if err == nil {
 		err = sweep(s.fs, s.path)
 	}
@@ -80,6 +100,9 @@ func (s *Site) Abandon() error {
 	}
 	return errors.Join(err, err2, s.lock.Close())
 }
+
+// Pause removes everything that was staged except for Copied, and unlocks the place. No node starts there.
+func (s *Site) Pause() error { return errors.Join(s.clear(), s.lock.Close()) }
 
 // Close unlocks the directory.
 func (s *Site) Close() error { return s.lock.Close() }

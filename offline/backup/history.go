@@ -35,11 +35,16 @@ func eachEvent(ctx context.Context, fs vfs.FS, dir string, m *Manifest, visit fu
 func readOwn(ctx context.Context, fs vfs.FS, dir string, m *Manifest, streams ...string) (own []event.Event, err error) {
 	err = eachEvent(ctx, fs, dir, m, func(e *event.Event) error {
 		if slices.Contains(streams, e.Stream) {
-			own = append(own, event.Event{Stream: e.Stream, Type: e.Type, Position: e.Position, Version: e.Version, Time: e.Time, Data: bytes.Clone(e.Data)})
+			own = append(own, ownCopy(e))
 		}
 		return nil
 	})
 	return own, err
+}
+
+// ownCopy returns a copy of what matters of an event of the store's own streams.
+func ownCopy(e *event.Event) event.Event {
+	return event.Event{Stream: e.Stream, Type: e.Type, Position: e.Position, Version: e.Version, Time: e.Time, Data: bytes.Clone(e.Data)}
 }
 
 // readAncestors finds the logs that a log continues, by reading all of it: nodes of earlier versions didn't

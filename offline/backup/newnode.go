@@ -17,7 +17,7 @@ const firstTerm = 1
 
 // create creates the data of a node that is the only member of its cluster. fill writes the log, the state and a
 // savepoint, and returns the savepoint's index. The directory appears when everything is done. Remains of an earlier
-// attempt are removed.
+// attempt are removed, except for the files in o.copied. These also stay after an *InterruptedError.
 func (o *RestoreOptions) create(ctx context.Context, fill func(*datadir.Dir, *snapshot.Images) (index uint64, err error)) (node string, err error) {
 	if o.Data, err = datadir.Canonical(o.FS, o.Data); err != nil {
 		return "", err
@@ -26,6 +26,7 @@ func (o *RestoreOptions) create(ctx context.Context, fill func(*datadir.Dir, *sn
 	if err != nil {
 		return "", err
 	}
+	o.copied = site.Copied()
 	made := site.Lock()
 	if site.Made {
 		made = o.Data
@@ -39,6 +40,9 @@ func (o *RestoreOptions) create(ctx context.Context, fill func(*datadir.Dir, *sn
 	}
 	if err == nil {
 		err = site.Place()
+	}
+	if errors.As(err, new(*InterruptedError)) {
+		return "", errors.Join(err, site.Pause())
 	}
 	if err != nil {
 		return "", errors.Join(err, site.Abandon())

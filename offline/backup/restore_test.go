@@ -28,6 +28,10 @@ import (
 
 // restoreTo restores testDir with stand-ins for Raft's files.
 func restoreTo(fs vfs.FS, data string, o RestoreOptions) (*Restored, error) {
+	return Restore(context.Background(), testOptions(fs, data, o))
+}
+
+func testOptions(fs vfs.FS, data string, o RestoreOptions) RestoreOptions {
 	o.FS, o.Data, o.Now, o.Raft = fs, data, testNow, "127.0.0.1:7071"
 	if o.From == "" {
 		o.From = testDir
@@ -37,7 +41,7 @@ func restoreTo(fs vfs.FS, data string, o RestoreOptions) (*Restored, error) {
 			writeFile(fs, fs.PathJoin(dir, "raft", "wal", "wal-meta.db"), []byte("meta")))
 	}
 	o.SetTerm = func(path string, term uint64) error { return writeFile(fs, path, fmt.Append(nil, "term ", term)) }
-	return Restore(context.Background(), o)
+	return o
 }
 
 // checkDirectory reads every byte of a restored directory.

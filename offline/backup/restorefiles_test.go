@@ -15,7 +15,7 @@ import (
 	"cairn/snapshot"
 )
 
-// A restore of everything keeps the files, also packed ones, and needs only room for these. Otherwise, and if a file is damaged, events
+// A restore keeps the files, also packed ones, and needs only room for these. With further erasures, and if a file is damaged, events
 // are copied.
 func TestRestore_KeepsFiles(t *testing.T) {
 	mem := vfs.NewCrashableMem()
@@ -44,7 +44,8 @@ func TestRestore_KeepsFiles(t *testing.T) {
 		keeps bool
 	}{
 		{"everything", RestoreOptions{}, stored, true},
-		{"a part", RestoreOptions{Position: m.Position - 1}, whole, false},
+		{"a part", RestoreOptions{Position: m.Position - 1}, stored, true},
+		{"with --erasures", RestoreOptions{Erasures: []event.Event{{Stream: event.StreamErasures, Type: event.TypeErasuresReleased}}}, whole, false},
 	} {
 		fs := clone(mem)
 		fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: uint64(tt.free - 1), TotalBytes: 1 << 50})

@@ -57,7 +57,11 @@ func (r *restore) copyEvents(ctx context.Context, to *eventlog.Log) error {
 			}
 			return failed == nil && r.position < r.last
 		})
-		if err = errors.Join(failed, err); err != nil {
+		// The segments end where those of the backup do, so that the new log's archive can borrow these.
+		if err = errors.Join(failed, err); err == nil && s.Last < r.last {
+			err = to.Succeed(eventlog.LogID(uuid.MustParse(r.id)))
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,157 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"sort"
+	"sync"
+
+	"cairn/event"
+	eventlog "cairn/log"
+)
+
+// A restore of an earlier moment keeps the files, too, and cuts the last one. That is not enough if later events take payloads of the
+// restored ones away, or give the log another id. Then the new log needs more events, which copyEvents writes.
+
+// findCut finds the last event to restore. Unlike findEnd it reads only a few footers and one segment.
+func (r *restore) findCut() error {
+	if r.last = r.manifest.Position; r.Position >= r.last && r.until == math.MaxInt64 {
+		return nil
+	}
+	var failed error
+	segments := r.manifest.Segments
+	s := segments[sort.Search(len(segments)-1, func(i int) bool {
+		if segments[i].Last > r.Position || r.until == math.MaxInt64 {
+			return segments[i].Last > r.Position
+		}
+		info, err := eventlog.SealedInfo(r.FromFS, r.path(segments[i]))
+		failed = errors.Join(failed, err)
+		return info.LastTime > r.until
+	})]
+	if failed != nil {
+		return failed
+	}
+	r.last = s.Base - 1
+	if _, err := r.endIn(s); err != nil || r.last > 0 {
+		return err
+	}
+	return errCopyEvents // which says that nothing is left
+}
+
+// checkLater verifies the events that are left out, and returns errCopyEvents if they change the restored ones.
+func (r *restore) checkLater(ctx context.Context) error {
+	var mu sync.Mutex
+	var later []event.Event
+	done, streams := uint64(0), []string{event.StreamLog, event.StreamErasures, event.StreamDeletions}
+	left := slices.DeleteFunc(slices.Clone(r.manifest.Segments), func(s Segment) bool { return s.Last <= r.last })
+	err := each(ctx, left, func(s Segment) error {
+		if _, err := verify(r.FromFS, r.path(s), s); err != nil {
+			return err
+		}
+		size := s.Size
+		if s.Hash != "" {
+			size = 0 // all before the footer
+		}
+		var own []event.Event
+		err := eventlog.EachOf(r.FromFS, r.path(s), size, streams, func(e *event.Event) error {
+			if e.Position > r.last {
+				own = append(own, ownCopy(e))
+			}
+			return nil
+		})
+		mu.Lock()
+		defer mu.Unlock()
+		later, done = append(later, own...), done+s.Last-max(s.Base-1, r.last)
+		r.Progress("verify", done, r.manifest.Position-r.last)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	sort.Slice(later, func(i, j int) bool { return later[i].Position < later[j].Position })
+	if changes, err := changesEarlier(later, r.last); changes || err != nil {
+		return errCopyEvents
+	}
+	return nil
+}
+
+// changesEarlier reports whether events of the store's own streams give the log another id, or take away payloads up to a position.
+func changesEarlier(later []event.Event, last uint64) (bool, error) {
+	harmless := map[uint64]bool{} // deletions that have only later events
+	for i := range later {
+		switch e := &later[i]; {
+		case e.Type == event.TypeLogRestored:
+			return true, nil
+		case event.IsErasure(e):
+			body, err := event.DecodeErasure(e)
+			if err != nil || slices.ContainsFunc(body.Positions, func(p uint64) bool { return p <= last }) {
+				return true, err
+			}
+		case event.IsDeletion(e):
+			body, err := event.DecodeDeletion(e)
+			if err != nil {
+				return true, err
+			}
+			harmless[e.Position] = !slices.ContainsFunc(body.Streams, func(s event.DeletedStream) bool {
+				events, err := s.Events()
+				return err != nil || len(events) > 0 && events[0] <= last
+			})
+		case e.Type == event.TypeDeletionsReleased:
+			body, err := event.DecodeRelease(e)
+			if err != nil || slices.ContainsFunc(body.Deletions, func(at uint64) bool { return !harmless[at] }) {
+				return true, err
+			}
+		}
+	}
+	return false, nil
+}
+
+// cutLog makes the new log end with the last event to restore, which is in segment s, and returns that event's frame. If the frame
+// has later appends, it is written again without them.
+func (r *restore) cutLog(dir string, s Segment) (last eventlog.Frame, err error) {
+	var shorter eventlog.FrameBuilder
+	err = eventlog.Dump(r.FS, r.FS.PathJoin(dir, s.Name), func(p eventlog.Piece) error {
+		if p.Frame != nil {
+			last = *p.Frame
+			shorter.Reset(last.Index, last.Term, last.First, last.Time)
+		}
+		if p.Record == nil {
+			return p.Damage
+		}
+		switch e := &p.Record.Event; {
+		case last.Last <= r.last:
+		case e.Erased:
+			shorter.AddErased(p.Record)
+		case shorter.Add(e, p.Record.Salt) != eventlog.Leaf(p.Record.Header):
+			return errCopyEvents // which says that this program is too old
+		}
+		if p.Record.Event.Position == r.last {
+			return errEnough
+		}
+		return nil
+	})
+	switch {
+	case err != nil && !errors.Is(err, errEnough):
+		return last, err
+	case err == nil, last.Last > r.last && last.First == 1:
+		return last, errCopyEvents
+	case s.Last == r.last:
+		return last, nil
+	}
+	through := r.last
+	if last.Last > r.last {
+		through = last.First - 1
+	}
+	log, err := eventlog.Open(eventlog.Options{FS: r.FS, Dir: dir, Through: through})
+	if err != nil {
+		return last, err
+	}
+	if err = log.Cut(); err == nil && through < r.last {
+		if err = log.Append(&shorter); err == nil {
+			err = log.Sync(r.last)
+		}
+	}
+	return last, errors.Join(err, log.Close())
+}

@@ -1,0 +1,56 @@
+package backup
+
+import (
+	"runtime"
+	"time"
+)
+
+// Plan is the work that a restore is about to do.
+type Plan struct {
+	Fetched   int64  // bytes that are read from the backup
+	Kept      int64  // bytes that an interrupted restore has fetched before
+	Verified  uint64 // events that are verified, on several processors
+	Rewritten uint64 // events that are written anew
+	Computed  uint64 // events from which the state is computed
+}
+
+// What a second is good for. These are rough figures for events of some hundred bytes.
+const (
+	fetchedBytes    = 100e6
+	verifiedEvents  = 500e3 // on each processor
+	rewrittenEvents = 100e3
+	computedEvents  = 200e3
+)
+
+// Duration returns about how long the work takes.
+func (p Plan) Duration() time.Duration {
+	processors := float64(min(filesAtOnce(), runtime.GOMAXPROCS(0)))
+	seconds := max(float64(p.Fetched)/fetchedBytes, float64(p.Verified)/verifiedEvents/processors) +
+		float64(p.Rewritten)/rewrittenEvents + float64(p.Computed)/computedEvents
+	return time.Duration(seconds * float64(time.Second))
+}
+
+// storedBytes returns how much space segments take in the backup.
+func (r *restore) storedBytes(segments []Segment) (size int64) {
+	for _, s := range segments {
+		size += min(s.Size, storedSize(r.FromFS, r.path(s), s.Size))
+	}
+	return size
+}
+
+// planFiles returns the plan of a restore that keeps these segments.
+func (r *restore) planFiles(segments []Segment, kept int64) Plan {
+	all := r.manifest.Segments
+	p := Plan{Fetched: r.storedBytes(segments) + 2*r.storedBytes(all[len(segments):]) - kept, Kept: kept, Verified: r.manifest.Position, Computed: r.last}
+	if r.state != nil {
+		p.Fetched, p.Computed = p.Fetched+r.state.Size(), r.last-min(r.last, r.state.Position)
+	}
+	p.Fetched = max(p.Fetched, 0)
+	return p
+}
+
+// planEvents returns the plan of a restore that copies events. It reads the backup three times, and does not know yet where a
+// time ends.
+func (r *restore) planEvents() Plan {
+	return Plan{Fetched: 3 * r.storedBytes(r.manifest.Segments), Rewritten: r.Position, Computed: r.Position}
+}
