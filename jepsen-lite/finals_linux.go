@@ -98,6 +98,9 @@ func (e *trial) conclude(ctx context.Context, length, healed time.Duration) (*hi
 	}
 	if archived != "" {
 		e.checkArchive(ctx, archived, &h.Nodes[0], looks[0])
+		if err := e.restoreArchive(ctx, position); err != nil {
+			e.found(fmt.Errorf("restore the archive: %w", err))
+		}
 	}
 	if err := e.ends(&h); err != nil {
 		return nil, err

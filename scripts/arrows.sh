@@ -44,7 +44,7 @@ allowed() {
     offline) echo event internal internal/archive internal/datadir client/api log fsm fsm/index fsm/projection snapshot ;; # the data of a node that is stopped
     cmd) echo bench event internal internal/agents internal/archive internal/datadir client client/api proof log fsm fsm/index fsm/projection snapshot cluster offline server ;;
     jepsen-lite/sim) echo event internal log client snapshot fsm cluster server/node jepsen-lite ;;
-    jepsen-lite) echo event internal internal/archive log client proof fsm/projection ;; # the checkers fold the log themselves
+    jepsen-lite) echo event internal internal/archive log client proof fsm/projection offline ;; # the checkers fold the log themselves; offline restores the archive
     bench) echo client event ;;
     clients) ;;
     clients/cases) echo event httpapi ;; # it serves a node in memory

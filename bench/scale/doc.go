@@ -15,5 +15,15 @@
 // streams of exactly 100 events are spread evenly from the first event to the last. The other figures append less than a
 // hundredth of the events.
 //
+// Two more commands measure a restore after all machines are lost. The first loads such a log with a projection, and has a node archive
+// it in an S3 server on this machine that takes 40 ms longer for each request. The second restores that, lets two nodes join, and compares
+// all events, all rows and 100 proofs with those of before. It can be repeated. Processor time is that of cairn and the nodes. An earlier
+// release can't read the log of a later one: give it a -dir of its own, and its programs with -bin. The archive gets a state only if
+// the node has taken a snapshot: for less than a million events set CAIRN_SNAPSHOT_BYTES=8MiB.
+//
+//	make build && go build -C internal/archive/s3server -o "$PWD/bin/s3server" ./serve
+//	go run ./bench/scale archive -events 20000000
+//	go run ./bench/scale restore
+//
 // Figures that need /proc or empty the page cache work on Linux only.
 package main

@@ -1,0 +1,223 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"cairn/bench/measure"
+)
+
+const (
+	restoredProjection = "/v1/projections/counts"
+	// loadStep is by how many events the projection falls behind at most.
+	loadStep = 100_000
+	// archiveQuiet is how long nothing is uploaded until the archive counts as finished: nodes store packed segments and the state later.
+	archiveQuiet = 20 * time.Second
+)
+
+// restoreSettings are those of the commands archive and restore.
+type restoreSettings struct {
+	dir, bin, s3 string
+	events       int
+	delay, limit time.Duration
+}
+
+// runRestore runs the command archive or restore.
+func runRestore(ctx context.Context, command string, args []string, stdout, stderr io.Writer) (err error) {
+	s := &restoreSettings{}
+	flags := flag.NewFlagSet("bench-scale "+command, flag.ContinueOnError)
+	flags.SetOutput(stderr)
+	flags.StringVar(&s.dir, "dir", ".cairn-bench-restore", "directory for the archive and the nodes; 'archive' creates it, and it stays")
+	flags.StringVar(&s.bin, "bin", "bin", "directory with cairn and cairn-node")
+	flags.StringVar(&s.s3, "s3", "bin/s3server", "the program internal/archive/s3server/serve")
+	flags.IntVar(&s.events, "events", 20_000_000, "events in the log, for 'archive'")
+	flags.DurationVar(&s.delay, "delay", 40*time.Millisecond, "added to each request to the S3 server")
+	flags.DurationVar(&s.limit, "limit", time.Hour, "after this time everything is stopped")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	if flags.NArg() > 0 || s.events < leastEvents || s.events%1000 != 0 {
+		return fmt.Errorf("there are only flags, and -events is a number of thousands from %d on", leastEvents)
+	}
+	for _, path := range []*string{&s.dir, &s.bin, &s.s3} {
+		if *path, err = filepath.Abs(*path); err != nil {
+			return err
+		}
+	}
+	do := measureRestore
+	if command == "archive" {
+		do, err = makeArchive, os.Mkdir(s.dir, 0o755)
+	} else {
+		_, err = os.Stat(s.digestFile())
+	}
+	if err != nil {
+		return fmt.Errorf("'archive' needs a new directory, and 'restore' one that 'archive' has finished: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.limit)
+	defer cancel()
+	b, err := startBucket(ctx, s)
+	if err != nil {
+		return err
+	}
+	defer b.close()
+	data, err := os.MkdirTemp(s.dir, "nodes-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(data)
+	nodes := map[string]int{"archive": 1, "restore": 3}[command]
+	c, err := newCluster(&settings{nodes: nodes, data: data, out: filepath.Join(s.dir, command), binary: filepath.Join(s.bin, "cairn-node")})
+	if err != nil {
+		return err
+	}
+	defer func() { measure.End(syscall.SIGKILL, c.nodes...) }()
+	return do(ctx, s, c, b, stdout)
+}
+
+func (s *restoreSettings) digestFile() string { return filepath.Join(s.dir, "digests.json") }
+
+// makeArchive loads a log with a projection, notes its digests, and has the node archive it.
+func makeArchive(ctx context.Context, s *restoreSettings, c *cluster, store *bucket, out io.Writer) error {
+	if err := c.start(ctx); err != nil {
+		return err
+	}
+	n, b := c.leader, &bench{c: c, g: newGenerator([]int{s.events})}
+	if _, err := request(ctx, n, "PUT", restoredProjection, []byte(counting), 202); err != nil {
+		return err
+	}
+	last, step := 0, min(s.events/10, loadStep)
+	for loaded := 0; loaded < s.events; { // the rows keep up, as they do when a log grows over years
+		loaded = min(loaded+step, s.events)
+		_, err := b.load(ctx, loaded)
+		if err == nil {
+			last, err = b.position(ctx)
+		}
+		if err == nil {
+			err = awaitRows(ctx, s, c.nodes, last)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	want, err := digestsOf(ctx, n, last)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "the log has %s events and %s rows\n", measure.Count(last), measure.Count(want.RowCount))
+	measure.End(syscall.SIGTERM, n)
+	begun := time.Now()
+	if err := n.Start(c.binary, append(n.Arguments(c.nodes), "-archive", archivePlace)...); err != nil {
+		return err
+	}
+	err = measure.Await(ctx, s.limit, c.nodes, func(ctx context.Context) error {
+		var status struct{ Archive struct{ Position int } }
+		err := errors.Join(measure.Sleep(ctx, time.Second), getJSON(ctx, n, "/v1/cluster", &status))
+		if err == nil && (status.Archive.Position < last || time.Since(time.Unix(0, store.lastPut.Load())) < archiveQuiet) {
+			err = fmt.Errorf("the node is still archiving, at position %d", status.Archive.Position)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "archived in %s, with %d requests\n", (time.Since(begun) - archiveQuiet).Round(time.Second), store.requests.Load())
+	text, err := json.Marshal(want)
+	return errors.Join(err, os.WriteFile(s.digestFile(), text, 0o644))
+}
+
+// awaitRows waits until the projection is live on some nodes, and has the events up to a position.
+func awaitRows(ctx context.Context, s *restoreSettings, nodes []*measure.Node, position int) error {
+	return measure.Await(ctx, s.limit, nodes, func(ctx context.Context) error {
+		err := measure.Sleep(ctx, buildPoll)
+		for _, n := range nodes {
+			if err == nil {
+				_, err = request(ctx, n, "GET", fmt.Sprintf("%s/rows?limit=1&min_position=%d", restoredProjection, position), nil, 200)
+			}
+		}
+		return err
+	})
+}
+
+// measureRestore restores the archive, lets two nodes join, and compares what the last one serves. The archive is not changed.
+func measureRestore(ctx context.Context, s *restoreSettings, c *cluster, store *bucket, out io.Writer) error {
+	var want digests
+	text, err := os.ReadFile(s.digestFile())
+	if err == nil {
+		err = json.Unmarshal(text, &want)
+	}
+	if err != nil {
+		return err
+	}
+	first, begun := c.nodes[0], time.Now()
+	restore := exec.CommandContext(ctx, filepath.Join(s.bin, "cairn"), "restore", archivePlace, "--data", first.Dir, "--id", first.Name, "--raft", first.Peer, "-o", "json")
+	restore.Stdout, restore.Stderr = out, out
+	if err := restore.Run(); err != nil {
+		return fmt.Errorf("cairn restore: %w", err)
+	}
+	reached := func(what string) {
+		used := restore.ProcessState.UserTime() + restore.ProcessState.SystemTime()
+		for _, n := range c.nodes {
+			own, _ := measure.CPUTime(n.PID()) // 0 if it does not run yet
+			used += own
+		}
+		fmt.Fprintf(out, "| %s | %.2f | %.1f s | %d |\n", what, time.Since(begun).Minutes(), used.Seconds(), store.requests.Load())
+	}
+	fmt.Fprintf(out, "\n| %s events | minutes | processor time | requests |\n|---|---:|---:|---:|\n", measure.Count(want.Position))
+	reached("`cairn restore` has ended")
+	for _, step := range []struct {
+		who   string
+		nodes []*measure.Node
+	}{{"one node serves", c.nodes[:1]}, {"three nodes serve", c.nodes}} {
+		if err := startJoining(ctx, s, c, step.nodes); err != nil {
+			return err
+		}
+		reached(step.who + " events")
+	}
+	if err := awaitRows(ctx, s, c.nodes, want.Position); err != nil {
+		return err
+	}
+	reached("three nodes serve rows")
+	got, err := digestsOf(ctx, c.nodes[2], want.Position)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "\nthe same bytes on the last node: events %t, rows %t, proofs %t\n", got.Events == want.Events, got.Rows == want.Rows, got.Proofs == want.Proofs)
+	if got != want {
+		return fmt.Errorf("the restored log differs: %+v, not %+v", got, want)
+	}
+	return nil
+}
+
+// startJoining starts those of some nodes that don't run, and waits until all are ready. The first one has the data.
+func startJoining(ctx context.Context, s *restoreSettings, c *cluster, nodes []*measure.Node) error {
+	for i, n := range nodes {
+		if n.PID() != 0 {
+			continue
+		}
+		arguments := []string{"-id", n.Name, "-data", n.Dir, "-http", n.Client, "-raft", n.Peer, "-gossip", n.Gossip, "-drain", "0"}
+		if i > 0 {
+			arguments = append(arguments, "-join", nodes[0].Gossip)
+		}
+		if err := n.Start(c.binary, arguments...); err != nil {
+			return err
+		}
+	}
+	return measure.Await(ctx, s.limit, nodes, func(ctx context.Context) error {
+		err := measure.Sleep(ctx, buildPoll)
+		for _, n := range nodes {
+			if err == nil {
+				_, err = request(ctx, n, "GET", "/readyz", nil, 200)
+			}
+		}
+		return err
+	})
+}
