@@ -123,14 +123,15 @@ var hints = map[string]string{
 	"a timer's append was refused":                                                                  "the stream $timers says why",
 
 	// The archive.
-	"the archive can't be kept up to date; this is tried again":                   "'cairn cluster status' says why, for example because rights are missing",
-	"files of the archive are missing or damaged, and are stored again":           "find out who changes them, for example a lifecycle rule of the bucket",
-	"a file of the archive is damaged, and is stored again if needed":             "if this repeats, check the archive's storage",
-	"the archive keeps erased payloads; removing them is tried again":             mayNotDelete,
-	"the archive keeps deleted data; removing it is tried again":                  mayNotDelete,
-	"the archive does not respond: the node stops without waiting for it":         "the rest is stored later, by this node or another one",
-	"a backup could not be noted in the log":                                      "the backup is complete anyway",
-	"archives of earlier logs keep erased payloads; removing them is tried again": mayNotDelete + "; if another cluster goes on with such a log, erase there, too",
+	"the archive can't be kept up to date; this is tried again":                     "'cairn cluster status' says why, for example because rights are missing",
+	"files of the archive are missing or damaged, and are stored again":             "find out who changes them, for example a lifecycle rule of the bucket",
+	"a file of the archive is damaged, and is stored again if needed":               "if this repeats, check the archive's storage",
+	"the archive keeps erased payloads; removing them is tried again":               mayNotDelete,
+	"the archive keeps deleted data; removing it is tried again":                    mayNotDelete,
+	"the archive gets no new state, so a restore takes longer; this is tried again": "no event is at risk; if the error names a damaged file, run 'cairn check' on this node",
+	"the archive does not respond: the node stops without waiting for it":           "the rest is stored later, by this node or another one",
+	"a backup could not be noted in the log":                                        "the backup is complete anyway",
+	"archives of earlier logs keep erased payloads; removing them is tried again":   mayNotDelete + "; if another cluster goes on with such a log, erase there, too",
 
 	"another cluster stores other events of the same log in the archive: perhaps a copy of a machine runs with the same -archive": "stop the copy, or give it another -archive; this cluster's log is in the place that the line names",
 
