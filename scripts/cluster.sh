@@ -368,6 +368,7 @@ try_lines() {
   say "  # follow the whole log, on node $third; append again to see it grow"
   say "  $curl -N '$(url $third)/v1/events?follow=true'"
   say "  # see it in a browser: $(url 1)/ui/"
+  say "  # then write your first program: docs/start.md"
   if ! command -v curl >/dev/null 2>&1; then
     say ""
     say "(curl is not installed here; bin/cairn append, read and tail do the same.)"
