@@ -29,6 +29,8 @@ type DeleteOptions struct {
 	Version uint64
 	// Log is the id of the log in which the versions were read. "" = the one that this client knows.
 	Log string
+	// By says who wants the deletion. It stands in the log for good. Nodes of older programs refuse a request that has it.
+	By string
 }
 
 // removalLimit is how long a node may take for a deletion or an erasure, or to say what it would do. If the client asked another
@@ -55,6 +57,9 @@ func (c *Client) deletion(stream string, o *DeleteOptions, dry bool) *call {
 	to := url.Values{}
 	if o.Before > 0 {
 		to.Set("before", strconv.FormatUint(o.Before, 10))
+	}
+	if o.By != "" {
+		to.Set("by", o.By)
 	}
 	if dry {
 		to.Set("dry_run", "true")

@@ -38,6 +38,10 @@ func TestTextSearch(t *testing.T) {
 	found("/v1/events?text=oslo&stream_prefix=account")
 	ts.store.add(event.Event{Stream: "order-2", Type: "Placed", ID: "Order-7-Placed"})
 	found("/v1/events?text=order-7-placed", `"position":8,`)
+	ts.store.add(event.Event{Stream: "case-1", Type: "Said", Meta: []byte(`{"said":[{"who":"triage","text":"I use 40 of it."}]}`)})
+	found("/v1/events?text=i+use+40&preview=1", `"position":9,`)
+	found("/v1/events?text=triage", `"position":9,`)
+	found("/v1/events?text=who")
 	ts.get("/v1/events?text=a").check(t, 400, "two characters")
 	ts.get("/v1/events?text=oslo&follow=true").check(t, 400, "follower")
 

@@ -17,6 +17,7 @@ type deleteFlags struct {
 	removalFlags
 	stream string
 	before uint64
+	by     string
 }
 
 func (a *app) newDelete() *cobra.Command {
@@ -40,7 +41,7 @@ The data leaves the disks later, except for the fields that totals read. If a pr
 reads event.data as a whole, all of it stays while that projection exists. 'cairn expire'
 names such projections.`,
 		Example: `  cairn delete session-7 --dry-run
-  cairn delete session-7 --yes
+  cairn delete session-7 --yes --by Nora
   cairn delete thread-3 --before 41`,
 		Args: exactArgs(1, "the name of a stream"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -53,13 +54,14 @@ names such projections.`,
 	}
 	flags := cmd.Flags()
 	flags.Uint64Var(&f.before, "before", 0, "delete only the versions before this one")
+	flags.StringVar(&f.by, "by", "", "who ordered it, stored in the log; the window shows it beside the name of the token")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would be deleted")
 	flags.BoolVar(&f.yes, "yes", false, "don't ask for confirmation")
 	return cmd
 }
 
 func (a *app) delete(ctx context.Context, f *deleteFlags) error {
-	o := client.DeleteOptions{Before: f.before}
+	o := client.DeleteOptions{Before: f.before, By: f.by}
 	plan, agreed, err := agreeTo(ctx, a, f.removalFlags, "delete these for good?", func(ctx context.Context, c *client.Client) (client.DeletionPlan, error) {
 		return c.PlanDeletion(ctx, f.stream, o)
 	}, printDeletion)

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -19,8 +20,8 @@ func (a *app) newFind() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "find TEXT",
 		Short: "Find events by what their data say",
-		Long: `Find the events that have a text in a value of their data, the newest first. Large and
-small letters are the same.
+		Long: `Find the events that have a text in a value of their data or meta, the newest first. Large
+and small letters are the same. The store's own streams are searched only with --prefix '$'.
 
 A node reads the whole log for that, while appends go on. Ctrl-C stops it; a filter makes
 it faster.`,
@@ -43,6 +44,9 @@ func (a *app) find(cmd *cobra.Command, text string, filters *filterFlags, limit 
 	filter, err := filters.chosen(cmd)
 	if err != nil {
 		return err
+	}
+	if filter.Query.IsZero() && !strings.HasPrefix(filter.StreamPrefix, "$") && !strings.HasPrefix(filter.Category, "$") {
+		filter.Query.Items = []event.QueryItem{{}} // all events but those of the store's own streams
 	}
 	ctx := cmd.Context()
 	c, _, err := a.connect(ctx)

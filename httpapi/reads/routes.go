@@ -58,7 +58,7 @@ func (s *Service) Routes() []request.Route {
 				request.ParamLastEventId,
 				{Name: "system", Form: "string enum=true|false default=true", Text: "`false`: without the events of `$` streams."},
 				request.ParamPreview,
-				{Name: "text", Form: "string min=2", Text: "Only events with this text in a value of their data, in large or small letters. The node reads all events for that. So a " +
+				{Name: "text", Form: "string min=2", Text: "Only events with this text in a value of their data or meta, in large or small letters. The node reads all events for that. So a " +
 					"page ends after a second, also without an event: its `next` says how far it is, as `before` or `after`. Not for followers."},
 				{Name: "projection", Form: "string", Text: "With `row`: only events of a row of this projection, whose rows are not streams. So the projection is an index " +
 					"of values in data. Needs the right to read the projection, too. Not for followers."},

@@ -20,8 +20,8 @@ const (
 	minText    = 2 // characters: one would be in nearly every event
 )
 
-// textSearch finds a text in the data of events. It looks at values as they are read, not at escapes or names of members.
-// Large and small letters are the same.
+// textSearch finds a text in the data and meta of events.  It looks at values as they are read,
+// not at escapes or names of members. Large and small letters are the same.
 type textSearch struct {
 	text        []byte // in small letters
 	page, begun time.Time
@@ -39,7 +39,7 @@ func searched(p *request.Params) *textSearch {
 	return &textSearch{text: []byte(text), page: time.Now()}
 }
 
-// finds reports whether an event has the text in its data or in what was said, or has it as its id.
+// finds reports whether an event has the text in its data, in its meta or in what was said, or has it as its id.
 func (t *textSearch) finds(e *event.Event) bool {
 	if strings.EqualFold(e.ID, string(t.text)) || conversation.Mentions(e, string(t.text)) {
 		return true
@@ -47,15 +47,23 @@ func (t *textSearch) finds(e *event.Event) bool {
 	if conversation.IsCheckpoint(e) { // each later one would be found, too
 		return false
 	}
-	small := bytes.ToLower(e.Data)
-	if e.ContentType != "" {
-		return strings.HasPrefix(e.ContentType, "text/") && bytes.Contains(small, t.text)
+	if t.inValues(e.Meta) {
+		return true
 	}
+	if e.ContentType != "" {
+		return strings.HasPrefix(e.ContentType, "text/") && bytes.Contains(bytes.ToLower(e.Data), t.text)
+	}
+	return t.inValues(e.Data)
+}
+
+// inValues reports whether a value in a JSON document has the text.
+func (t *textSearch) inValues(document []byte) bool {
+	small := bytes.ToLower(document)
 	// Without escapes, a value that has the text is written like that.
 	if !bytes.Contains(small, t.text) && bytes.IndexByte(small, '\\') < 0 {
 		return false
 	}
-	dec := jsontext.NewDecoder(bytes.NewReader(e.Data), jsontext.AllowDuplicateNames(true))
+	dec := jsontext.NewDecoder(bytes.NewReader(document), jsontext.AllowDuplicateNames(true))
 	for {
 		token, err := dec.ReadToken()
 		if err != nil {

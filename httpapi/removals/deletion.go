@@ -22,6 +22,7 @@ import (
 func (s *Service) deleteStream(x *request.Exchange, name string) error {
 	p := x.Params()
 	r := deletion{target: fsm.DeleteTarget{Stream: name, Before: p.Number("before", 0, 1, request.MaxNumber)}}
+	r.by = p.Bounded("by", maxBy)
 	dry := p.Flag("dry_run")
 	if p.Err != nil {
 		return p.Err
@@ -59,11 +60,14 @@ func (s *Service) deleteStream(x *request.Exchange, name string) error {
 	return x.AnswerJSON(http.StatusOK, &done)
 }
 
+const maxBy = 1 << 10 // bytes of the name of who wants a deletion
+
 // deletion is a request to delete a stream, or its first versions.
 type deletion struct {
 	target fsm.DeleteTarget
 	at     request.Tags // the versions at which the stream may be; none = any
 	id     string       // of the event that completes it, made of the idempotency key; "" = there is no key
+	by     string       // who wants it, as the request says
 	begun  bool         // the first events are deleted
 }
 
@@ -182,7 +186,7 @@ func (s *Service) isDeletion(id string) (bool, error) {
 
 // commitDeletion carries out a plan, and counts the deleted events. The first event and the last one get their ids.
 func (s *Service) commitDeletion(ctx context.Context, plan *fsm.DeletePlan, r *deletion, done *api.Deletion) error {
-	commands, err := plan.Commands(event.History{Log: s.Reads.LogID(), Ancestors: s.Reads.Ancestors()}, "", "")
+	commands, err := plan.Commands(event.History{Log: s.Reads.LogID(), Ancestors: s.Reads.Ancestors()}, r.by, "")
 	if err != nil {
 		return err
 	}

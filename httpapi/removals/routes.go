@@ -13,6 +13,7 @@ func (s *Service) Routes() []request.Route {
 				"right `delete`, and cluster version 5.",
 			Params: []request.Param{
 				{Name: "before", Form: "uint64 min=1", Text: "Only versions before this one, which stays. Left out: the whole stream."},
+				{Name: "by", Form: "string max=1024", Text: "Who wants it. It stands in the log for good, in `$deletions`."},
 				{Name: "dry_run", Form: "Flag", Text: "`true`: say what it would do, and delete nothing."},
 				{Name: "If-Match", Form: "string", Text: "`\"7\"`: only if the stream is at version 7, as a dry run said. Else 412."},
 				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "Makes a retry safe: if the same key has deleted this already, events that the stream has got since stay."},
