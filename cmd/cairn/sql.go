@@ -94,11 +94,16 @@ func (a *app) sql(cmd *cobra.Command, args []string, f *sqlFlags) error {
 		return err
 	}
 	q.At, q.AtPosition = as.AtTime, as.AtPosition
-	return a.ask(cmd, &q, f.moment.position)
+	ctx := cmd.Context()
+	err = a.ask(ctx, &q, f.moment.position, func(answer *sqlcache.Answer) error { return a.printAnswer(ctx, answer) })
+	if wrong, ok := errors.AsType[*sqlcache.QueryError](err); ok {
+		return usagef(cmd, "%s", wrong)
+	}
+	return err
 }
 
-func (a *app) ask(cmd *cobra.Command, q *sqlcache.Question, at logPosition) (err error) {
-	ctx := cmd.Context()
+// ask connects to the cluster, and passes the answer to a question to use.
+func (a *app) ask(ctx context.Context, q *sqlcache.Question, at logPosition, use func(*sqlcache.Answer) error) (err error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return fmt.Errorf("find the place for the tables: %w", err)
@@ -118,19 +123,16 @@ func (a *app) ask(cmd *cobra.Command, q *sqlcache.Question, at logPosition) (err
 	q.Token = to.token
 	slow := time.AfterFunc(2*time.Second, func() {
 		if isTerminal(a.stderr) {
-			q.Warn("bringing the tables up to date: this takes longer the first time")
+			fmt.Fprintln(a.stderr, "cairn: bringing the tables up to date: this takes longer the first time")
 		}
 	})
 	answer, err := sqlcache.Ask(ctx, *q)
 	slow.Stop()
-	if wrong, ok := errors.AsType[*sqlcache.QueryError](err); ok {
-		return usagef(cmd, "%s", wrong)
-	}
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, answer.Close()) }()
-	return a.printAnswer(ctx, answer)
+	return use(answer)
 }
 
 // printAnswer prints the rows of an answer while they are found.
@@ -138,16 +140,13 @@ func (a *app) printAnswer(ctx context.Context, answer *sqlcache.Answer) error {
 	t := a.newTableOf(answer.Columns)
 	names, rows := membersOf(answer.Columns), 0
 	for ; answer.Rows.Next() && t.err == nil; rows++ {
-		cells := make([]any, len(names))
-		for i := range cells {
-			cells[i] = new(any)
-		}
-		if err := answer.Rows.Scan(cells...); err != nil {
+		cells, err := scanRow(answer)
+		if err != nil {
 			return err
 		}
 		member := []byte("{")
 		for i := range cells {
-			value, text := resultValue(*cells[i].(*any))
+			value, text := resultValue(cells[i])
 			if i > 0 {
 				member = append(member, ',')
 			}
@@ -160,6 +159,15 @@ func (a *app) printAnswer(ctx context.Context, answer *sqlcache.Answer) error {
 		return err
 	}
 	return a.printText("no rows")
+}
+
+// scanRow returns the values of the row at which an answer stands.
+func scanRow(answer *sqlcache.Answer) ([]any, error) {
+	values, places := make([]any, len(answer.Columns)), make([]any, len(answer.Columns))
+	for i := range values {
+		places[i] = &values[i]
+	}
+	return values, answer.Rows.Scan(places...)
 }
 
 // membersOf returns the names of columns as those of members, each different: the second a is a_2, if no column is called so.

@@ -27,6 +27,8 @@ func (a *app) newUI() *cobra.Command {
 		Long: `Open the page that each node has at /ui/. The browser needs no token, CA certificate or Unix
 socket: it talks to this command, which passes its requests on with yours, until Ctrl-C.
 
+Opened like this, the page also answers questions in SQL, with the tables of 'cairn sql'.
+
 The address has a secret part. Whoever knows it, on this machine, has the rights of your
 token.`,
 		Example: `  cairn ui
@@ -49,7 +51,7 @@ func (a *app) ui(ctx context.Context, noBrowser bool) error {
 	if err != nil {
 		return err
 	}
-	d := &browserProxy{host: l.Addr().String(), path: "/" + rand.Text() + "/", cluster: c}
+	d := &browserProxy{host: l.Addr().String(), path: "/" + rand.Text() + "/", cluster: c, sql: a.answerSQL}
 	address := "http://" + d.host + d.path + "ui/"
 	fmt.Fprintln(a.stdout, address)
 	if !noBrowser {
@@ -76,6 +78,7 @@ type browserProxy struct {
 	host    string // address and port
 	path    string // the secret, between slashes
 	cluster *client.Client
+	sql     http.HandlerFunc
 }
 
 func (d *browserProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -86,6 +89,11 @@ func (d *browserProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "this address is for the browser of the user who started 'cairn ui'", http.StatusForbidden)
 		return
 	}
+	if r.Method == http.MethodPost && r.URL.Path == d.path+"sql" {
+		d.sql(w, r)
+		return
+	}
+	w.Header().Set("Cairn-Sql", "true") // so the page knows that it can ask
 	http.StripPrefix(strings.TrimSuffix(d.path, "/"), http.HandlerFunc(d.cluster.Forward)).ServeHTTP(w, r)
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/event"
 	"cairn/httpapi/memserver"
 )
 
@@ -73,6 +74,7 @@ func TestUI(t *testing.T) {
 	}{
 		"without the path":     {"/v1/whoami", nil},
 		"with another path":    {"/" + strings.Repeat("A", strings.Index(whoami[1:], "/")) + "/v1/whoami", nil},
+		"SQL without the path": {"/sql", func(r *http.Request) { r.Method = "POST" }},
 		"with a part of it":    {whoami[:8], nil},
 		"with a name":          {whoami, func(r *http.Request) { r.Host = "cairn.example:" + address.Port() }},
 		"from another origin":  {whoami, func(r *http.Request) { r.Header.Set("Origin", "http://localhost:1") }},
@@ -80,6 +82,48 @@ func TestUI(t *testing.T) {
 	} {
 		if status, body := get(c.path, c.change); status != http.StatusForbidden || shown != "" {
 			t.Errorf("%s: %d %s with %q", name, status, body, shown)
+		}
+	}
+	cancel()
+	if err := <-ended; err != nil {
+		t.Error(err)
+	}
+}
+
+func TestUI_SQL(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	t.Setenv("HOME", t.TempDir())
+	n := newTestNode(t)
+	n.Add(event.Event{Stream: "order-1", Type: "Placed", Data: []byte(`{"total":0.1}`)})
+	ctx, cancel := context.WithCancel(t.Context())
+	out, in := io.Pipe()
+	ended := make(chan error, 1)
+	go func() {
+		ended <- run(ctx, []string{"ui", "--no-browser", "--node", n.URL}, strings.NewReader(""), in, io.Discard)
+		in.Close()
+	}()
+	line, err := bufio.NewReader(out).ReadString('\n')
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		query  string
+		status int
+		want   string
+	}{
+		{"select stream, null a, 1 a from events where category = 'order';", 200, `{"columns":["stream","a","a_2"],"rows":[["order-1",null,1]],"more":false,`},
+		{"with recursive n(i) as (select 1 union all select i + 1 from n) select i from n", 200, `,[50000]],"more":true,`},
+		{"select * from nothing_here", 400, "nothing_here"},
+		{" ;", 400, "the query is empty"},
+	} {
+		resp, err := http.Post(strings.TrimSuffix(line, "ui/\n")+"sql", "text/plain", strings.NewReader(test.query))
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, err := io.ReadAll(resp.Body)
+		resp.Body.Close()
+		if err != nil || resp.StatusCode != test.status || !strings.Contains(string(body), test.want) {
+			t.Errorf("%s: status %d, %.300s, %v", test.query, resp.StatusCode, body, err)
 		}
 	}
 	cancel()

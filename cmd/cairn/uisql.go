@@ -1,0 +1,90 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"cairn/cmd/cairn/sqlcache"
+)
+
+// Limits of a question from the window. A browser holds the whole answer in memory.
+const (
+	windowQuery = 1 << 20 // bytes
+	windowRows  = 50_000
+	windowBytes = 32 << 20 // of all values
+)
+
+// windowAnswer is the answer to a query, as the window reads it.
+type windowAnswer struct {
+	Columns  []string           `json:"columns"`
+	Rows     [][]jsontext.Value `json:"rows"`
+	More     bool               `json:"more"` // there are rows beyond the limits
+	Warnings []string           `json:"warnings"`
+}
+
+// answerSQL answers the query in the body of a request, as `cairn sql` does. Nodes don't do that, because the work of a
+// query has no limit, and erasures would have to reach the tables. The query ends when the browser leaves.
+func (a *app) answerSQL(w http.ResponseWriter, r *http.Request) {
+	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, windowQuery))
+	if err != nil {
+		refuseSQL(w, http.StatusBadRequest, fmt.Errorf("read the query: %w", err))
+		return
+	}
+	var found windowAnswer
+	var warning sync.Mutex
+	q := sqlcache.Question{Query: strings.TrimRight(string(text), "; \t\r\n"), Explain: explainProjection, Warn: func(format string, args ...any) {
+		warning.Lock()
+		defer warning.Unlock()
+		found.Warnings = append(found.Warnings, fmt.Sprintf(format, args...))
+	}}
+	if q.Query == "" {
+		refuseSQL(w, http.StatusBadRequest, errors.New("the query is empty"))
+		return
+	}
+	err = a.ask(r.Context(), &q, logPosition{}, found.read)
+	if _, wrong := errors.AsType[*sqlcache.QueryError](err); wrong {
+		refuseSQL(w, http.StatusBadRequest, err)
+	} else if err != nil {
+		refuseSQL(w, http.StatusInternalServerError, err)
+	} else {
+		answerWindow(w, http.StatusOK, &found)
+	}
+}
+
+func (found *windowAnswer) read(answer *sqlcache.Answer) error {
+	found.Columns = membersOf(answer.Columns)
+	for size := 0; answer.Rows.Next(); {
+		if found.More = len(found.Rows) == windowRows || size > windowBytes; found.More {
+			break
+		}
+		cells, err := scanRow(answer)
+		if err != nil {
+			return err
+		}
+		row := make([]jsontext.Value, len(cells))
+		for i := range cells {
+			row[i], _ = resultValue(cells[i])
+			size += len(row[i])
+		}
+		found.Rows = append(found.Rows, row)
+	}
+	return answer.Rows.Err()
+}
+
+func refuseSQL(w http.ResponseWriter, status int, err error) {
+	answerWindow(w, status, map[string]string{"detail": err.Error()})
+}
+
+func answerWindow(w http.ResponseWriter, status int, document any) {
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(status)
+	_ = json.MarshalWrite(w, document, jsontext.AllowInvalidUTF8(true)) // an error means that the browser has left
+}
