@@ -1,5 +1,6 @@
 // Buttons that change something in the cluster.
 
+import { report } from "./announce.js";
 import { h } from "./dom.js";
 import { complaint } from "./later.js";
 
@@ -7,10 +8,10 @@ import { complaint } from "./later.js";
  * A button that does something and says why if it could not. One that can't be undone asks once more.
  * @param {string} name
  * @param {() => Promise<any>} act
- * @param {{ sure?: string, about?: string | undefined }} [options] sure: what the button asks first; about: what it works on, for
- *   those who can't see what stands beside it
+ * @param {{ sure?: string, about?: string | undefined, done?: string }} [options] sure: what the button asks first; about: what it works on, for
+ *   those who can't see what stands beside it; done: what is reported when it has worked
  */
-export function act(name, act, { sure, about } = {}) {
+export function act(name, act, { sure, about, done } = {}) {
   const button = h(
     "button",
     { type: "button", name, click: press, blur: calm, "aria-label": about && `${name} ${about}` },
@@ -31,22 +32,25 @@ export function act(name, act, { sure, about } = {}) {
     if (about) button.setAttribute("aria-label", `${text} ${about}`);
   }
   async function press() {
+    if (button.ariaDisabled) return;
     if (sure && !asked) {
       asked = true;
       label(sure);
+      button.focus(); // Safari gives buttons no focus, and its loss ends the question
       return;
     }
     asked = false;
     label(name);
-    button.disabled = true;
+    button.ariaDisabled = "true"; // a disabled button would lose the focus
     place.querySelector(".problem")?.remove();
     try {
       await act();
+      if (done) report(done);
     } catch (error) {
       const why = complaint(error);
       if (why) place.append(why);
     }
-    button.disabled = false;
+    button.ariaDisabled = null;
   }
   return place;
 }

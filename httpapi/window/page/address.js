@@ -5,9 +5,43 @@
  * @typedef {{ path: string[], query: URLSearchParams }} Place
  */
 
+/**
+ * Browsers limit how often a page may change its address: Safari allows 100 changes in 30 seconds, and Chrome ignores those
+ * after 200 in 10 seconds. A slider makes more. So after a burst the address bar follows only once a second.
+ */
+const burst = 50;
+/** When the address was replaced lately. @type {number[]} */
+let written = [];
+/** The address that the bar doesn't show yet, and the one that it shows instead. @type {{ address: string, shown: string } | null} */
+let pending = null;
+
+const current = () => (pending?.shown === location.hash ? pending.address : location.hash);
+
+/** @param {string} address */
+function replace(address) {
+  written = written.filter((time) => performance.now() - time < 30_000);
+  if (!pending && written.length < burst) {
+    written.push(performance.now());
+    history.replaceState(null, "", address);
+    return;
+  }
+  if (!pending) setTimeout(catchUp, 1000);
+  pending = { address, shown: location.hash };
+}
+
+function catchUp() {
+  const address = current();
+  pending = null;
+  written.push(performance.now());
+  if (address !== location.hash) history.replaceState(null, "", address);
+}
+
+/** Writes into the address what the view shows already. @param {Record<string, string | null>} changes */
+export const note = (changes) => replace(changed(here(), changes));
+
 /** @returns {Place} */
 export function here() {
-  const [path = "", query = ""] = cut(location.hash.replace(/^#\/?/, ""), "?");
+  const [path = "", query = ""] = cut(current().replace(/^#\/?/, ""), "?");
   const parts = path.split("/").filter(Boolean).map(unescaped);
   return { path: parts.length > 0 ? parts : ["log"], query: new URLSearchParams(query) };
 }
@@ -60,9 +94,12 @@ export function changed(place, changes) {
  * @param {{ passing?: boolean }} [how]
  */
 export function go(address, { passing = false } = {}) {
-  if (address === location.hash) return;
-  if (passing) history.replaceState(null, "", address);
-  else history.pushState(null, "", address);
+  if (address === current()) return;
+  if (passing) replace(address);
+  else {
+    if (pending) pending.address = pending.shown; // the person has gone on
+    history.pushState(null, "", address);
+  }
   dispatchEvent(new HashChangeEvent("hashchange"));
 }
 

@@ -4,6 +4,7 @@ import { act } from "./act.js";
 import { links, to } from "./address.js";
 import { ask, path } from "./api.js";
 import { copies, h } from "./dom.js";
+import { long } from "./longtext.js";
 import { decideAll, failedText } from "./parked.js";
 import { at, count, number } from "./words.js";
 
@@ -49,7 +50,9 @@ function waiting({ kind, group, events, first, last_worker: last }, mayAct, chan
       h("p", null, last && !isPaused ? `The last one, ${last.name}, was there ${at(last.time)}. ` : "", waits),
       !isPaused && h("p", { class: "note" }, "Start one: ", h("code", null, command)),
     ],
-    isPaused ? mayAct && act("Resume", resume, { about: group }) : copies(command, "Copy the command"),
+    isPaused
+      ? mayAct && act("Resume", resume, { about: group, done: `${group} goes on.` })
+      : copies(command, "Copy the command"),
   );
 }
 
@@ -68,7 +71,7 @@ function parked(entry, mayAct, retry, changed) {
         h("bdi", null, group),
         `: ${count(events, "event")}`,
       ),
-      h("p", { class: "reason" }, (reason ?? "The worker gave no reason.").slice(0, 2000)),
+      h("p", { class: "reason" }, long(reason ?? "The worker gave no reason.", 2000)),
       h(
         "p",
         { class: "note" },
@@ -86,6 +89,7 @@ function parked(entry, mayAct, retry, changed) {
       act("Drop", () => decideAll(entry, "drop").then(changed), {
         about,
         sure: `Drop ${number(events)} for good`,
+        done: `${count(events, "event")} of ${group} dropped.`,
       }),
     ],
   );

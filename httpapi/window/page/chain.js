@@ -3,8 +3,10 @@
 import { links, to } from "./address.js";
 import { ask, isID, Problem, path } from "./api.js";
 import { h } from "./dom.js";
-import { mayReadAll, parts } from "./rights.js";
-import { lasting } from "./words.js";
+import { afterwards } from "./later.js";
+import { noneIfRefused, readable } from "./related.js";
+import { mayReadAll } from "./rights.js";
+import { lasting, number, shortened } from "./words.js";
 
 /** @typedef {import("./feed.js").Event} Event */
 
@@ -21,13 +23,7 @@ export async function chain(event, who, signal) {
   const effects = { causation_id: event.id };
   const by = event.correlation_id ? { correlation_id: event.correlation_id } : effects;
   const queries = [...(event.correlation_id ? [by] : []), { ...effects, after: event.position }];
-  const rest = { limit: most, preview: 1, consistency: "local" };
-  const filters = mayReadAll(who) ? [{}] : parts(who).map(({ filter }) => filter);
-  const pages = await Promise.all(
-    filters.flatMap((filter) =>
-      queries.map((query) => ask("/v1/events", { query: { ...filter, ...query, ...rest }, signal })),
-    ),
-  );
+  const pages = await Promise.all(queries.map((query) => readable({ ...query, limit: most, preview: 1 }, who, signal)));
   /** @type {Event[]} */
   const events = [event, ...pages.flatMap((page) => page.events)];
   if (event.causation_id && !events.some(({ id }) => id === event.causation_id))
@@ -58,9 +54,9 @@ export async function chain(event, who, signal) {
       h(
         "ol",
         { class: "chain" },
-        lines.map((line) => drawn(line, event)),
+        lines.map((line) => (isFailure(line.event) ? failures(line, lines, signal) : drawn(line, event))),
       ),
-    pages.some((page) => page.next) && h("p", null, h("a", { href: to(["log"], by) }, "All events of it")),
+    pages.some((page) => page.more) && h("p", null, h("a", { href: to(["log"], by) }, "All events of it")),
     mayReadAll(who) &&
       lines.length < 2 &&
       !event.causation_id &&
@@ -79,6 +75,32 @@ async function causeOf(id, signal) {
     if (error instanceof Problem) return [];
     throw error;
   }
+}
+
+/** Whether an event has the reason that a worker gave. @param {Event} event */
+const isFailure = ({ stream, type }) => type === "failed" && stream.startsWith("$group-");
+
+/**
+ * One line for all failures of a group with an event, in the place of the last one, and with its reason.
+ * @param {{ event: Event, depth: number }} line
+ * @param {{ event: Event }[]} lines
+ * @param {AbortSignal} signal
+ */
+function failures({ event, depth }, lines, signal) {
+  const same = lines.filter(
+    ({ event: one }) => isFailure(one) && one.stream === event.stream && one.causation_id === event.causation_id,
+  );
+  if (same.at(-1)?.event !== event) return null;
+  const reason = async () => {
+    const whole = await ask(path`/v1/events/${event.position}`, { query: { consistency: "local" }, signal }).catch(
+      noneIfRefused,
+    );
+    return whole?.data?.reason && `: ${shortened(whole.data.reason, 200)}`;
+  };
+  const text = `${event.stream.slice("$group-".length)} failed${same.length > 1 ? ` ${number(same.length)} times` : ""}`;
+  const item = h("li", null, h("a", { href: links.event(event.position) }, text), afterwards(reason()));
+  item.style.setProperty("--depth", String(Math.min(depth, 8)));
+  return item;
 }
 
 /** @param {{ event: Event, depth: number }} line @param {Event} here */

@@ -5,7 +5,7 @@ import { h, show } from "./dom.js";
 import { complaint } from "./later.js";
 import { every } from "./live.js";
 import { reach } from "./reach.js";
-import { refusals } from "./refusals.js";
+
 import { renew } from "./renew.js";
 import { risk } from "./risk.js";
 import { at, distance, lasting, list, number, size } from "./words.js";
@@ -13,14 +13,14 @@ import { at, distance, lasting, list, number, size } from "./words.js";
 /** @typedef {import("./risk.js").Cluster} Cluster @typedef {import("./risk.js").Member} Member */
 
 /** @type {import("./main.js").View} */
-export function cluster({ root, signal, who, title }) {
+export function cluster({ root, signal, title }) {
   title("Cluster");
   const words = h("div", { class: "risk" });
   const nodes = h("ul", { class: "nodes" });
   const saved = h("div");
   const rest = h("div", { class: "note" });
-  const refused = h("section", { class: "then" });
-  show(root, h("section", { class: "now" }, words, saved, nodes, rest), refused);
+
+  show(root, h("section", { class: "now" }, words, saved, nodes, rest));
   reach.addEventListener("change", lost, { signal });
   lost();
 
@@ -74,7 +74,6 @@ export function cluster({ root, signal, who, title }) {
       throw error;
     }
   });
-  refusals(refused, who, signal);
 }
 
 /** @param {Member} member */

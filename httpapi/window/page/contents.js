@@ -3,21 +3,53 @@
 import { links, to } from "./address.js";
 import { ask } from "./api.js";
 import { draw, h } from "./dom.js";
+import { queryOf } from "./filter.js";
+import { categoryOf } from "./related.js";
 import { mayReadAll, readable } from "./rights.js";
 import { list, number } from "./words.js";
 
-/** @typedef {{ name: string, events: number, position: number }} Name */
+/** @typedef {{ name: string, events: number }} Name */
 
-/** @param {import("./main.js").Identity} who @param {AbortSignal} signal */
-export async function contents(who, signal) {
+/** @param {import("./main.js").Identity} who @param {import("./filter.js").Filter} filter @param {AbortSignal} signal */
+export async function contents(who, filter, signal) {
   if (!mayReadAll(who)) return allowed(who);
-  const [categories, types] = await Promise.all([names("category", signal), names("type", signal)]);
+  const isFiltered = Object.keys(filter).length > 0;
+  const [categories, types, isPart] = isFiltered
+    ? await matching(filter, signal)
+    : await Promise.all([names("category", signal), names("type", signal), false]);
   if (categories.length + types.length === 0) return [];
+  const narrowed = (/** @type {string} */ by) => (/** @type {string} */ name) =>
+    to(["log"], queryOf({ ...filter, [by]: [name] }));
   return [
-    h("h2", null, "What there is"),
-    table("Streams", categories, (name) => to(["log"], { category: name })),
-    table("Types", types, (name) => to(["log"], { type: name })),
+    h("h2", null, isFiltered ? "What the filter finds" : "What there is"),
+    isPart && h("p", { class: "note" }, `Its newest ${number(counted)} events are counted.`),
+    table("Streams", categories, narrowed("category")),
+    table("Types", types, narrowed("type")),
     h("p", { class: "note" }, "Choose an event to see its data, what it changed and where it comes from."),
+  ];
+}
+
+const counted = 1000; // events of a filter
+
+/**
+ * The categories and types of the newest events of a filter, and whether it has more events.
+ * @param {import("./filter.js").Filter} filter
+ * @param {AbortSignal} signal
+ * @returns {Promise<[Name[], Name[], boolean]>}
+ */
+async function matching(filter, signal) {
+  const query = { system: "false", ...filter, order: "desc", limit: counted, preview: 1, consistency: "local" };
+  /** @type {{ events: import("./feed.js").Event[], next?: string }} */
+  const { events, next } = await ask("/v1/events", { query, signal });
+  /** @param {string[]} all */
+  const tally = (all) =>
+    [...new Set(all)]
+      .map((name) => ({ name, events: all.filter((one) => one === name).length }))
+      .sort((a, b) => b.events - a.events);
+  return [
+    tally(events.map(({ stream }) => categoryOf(stream))),
+    tally(events.map(({ type }) => type)),
+    next !== undefined,
   ];
 }
 
@@ -69,7 +101,7 @@ const first = 15; // names that are shown at once
 function table(title, names, address) {
   const most = Math.max(1, names[0]?.events ?? 0);
   const body = h("tbody", null, rows(names.slice(0, first), most, address));
-  const more = h("button", { type: "button", class: "quiet", click: all }, `All ${number(names.length)}`);
+  const more = h("button", { type: "button", class: "quiet expands", click: all }, `All ${number(names.length)}`);
   function all() {
     body.append(...rows(names.slice(first), most, address));
     more.remove();

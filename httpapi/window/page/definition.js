@@ -6,8 +6,9 @@ import { ask, each, isLeft, Problem, path, send } from "./api.js";
 import { h, show } from "./dom.js";
 import { complaint, latest } from "./later.js";
 import { compare, differing } from "./linediff.js";
-import { table } from "./projectionrows.js";
+import { sheetOf } from "./projectionrows.js";
 import { mayAdminister, mayReadAll } from "./rights.js";
+import { grid } from "./table.js";
 import { count, number } from "./words.js";
 
 /**
@@ -56,7 +57,7 @@ export function definition({ signal, who }, place, name) {
   const rows = h("div", { class: "rowtable" });
   const differences = h("div");
   const named = h("input", { id: "name", required: true, pattern: "[^*]+", autocomplete: "off", spellcheck: "false" });
-  const define = act(name ? "Replace the definition" : "Define it", put);
+  const define = act(name ? "Replace the definition" : "Define it", put, { done: "The definition is stored." });
   const label = h("label", { for: "definition" }, mayTry ? "Definition, tried as you type" : "Definition");
   const form = mayAdminister(who) && [
     differences,
@@ -96,7 +97,12 @@ export function definition({ signal, who }, place, name) {
       /** @type {Trial} */
       const found = await ask("/v1/projections/try", request);
       show(status, verdict(found));
-      show(rows, table(found.rows, "", found.more));
+      const sheet = h(
+        "div",
+        { class: "scrolls", role: "group", "aria-label": "Rows of the trial", tabindex: 0 },
+        grid(sheetOf(found.rows, "")),
+      );
+      show(rows, sheet, found.more && h("p", { class: "note" }, "There are more rows."));
     } catch (error) {
       if (!isLeft(error)) show(status, fault(error));
     }

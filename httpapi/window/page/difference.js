@@ -2,6 +2,8 @@
 
 import { h } from "./dom.js";
 import { dotted, flatten, told, write } from "./json.js";
+import { long, whereChanged } from "./longtext.js";
+import { exactly, isTime } from "./words.js";
 
 /**
  * @typedef {{ pointer: string, before?: any, after?: any }} Change
@@ -26,10 +28,30 @@ export function differences(before, after) {
 /** @param {any} value */
 const text = (value) => (value === undefined ? "" : write(value));
 
+/** A value of a state. A time is in the reader's zone, like all others on the page. @param {any} value */
+export const shown = (value) =>
+  isTime(value) ? h("time", { datetime: value, title: value }, exactly(value)) : long(told(value));
+
+const short = 120; // characters of two values that one can compare by eye
+
 /** Old and new value with an arrow between. @param {Change} change */
 export function arrow({ before, after }) {
-  const old = before === undefined ? null : h("del", null, told(before).slice(0, 500));
-  const now = after === undefined ? h("i", null, "removed") : h("ins", null, told(after).slice(0, 500));
+  if (before !== undefined && after !== undefined && Math.max(told(before).length, told(after).length) > short) {
+    const [was, is] = [told(before), told(after)];
+    const { old, now } = whereChanged(was, is);
+    const whole = h(
+      "details",
+      null,
+      h("summary", null, "Both in full"),
+      h("p", null, "Before: ", long(was, 20_000)),
+      h("p", null, "After: ", long(is, 20_000)),
+    );
+    return [h("del", null, old), " → ", h("ins", null, now), whole];
+  }
+  const looksSame = isTime(before) && isTime(after) && exactly(before) === exactly(after);
+  const written = looksSame ? told : shown;
+  const old = before === undefined ? null : h("del", null, written(before));
+  const now = after === undefined ? h("i", null, "removed") : h("ins", null, written(after));
   return old ? [old, " → ", now] : [now];
 }
 

@@ -8,7 +8,7 @@ import { copies, h } from "./dom.js";
 import { handled } from "./handled.js";
 import { later } from "./later.js";
 import { mayAdminister, mayReadAll } from "./rights.js";
-import { saidIn, transcript } from "./said.js";
+import { saidIn, transcript, withMeta } from "./said.js";
 import { indented, pretty, saves, verbatim } from "./value.js";
 import { at, exactly, number, size } from "./words.js";
 
@@ -25,6 +25,7 @@ export async function eventAt(position, who, signal) {
     if (!(error instanceof Problem) || error.status !== 403) throw error;
     return h("p", { class: "note" }, "Your token may not read this event."); // it may be for a projection's rows only
   }
+  event = await withMeta(event, signal);
   const system = event.stream.startsWith("$");
   const said = saidIn(event);
   return [

@@ -1,7 +1,8 @@
 // The list of events. Arrow keys step through it.
 
 import { h, mark } from "./dom.js";
-import { saidIn, saysNothing, spoken } from "./said.js";
+import { onSight } from "./later.js";
+import { saidIn, saysNothing, spoken, withMeta } from "./said.js";
 import { line } from "./value.js";
 import { number, size, when } from "./words.js";
 
@@ -128,9 +129,11 @@ export class Rows {
   }
 }
 
-/** What an event says, in a line. @param {Event} event */
+/** What an event says, in a line. @param {Event} event @returns {import("./dom.js").Child[]} */
 export function summary(event) {
   if (event.erased) return [h("i", null, "erased")];
+  const { meta_size: left, ...rest } = event;
+  if (left !== undefined) return [onSight([summary(rest), "…"], async () => summary(await withMeta(event)))];
   const said = saidIn(event);
   if (said.length > 0 || saysNothing(event)) return spoken(said);
   if (event.data_size !== undefined) return [event.data_preview ?? "", " ", h("i", null, size(event.data_size))];

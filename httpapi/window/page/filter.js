@@ -31,6 +31,10 @@ export function filterIn(query) {
   return filter;
 }
 
+/** The parameters of an address that mean nothing to the log. @param {URLSearchParams} query */
+export const unknownIn = (query) =>
+  [...query.keys()].filter((name) => ![...Object.values(parameters), "event"].includes(name));
+
 /** A filter as an address has it. @param {Filter} filter */
 export function queryOf(filter) {
   return new URLSearchParams(
@@ -46,7 +50,7 @@ export function textOf(filter) {
     .flatMap(([word, name]) =>
       (filter[name] ?? []).map((value) => {
         const text = times.includes(name) ? local(value) : value;
-        const quoted = /[\s"]/.test(text) ? JSON.stringify(text) : text;
+        const quoted = /[\s"=<>]/.test(text) ? JSON.stringify(text) : text;
         return name === "stream_prefix" && !text.includes(":") ? quoted : `${word}:${quoted}`;
       }),
     )
@@ -66,6 +70,11 @@ export function read(text) {
     let value = quoted ? JSON.parse(quoted) : /** @type {string} */ (bare);
     /** @type {string} */
     const name = word && Object.hasOwn(parameters, word) ? parameters[/** @type {"type"} */ (word)] : "stream_prefix";
+    if (name === "stream_prefix" && word !== "stream" && !quoted && /[=<>]/.test(value)) {
+      throw new SyntaxError(
+        `“${value}” is no filter. Write a colon, as in tag:customer:9. Find anything searches the data, and the table of a projection compares values.`,
+      );
+    }
     if (name === "stream_prefix" && word && word !== "stream") value = `${word}:${value}`;
     if (name === "stream_prefix") value = value.replace(/\*$/, "");
     if (times.includes(name)) value = moment(value, name === "to_time");

@@ -1,6 +1,7 @@
 // The field in the header. It offers all that fits what is typed, and last a search in the data.
 
 import { go, to } from "./address.js";
+import { announce } from "./announce.js";
 import { isLeft } from "./api.js";
 import { h, show } from "./dom.js";
 import { latest } from "./later.js";
@@ -22,6 +23,8 @@ export function finder(form) {
   let typing = 0;
   /** Resolves when the list fits what was typed. */
   let ready = Promise.resolve();
+  /** @type {(next: Promise<void>) => void} */
+  let settle = () => {};
   form.append(list);
   form.addEventListener("submit", submit);
   field.addEventListener("focus", () => places.forget());
@@ -31,9 +34,12 @@ export function finder(form) {
 
   function typed() {
     clearTimeout(typing);
+    const before = settle;
     ready = new Promise((resolve) => {
-      typing = window.setTimeout(() => look().then(resolve), pause);
+      settle = resolve;
+      typing = window.setTimeout(() => look().finally(resolve), pause);
     });
+    before(ready); // an Enter that waits for the earlier text gets this one
   }
 
   async function look() {
@@ -86,9 +92,10 @@ export function finder(form) {
 
   /** @param {string} address */
   function open(address) {
+    if (address === "") return;
     field.value = "";
     close();
-    field.blur();
+    document.querySelector("main")?.focus();
     go(address);
   }
 
@@ -105,7 +112,9 @@ export function finder(form) {
   async function submit(event) {
     event.preventDefault();
     if (field.value.trim() === "") return;
-    await ready;
+    form.classList.add("looking");
+    announce("Looking …");
+    await ready.finally(() => form.classList.remove("looking"));
     const place = found[chosen];
     if (place) open(place.address);
   }

@@ -38,7 +38,7 @@ export function groupRow(group) {
     h("td", { "data-name": "waiting" }, upTo(waiting)),
     h("td", { "data-name": "under way" }, upTo(under_way)),
     h("td", { "data-name": "parked", class: parked > 0 && "careful" }, upTo(parked)),
-    h("td", { "data-name": "oldest" }, oldest ? h("time", { datetime: oldest }, distance(oldest)) : "–"),
+    h("td", { "data-name": "oldest waiting" }, oldest ? h("time", { datetime: oldest }, distance(oldest)) : null),
   );
 }
 
@@ -49,7 +49,7 @@ export const groupHead = () =>
     h(
       "tr",
       null,
-      ["Group", "Waiting", "Under way", "Parked", "Oldest"].map((name) => h("th", { scope: "col" }, name)),
+      ["Group", "Waiting", "Under way", "Parked", "Oldest waiting"].map((name) => h("th", { scope: "col" }, name)),
     ),
   );
 
@@ -73,11 +73,21 @@ export function groupDetails(group, mayAct, changed) {
       h(
         "p",
         { class: "buttons" },
-        paused ? act("Resume", post("resume")) : act("Pause", post("pause")),
-        parked > 0 && act(`Retry ${events}`, all("retry")),
-        parked > 0 && act(`Drop ${events}`, all("drop"), { sure: "Drop all parked events for good" }),
+        paused
+          ? act("Resume", post("resume"), { done: `${name} goes on.` })
+          : act("Pause", post("pause"), { done: `${name} hands out no more events.` }),
+        parked > 0 &&
+          act(`Retry ${events}`, all("retry"), {
+            done: "They are handed out again. Actions shows what becomes of them.",
+          }),
+        parked > 0 &&
+          act(`Drop ${events}`, all("drop"), { sure: "Drop all parked events for good", done: "They are dropped." }),
       ),
-    h("h3", null, "Definition"),
-    pretty({ match, key, lease, attempts, on_failure }, "Definition"),
+    h(
+      "details",
+      null,
+      h("summary", null, "Definition"),
+      pretty({ match, key, lease, attempts, on_failure }, "Definition"),
+    ),
   );
 }

@@ -3,6 +3,7 @@
 import { links } from "./address.js";
 import { ask, path } from "./api.js";
 import { h } from "./dom.js";
+import { long } from "./longtext.js";
 import { mayListGroups } from "./rights.js";
 import { at } from "./words.js";
 
@@ -43,7 +44,7 @@ export async function handled(position, who, signal) {
 function outcome({ state, worker, time, until, reason, answer }) {
   const then = time ? ` ${at(time)}` : "";
   const by = worker ? [" by ", h("bdi", { class: "mono" }, worker)] : "";
-  const why = reason && h("p", { class: "reason" }, reason.slice(0, 2000));
+  const why = reason && h("p", { class: "reason" }, long(reason, 2000));
   if (state === "done")
     return ["done", then, by, answer && [", with ", h("a", { href: links.event(answer) }, "an answer")]];
   if (state === "under-way") return ["under way", by, time && ` since${then}`];

@@ -43,3 +43,32 @@ export function complaint(error) {
  * @param {any} error
  */
 const isOlder = (error) => error instanceof Problem && error.message.startsWith("there is no route");
+
+/** A few more words in a line, when they have come. The line is true without them. @param {Promise<import("./dom.js").Child>} words */
+export function afterwards(words) {
+  const place = h("span");
+  words.then(
+    (children) => show(place, children),
+    () => {},
+  );
+  return place;
+}
+
+/**
+ * An element that shows something at first, and asks for something better when it comes into sight.
+ * @param {import("./dom.js").Child} first It must take room: browsers may never see an empty element.
+ * @param {() => Promise<import("./dom.js").Child>} better
+ */
+export function onSight(first, better) {
+  const place = h("span", null, first);
+  const observer = new IntersectionObserver((entries) => {
+    if (!entries.some((entry) => entry.isIntersecting)) return;
+    observer.disconnect();
+    better().then(
+      (children) => show(place, children),
+      () => {}, // what stands there is true as well
+    );
+  });
+  observer.observe(place);
+  return place;
+}

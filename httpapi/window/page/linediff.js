@@ -10,8 +10,10 @@ import { h } from "./dom.js";
  * @param {string} after
  * @returns {Line[]}
  */
-export function compare(before, after) {
-  const [old, now] = [before.trimEnd().split("\n"), after.trimEnd().split("\n")];
+export const compare = (before, after) => align(before.trimEnd().split("\n"), after.trimEnd().split("\n"));
+
+/** The same for any parts of two texts. @param {string[]} old @param {string[]} now @returns {Line[]} */
+export function align(old, now) {
   /** How many lines are the same from here on. @type {number[][]} */
   const same = Array.from({ length: old.length + 1 }, () => new Array(now.length + 1).fill(0));
   const at = (/** @type {number} */ i, /** @type {number} */ j) => same[i]?.[j] ?? 0;

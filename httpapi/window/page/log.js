@@ -4,7 +4,7 @@ import { changed, go } from "./address.js";
 import { contents } from "./contents.js";
 import { h, show } from "./dom.js";
 import { eventAt } from "./event.js";
-import { filterIn, textOf } from "./filter.js";
+import { filterIn, textOf, unknownIn } from "./filter.js";
 import { filterForm } from "./filterform.js";
 import { later, latest } from "./later.js";
 import { liveList } from "./livelist.js";
@@ -16,6 +16,8 @@ export function log(frame) {
   let { place } = frame;
   const filter = filterIn(place.query);
   title(textOf(filter) || "Log");
+  const [unknown] = unknownIn(place.query);
+  if (unknown !== undefined) return misspelt(frame, unknown);
   if (!mayReadAll(who) && !filter["category"] && !filter["stream_prefix"]) return narrow(frame);
 
   const address = (/** @type {number} */ position) => changed(place, { event: position });
@@ -69,17 +71,28 @@ export function log(frame) {
     show(
       side,
       position > 0 && back,
-      later(position > 0 ? eventAt(position, who, ends) : list.first.then(() => contents(who, ends))),
+      later(position > 0 ? eventAt(position, who, ends) : list.first.then(() => contents(who, filter, ends))),
     );
     side.scrollTop = 0;
   }
   choose();
   return (next) => {
-    if (textOf(filterIn(next.query)) !== textOf(filter)) return false;
+    if (textOf(filterIn(next.query)) !== textOf(filter) || unknownIn(next.query).length > 0) return false;
     place = next;
     choose();
     return true;
   };
+}
+
+/** Shows no events, because they would be taken for those that the address means. @param {import("./main.js").Frame} frame @param {string} name */
+function misspelt({ root, place, signal }, name) {
+  const fault = h(
+    "p",
+    { class: "problem", role: "alert" },
+    `The address has “${name}”, which is no filter of the log. Type the filter above.`,
+  );
+  const top = h("div", { class: "filter" }, filterForm(filterIn(place.query), signal), fault);
+  show(root, h("section", { class: "list", "aria-label": "Log" }, h("h1", { class: "hidden" }, "Log"), top));
 }
 
 /** Begins with a part of the log that a narrow token may read. Without one there is no list. @param {import("./main.js").Frame} frame */
@@ -95,7 +108,7 @@ function narrow({ root, place, signal, who }) {
   const event = position > 0 && [back, later(eventAt(position, who, signal))];
   show(
     root,
-    h("section", { class: "list", "aria-label": "Log" }, later(contents(who, signal))),
+    h("section", { class: "list", "aria-label": "Log" }, later(contents(who, {}, signal))),
     h("aside", { "aria-label": "Event" }, event),
   );
 }

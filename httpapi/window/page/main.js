@@ -1,18 +1,23 @@
 // The frame: who looks, which view the address names, and the keys that work everywhere.
 
+import { actions } from "./actions.js";
 import { here } from "./address.js";
-import { ask, isLeft, Problem } from "./api.js";
+import { announce } from "./announce.js";
+import { ask, isLeft, Problem, send } from "./api.js";
 import { learn } from "./clock.js";
 import { cluster } from "./cluster.js";
 import { h, show } from "./dom.js";
 import { find } from "./find.js";
 import { finder } from "./finder.js";
+import { parse } from "./json.js";
+import { showKeys } from "./keys.js";
 import { every } from "./live.js";
 import { log } from "./log.js";
 import { projection } from "./projection.js";
 import { row } from "./projectionrow.js";
 import { reach } from "./reach.js";
 import { risk } from "./risk.js";
+import { sql } from "./sql.js";
 import { state } from "./state.js";
 import { stream } from "./stream.js";
 import { keepOut, token } from "./token.js";
@@ -20,9 +25,9 @@ import { at } from "./words.js";
 import { work } from "./work.js";
 
 /**
- * Who looks, as GET /v1/whoami says.
+ * Who looks, as GET /v1/whoami says. sql: ‘cairn ui’ serves the page, and answers SQL.
  * @typedef {{ required: boolean, name?: string, read?: string[], append?: string[], projections?: string[],
- *   work?: string[], admin?: boolean }} Identity
+ *   work?: string[], admin?: boolean, sql?: boolean }} Identity
  */
 
 /**
@@ -45,6 +50,8 @@ const views = new Map(
     row: [row, "state"],
     projection: [projection, "state"],
     work: [work, "work"],
+    actions: [actions, "actions"],
+    sql: [sql, "state"],
     cluster: [cluster, "cluster"],
     find: [find, "log"],
   }),
@@ -64,17 +71,21 @@ let name = "";
 /** @type {ReturnType<View>} */
 let update;
 
-/** Shows the view that the address names. */
-function route() {
+/** Shows the view that the address names. @param {boolean} isWanted whether a person has gone there */
+function route(isWanted) {
   if (!who) return;
   const place = here();
   const next = place.path[0] ?? "log";
   const [view, link] = views.get(next) ?? [log, "log"];
-  for (const a of document.querySelectorAll("nav a")) {
+  for (const a of document.querySelectorAll("header nav a")) {
     if (a.getAttribute("href") === `#/${link}`) a.setAttribute("aria-current", "page");
     else a.removeAttribute("aria-current");
   }
-  if (next === name && update?.(place)) return;
+  if (next === name && update?.(place)) {
+    const hasFocus = document.activeElement !== document.body && document.activeElement?.checkVisibility();
+    if (isWanted && !hasFocus) main.focus({ preventScroll: true }); // what had it is gone
+    return;
+  }
   shown.abort();
   shown = new AbortController();
   name = next;
@@ -92,13 +103,15 @@ function route() {
   // The focus would be lost with what had it. It goes to what is called the same in the new view.
   const label = focused?.getAttribute("aria-label");
   const same = label ? main.querySelector(`[aria-label="${CSS.escape(label)}"]`) : null;
-  if (focused) /** @type {HTMLElement} */ (same ?? main).focus();
+  if (focused || isWanted) /** @type {HTMLElement} */ (same ?? main).focus();
+  if (isWanted && !same) announce(document.title);
 }
 
 /** Finds out who looks. Without a token that the node takes, it asks for one. */
 async function enter() {
   try {
-    who = await ask("/v1/whoami");
+    const { headers, text } = await send("/v1/whoami");
+    who = { ...parse(text), sql: headers.has("Cairn-Sql") };
     trouble.hidden = true;
     field.disabled = false;
     leave.hidden = !token.value;
@@ -166,7 +179,7 @@ let removed;
 /** Begins the view anew: nobody may see any more what was erased or deleted since. */
 function renew() {
   name = "";
-  route();
+  route(false);
 }
 
 /** Looks how the cluster is: every few seconds, or every second while the node doesn't answer. */
@@ -228,12 +241,20 @@ function lost() {
 /** @param {KeyboardEvent} event */
 function keys(event) {
   const inText = event.target instanceof Element && event.target.closest("input, textarea, select");
-  if (event.key !== "/" || inText || event.ctrlKey || event.metaKey || event.altKey) return;
+  if (!["/", "?"].includes(event.key) || inText || event.ctrlKey || event.metaKey || event.altKey) return;
   event.preventDefault();
-  field.focus();
+  if (event.key === "/") field.focus();
+  else showKeys();
 }
 
-addEventListener("hashchange", route);
+/** Paper has no buttons, so all that they would show is shown. */
+function expand() {
+  for (const button of main.querySelectorAll("button.expands")) if (button instanceof HTMLElement) button.click();
+  for (const details of main.querySelectorAll("details")) details.open = true;
+}
+
+addEventListener("hashchange", () => route(true));
+addEventListener("beforeprint", expand);
 addEventListener("keydown", keys);
 addEventListener("input", keepOut, { capture: true });
 document.querySelector(".skip")?.addEventListener("click", () => main.focus());

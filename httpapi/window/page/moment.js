@@ -47,7 +47,9 @@ export class Moment {
     this.#fill(step, "now", async (signal) => {
       const query = { consistency: "local" };
       const [then, now] = await Promise.all([
-        step.ended ? { state: {} } : ask(this.state, { query: { ...query, at_position: step.position }, signal }),
+        step.ended
+          ? { state: {} }
+          : ask(this.state, { query: { ...query, at_position: step.position }, signal }).catch(emptyIfMissing),
         ask(this.state, { query: { ...query, origins: "true" }, signal }).catch(emptyIfMissing),
       ]);
       return [
@@ -85,18 +87,22 @@ export class Moment {
   async #table(step, isFirst, toPlot, signal) {
     const at = (/** @type {number} */ position) => ({ at_position: position, consistency: "local" });
     const [after, before] = await Promise.all([
-      step.ended ? { state: {} } : ask(this.state, { query: { ...at(step.position), origins: "true" }, signal }),
+      step.ended
+        ? { state: {} }
+        : ask(this.state, { query: { ...at(step.position), origins: "true" }, signal }).catch(emptyIfMissing),
       isFirst ? { state: undefined } : ask(this.state, { query: at(step.position - 1), signal }).catch(emptyIfMissing),
     ]);
     return [
       step.ended && h("p", { class: "careful" }, "This event ended the row."),
-      stateTable(before.state, after, step, toPlot),
+      "isMissing" in after
+        ? h("p", { class: "note" }, "There was no row at this moment.")
+        : stateTable(before.state, after, step, toPlot),
     ];
   }
 }
 
-/** @param {any} error @returns {{ state?: any }} */
+/** @param {any} error @returns {{ state: any, isMissing: true }} */
 function emptyIfMissing(error) {
-  if (error instanceof Problem && error.code === "not-found") return { state: {} };
+  if (error instanceof Problem && error.code === "not-found") return { state: {}, isMissing: true };
   throw error;
 }

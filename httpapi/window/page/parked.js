@@ -4,11 +4,14 @@ import { act } from "./act.js";
 import { links, to } from "./address.js";
 import { ask, path } from "./api.js";
 import { h } from "./dom.js";
+import { long } from "./longtext.js";
+import { noneIfRefused } from "./related.js";
 import { count, distance, exactly, isAfter } from "./words.js";
 
 /**
  * @typedef {{ position: number, stream: string, type: string, key?: string, holds?: boolean, attempts: number,
- *   time: string, reason?: string, group: string }} Parked
+ *   time: string, reason?: string, group: string, event?: Origin | undefined }} Parked
+ * @typedef {{ time: string, tags?: string[] | undefined }} Origin when a parked event happened, and whose it is
  * @typedef {{ failed: number, unkeyed?: number }} Failed rows that stopped, and events without a row; unkeyed: only these
  */
 
@@ -54,38 +57,93 @@ export async function decideAll({ group, cause, events, last = "" }, what, decid
   }
 }
 
-/** One of them. @param {Parked} parked @param {boolean} mayAct @param {() => void} changed */
-export function parkedItem({ position, stream, type, key, holds, attempts, time, reason, group }, mayAct, changed) {
+/** Finds out when parked events happened, and whose they are. Each is asked for once. */
+export class Origins {
+  /** @type {Map<number, Origin | undefined>} */
+  #known = new Map();
+
+  /** @param {Parked[]} parked @param {AbortSignal} signal @returns {Promise<Parked[]>} */
+  async add(parked, signal) {
+    const wanted = new Set(parked.map(({ position }) => position));
+    const end = Date.now() + 1000; // the next turn goes on
+    for (const { position, type, stream } of parked) {
+      if (this.#known.has(position) || Date.now() > end) continue;
+      const query = {
+        after: position - 1,
+        category: stream.split("-", 1)[0],
+        type,
+        limit: 200,
+        preview: 1,
+        consistency: "local",
+      };
+      const page = await ask("/v1/events", { query, signal }).catch(noneIfRefused); // a token may see only the group
+      this.#known.set(position, undefined);
+      for (const { position: at, time, tags } of page?.events ?? [])
+        if (wanted.has(at)) this.#known.set(at, { time, tags });
+    }
+    return parked.map((one) => ({ ...one, event: this.#known.get(one.position) }));
+  }
+}
+
+/** @param {boolean} mayAct */
+export const parkedHead = (mayAct) =>
+  h(
+    "thead",
+    null,
+    h(
+      "tr",
+      null,
+      ["Event", "Happened", "Parked", ...(mayAct ? ["Do"] : [])].map((name) => h("th", { scope: "col" }, name)),
+    ),
+  );
+
+/** One of them. @param {Parked} parked @param {string | undefined} common the reason that stands above the table @param {boolean} mayAct @param {() => void} changed */
+export function parkedRow(
+  { position, stream, type, key, holds, attempts, time, reason, group, event },
+  common,
+  mayAct,
+  changed,
+) {
   const about = `${type} of ${stream}`;
   /** @param {"retry" | "drop"} what */
   const doing = (what) => () => decide(group, what, [position]).then(changed);
+  const ago = (/** @type {string} */ time) => h("time", { datetime: time, title: exactly(time) }, distance(time));
   return h(
-    "li",
+    "tr",
     null,
     h(
-      "div",
-      null,
-      h("a", { href: to(["work"], { event: position }), class: "type" }, h("bdi", null, type)),
+      "th",
+      { scope: "row" },
+      h("a", { href: to(["work"], { event: position }) }, h("b", null, type)),
       " ",
-      h("a", { href: links.stream(stream), class: "mono" }, h("bdi", null, stream)),
-      h("p", { class: "reason" }, (reason ?? "The worker gave no reason.").slice(0, 2000)),
-      h(
-        "p",
-        { class: "note" },
-        "Parked by ",
-        h("a", { href: links.group(group), class: "whole" }, group),
+      h("a", { href: links.stream(stream), class: "mono whole" }, h("bdi", null, stream)),
+      event?.tags?.map((tag) => [
         " ",
-        h("time", { datetime: time, title: exactly(time) }, distance(time)),
-        ` after ${count(attempts, "attempt")}.`,
-        holds && key && [" Later events of ", h("bdi", { class: "mono whole" }, key), " wait for it."],
-      ),
+        h("a", { href: to(["log"], { tag }), class: "mono whole note" }, h("bdi", null, tag)),
+      ]),
+      reason !== common && h("p", { class: "note" }, long(reason ?? "The worker gave no reason.", 200)),
+      holds &&
+        key &&
+        key !== stream &&
+        h("p", { class: "note" }, "Later events of ", h("bdi", { class: "mono whole" }, key), " wait for it."),
+    ),
+    h("td", { "data-name": "happened" }, event && ago(event.time)),
+    h(
+      "td",
+      { "data-name": "parked" },
+      ago(time),
+      h("small", { class: "whole" }, `, after ${count(attempts, "attempt")}`),
     ),
     mayAct &&
       h(
-        "p",
-        { class: "buttons" },
-        act("Retry", doing("retry"), { about }),
-        act("Drop", doing("drop"), { about, sure: "Drop it for good" }),
+        "td",
+        null,
+        h(
+          "p",
+          { class: "buttons" },
+          act("Retry", doing("retry"), { about, done: `${about} is handed out again.` }),
+          act("Drop", doing("drop"), { about, sure: "Drop it for good", done: `${about} is dropped.` }),
+        ),
       ),
   );
 }

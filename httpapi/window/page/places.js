@@ -2,15 +2,18 @@
 
 import { links, to } from "./address.js";
 import { ask, isID, path } from "./api.js";
+import { mayAdminister } from "./rights.js";
 import { number } from "./words.js";
 
-/** @typedef {{ kind: string, name: string, address: string }} Found */
+/** @typedef {{ kind: string, name: string, address: string, all?: string }} Found all: the address of all such things; an empty address leads nowhere */
 
-const each = 4; // things of a kind
+const each = 5; // things of a kind
+const limit = each + 1; // the last one only shows that there are more
+const categories = 30; // the largest ones, in which a number is looked for
 
 /** What changes rarely is asked for once while somebody types. */
 export class Places {
-  /** @type {Promise<{ projections: string[], groups: string[], types: string[] }> | null} */
+  /** @type {Promise<{ projections: string[], groups: string[], types: string[], categories: string[], isAdmin: boolean }> | null} */
   #known = null;
 
   /** Forgets what was asked. */
@@ -23,18 +26,28 @@ export class Places {
     this.#known ??= names();
     const known = await this.#known;
     const dashed = text.replace(/\s+/g, "-"); // account 42
-    const [byID, streams, tags, rows] = await Promise.all([
+    const [numbered, byID, streams, tags, rows] = await Promise.all([
+      /^\d+$/.test(text) ? withNumber(text, known.categories, signal) : [],
+
       isID.test(text) ? withID(text, signal) : [],
-      list("/v1/streams", { prefix: dashed, limit: each }, signal),
-      list("/v1/names", { kind: "tag", prefix: text, limit: each }, signal),
+      list("/v1/streams", { prefix: dashed, limit }, signal),
+      list("/v1/names", { kind: "tag", prefix: text, limit }, signal),
       Promise.all(known.projections.map((name) => rowsOf(name, [...new Set([text, dashed])], signal))),
     ]);
+    const isThere = streams.some(({ stream }) => stream === dashed);
+    const deleted = known.isAdmin && !isThere ? await deletedStream(dashed, signal) : [];
     const has = (/** @type {string} */ name) => name.toLowerCase().includes(text.toLowerCase());
     /** @type {Found[]} */
     const found = [
       ...events(text),
       ...byID,
-      ...streams.map(({ stream }) => ({ kind: "Stream", name: stream, address: links.stream(stream) })),
+      ...streams.map(({ stream }) => ({
+        kind: "Stream",
+        name: stream,
+        address: links.stream(stream),
+        all: to(["state"], { prefix: dashed }),
+      })),
+      ...deleted,
       ...known.types.filter(has).map((type) => ({ kind: "Type", name: type, address: to(["log"], { type }) })),
       ...known.groups.filter(has).map((name) => ({ kind: "Group", name, address: links.group(name) })),
       ...known.projections.filter(has).map((name) => ({ kind: "Projection", name, address: links.projection(name) })),
@@ -46,24 +59,69 @@ export class Places {
             kind: isProcess ? `Process ${projection}` : `Row of ${projection}`,
             name: key,
             address: links.row(projection, key),
+            all: to(["projection", projection], { prefix: key.startsWith(text) ? text : dashed }),
           };
         }),
       ),
       ...tags.map(({ name }) => ({ kind: "Tag", name, address: to(["log"], { tag: name }) })),
+      ...(/^(deleted|erased|retried|dropped|refused|actions?)$/i.test(text)
+        ? [{ kind: "Actions", name: "What people did", address: to(["actions"]) }]
+        : []),
     ];
     const isExact = (/** @type {Found} */ { name }) => [text, dashed].includes(name);
     /** @type {Map<string, number>} */
     const many = new Map();
-    return [...found.filter(isExact), ...found.filter((one) => !isExact(one))].filter(({ kind }) => {
-      many.set(kind, (many.get(kind) ?? 0) + 1);
-      return (many.get(kind) ?? 0) <= each;
+    return [...numbered, ...found.filter(isExact), ...found.filter((one) => !isExact(one))].flatMap((one) => {
+      const n = (many.get(one.kind) ?? 0) + 1;
+      many.set(one.kind, n);
+      if (n !== limit) return n < limit ? [one] : [];
+      return [
+        {
+          kind: one.kind,
+          name: one.all ? "There are more: show all" : "There are more: type more of the name",
+          address: one.all ?? "",
+        },
+      ];
     });
   }
 }
 
+/**
+ * The streams that are called by a number, such as customer-1207. One that is also a tag comes first: others refer to it.
+ * @param {string} text
+ * @param {string[]} categories
+ * @param {AbortSignal} signal
+ * @returns {Promise<Found[]>}
+ */
+async function withNumber(text, categories, signal) {
+  const found = await Promise.all(
+    categories.map(async (category) => {
+      const [name, tag] = [`${category}-${text}`, `${category}:${text}`];
+      const [first] = await list("/v1/streams", { prefix: name, limit: 1 }, signal);
+      if (first?.stream !== name) return [];
+      const [tagged] = await list("/v1/names", { kind: "tag", prefix: tag, limit: 1 }, signal);
+      return [{ name, events: tagged?.name === tag ? Number(tagged.events) : 0 }];
+    }),
+  );
+  return found
+    .flat()
+    .sort((a, b) => b.events - a.events)
+    .map(({ name }) => ({ kind: "Stream", name, address: links.stream(name) }));
+}
+
+/** The stream with a name, if it was deleted. @param {string} name @param {AbortSignal} signal @returns {Promise<Found[]>} */
+async function deletedStream(name, signal) {
+  if (!/.-./.test(name)) return []; // the search is not worth it for each word
+  const events = await list("/v1/events", { category: "$deletions", text: name, order: "desc", limit: 20 }, signal);
+  const isThere = events.some(({ data }) =>
+    data?.streams?.some((/** @type {{ stream: string }} */ one) => one.stream === name),
+  );
+  return isThere ? [{ kind: "Deleted stream", name, address: links.stream(name) }] : [];
+}
+
 /** Rows whose keys begin with one of some texts. @param {string} name @param {string[]} texts @param {AbortSignal} signal */
 async function rowsOf(name, texts, signal) {
-  const all = texts.map((prefix) => list(path`/v1/projections/${name}/rows`, { prefix, limit: 2 }, signal));
+  const all = texts.map((prefix) => list(path`/v1/projections/${name}/rows`, { prefix, limit }, signal));
   return (await Promise.all(all)).flat();
 }
 
@@ -106,14 +164,21 @@ async function list(path, query, signal) {
 }
 
 async function names() {
-  const [who, projections, groups, types] = await Promise.all([
+  const [who, projections, groups, types, largest] = await Promise.all([
     ask("/v1/whoami"),
     list("/v1/projections", {}),
     list("/v1/groups", { limit: 1000 }),
     list("/v1/names", { kind: "type", order: "events", limit: 1000 }),
+    list("/v1/names", { kind: "category", order: "events", limit: categories }),
   ]);
   const of = (/** @type {any[]} */ all) => all.map(({ name }) => String(name)).filter((name) => !name.startsWith("$"));
   /** A narrow token may not list what there is, but it has names. @param {any[]} all @param {string[]} [own] */
   const or = (all, own = []) => (all.length > 0 ? of(all) : own.filter((name) => name !== "*"));
-  return { projections: or(projections, who.projections), groups: or(groups, who.work), types: of(types) };
+  return {
+    projections: or(projections, who.projections),
+    groups: or(groups, who.work),
+    types: of(types),
+    categories: of(largest),
+    isAdmin: mayAdminister(who),
+  };
 }

@@ -4,7 +4,7 @@ import { changed, links, to } from "./address.js";
 import { ask, path } from "./api.js";
 import { definition } from "./definition.js";
 import { h, show } from "./dom.js";
-import { later } from "./later.js";
+
 import { every } from "./live.js";
 import { failedText } from "./parked.js";
 import { rowList } from "./projectionrows.js";
@@ -27,7 +27,7 @@ export function projection(frame) {
   const standing = h("div", { class: "standing" });
   const content = h("div");
   const tab = (/** @type {string} */ text, /** @type {boolean} */ isHere, /** @type {string | null} */ tab) =>
-    h("a", { href: changed(place, { tab }), "aria-current": isHere && "page" }, text);
+    h("a", { href: to(place.path, { tab }), "aria-current": isHere && "page" }, text);
   const query = { failures: place.query.get("stopped"), consistency: "local" };
   const tabs = name && [
     h(
@@ -43,7 +43,7 @@ export function projection(frame) {
   show(root, h("section", { class: "now wide" }, about, head, tabs, content));
   if (name) every(2000, signal, async () => tell(await ask(path`/v1/projections/${name}`, { query, signal })));
   if (isDefinition) definition(frame, content, name);
-  else show(content, later(rowList(frame, name)));
+  else show(content, rowList(frame, name));
 
   /** @param {Status} status */
   function tell(status) {
@@ -54,9 +54,6 @@ export function projection(frame) {
       (one) => h("div", null, standingOf(one, changed(place, { stopped: "all" }))),
     );
   }
-  return (next) =>
-    next.path[1] === place.path[1] &&
-    ["tab", "stopped"].every((name) => next.query.get(name) === place.query.get(name));
 }
 
 /** What a person should know about the rows before reading them. @param {Status} status @param {string} all the address with all failures */

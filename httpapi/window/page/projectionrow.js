@@ -3,7 +3,7 @@
 import { links, to } from "./address.js";
 import { path } from "./api.js";
 import { h } from "./dom.js";
-import { newestOfRow, ofRow } from "./steps.js";
+import { newestOfRow, ofRow, stepsWanted } from "./steps.js";
 import { timeline } from "./timeline.js";
 
 /** @type {import("./main.js").View} */
@@ -17,7 +17,8 @@ export function row(frame) {
     missing: "There is no such row.",
     list: to(["projection", projection], { prefix: key }),
     state,
-    steps: (until) => ofRow(projection, key, until, frame.signal),
+    isRow: true,
+    steps: (until) => ofRow(projection, key, until, stepsWanted(frame.place), frame.signal),
     newest: newestOfRow(projection, key, frame.signal),
   });
 }

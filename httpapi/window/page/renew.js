@@ -5,7 +5,7 @@ const contents = new WeakMap();
 
 /**
  * Makes the children of an element those of a list. What has not changed stays as it is, so that nobody loses a place,
- * a choice or the focus.
+ * a choice or the focus. A button that asks "for good?" also stays, with the number that it has named.
  * @template T
  * @param {Element} parent
  * @param {T[]} items
@@ -17,20 +17,20 @@ export function renew(parent, items, key, make) {
   /** @type {Set<Element>} */
   const kept = new Set();
   let next = parent.firstElementChild;
+  const focused = parent.contains(document.activeElement) ? document.activeElement : null;
   for (const item of items) {
     const name = key(item);
     const content = JSON.stringify(item);
     let child = /** @type {HTMLElement | undefined} */ (old.get(name));
     old.delete(name);
-    if (!child || contents.get(child) !== content) {
+    if (!child || (contents.get(child) !== content && !child.querySelector("button.sure"))) {
       const made = make(item);
       made.dataset["key"] = name;
       contents.set(made, content);
       if (child) {
-        const focused = child.contains(document.activeElement) ? document.activeElement?.getAttribute("name") : null;
         if (child === next) next = made;
         child.replaceWith(made);
-        if (focused) /** @type {HTMLElement | null} */ (made.querySelector(`[name="${focused}"]`))?.focus();
+        if (focused && child.contains(focused)) twin(focused, made).focus();
       }
       child = made;
     }
@@ -39,4 +39,25 @@ export function renew(parent, items, key, make) {
     else parent.insertBefore(child, next);
   }
   for (const child of [...parent.children]) if (!kept.has(child)) child.remove();
+  if (focused && !parent.contains(document.activeElement)) {
+    const around = parent.closest("section, aside, main");
+    if (focused instanceof HTMLElement && focused.isConnected)
+      focused.focus(); // it was only moved
+    else if (around instanceof HTMLElement) focusable(around).focus({ preventScroll: true });
+  }
+}
+
+/** What takes the place of an element in a new item, or else the item. @param {Element} old @param {HTMLElement} item */
+function twin(old, item) {
+  const nameOf = (/** @type {Element} */ one) =>
+    (one.getAttribute("name") ?? one.getAttribute("href"))?.replace(/[\d,]+$/, "");
+  /** @type {NodeListOf<HTMLElement>} */
+  const all = item.querySelectorAll("[name], [href]");
+  return [...all].find((one) => nameOf(one) === nameOf(old)) ?? focusable(item);
+}
+
+/** @param {HTMLElement} element */
+function focusable(element) {
+  element.tabIndex = -1;
+  return element;
 }

@@ -1,13 +1,14 @@
 // Parked events that somebody has handed out again: how many of them are done.
 
 import { links } from "./address.js";
+import { announce } from "./announce.js";
 import { ask, Problem, path } from "./api.js";
 import { h } from "./dom.js";
 import { decideAll } from "./parked.js";
 import { count, isAfter, number } from "./words.js";
 
 /**
- * @typedef {{ group: string, cause: string, events: number, done: number, again: number, fault: string }} Retry again: they
+ * @typedef {{ group: string, cause: string, events: number, done: number, again: number, fault: string, isOver?: boolean }} Retry again: they
  *   failed once more; fault: why not all were handed out
  */
 
@@ -100,13 +101,20 @@ class Retrying {
 export class Retries {
   /** @type {Retrying[]} */
   #all = [];
+  /** What was announced last. */
+  #said = "";
 
   /** Has all events of an entry handed out again. @param {import("./attention.js").Entry} entry */
   add(entry) {
-    this.#all = this.#all.filter((one) => one.retry.fault === "" || !one.isOf(entry));
+    this.#all = this.#all.filter((one) => (one.retry.fault === "" && !one.retry.isOver) || !one.isOf(entry));
     const one = new Retrying(entry);
     this.#all.push(one);
     return one.begin();
+  }
+
+  /** Forgets a retry that is over. @param {Retry} retry */
+  dismiss({ group, cause }) {
+    this.#all = this.#all.filter(({ retry }) => !retry.isOver || retry.group !== group || retry.cause !== cause);
   }
 
   /** Whether the events of an entry are being handed out again. @param {import("./attention.js").Entry} entry */
@@ -115,7 +123,7 @@ export class Retries {
   }
 
   /**
-   * Looks how far they are, and returns those that are not done. Events of a group in which none is open or parked
+   * Looks how far they are. One that is over stays until somebody dismisses it. Events of a group in which none is open or parked
    * need no look.
    * @param {import("./groups.js").Group[]} groups
    * @param {import("./attention.js").Entry[]} entries of all groups
@@ -127,21 +135,31 @@ export class Retries {
     const idle = groups
       .filter(({ waiting, under_way, parked }) => waiting + under_way + parked === 0)
       .map(({ name }) => name);
-    for (const one of this.#all) {
+    for (const one of this.#all.filter(({ retry }) => !retry.isOver)) {
       if (one.begun < time) one.forgive(entries);
       if (one.begun < time && idle.includes(one.retry.group)) one.end();
       else await one.look(signal);
+      const { retry } = one;
+      retry.isOver =
+        !one.isHandingOut && one.left.length === 0 && retry.done + retry.again >= retry.events && retry.fault === "";
     }
-    this.#all = this.#all.filter(
-      ({ isHandingOut, retry }) => isHandingOut || retry.done + retry.again < retry.events || retry.fault !== "",
-    );
+    const said = this.#all.map(({ retry }) => `Retry of ${retry.group}: ${progress(retry)}`).join(" ");
+    if (said !== "" && said !== this.#said) announce(said);
+    this.#said = said;
     return this.#all.map(({ retry }) => ({ ...retry }));
   }
 }
 
 /** @param {Retry} retry */
-export const retryItem = ({ group, events, done, again, fault }) =>
-  h(
+function progress({ events, done, again, isOver }) {
+  if (isOver && done === events && done > 0) return done === 1 ? "It is done." : `All ${number(done)} are done.`;
+  return `${number(done)} of ${number(events)} done.${again > 0 ? ` ${number(again)} failed again.` : ""}`;
+}
+
+/** @param {Retry} retry @param {() => void} dismiss */
+export function retryItem(retry, dismiss) {
+  const { group, events, fault, isOver } = retry;
+  return h(
     "li",
     { class: "going" },
     h(
@@ -151,9 +169,11 @@ export const retryItem = ({ group, events, done, again, fault }) =>
         "a",
         { href: links.group(group), class: "type" },
         h("bdi", null, group),
-        `: retrying ${count(events, "event")}`,
+        `: ${isOver ? "retried" : "retrying"} ${count(events, "event")}`,
       ),
-      h("p", null, `${number(done)} of ${number(events)} done.`, again > 0 && ` ${number(again)} failed again.`),
+      h("p", null, progress(retry)),
       fault !== "" && h("p", { class: "problem" }, `The others were not handed out again: ${fault}`),
     ),
+    isOver && h("button", { type: "button", name: "Dismiss", class: "quiet", click: dismiss }, "Dismiss"),
   );
+}

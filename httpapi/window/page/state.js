@@ -14,7 +14,7 @@ export function state({ root, place, signal, who, title }) {
   let prefix = place.query.get("prefix") ?? "";
   const renewed = latest(signal);
   const streams = h("tbody");
-  const more = h("button", { type: "button", class: "quiet", hidden: true }, "More");
+  const more = h("button", { type: "button", class: "quiet more", hidden: true }, "More");
   const field = h("input", {
     "aria-label": "Streams that begin with",
     placeholder: "Streams that begin with …",
@@ -108,8 +108,10 @@ async function projections(who, signal) {
   return [
     found.length === 0 && h("p", { class: "note" }, none),
     h("ul", { class: "names" }, found.map(item)),
+
     mayReadAll(who) &&
       h("p", null, h("a", { href: to(["projection"]) }, mayAdminister(who) ? "Define a new one" : "Try a new one")),
+    h("p", null, h("a", { href: to(["sql"]) }, "Ask in SQL")),
   ];
 }
 

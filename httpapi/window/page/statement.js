@@ -15,26 +15,25 @@ import { when, zone } from "./words.js";
  * larger than the one before says nothing.
  * @param {Step[]} steps
  * @param {Place} place
+ * @param {boolean} isRow
  */
-export const followed = (steps, place) =>
-  place.query.get("plot") ?? (place.path[0] === "row" ? (numbers(steps)[0] ?? "") : "");
+export const followed = (steps, place, isRow) => place.query.get("plot") ?? (isRow ? (numbers(steps)[0] ?? "") : "");
 
 /**
  * @param {HTMLTableElement} table
  * @param {import("./steps.js").Steps} found
  * @param {Place} place
+ * @param {string} pointer of the number that is followed; "" = none
  * @param {(pointer: string) => void} choose gets the number that somebody wants to follow
  */
-export function statement(table, { steps, earlier, deleted }, place, choose) {
-  const pointer = followed(steps, place);
+export function statement(table, { steps, earlier, deleted }, place, pointer, choose) {
   const values = steps.map((step) => valueAt(step.state, pointer));
   const digits = places(values);
   const isMixed = steps.some(({ stream }) => stream !== steps[0]?.stream);
   const hasBy = steps.some((step) => who(step));
   table.className = ["statement", pointer && "counting", hasBy && "signed"].filter(Boolean).join(" ");
   const lines = steps.map((step, i) => {
-    const before = step.before === undefined ? values[i - 1] : (valueAt(step.before, pointer) ?? 0);
-    const difference = pointer ? change(before, values[i], digits) : "";
+    const difference = pointer ? changeAt(steps, i, pointer, digits) : "";
     return h(
       "tr",
       null,
@@ -71,7 +70,13 @@ export function statement(table, { steps, earlier, deleted }, place, choose) {
     );
   });
   const before = changed(place, { at: (steps[0]?.position ?? 1) - 1, with: null });
-  const rest = earlier ? h("a", { href: before }, "Earlier events") : deleted;
+  const rest = earlier
+    ? [
+        "There are more. ",
+        h("a", { href: before }, "Earlier events"),
+        !place.query.has("all") && [" or ", h("a", { href: changed(place, { all: "true" }) }, "up to 10,000 at once")],
+      ]
+    : deleted;
   show(
     table,
     h("caption", { class: "hidden" }, "History, the newest event first"),
@@ -96,6 +101,37 @@ function head(steps, pointer, hasBy, choose) {
     names.map((name) => h("th", { scope: "col", class: String(name).toLowerCase().split(",")[0] }, name)),
     pointer && h("th", { scope: "col", class: "value" }, select),
   );
+}
+
+/** By how much a step changed a number. @param {Step[]} steps @param {number} i @param {string} pointer @param {number} digits */
+function changeAt(steps, i, pointer, digits) {
+  const step = steps[i];
+  const before =
+    step?.before === undefined ? valueAt(steps[i - 1]?.state, pointer) : (valueAt(step.before, pointer) ?? 0);
+  return change(before, valueAt(step?.state, pointer), digits);
+}
+
+/** The number that is followed, in large, with its last change up to a step. @param {Step[]} steps @param {Step} step @param {string} pointer */
+export function headline(steps, step, pointer) {
+  const digits = places(steps.map(({ state }) => valueAt(state, pointer)));
+  const value = pointer && amount(valueAt(step.state, pointer), digits);
+  if (!value) return null;
+  const i = steps.findLastIndex(({ position }, j) => position <= step.position && changeAt(steps, j, pointer, digits));
+  const last = steps[i];
+  return [
+    h("bdi", null, dotted(pointer)),
+    " ",
+    h("strong", null, value),
+    last && [
+      " ",
+      h(
+        "span",
+        { class: "note" },
+        `${changeAt(steps, i, pointer, digits)} at ${when(last.time)}`,
+        who(last) && [" by ", h("bdi", null, who(last))],
+      ),
+    ],
+  ];
 }
 
 /** Who did it: the token, or else what the program says of itself. @param {Step} step */

@@ -1,9 +1,10 @@
 // The values of a state, what an event changed in them, and which events set the others.
 
 import { links } from "./address.js";
-import { arrow, differences, named } from "./difference.js";
+import { arrow, differences, named, shown } from "./difference.js";
 import { h } from "./dom.js";
-import { Exact, flatten, told } from "./json.js";
+import { Exact, flatten } from "./json.js";
+
 import { number, when } from "./words.js";
 
 /**
@@ -38,7 +39,7 @@ export function stateTable(before, { state, origins }, step, toPlot) {
         { scope: "row" },
         isNumber ? h("a", { href: toPlot(pointer), title: "Draw it over the slider" }, name) : name,
       ),
-      h("td", null, change ? arrow(change) : h("span", null, told(value).slice(0, 2000))),
+      h("td", null, change ? arrow(change) : shown(value)),
       h("td", { class: "note" }, origin(change && step ? step : setBy.get(pointer), origins, step)),
     );
   });

@@ -12,17 +12,22 @@ import { number } from "./words.js";
  *   deleted: what nobody gets any more of the events before them
  */
 
-const most = 500;
+const usual = 500;
+
+/** How many steps a view reads: the last ones, or as many as a node returns at once. @param {import("./address.js").Place} place */
+export const stepsWanted = (place) => (place.query.has("all") ? 10_000 : usual);
+
 const preview = 4000; // bytes of each event's data
 
 /**
  * The last events of a stream, up to a position.
  * @param {string} stream
  * @param {number} until 0 = the newest
+ * @param {number} most
  * @param {AbortSignal} signal
  * @returns {Promise<Steps>}
  */
-export async function ofStream(stream, until, signal) {
+export async function ofStream(stream, until, most, signal) {
   const query = { order: "desc", limit: most, preview, at_position: until || null, consistency: "local" };
   const { events, next } = await ask(path`/v1/streams/${stream}/events`, { query, signal });
   /** @type {Step[]} */
@@ -56,10 +61,11 @@ export async function ofStream(stream, until, signal) {
  * @param {string} projection
  * @param {string} key
  * @param {number} until 0 = the newest
+ * @param {number} most
  * @param {AbortSignal} signal
  * @returns {Promise<Steps>}
  */
-export async function ofRow(projection, key, until, signal) {
+export async function ofRow(projection, key, until, most, signal) {
   const row = path`/v1/projections/${projection}/rows/${key}`;
   const now = await rowAt(row, until, signal);
   const events = now?.events ?? Number.POSITIVE_INFINITY; // one that has ended is read from its beginning
@@ -68,7 +74,7 @@ export async function ofRow(projection, key, until, signal) {
   for (let back = end * part; ; back *= 4) {
     const begin = now ? Math.max(0, Math.floor(end - back)) : 0;
     const steps = await between(row, begin, end, signal);
-    if (begin === 0 || steps.length >= Math.min(50, events)) {
+    if (begin === 0 || steps.length >= Math.min(most > usual ? most : 50, events)) {
       const last = steps.slice(-most);
       const earlier = begin > 0 || last.length < steps.length;
       const life = last.length - 1 - last.findLastIndex((step) => step.ended);
@@ -119,5 +125,27 @@ export function newestOfRow(projection, key, signal) {
     const last = (await between(row, ended, Number.POSITIVE_INFINITY, signal)).at(-1);
     ended = last?.ended || !last ? (last?.position ?? ended) : 0;
     return last?.position ?? ended;
+  };
+}
+
+/**
+ * The events of a stream and those of its row, each with the state of the row.
+ * @param {Steps} stream
+ * @param {Steps} row
+ * @returns {Steps}
+ */
+export function withRow(stream, row) {
+  const folded = new Map(row.steps.map((step) => [step.position, step]));
+  const others = stream.steps
+    .filter(({ position }) => !folded.has(position))
+    .map(({ before: _, state: __, ...step }) => step);
+  /** @type {Step[]} */
+  const steps = [...row.steps, ...others].sort((a, b) => a.position - b.position);
+  for (const [i, step] of steps.entries()) if (!folded.has(step.position)) step.state = steps[i - 1]?.state;
+  const known = Math.max(...[stream, row].map(({ earlier, steps }) => (earlier ? (steps[0]?.position ?? 0) : 0)));
+  return {
+    steps: steps.filter(({ position }) => position >= known),
+    earlier: stream.earlier || row.earlier,
+    deleted: stream.deleted || row.deleted,
   };
 }

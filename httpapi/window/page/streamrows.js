@@ -7,14 +7,16 @@ import { differences } from "./difference.js";
 import { h } from "./dom.js";
 import { dotted, plain } from "./json.js";
 import { doing, isProcess } from "./processes.js";
+import { shortened } from "./words.js";
 
 const most = 3; // values that are named of each row
 
-/** @param {number} position of the event @param {AbortSignal} signal */
-export async function rowsChanged(position, signal) {
+/** @param {number} position of the event @param {(projection: string, key: string) => boolean} isShown whether the page has a row already @param {AbortSignal} signal */
+export async function rowsChanged(position, isShown, signal) {
   const found = await ask(path`/v1/events/${position}/changes`, { query: { consistency: "local" }, signal });
   /** @typedef {{ projection: string, key: string, before?: any, after?: any, failed?: string }} Effect */
   return found.changes.map((/** @type {Effect} */ { projection, key, before, after, failed }) => {
+    if (isShown(projection, key)) return null;
     const values = differences(before, after).filter((change) => change.after !== undefined);
     return h(
       "p",
@@ -32,7 +34,7 @@ export async function rowsChanged(position, signal) {
                   " ",
                   h("span", { class: "note" }, dotted(pointer)),
                   " ",
-                  h("bdi", null, amount(after, decimals(after)) || plain(after).slice(0, 60)),
+                  h("bdi", null, amount(after, decimals(after)) || shortened(plain(after), 60)),
                 ]),
     );
   });

@@ -8,7 +8,7 @@ import { complaint } from "./later.js";
 import { every } from "./live.js";
 import { Moment } from "./moment.js";
 import { Slider } from "./slider.js";
-import { followed, statement } from "./statement.js";
+import { followed, headline, statement } from "./statement.js";
 
 /**
  * @typedef {import("./steps.js").Step} Step
@@ -18,7 +18,9 @@ import { followed, statement } from "./statement.js";
 /**
  * @param {import("./main.js").Frame} frame
  * @param {{ name: string, about: import("./dom.js").Child[], state: string, steps: (until: number) => Promise<Steps>,
- *   newest: () => Promise<number>, missing: string, list: string, above?: HTMLElement, below?: HTMLElement }} what state is the
+ *   newest: () => Promise<number>, missing: string, list: string, isRow: boolean, above?: import("./dom.js").Child,
+ *   below?: import("./dom.js").Child, shows?: (position: number) => void }} what shows gets the position as of which the state is
+ *   shown: Infinity = now, 0 = there is none. state is the
  *   path of the state. newest changes with each new event; 0 = there is none. missing says so, and list is the address of others
  *   with such names.
  */
@@ -31,12 +33,13 @@ export function timeline({ root, place, signal, who }, what) {
   const slider = new Slider(slide);
   const moment = new Moment(what.state, who, signal);
   const history = h("table");
+  const figure = h("p", { class: "headline" });
   const day = asOf(what.state, signal, (at) => go(changed(place, { at, with: null })));
   const head = [h("h1", { class: "mono" }, h("bdi", null, what.name)), h("p", { class: "note" }, what.about)];
   const jump = h("button", { type: "button", class: "quiet jump", click: () => past.scrollIntoView() }, "History ↓");
-  const now = h("section", { class: "now" }, head, jump, what.above, slider.element, moment.values);
+  const now = h("section", { class: "now" }, head, jump, what.above, figure, slider.element, moment.values);
   const past = h("div", { class: "past-of" }, h("div", { class: "over" }, h("h2", null, "History"), day), history);
-  show(root, now, moment.event, h("section", { class: "then" }, past, what.below));
+  show(root, now, moment.event, h("section", { class: "then" }, what.below, past));
   every(1000, signal, turn);
 
   /** Reads the steps again when there are new ones. */
@@ -59,6 +62,8 @@ export function timeline({ root, place, signal, who }, what) {
     known = 0;
     past.hidden = jump.hidden = slider.element.hidden = true;
     moment.clear(nothing(what));
+    show(figure);
+    what.shows?.(0);
   }
 
   async function load() {
@@ -74,8 +79,9 @@ export function timeline({ root, place, signal, who }, what) {
 
   /** Writes the statement, with the number that the address names. */
   function list() {
-    statement(history, found, place, (plot) => go(changed(place, { plot }), { passing: true }));
-    slider.plot(followed(found.steps, place));
+    const pointer = followed(found.steps, place, what.isRow);
+    statement(history, found, place, pointer, (plot) => go(changed(place, { plot }), { passing: true }));
+    slider.plot(pointer);
   }
 
   /** Shows the step that the address names. */
@@ -85,6 +91,8 @@ export function timeline({ root, place, signal, who }, what) {
     if (!step) return;
     slider.move(step, isNow(step));
     mark(history, step.position);
+    show(figure, headline(found.steps, step, followed(found.steps, place, what.isRow)));
+    what.shows?.(isNow(step) ? Number.POSITIVE_INFINITY : step.position);
     const toPlot = (/** @type {string} */ pointer) => changed(place, { plot: pointer });
     if (place.query.get("with") === "now" && !isNow(step)) moment.compare(step, toPlot, changed(place, { with: null }));
     else moment.show(step, !found.earlier && !found.deleted && step === found.steps[0], toPlot);
@@ -102,10 +110,14 @@ export function timeline({ root, place, signal, who }, what) {
 
   return (/** @type {import("./address.js").Place} */ next) => {
     if (next.path.join("/") !== place.path.join("/")) return false;
+    if (["all", "of"].some((name) => next.query.get(name) !== place.query.get(name))) return false;
     const isOther = next.query.get("plot") !== place.query.get("plot");
     place = next;
     const at = Number(place.query.get("at"));
-    const isHere = at === 0 ? isNewest : at >= (found.steps[0]?.position ?? 0);
+    const isHere =
+      at === 0
+        ? isNewest
+        : at >= (found.steps[0]?.position ?? 0) && (isNewest || at <= (found.steps.at(-1)?.position ?? 0));
     if (!isHere) load().catch((error) => show(moment.values, complaint(error)));
     else {
       if (isOther) list();

@@ -2,7 +2,7 @@
 
 import { h } from "./dom.js";
 import { dotted, flatten, isObject, plain, write } from "./json.js";
-import { size } from "./words.js";
+import { shortened, size } from "./words.js";
 
 const first = 4000; // characters shown at once
 const most = 200_000; // after that a browser becomes slow; the rest is a download
@@ -23,7 +23,7 @@ function block(pieces, name, whole) {
   const length = pieces.reduce((sum, piece) => sum + piece.text.length, 0);
   const pre = h("pre", { tabindex: "0", "aria-label": name }, cut(pieces, first));
   if (length <= first) return pre;
-  const more = h("button", { type: "button", class: "quiet", click: all }, `Show ${size(length)}`);
+  const more = h("button", { type: "button", class: "quiet expands", click: all }, `Show ${size(length)}`);
   function all() {
     pre.replaceChildren(...cut(pieces, most));
     if (length <= most) more.remove();
@@ -72,22 +72,22 @@ function cut(pieces, room) {
 
 /** The beginning of an object in one line: names and values without quotes. @param {any} value @param {number} [room] */
 export function line(value, room = 300) {
-  if (!isObject(value)) return [plain(value).slice(0, room)];
+  if (!isObject(value)) return [shortened(plain(value), room)];
   if (Object.keys(value).length === 0) return [];
   const shown = [];
   for (const [pointer, one] of flatten(value)) {
-    const text = plain(one).slice(0, room);
-    const name = dotted(pointer).slice(0, 80);
+    if (room <= 0) return [...shown, "…"];
+    const text = shortened(plain(one), room);
+    const name = shortened(dotted(pointer), 80);
     shown.push(h("b", null, name), " ", h("bdi", null, text), "  ");
     room -= name.length + text.length;
-    if (room <= 0) break;
   }
   return shown;
 }
 
 /**
  * A button that saves a text, or what a request brings, as a file.
- * @param {string | (() => Promise<string>)} content
+ * @param {string | (() => string | Promise<string>)} content
  * @param {string} file
  * @param {string} name
  */

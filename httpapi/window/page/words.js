@@ -27,7 +27,7 @@ export const endOfDay = (time) =>
 export function when(time) {
   const then = new Date(time);
   if (then.toDateString() === new Date(clusterTime()).toDateString()) return clock(then);
-  return `${date(then)}, ${clock(then).slice(0, 5)}`;
+  return `${date(then)}, ${clock(then)}`;
 }
 
 /** The zone that times are in, such as UTC+5:30. @param {Date} [time] */
@@ -41,6 +41,12 @@ export function zone(time = new Date()) {
 
 /** In a sentence, where no column says which zone it is. @param {string | number} time */
 export const at = (time) => `${when(time)} ${zone(new Date(time))}`;
+
+/** Whether a value is a time as RFC 3339 has it. @param {any} value */
+export const isTime = (value) =>
+  typeof value === "string" &&
+  /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/.test(value) &&
+  !Number.isNaN(Date.parse(value));
 
 /** With the day, all digits and the zone, for the one event that is read closely. @param {string} time */
 export function exactly(time) {
@@ -83,3 +89,10 @@ export function size(bytes) {
 
 /** a, b and c @param {string[]} names */
 export const list = (names) => new Intl.ListFormat("en-GB").format(names);
+
+/** The day of a time in the reader's own zone, as 2026-12-21. @param {Date} time */
+export const dayOf = (time) => new Date(time.getTime() - time.getTimezoneOffset() * 60_000).toISOString().slice(0, 10);
+
+/** The beginning of a text, with a sign if there is more. @param {string} text @param {number} most characters */
+export const shortened = (text, most) =>
+  text.length > most ? `${text.slice(0, most).replace(/[\ud800-\udbff]$/, "")}…` : text;

@@ -10,8 +10,8 @@ import { eventAt } from "./event.js";
 import { groupDetails, groupHead, groupRow } from "./groups.js";
 import { complaint, later } from "./later.js";
 import { every } from "./live.js";
-import { parkedItem, parkedOf } from "./parked.js";
-import { processesOf, processRow, runsProcesses } from "./processes.js";
+import { Origins, parkedHead, parkedOf, parkedRow } from "./parked.js";
+import { processesOf, processHead, processRow, runsProcesses } from "./processes.js";
 import { renew } from "./renew.js";
 import { Retries, retryItem } from "./retrying.js";
 import { mayAdminister, mayListGroups, mayReadAll, mayWorkFor } from "./rights.js";
@@ -36,21 +36,36 @@ export function work({ root, place, signal, who, title }) {
 
   const held = h("div", { class: "held", hidden: true });
   const calm = h("p", { class: "note" });
-  const parked = h("ol", { class: "parked", "aria-label": "Parked events" });
+  const parked = h("tbody");
+  const parkedTable = h(
+    "table",
+    { class: "lines timers", "aria-label": "Parked events", hidden: true },
+    parkedHead(mayAct),
+    parked,
+  );
+  const origins = new Origins();
   const groups = h("tbody");
   const timers = h("tbody");
   const noTimers = h("p", { class: "note" });
   const side = h("aside", { "aria-label": only ? "Group" : "Event" });
   const back = (event > 0 || only) && h("a", { class: "back", href: to(["work"]) }, "← Work");
   const causes = h("ol", { class: "parked", "aria-labelledby": "parked" });
-  const now = h("section", { class: "now" }, held, h("h1", { id: "parked" }, "Needs attention"), calm, causes, parked);
+  const now = h(
+    "section",
+    { class: "now" },
+    held,
+    h("h1", { id: "parked" }, "Needs attention"),
+    calm,
+    causes,
+    parkedTable,
+  );
   const processes = h("tbody");
   const moreProcesses = h("p", { class: "note" }, h("a", { href: links.projection(only ?? "") }, "There are more"));
   const inProgress = h(
     "div",
     { hidden: true },
     h("h2", null, "Processes"),
-    h("table", { class: "lines timers" }, processes),
+    h("table", { class: "lines timers" }, processHead(mayAct), processes),
     moreProcesses,
   );
   const list = h("div", null, h("h2", null, "Groups"), h("table", { class: "lines" }, groupHead(), groups));
@@ -74,6 +89,7 @@ export function work({ root, place, signal, who, title }) {
     try {
       const time = Date.now();
       const found = await read(who, only, cause, signal);
+      found.parked = await origins.add(found.parked, signal);
       const going = await retries.look(found.groups, found.all, time, signal);
       renew(
         causes,
@@ -82,14 +98,16 @@ export function work({ root, place, signal, who, title }) {
           ...found.entries.filter((entry) => !retries.has(entry)).map((entry) => ({ entry })),
         ],
         (one) => ("retry" in one ? `retry ${one.retry.group} ${one.retry.cause}` : keyOf(one.entry)),
-        (one) => ("retry" in one ? retryItem(one.retry) : entryItem(one.entry, mayAct, retry, turn)),
+        (one) =>
+          "retry" in one ? retryItem(one.retry, () => dismiss(one.retry)) : entryItem(one.entry, mayAct, retry, turn),
       );
       renew(
         parked,
         found.parked,
         ({ group, position }) => `${group} ${position}`,
-        (one) => parkedItem(one, mayAct, turn),
+        (one) => parkedRow(one, found.entries[0]?.reason, mayAct, turn),
       );
+      parkedTable.hidden = found.parked.length === 0;
       renew(groups, found.groups, nameOf, groupRow);
       renew(
         timers,
@@ -103,7 +121,13 @@ export function work({ root, place, signal, who, title }) {
       if (!only || event > 0) return;
       const group = found.shown.find(runsProcesses);
       const { running, more } = group ? await processesOf(group, signal) : { running: [], more: false };
-      renew(processes, running, ({ key }) => key, processRow);
+      if (group)
+        renew(
+          processes,
+          running,
+          ({ key }) => key,
+          (one) => processRow(one, group, mayAct, turn),
+        );
       inProgress.hidden = running.length === 0;
       moreProcesses.hidden = !more;
       renew(details, found.shown, nameOf, (group) => groupDetails(group, mayAct, turn));
@@ -120,12 +144,19 @@ export function work({ root, place, signal, who, title }) {
     turn();
   }
 
+  /** @param {import("./retrying.js").Retry} retry */
+  function dismiss(retry) {
+    retries.dismiss(retry);
+    turn();
+  }
+
   /** Says what there is nothing of, and whether all is held. @param {Found} found */
-  function say({ groups, held: isHeld, entries, parked, more, timers, moreTimers }) {
+  function say({ groups, held: isHeld, all, entries, parked, more, timers, moreTimers }) {
     const none = mayListGroups(who)
       ? "There are no groups. ‘cairn group put’ makes one."
       : "Your token may not list groups.";
-    const nothing = mayReadAll(who) ? "Nothing." : "Nothing that your token may see.";
+    const elsewhere = all.length > 0 ? " Other things do: see Work." : "";
+    const nothing = `${only ? `${only}: nothing` : "Nothing"}${mayReadAll(who) ? "" : " that your token may see"}.${elsewhere}`;
     const isHidden = groups.some(({ name, parked }) => parked > 0 && !mayWorkFor(who, name));
     const hidden = isHidden ? " Your token may not see why events are parked." : "";
     const some = more ? "These are the first 1,000 parked events." : "";
@@ -176,7 +207,10 @@ async function read(who, only, cause, signal) {
 function whyHeld(mayAct, changed) {
   const why = "The log was restored or recovered. Groups hand out no events and no timer fires until somebody says so.";
   const resume = () => ask("/v1/cluster/resume", { method: "POST", body: {} }).then(changed);
-  return [h("p", null, why), mayAct && act("Resume all", resume, { sure: "Resume all groups and timers" })];
+  return [
+    h("p", null, why),
+    mayAct && act("Resume all", resume, { sure: "Resume all groups and timers", done: "Groups and timers go on." }),
+  ];
 }
 
 /** The groups that somebody may see. @param {import("./main.js").Identity} who @param {AbortSignal} signal @returns {Promise<{ groups: Group[], held: boolean }>} */

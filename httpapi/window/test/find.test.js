@@ -19,7 +19,8 @@ test("one field finds everything that has a name", async () => {
     ["parcels", "Type", "ParcelSent", /#\/log\?type=ParcelSent$/],
     ["customer:1042", "Tag", "customer:1042", /tag=customer%3A1042$/],
     ["mailer", "Group", "mailer", /#\/work\/mailer$/],
-    ["42", "Event", "42", /event=42$/],
+    ["42", "Stream", "account-42", /#\/stream\/account-42$/],
+    ["43", "Event", "43", /event=43$/],
   ])) {
     await field.fill(typed);
     await first.getByText(name, { exact: true }).waitFor();
@@ -80,4 +81,19 @@ test("a search that is stopped and goes on at once finds each event once", async
   answer();
   await page.getByText("The whole log was searched, 1 event found.").waitFor();
   assert.equal(await page.getByRole("list", { name: "Events found" }).getByRole("link").count(), 1);
+});
+
+test("the list says when more fit, and leads to them", async () => {
+  const events = [1, 2, 3, 4, 5, 6, 7].map((n) => ({ stream: `account-9${n}`, type: "Opened", data: {} }));
+  await window.ask("/v1/append", { events });
+  await window.ask("/v1/projections/account/rows/account-97");
+  const page = await window.open();
+  await page.getByRole("combobox", { name: "Find anything" }).fill("account-9");
+  await page.getByRole("option", { name: "Row of account There are more" }).click();
+  await page.getByText("7 rows").waitFor();
+});
+
+test("cairn find leaves out the store's own streams, unless it is asked for them", async () => {
+  assert.equal(await window.cairn("find", "mailer"), "");
+  assert.match(await window.cairn("find", "mailer", "--prefix", "$"), /group-defined/);
 });

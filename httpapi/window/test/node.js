@@ -43,18 +43,28 @@ export async function begin(...flags) {
   const options = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking"];
   options.push("--disable-component-update", "--disable-sync");
   if (process.getuid?.() === 0) options.push("--no-sandbox"); // Chromium does not start as root otherwise
+  // Playwright switches off limits that people's browsers have, such as how often a page may change its address.
+  const limits = [
+    "ipc-flooding-protection",
+    "background-timer-throttling",
+    "backgrounding-occluded-windows",
+    "renderer-backgrounding",
+    "popup-blocking",
+  ];
   const executablePath = process.env["CHROMIUM"] ?? "/usr/bin/chromium";
   const browser = await chromium.launchPersistentContext(join(folder, "browser"), {
     executablePath,
     headless: true,
     args: options,
+    ignoreDefaultArgs: limits.map((limit) => `--disable-${limit}`),
   });
   await browser.addInitScript(() => {
     const counted = /** @type {any} */ (globalThis);
     counted.clicks = 0;
     addEventListener("pointerdown", () => counted.clicks++, { capture: true });
   });
-  const window = new Window(`http://${http}`, browser);
+  browser.setDefaultTimeout(120_000); // CI may be slow
+  const window = new Window(`http://${http}`, browser, folder);
   after(async () => {
     await browser.close();
     node.kill();
@@ -73,8 +83,9 @@ class Window {
   /** What the browser's console said. @type {string[]} */
   said = [];
 
-  /** @param {string} node @param {import("playwright-core").BrowserContext} browser */
-  constructor(node, browser) {
+  /** @param {string} node @param {import("playwright-core").BrowserContext} browser @param {string} folder */
+  constructor(node, browser, folder) {
+    this.folder = folder;
     this.node = node;
     this.browser = browser;
     this.token = "";
@@ -97,7 +108,7 @@ class Window {
   /** Opens the window at an address such as #/work. @param {string} [address] */
   async open(address = "") {
     const page = await this.browser.newPage();
-    page.setDefaultTimeout(120_000); // CI may be slow
+
     await page.goto(`${this.node}/ui/${address}`);
     return page;
   }
@@ -116,7 +127,7 @@ class Window {
 
   /** Starts a command that goes on until the test ends it. @param {...string} args */
   start(...args) {
-    const env = { ...process.env, CAIRN_NODE: this.node };
+    const env = { ...process.env, CAIRN_NODE: this.node, XDG_CACHE_HOME: this.folder };
     return spawn(program, args, { env, stdio: ["ignore", "pipe", "ignore"] });
   }
 

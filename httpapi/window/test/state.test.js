@@ -112,16 +112,17 @@ test("a history is a statement: who changed the balance, by how much, and what i
   await window.append("purse-42", "FundsDeposited", { amount: 6349.21, by: "salary" }, { meta: { service: "bank" } });
   await window.append("purse-42", "FundsWithdrawn", { amount: 77.49, order: 6221 }, { meta: { user: "alice" } });
   const last = await window.append("purse-42", "FundsWithdrawn", { amount: 21.7, order: 6401 });
+  await window.ask("/v1/projections/purse/rows/purse-42");
   const page = await window.open();
   await page.getByRole("combobox", { name: "Find anything" }).waitFor();
   await page.keyboard.press("/");
   await page.keyboard.type("purse-42\n");
-  await page.getByRole("link", { name: "purse-42 in purse" }).first().click();
+
   const history = page.getByRole("table", { name: "History" });
   await history.getByRole("row", { name: /FundsWithdrawn order 6401 −21.70 6,250.02/ }).waitFor();
   await history.getByRole("row", { name: /FundsWithdrawn order 6221 alice −77.49 6,271.72/ }).waitFor();
   await history.getByRole("row", { name: /FundsDeposited by salary bank \+6,349.21 6,349.21/ }).waitFor();
-  await window.needs(page, 1); // why is this balance wrong?
+  await window.needs(page, 0); // why is this balance wrong?
   await history.getByRole("link", { name: "FundsDeposited" }).click();
   await history
     .getByRole("row", { name: /FundsDeposited/ })
@@ -133,6 +134,9 @@ test("a history is a statement: who changed the balance, by how much, and what i
   const day = page.getByLabel("As of");
   await day.fill("2020-01-01");
   await page.getByText("There was nothing on that day yet.").waitFor();
+  await page.getByLabel("Time of that day").fill("18:00");
+  await page.getByText("There was nothing at that time yet.").waitFor();
+  await page.getByLabel("Time of that day").clear();
   await day.fill(new Date().toISOString().slice(0, 10));
   await page.waitForURL((url) => !url.hash.includes("at="));
   await page.getByRole("complementary").getByText(`Position ${last}.`).waitFor();
@@ -205,4 +209,24 @@ test("the rows of a projection are a table, in which a condition finds some", as
     await definition.elementHandle(),
   );
   assert.match(await definition.inputValue(), /^match: \{category: debt\}/m);
+});
+
+test("a table counts the rows of all pages, and a long history can be shown whole", async () => {
+  await window.ask("/v1/projections/seats", { match: { category: "seat" } }, "PUT");
+  for (const stream of [
+    (/** @type {number} */ i) => `seat-${i}`,
+    (/** @type {number} */ i) => `seat-${i + 510}`,
+    () => "seat-0",
+  ]) {
+    const events = Array.from({ length: 510 }, (_, i) => ({ stream: stream(i), type: "Taken", data: { price: 2 } }));
+    await window.ask("/v1/append", { events });
+  }
+  await window.ask("/v1/projections/seats/rows/seat-0");
+  const page = await window.open("#/projection/seats");
+  await page.locator("tfoot").getByText("Sum of all 1,020").waitFor();
+  await page.locator("tfoot").getByText("2040").waitFor();
+  await page.goto(`${window.node}/ui/#/stream/seat-0`);
+  await page.getByText("up to 10,000 at once").click();
+  await page.locator(".statement tbody tr").nth(510).waitFor();
+  assert.equal(await page.getByText("Earlier events").count(), 0);
 });

@@ -34,6 +34,7 @@ const views = [
   "#/work/mailer",
   `#/work?event=${position}`,
   "#/cluster",
+  "#/actions",
 ];
 
 test("the tab key leads from an event in the log to what is said about it, and back", async () => {

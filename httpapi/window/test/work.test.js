@@ -35,7 +35,7 @@ test("a person retries one parked event, drops another, and pauses the group", a
   await page.getByRole("button", { name: "Drop OrderPaid of order-2" }).click();
   assert.equal((await window.ask("/v1/groups/mailer")).parked, 1, "one press drops nothing");
   await page.getByRole("button", { name: "Drop it for good OrderPaid of order-2" }).click();
-  await page.getByText("Nothing.").waitFor();
+  await page.getByText("mailer: nothing.").waitFor();
   assert.equal((await window.ask("/v1/groups/mailer")).waiting, 1);
   await page.getByRole("button", { name: "Pause" }).click();
   await page.getByRole("button", { name: "Resume mailer" }).waitFor(); // where it needs attention
@@ -70,6 +70,8 @@ test("mail isn't sent: a click leads to the reason, and another one has all of i
     result: "done",
   }));
   await window.ask("/v1/groups/letters/settle", { worker: "w2", results: done });
+  await page.getByRole("main").getByText("All 2 are done.").waitFor();
+  await page.getByRole("status").getByText("Retry of letters: All 2 are done.").waitFor();
   await going.waitFor({ state: "detached" });
   const event = await window.open(`#/log?event=${done[0].position}`);
   await event.getByRole("listitem").filter({ hasText: "letters: done" }).getByText("w2").waitFor();
@@ -101,10 +103,10 @@ test("only events that were counted are dropped, and none that was parked since"
   await second("park");
   const page = await window.open("#/work");
   await page.getByRole("button", { name: /^Drop parcel/ }).waitFor();
-  await page.route("**/v1/attention?*", () => {}); // the page learns of no others
+  await page.getByRole("button", { name: /^Drop parcel/ }).click();
   await older("park");
   await newer("park");
-  await page.getByRole("button", { name: /^Drop parcel/ }).click();
+  await page.getByRole("row", { name: "parcel 0 0 4" }).waitFor(); // the question stays while the page learns of others
   await page.getByRole("button", { name: /^Drop 2 for good parcel/ }).click();
   await page.waitForFunction(async () => (await (await fetch("/v1/groups/parcel")).json()).parked < 4);
   const { parked } = await window.ask("/v1/groups/parcel/parked");
@@ -278,7 +280,8 @@ test("a process says what it waits for, and a conversation what was said", async
   await window.ask("/v1/append", { events });
   await more.waitFor();
   await page.getByRole("link", { name: "fulfil-71" }).click();
-  await page.getByText("fulfil-71 in fulfil waits for PaymentReceived or OrderCancelled").waitFor();
+  await page.getByText("Now it needs a person: nobody knows whether Booked has happened").waitFor();
+  await page.getByRole("row", { name: /^waiting.for .*PaymentReceived/ }).waitFor();
   const said = [
     { who: "user", text: "A train to Lisbon?" },
     { who: "assistant", tool: "find_train", text: '{"to":"Lisbon"}' },

@@ -1,0 +1,232 @@
+// One list of what people did, each with its outcome: for the whole cluster, or for one stream.
+import { changed, go, links, to } from "./address.js";
+import { ask, Problem, path } from "./api.js";
+import { deedsIn, kinds, ownEvents, refused } from "./deeds.js";
+import { h, show } from "./dom.js";
+import { afterwards, complaint, onSight } from "./later.js";
+import { every } from "./live.js";
+import { renew } from "./renew.js";
+import { mayAdminister, mayReadAll } from "./rights.js";
+import { at, exactly, list, number, when, zone } from "./words.js";
+
+/** @typedef {import("./deeds.js").Deed} Deed */
+
+const few = 5; // on the page of a stream
+const mostRefusals = 100;
+const turn = 5000; // milliseconds
+
+/** @type {import("./main.js").View} */
+export function actions({ root, place, signal, who, title }) {
+  title("Actions");
+  const [stream, kind] = [place.query.get("stream") ?? "", place.query.get("kind") ?? ""];
+  const select = h(
+    "select",
+    { "aria-label": "Kind", change: () => go(changed(place, { kind: select.value || null }), { passing: true }) },
+    h("option", { value: "" }, "All kinds"),
+    kinds.map((name) => h("option", { selected: name === kind }, name)),
+  );
+  const head = h(
+    "h1",
+    null,
+    "What people did",
+    stream && [" to ", h("a", { href: links.stream(stream) }, h("bdi", null, stream))],
+  );
+  show(
+    root,
+    h(
+      "section",
+      { class: "now wide" },
+      h("div", { class: "over" }, head, select),
+      actionList(who, signal, { stream, kind: select.value }),
+    ),
+  );
+}
+
+/** The deeds in the log that are known so far. */
+class Deeds {
+  /** @type {Map<string, Deed & { position: number }>} */
+  #all = new Map();
+  /** The log was read up to here; 0 = not yet. */
+  #until = 0;
+  /** It was read back to here; 0 = to its beginning. */
+  from = 0;
+
+  /** @param {string} stream "" = all @param {AbortSignal} signal */
+  constructor(stream, signal) {
+    this.stream = stream;
+    this.signal = signal;
+  }
+
+  get known() {
+    return [...this.#all.values()]
+      .filter(({ position }) => position >= this.from)
+      .sort((a, b) => b.position - a.position);
+  }
+
+  async newer() {
+    const { from, until } = await this.#read({ after: this.#until, before: 0 });
+    this.from = Math.max(this.from, from);
+    this.#until = until;
+  }
+
+  async earlier() {
+    this.from = (await this.#read({ after: 0, before: this.from })).from;
+  }
+
+  /** @param {{ after: number, before: number }} span */
+  async #read(span) {
+    const about = this.stream ? { name: this.stream, positions: await this.#positions() } : null;
+    const found = await ownEvents(span, about, this.signal);
+    for (const event of found.events)
+      for (const deed of deedsIn(event, about)) this.#all.set(deed.key, { ...deed, position: event.position });
+    return found;
+  }
+
+  /** Of the stream's events. @type {Set<number>} */
+  #own = new Set();
+  #version = 0;
+
+  /** Adds the positions of the stream's new events: at first those of its last 10,000. */
+  async #positions() {
+    const query = {
+      ...(this.#version > 0 ? { from: this.#version } : { order: "desc" }),
+      limit: 10_000,
+      preview: 1,
+      consistency: "local",
+    };
+    try {
+      for (const { position, version } of (
+        await ask(path`/v1/streams/${this.stream}/events`, { query, signal: this.signal })
+      ).events) {
+        this.#own.add(position);
+        this.#version = Math.max(this.#version, version);
+      }
+    } catch (error) {
+      if (!(error instanceof Problem && error.status === 404)) throw error;
+    }
+    return this.#own;
+  }
+}
+
+/**
+ * @param {import("./main.js").Identity} who
+ * @param {AbortSignal} signal
+ * @param {{ stream: string, kind?: string, few?: boolean }} which few: only the newest, and nothing if there is nothing to say
+ */
+export function actionList(who, signal, { stream, kind, few: isShort }) {
+  const deeds = new Deeds(stream, signal);
+  const body = h("tbody");
+  const names = [`Time, ${zone()}`, "What", "Outcome", "Who"];
+  const table = h(
+    "table",
+    { class: "lines timers deeds", hidden: true },
+    h(
+      "thead",
+      null,
+      h(
+        "tr",
+        null,
+        names.map((name) => h("th", { scope: "col" }, name)),
+      ),
+    ),
+    body,
+  );
+  const notes = h("div", { class: "note later" });
+  const earlier = h("button", { type: "button", class: "quiet more", hidden: true, click: goBack }, "Earlier");
+  const all = h("p", { hidden: true }, h("a", { href: to(["actions"], { stream }) }, "All that was done to it"));
+  const place = h(
+    "div",
+    { hidden: isShort },
+    isShort && h("h2", null, "What was done to it"),
+    table,
+    notes,
+    earlier,
+    all,
+  );
+  const maySeeRefusals = mayAdminister(who) || (who.read ?? []).length > 0;
+  /** @type {{ since?: string, refusals: import("./deeds.js").Refusal[], missing?: string[] }} */
+  let nodes = { refusals: [] };
+
+  every(turn, signal, () =>
+    drawAfter(async () => {
+      const query = { limit: mostRefusals, nodes: "all", stream };
+      [nodes] = await Promise.all([
+        maySeeRefusals ? ask("/v1/refusals", { query, signal }) : nodes,
+        mayAdminister(who) && deeds.newer(),
+      ]);
+    }),
+  );
+  return place;
+
+  function goBack() {
+    drawAfter(() => deeds.earlier()).catch(() => {}); // the list says why
+  }
+
+  /** @param {() => Promise<void>} read */
+  async function drawAfter(read) {
+    try {
+      await read();
+      draw();
+    } catch (error) {
+      if (!(error instanceof Problem)) throw error;
+      show(notes, complaint(error));
+      place.hidden = Boolean(isShort) && error.status === 403; // the page of the stream says that already
+      throw error;
+    }
+  }
+
+  function draw() {
+    const found = [...deeds.known, ...nodes.refusals.map(refused)]
+      .filter((deed) => !kind || deed.kind === kind)
+      .sort((a, b) => Date.parse(b.time) - Date.parse(a.time));
+    renew(
+      body,
+      isShort ? found.slice(0, few) : found,
+      ({ key }) => key,
+      (deed) => deedRow(deed, signal),
+    );
+    const { since, refusals, missing = [] } = nodes;
+    const isWhole = deeds.from === 0 && missing.length === 0;
+    const texts = [
+      found.length === 0 && (isWhole ? "Nothing is known." : "Nothing was found in what could be read so far."),
+      deeds.from > 0 && `The log was searched back to position ${number(deeds.from)}.`,
+      missing.length > 0 && `${list(missing)} didn't answer, so appends that were refused there are missing.`,
+      since &&
+        (!isShort || refusals.length > 0) &&
+        `Nodes forget refused appends when they restart. The last start was at ${at(since)}.`,
+      refusals.length === mostRefusals && `These are the newest ${mostRefusals} refused appends.`,
+      !mayAdminister(who) &&
+        !isShort &&
+        `Your token sees only refused appends${mayReadAll(who) ? "" : " to streams that it may read"}. An administrator sees the rest.`,
+    ];
+    show(notes, h("p", null, texts.filter(Boolean).join(" ")));
+    table.hidden = found.length === 0;
+    if (deeds.from === 0 && document.activeElement === earlier)
+      document.querySelector("main")?.focus({ preventScroll: true });
+    earlier.hidden = Boolean(isShort) || deeds.from === 0;
+    all.hidden = !isShort || (found.length <= few && deeds.from === 0);
+    place.hidden = Boolean(isShort) && found.length === 0 && isWhole;
+  }
+}
+
+/** The outcome is asked for until it is final. One that takes many requests waits until its line comes into sight. @param {Deed} deed @param {AbortSignal} signal */
+function deedRow({ time, kind, what, outcome, who }, signal) {
+  const result = h("span", null, "…");
+  async function follow() {
+    const end = new AbortController();
+    every(turn, AbortSignal.any([signal, end.signal]), async () => {
+      const { text, isOpen } = await outcome(signal);
+      show(result, text);
+      if (!isOpen || !result.isConnected) end.abort();
+    });
+    return result;
+  }
+  return h(
+    "tr",
+    null,
+    h("td", null, h("time", { datetime: time, title: exactly(time) }, when(time))),
+    h("th", { scope: "row" }, what()),
+    h("td", null, ["Retries", "Drops", "Erasures"].includes(kind) ? onSight(result, follow) : afterwards(follow())),
+    h("td", { "data-name": "who:" }, who ? h("bdi", null, who) : h("span", { class: "note" }, "not recorded")),
+  );
+}

@@ -1,0 +1,77 @@
+// The conversation in a stream, as far as it had come at one event. What its case did in other streams stands in between.
+import { links } from "./address.js";
+import { h, show } from "./dom.js";
+import { summary } from "./eventlist.js";
+import { readable } from "./related.js";
+import { saidIn, transcript, withMeta } from "./said.js";
+
+/** @typedef {import("./feed.js").Event} Event */
+
+const cases = 10; // the newest ones, whose events in other streams are looked for
+
+export class Talk {
+  /** In the order of the log. @type {Event[]} */
+  #events = [];
+  /** Those whose meta had to be asked for. @type {Map<number, Event>} */
+  #whole = new Map();
+  #isPart = false;
+
+  /** @param {string} stream @param {import("./main.js").Identity} who @param {AbortSignal} signal */
+  constructor(stream, who, signal) {
+    this.stream = stream;
+    this.who = who;
+    this.signal = signal;
+    this.element = h("div", {
+      class: "talk",
+      role: "region",
+      "aria-label": "What was said",
+      tabindex: 0,
+      hidden: true,
+    });
+  }
+
+  /** @param {import("./steps.js").Steps} found the steps of the stream */
+  async read({ steps, earlier }) {
+    const all = await Promise.all(steps.flatMap(({ event }) => (event ? [this.#withMeta(event)] : [])));
+    const said = all.filter((event) => saidIn(event).length > 0);
+    // An agent's append gets the correlation id of its cause, or else the id of its cause.
+    const ids = [...new Set(said.map((event) => event.correlation_id ?? event.id))].slice(-cases);
+    const query = { after: said[0]?.position, system: "false", limit: 200, preview: 400 };
+    const pages = await Promise.all(ids.map((id) => readable({ ...query, correlation_id: id }, this.who, this.signal)));
+    const elsewhere = pages.flatMap((page) => page.events).filter((event) => event.stream !== this.stream);
+    this.#events = [...said, ...elsewhere].sort((a, b) => a.position - b.position);
+    this.#isPart = earlier;
+  }
+
+  /** @param {Event} event */
+  async #withMeta(event) {
+    if (event.meta_size === undefined) return event;
+    const whole = this.#whole.get(event.position) ?? (await withMeta(event, this.signal));
+    this.#whole.set(event.position, whole);
+    return whole;
+  }
+
+  /** Shows what was said and done up to a position. @param {number} position */
+  until(position) {
+    const events = this.#events.filter((event) => event.position <= position);
+    this.element.hidden = events.length === 0;
+    show(
+      this.element,
+      this.#isPart && h("p", { class: "note" }, "It began earlier."),
+      events.map((event) => (event.stream === this.stream ? transcript(saidIn(event)) : deed(event))),
+    );
+    this.element.scrollTop = this.element.scrollHeight;
+  }
+}
+
+/** An event of the same case in another stream. @param {Event} event */
+const deed = (event) =>
+  h(
+    "p",
+    { class: "deed" },
+    h("a", { href: links.event(event.position) }, h("bdi", null, event.type)),
+    " in ",
+    h("a", { href: links.stream(event.stream), class: "mono" }, h("bdi", null, event.stream)),
+    " ",
+    summary(event),
+  );
