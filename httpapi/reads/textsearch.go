@@ -20,7 +20,7 @@ const (
 	minText    = 2 // characters: one would be in nearly every event
 )
 
-// textSearch finds a text in the data and meta of events.  It looks at values as they are read,
+// textSearch finds a text in the data and meta of events. It looks at values as they are read,
 // not at escapes or names of members. Large and small letters are the same.
 type textSearch struct {
 	text        []byte // in small letters

@@ -59,7 +59,8 @@ test("a filter may have several types and tags", async () => {
   await filter.fill("tag:customer:1 tag:order:1");
   await filter.press("Enter");
   await events.nth(1).waitFor({ state: "detached" });
-  assert.match(await events.first().innerText(), /OrderPlaced/);
+  assert.match((await events.first().textContent()) ?? "", /OrderPlaced/); // a row has no innerText until it is painted
+  assert.equal(await events.count(), 1);
 });
 
 test("a group whose events nobody takes needs attention", async () => {
