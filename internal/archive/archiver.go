@@ -67,6 +67,7 @@ type Archiver struct {
 	last       uint64          // last position in the store
 	head       []byte          // the signed tree head in the store; nil = this node has stored none
 	loan       *loan           // what the store says of old segments that it lacks; nil = this node has not looked
+	repaid     bool            // this node has deleted that note, because the store has all old segments
 	noDelete   bool            // the store allows no deletion
 	unanswered time.Time       // when an upload last got no answer, so that it may still arrive
 	sums       map[File]string // MD5 of the contents of files, while an erasure is under way
@@ -270,7 +271,7 @@ func (a *Archiver) read(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.log, a.head, a.loan = log, nil, nil
+	a.log, a.head, a.loan, a.repaid = log, nil, nil, false
 	return nil
 }
 

@@ -85,8 +85,8 @@ func (a *Archiver) StoreOld(ctx context.Context, deadline time.Time) (Backlog, e
 		}
 		sent = sent || a.stored[finishedPart(s)] != before
 	}
-	if a.loan != nil {
-		a.loan = nil
+	if !a.repaid { // also if another node has written it
+		a.loan, a.repaid = nil, true
 		a.discard(ctx, loanFile)
 	}
 	return Backlog{true, true}, nil
@@ -117,6 +117,7 @@ func (a *Archiver) borrow(ctx context.Context, old []snapshot.Segment) error {
 			best = loan{ancestor.Log, old[n-1].Last, rewritten}
 		}
 	}
+	a.repaid = false
 	b, err := json.Marshal(best)
 	if err == nil {
 		err = a.send(ctx, loanFile, bytes.NewReader(b), false)

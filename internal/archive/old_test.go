@@ -77,8 +77,15 @@ func TestArchiver_NewEventsFirst(t *testing.T) {
 			if last := archivetest.ReadDir(t, store, restoredID, own); last != own.Last() {
 				t.Errorf("without the earlier log the archive ends at %d, want %d", last, own.Last())
 			}
-			if _, err := store.Get(t.Context(), restoredID+"/borrowed", 0, 100); err == nil {
-				t.Error("it still borrows segments")
+			for _, who := range []string{"this node", "the next one, if this one ends just before"} {
+				if _, err := store.Get(t.Context(), restoredID+"/borrowed", 0, 100); err == nil {
+					t.Errorf("%s: it still borrows segments", who)
+				}
+				must(t, store.Put(t.Context(), restoredID+"/borrowed", strings.NewReader("{}"), false))
+				a = newArchiver(own, store)
+				upload(t, a)
+				_, err := a.StoreOld(t.Context(), time.Time{})
+				must(t, err)
 			}
 			if _, err := newArchiver(own, store).StoreOld(t.Context(), time.Time{}); !errors.Is(err, archive.ErrNotRead) {
 				t.Errorf("before an upload: %v", err)

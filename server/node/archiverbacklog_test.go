@@ -146,6 +146,19 @@ func TestArchive_State(t *testing.T) {
 			t.Errorf("want %q, got %+v", says, made)
 		}
 	}
+
+	// A payload from before the state is gone, and no event says why. That is noticed, though the event is not folded.
+	path := filepath.Join(dir, s.Log, "log", eventlog.SegmentName(1))
+	b, err := readUnpacked(path)
+	if err == nil {
+		_, err = eventlog.WipeCopy(path, b, true, func(position uint64, _ []byte) bool { return position == 15 })
+	}
+	if err = errors.Join(err, os.WriteFile(path, b, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if _, made := restoreChecked(t, dir, backup.RestoreOptions{}); made.State != 0 || made.Lost != 1 {
+		t.Errorf("without a payload: %+v", made)
+	}
 }
 
 // Erased and deleted data leave the archive's state, and a new one follows. If an older one comes back, nobody gets its rows.
@@ -215,9 +228,13 @@ func TestArchive_AfterRestore(t *testing.T) {
 			w := newWhole(t, "r1", func(o *Options) { o.Dir, o.Stores = data, nil })
 			w.name("Newcomer", "customer:1", 1)
 			a := &archive.Archiver{Log: w.Machine(), Store: archive.NewFolder(nil, dir), Logger: slog.New(slog.DiscardHandler)}
-			segments := func() int {
-				files, _ := os.ReadDir(filepath.Join(dir, first.Log, "log")) // there may be no directory
-				return len(files)
+			segments := func() (n int) { // old ones in the new log's directory
+				for _, s := range w.Machine().DurableSegments() {
+					if _, err := os.Stat(filepath.Join(dir, first.Log, "log", s.Name)); err == nil && s.Last <= first.Position {
+						n++
+					}
+				}
+				return n
 			}
 			last, err := a.Upload(t.Context())
 			if err != nil || last <= first.Position+1 || segments() > 0 {
@@ -234,11 +251,15 @@ func TestArchive_AfterRestore(t *testing.T) {
 			archiving(dir)(&w.options)
 			w.start()
 			eventually.True(t, "all old segments", func() bool {
-				return w.log.count("the archive has all segments from before the restore or recovery") > 0
+				_, err := os.Stat(filepath.Join(dir, first.Log, "borrowed"))
+				return errors.Is(err, fs.ErrNotExist)
 			})
 			w.awaitState(dir)
 			w.stop()
-			if _, made := restoreChecked(t, filepath.Join(dir, first.Log), backup.RestoreOptions{}); made.Position < last || made.State == 0 {
+			if err := os.RemoveAll(filepath.Join(dir, s.Log)); err != nil {
+				t.Fatal(err)
+			}
+			if _, made := restoreChecked(t, dir, backup.RestoreOptions{}); made.Position < last || made.State == 0 {
 				t.Errorf("restored %+v, want position %d and a state", made, last)
 			}
 		})
