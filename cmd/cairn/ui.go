@@ -23,7 +23,7 @@ func (a *app) newUI() *cobra.Command {
 	var noBrowser bool
 	cmd := &cobra.Command{
 		Use:   "ui",
-		Short: "Open the window, a page about the cluster, in a browser",
+		Short: "Open the web UI of the cluster in a browser",
 		Long: `Open the page that each node has at /ui/. The browser needs no token, CA certificate or Unix
 socket: it talks to this command, which passes its requests on with yours, until Ctrl-C.
 
