@@ -27,6 +27,8 @@ const (
 	copyTries = 10
 	// copyBytes is how much of a file is asked for at once.
 	copyBytes = 8 << 20
+	// maxFilesAtOnce limits filesAtOnce on machines with many processors.
+	maxFilesAtOnce = 12
 )
 
 // InterruptedError says that a restore has ended early, and that the next one goes on with the files that it has copied.
@@ -35,8 +37,16 @@ type InterruptedError struct{ Cause error }
 func (e *InterruptedError) Error() string { return e.Cause.Error() }
 func (e *InterruptedError) Unwrap() error { return e.Cause }
 
+// interrupted makes an error of reading the backup an *InterruptedError, unless the next try would end in the same way.
+func interrupted(err error) error {
+	if err == nil || mustCopyEvents(err) || isAny(err, eventlog.ErrFormat, syscall.ENOSPC) {
+		return err
+	}
+	return &InterruptedError{err}
+}
+
 // filesAtOnce is how many files are fetched and verified at a time.
-func filesAtOnce() int { return min(max(4, runtime.GOMAXPROCS(0)), 12) }
+func filesAtOnce() int { return min(max(4, runtime.GOMAXPROCS(0)), maxFilesAtOnce) }
 
 // each calls do for all files, several at a time, until one call fails.
 func each[T any](ctx context.Context, files []T, do func(T) error) error {
@@ -115,11 +125,8 @@ func (r *restore) fetchSegments(ctx context.Context, segments []Segment, dir str
 		r.Progress("copy", done, r.last)
 		return err
 	})
-	if err != nil && !mustCopyEvents(err) && !isAny(err, eventlog.ErrFormat, syscall.ENOSPC) {
-		return &InterruptedError{err}
-	}
 	if err != nil {
-		return err
+		return interrupted(err)
 	}
 	return snapshot.SyncDir(r.FS, dir)
 }

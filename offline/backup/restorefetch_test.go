@@ -31,8 +31,11 @@ func newestBackup(t *testing.T, fs vfs.FS, n *source) (*Manifest, []record) {
 // A restore that was interrupted goes on with the files that it has. Those that are damaged, or of another backup, are fetched again.
 func TestRestore_GoesOn(t *testing.T) {
 	mem, n := vfs.NewCrashableMem(), newSourceAt(t, testLogID, event.ClusterVersionNewest)
-	n.fill(t, 1, 60)
+	n.fill(t, 1, 120)
 	m, records := newestBackup(t, mem, n)
+	if len(m.Segments) < maxFilesAtOnce+2 { // the last one begins only when two others are done
+		t.Fatalf("%d segments are too few", len(m.Segments))
+	}
 	var mu sync.Mutex
 	opened, broken := map[string]bool{}, m.Segments[len(m.Segments)-1].Name
 	watched := func(fs vfs.FS) vfs.FS {
@@ -58,6 +61,10 @@ func TestRestore_GoesOn(t *testing.T) {
 	must(t, err)
 	if len(kept) < 2 {
 		t.Fatalf("it has kept %q", kept)
+	}
+	_, err = restoreTo(mem, testData, RestoreOptions{FromFS: watched(mem), Position: m.Position - 1})
+	if left, _ := mem.List(copied); !errors.As(err, new(*InterruptedError)) || len(left) != len(kept) {
+		t.Fatalf("a read failed in the search for the last event: %v; %d of %d files are left", err, len(left), len(kept))
 	}
 	broken = ""
 

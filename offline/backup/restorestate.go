@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"sync"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -16,13 +18,15 @@ import (
 )
 
 // findState looks for a state in the archive that is not newer than the restored events.
-func (r *restore) findState() {
+func (r *restore) findState() error {
 	from, archived := r.FromFS.(*archive.Dir)
 	if !archived {
-		return
+		return nil
 	}
 	s, err := from.State()
 	switch {
+	case err != nil && !stateUnusable(err):
+		return r.stateInterrupted(err)
 	case err != nil:
 		r.stateUnused = err.Error()
 	case s == nil:
@@ -33,6 +37,17 @@ func (r *restore) findState() {
 	default:
 		r.state = s
 	}
+	return nil
+}
+
+// stateUnusable reports whether an error of fetching the state would come again. Otherwise another try is faster than computing it.
+func stateUnusable(err error) bool {
+	return errors.As(err, new(*snapshot.CorruptError)) || isAny(err, archive.ErrState, os.ErrNotExist, os.ErrPermission, syscall.ENOSPC)
+}
+
+func (r *restore) stateInterrupted(err error) error {
+	return &InterruptedError{fmt.Errorf("fetch the archive's state: %w; if this repeats, move %s away: then the restore computes the state",
+		err, r.FromFS.PathJoin(r.From, "state"))}
 }
 
 // makeState builds the state of the restored events, whose last frame has an index, and returns the index of its savepoint. It begins with
@@ -51,7 +66,7 @@ func (r *restore) makeState(ctx context.Context, images *snapshot.Images, index 
 		if err == nil {
 			folded, err = fold(later)
 		}
-		if err == nil || ctx.Err() != nil {
+		if err == nil || ctx.Err() != nil || errors.As(err, new(*InterruptedError)) {
 			return later, folded, err
 		}
 		r.state, r.stateUnused = nil, fmt.Sprintf("%v: %v", archive.ErrState, err)
@@ -89,6 +104,9 @@ func (r *restore) fetchState(ctx context.Context, images *snapshot.Images) error
 		r.Progress("copy the state", uint64(float64(done)/float64(max(total, 1))*float64(s.Position)), s.Position)
 		return err
 	})
+	if err != nil && !stateUnusable(err) {
+		return r.stateInterrupted(err)
+	}
 	if err == nil {
 		err = snapshot.SyncDir(r.FS, images.StateDir())
 	}
