@@ -25,7 +25,7 @@ type Earlier struct {
 	Err          error // why erased payloads are still there; nil = none is
 }
 
-// ErrInUse means that another cluster goes on with a log, so its archive is not changed.
+// ErrInUse means that another cluster goes on with a log, so the events in its archive are not changed.
 var ErrInUse = errors.New("another cluster goes on with that log: erase there, too, or delete the directory if nobody needs it")
 
 // EraseEarlier removes payloads from the archives beside this one that have the same events. positions are
@@ -49,7 +49,7 @@ func (a *Archiver) EraseEarlier(ctx context.Context, positions []uint64, through
 			continue
 		}
 		e := Earlier{Place: a.Store.String(other.dir), Log: other.Log, Common: ancestors[i].Position}
-		e.Last, e.Err = a.eraseOther(ctx, other, positions, through, restoredAt)
+		e.Last, e.Err = a.eraseOther(ctx, other, e.Common, positions, through, restoredAt)
 		if other.Log == own {
 			e.Common, err = a.common(ctx, other.dir, e.Last)
 			e.Err = errors.Join(e.Err, err)
@@ -60,7 +60,8 @@ func (a *Archiver) EraseEarlier(ctx context.Context, positions []uint64, through
 }
 
 // eraseOther removes payloads from another archive, unless that was done before. It returns the last position there.
-func (a *Archiver) eraseOther(ctx context.Context, other archived, positions []uint64, through uint64, restoredAt time.Time) (last uint64, err error) {
+// Events after the position shared are not those of this log.
+func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64, positions []uint64, through uint64, restoredAt time.Time) (last uint64, err error) {
 	own := a.Log.LogID()
 	has, err := list(ctx, a.Store, other.dir)
 	if err != nil || other.Erased[own] >= through {
@@ -72,13 +73,17 @@ func (a *Archiver) eraseOther(ctx context.Context, other archived, positions []u
 	}
 	inUse := other.Log == own || end.Time.After(restoredAt)
 	e := &erasure{a.Store, other.dir, setOf(positions), map[string]part{}, allRows}
-	if inUse { // its own cluster removes the rows when it erases the same events, and wipe says if it has not
+	if inUse { // its state stays as long as its segments have the payloads, which wipe reports
 		e.through = 0
 	}
 	for _, p := range slices.Concat(has.finished, has.damaged) { // damaged files may have payloads, too
 		e.finished[p.name()] = p
 	}
 	err = e.replace(ctx, func(f File, p part) error { return a.wipe(ctx, f, p, positions, inUse) })
+	if err == nil && inUse && len(positions) > 0 && positions[0] <= shared {
+		// If that cluster has deleted the events, their rows may stay for long after the payloads. It stores its state again.
+		err = dropRows(ctx, a.Store, other.dir, allRows)
+	}
 	if err != nil || inUse {
 		return has.last, err
 	}

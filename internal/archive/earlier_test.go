@@ -73,3 +73,27 @@ func TestArchiver_EraseEarlier(t *testing.T) {
 		})
 	}
 }
+
+// A log that goes on may have rows of payloads that its segments have lost. They go before an erasure counts as done there.
+func TestArchiver_EraseEarlierRowsInUse(t *testing.T) {
+	store, old, own := newRemote(t), archivetest.New(t), archivetest.New(t)
+	own.ID, own.Continues = restoredID, []event.Ancestor{{Log: old.LogID(), Position: 80}}
+	for _, n := range []*archivetest.Log{old, own} {
+		n.Add(100, 1, "a")
+		n.Hide(func(p uint64) bool { return p == 5 })
+		must(t, errors.Join(n.Sync(n.Last()), n.Wipe([]uint64{5})))
+	}
+	other, a := newArchiver(old, store), newArchiver(own, store)
+	upload(t, other)
+	storeState(t, other, 0, "index", "row")
+	for _, c := range []struct {
+		erased uint64
+		want   []string
+	}{{101, []string{"index", "row"}}, {6, []string{"index", "row"}}, {5, []string{"index"}}} {
+		found, err := a.EraseEarlier(t.Context(), []uint64{c.erased}, 200, time.Time{})
+		must(t, err)
+		if got := stateTexts(t, store); len(found) != 1 || (found[0].Err != nil) != (c.erased == 6) || !slices.Equal(got, c.want) {
+			t.Errorf("position %d: got %+v and %q, want %q", c.erased, found, got, c.want)
+		}
+	}
+}
