@@ -127,7 +127,12 @@ func (a *Archiver) Upload(ctx context.Context) (position uint64, err error) {
 	if n := len(segments); n > 0 {
 		sealed = segments[n-1].Last
 	}
-	_, segments = a.splitOld(segments)
+	old, segments := a.splitOld(segments)
+	if a.last == 0 { // readers choose this log as soon as it has an event
+		if err := a.borrow(ctx, old); err != nil { // new events don't wait for it; StoreOld tries again, and reports the error
+			a.Logger.Debug("old segments are not borrowed yet", "error", err)
+		}
+	}
 	for _, s := range segments {
 		if err := a.put(ctx, finishedPart(s)); err != nil {
 			return 0, err

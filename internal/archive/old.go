@@ -52,7 +52,7 @@ func (a *Archiver) splitOld(segments []snapshot.Segment) (old, own []snapshot.Se
 }
 
 // StoreOld stores old segments that the store lacks, first those that no other directory has. It stores at least one, and begins
-// no other after a deadline. Upload must have succeeded before: otherwise the error is ErrNotRead.
+// no other after a deadline. Upload must have succeeded before: otherwise the error is ErrNotRead. The Backlog is valid after an error, too.
 func (a *Archiver) StoreOld(ctx context.Context, deadline time.Time) (Backlog, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -64,24 +64,22 @@ func (a *Archiver) StoreOld(ctx context.Context, deadline time.Time) (Backlog, e
 	if err != nil || len(old) == 0 {
 		return Backlog{err == nil, err == nil}, err
 	}
-	lacks := func(s snapshot.Segment) bool { return a.stored[finishedPart(s)] == 0 }
-	if a.loan == nil && slices.ContainsFunc(old, lacks) {
-		if err := a.borrow(ctx, old); err != nil {
-			return Backlog{}, err
-		}
+	if err := a.borrow(ctx, old); err != nil {
+		return Backlog{}, err
 	}
 	lent := 0
 	for a.loan != nil && lent < len(old) && old[lent].Last <= a.loan.Through {
 		lent++
 	}
+	unfinished := func() Backlog { return Backlog{Restorable: !slices.ContainsFunc(old[lent:], a.lacks)} }
 	sent := false
 	for _, s := range slices.Concat(old[lent:], old[:lent]) {
 		if sent && time.Now().After(deadline) {
-			return Backlog{Restorable: !slices.ContainsFunc(old[lent:], lacks)}, nil
+			return unfinished(), nil
 		}
 		before := a.stored[finishedPart(s)]
 		if err := a.put(ctx, finishedPart(s)); err != nil {
-			return Backlog{}, err
+			return unfinished(), err
 		}
 		sent = sent || a.stored[finishedPart(s)] != before
 	}
@@ -94,8 +92,13 @@ func (a *Archiver) StoreOld(ctx context.Context, deadline time.Time) (Backlog, e
 
 func finishedPart(s snapshot.Segment) part { return part{s.Base, s.Last, true} }
 
-// borrow finds the directory that has most of the old segments, and notes it for readers.
+func (a *Archiver) lacks(s snapshot.Segment) bool { return a.stored[finishedPart(s)] == 0 }
+
+// borrow finds the directory that has most of the old segments, and notes it for readers, unless that is done or none is missing.
 func (a *Archiver) borrow(ctx context.Context, old []snapshot.Segment) error {
+	if a.loan != nil || !slices.ContainsFunc(old, a.lacks) {
+		return nil
+	}
 	var best loan
 	for _, ancestor := range slices.Backward(a.Log.Ancestors()) {
 		has, err := list(ctx, a.Store, ancestor.Log)

@@ -58,6 +58,9 @@ func TestArchiver_NewEventsFirst(t *testing.T) {
 				}) {
 					t.Fatalf("round %d: the upload of a new event stored %q", round, stored)
 				}
+				if c.borrows && archivetest.ReadDir(t, store, restoredID, own) != own.Last() {
+					t.Fatalf("round %d: the archive can't be read right after the upload", round)
+				}
 				backlog, err := a.StoreOld(t.Context(), time.Time{})
 				must(t, err)
 				store.puts()

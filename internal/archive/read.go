@@ -91,6 +91,8 @@ type Dir struct {
 	// Mixed says that some segments are those of an earlier log. They have the same events, but only the events fit together, not the files.
 	Mixed bool
 
+	Ancestors []event.Ancestor // the logs that it continues, if the archive notes them
+
 	Joined string                 // path of the segment that is put together; "" = there is none
 	Damage *eventlog.CorruptError // of the first damaged file in it; nil = they are intact
 }
@@ -151,6 +153,7 @@ func open(ctx context.Context, store Store, dir string) (*Dir, error) {
 		d.Add(HeadFile, head)
 	}
 	d.Log, d.Sealed, d.Last, d.Mixed = mark.Log, has.sealed, has.last, has.rewritten
+	d.Ancestors = mark.Ancestors
 	for _, p := range has.finished {
 		d.Finished = append(d.Finished, p.first)
 		d.files[d.PathJoin(d.path, p.name())] = dirFile{File: has.files[p.name()], finished: true}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"cairn/internal/archive"
 	eventlog "cairn/log"
 )
 
@@ -48,10 +49,14 @@ func (r *restore) findEnd(ctx context.Context) error {
 
 // damageBefore returns the error for damage before the requested end.
 func (r *restore) damageBefore(err error) error {
-	switch {
-	case errors.Is(err, eventlog.ErrFormat):
+	if errors.Is(err, eventlog.ErrFormat) {
 		return err
-	case r.last == 0:
+	}
+	if from, archived := r.FromFS.(*archive.Dir); archived && len(from.Ancestors) > 0 { // its old segments may not have arrived
+		earlier := from.Ancestors[len(from.Ancestors)-1]
+		err = fmt.Errorf("%w; up to position %d the events are also in log %s: if that has an archive, you can restore its directory instead", err, earlier.Position, earlier.Log)
+	}
+	if r.last == 0 {
 		return fmt.Errorf("the backup is damaged: %w", err)
 	}
 	return fmt.Errorf("the backup is damaged: %w; it can be restored up to position %d, with --at-position %d", err, r.last, r.last)

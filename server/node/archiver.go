@@ -78,7 +78,7 @@ type archiver struct {
 	storedKnown bool            // stored is up to date
 	sending     *stateUpload    // nil = no state is being stored
 
-	storing, storingState, erasing, erasingEarlier, removing retries
+	storing, storingOld, storingState, erasing, erasingEarlier, removing retries
 	*loop
 }
 
@@ -207,7 +207,10 @@ func (a *archiver) step(ctx context.Context) {
 		a.archive.Forget()
 		a.through, a.headed, a.own.Active = 0, 0, false
 		a.removed, a.nextSweep = 0, time.Time{}
-		a.backlog, a.storedKnown = archive.Backlog{}, false
+		if a.storingOld.failures >= archiveTries { // after a pause, a probe ends the failure
+			a.storing, a.own.Reached = a.storingOld, false
+		}
+		a.backlog, a.storedKnown, a.storingOld = archive.Backlog{}, false, retries{}
 		a.dropState()
 		a.publish()
 	}
@@ -245,11 +248,9 @@ func (a *archiver) update(ctx context.Context, members *cluster.Node) error {
 			return nil
 		}
 		if at.Before(a.uploaded.Add(a.every)) {
-			err := a.storeOld(ctx)
-			if err == nil {
-				a.storeState(ctx, behind == nil)
-			}
-			return err
+			a.storeOld(ctx)
+			a.storeState(ctx, behind == nil)
+			return nil
 		}
 		a.uploaded = at
 		through, err := a.archive.Upload(ctx)
@@ -259,9 +260,7 @@ func (a *archiver) update(ctx context.Context, members *cluster.Node) error {
 		a.through, a.saved, a.backlog.Done = through, saved, false
 		a.reached()
 	}
-	if err := a.storeOld(ctx); err != nil {
-		return err
-	}
+	a.storeOld(ctx)
 	if a.through > a.headed && time.Now().After(a.nextHead) {
 		if err := a.storeHead(ctx); err != nil {
 			return err
@@ -294,12 +293,13 @@ func (a *archiver) storeHead(ctx context.Context) error {
 	return err
 }
 
-// reached notes that the store can be used.
+// reached notes that the store can be used. A failure stays as long as old segments can't be stored.
 func (a *archiver) reached() {
-	if a.own.Failure != "" {
+	if a.own.Failure != "" && a.storingOld.failures < archiveTries {
+		a.own.Failure = ""
 		a.logger.Info("the archive can be reached again", "place", a.archive.Place())
 	}
-	a.own.Reached, a.own.Failure, a.own.Notice = true, "", a.archive.Notice()
+	a.own.Reached, a.own.Notice = true, a.archive.Notice()
 	a.storing = retries{}
 	a.publish()
 }
@@ -313,10 +313,16 @@ func (a *archiver) failed(ctx context.Context, err error) {
 	a.storing.failed()
 	a.uploaded, a.nextCheck, a.headed = time.Time{}, time.Time{}, 0 // another disk may be there afterwards
 	if a.storing.failures >= archiveTries || errors.Is(err, archive.ErrHistory) {
-		if a.own.Failure == "" {
-			a.logger.Warn("the archive can't be kept up to date; this is tried again", "place", a.archive.Place(), "error", err)
-		}
-		a.own.Reached, a.own.Failure = false, err.Error()
+		a.own.Reached = false
+		a.report(err)
 	}
 	a.publish()
+}
+
+// report notes a failure that lasts, and warns when it begins.
+func (a *archiver) report(err error) {
+	if a.own.Failure == "" {
+		a.logger.Warn("the archive can't be kept up to date; this is tried again", "place", a.archive.Place(), "error", err)
+	}
+	a.own.Failure = err.Error()
 }

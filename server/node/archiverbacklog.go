@@ -33,26 +33,38 @@ func (a *archiver) deadline() time.Time {
 }
 
 // storeOld stores some old segments. As soon as they can be restored from elsewhere, the state comes first.
-func (a *archiver) storeOld(ctx context.Context) error {
-	if a.backlog.Done || a.backlog.Restorable && a.sending != nil || a.through == 0 || !a.storing.due() {
-		return nil
+// Its failures are counted apart, because uploads of new events may succeed between them.
+func (a *archiver) storeOld(ctx context.Context) {
+	if a.backlog.Done || a.backlog.Restorable && a.sending != nil || a.through == 0 || !a.storing.due() || !a.storingOld.due() {
+		return
 	}
 	backlog, err := a.archive.StoreOld(ctx, a.deadline())
 	if errors.Is(err, archive.ErrNotRead) {
 		a.through = 0 // the next upload reads it
-		return nil
+		return
 	}
-	if err != nil {
-		return err
+	if ctx.Err() != nil {
+		return
 	}
 	if backlog.Done && a.unfinished {
 		a.logger.Info("the archive has all segments from before the restore or recovery", "place", a.archive.Place())
 	}
+	if !backlog.Restorable {
+		if a.backlog.Restorable && err == nil { // the directory of the earlier log has lost them
+			a.logger.Warn("files of the archive are missing or damaged, and are stored again", "place", a.archive.Place())
+		}
+		a.own.Moment, a.own.Position = 0, 0
+	}
 	a.backlog, a.unfinished = backlog, !backlog.Done
-	if a.storing.failures > 0 {
+	if err != nil {
+		if a.storingOld.failed(); a.storingOld.failures >= archiveTries {
+			a.report(err)
+		}
+	} else if a.storing.failures > 0 || a.storingOld.failures > 0 {
+		a.storingOld = retries{}
 		a.reached()
 	}
-	return nil
+	a.publish()
 }
 
 // stateUpload is a state that is being stored.

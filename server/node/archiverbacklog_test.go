@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/fsm/index"
 	"cairn/internal/archive"
@@ -147,6 +148,25 @@ func TestArchive_State(t *testing.T) {
 		}
 	}
 
+	// A read that fails interrupts the restore. Here it fails because a table has become a directory since the archive was opened.
+	harmed := t.TempDir()
+	o := backup.RestoreOptions{FS: vfs.Default, Data: filepath.Join(t.TempDir(), "data"), Raft: "127.0.0.1:7071", Now: time.Now}
+	o.Announce = func(backup.Plan) {
+		if err := tables(func(path string) error { return errors.Join(os.Remove(path), os.Mkdir(path, 0o700)) })(filepath.Join(harmed, s.Log, "state")); err != nil {
+			t.Error(err)
+		}
+	}
+	failure := os.CopyFS(harmed, os.DirFS(dir))
+	if failure == nil {
+		o.FromFS, o.From, failure = backup.Open(t.Context(), harmed)
+	}
+	if failure == nil {
+		_, failure = backup.Restore(t.Context(), o)
+	}
+	if !errors.As(failure, new(*backup.InterruptedError)) {
+		t.Errorf("after a failed read: %v", failure)
+	}
+
 	// A payload from before the state is gone, and no event says why. That is noticed, though the event is not folded.
 	path := filepath.Join(dir, s.Log, "log", eventlog.SegmentName(1))
 	b, err := readUnpacked(path)
@@ -264,4 +284,49 @@ func TestArchive_AfterRestore(t *testing.T) {
 			}
 		})
 	}
+}
+
+// An old segment that can't be stored is reported, although new events arrive in the archive. When the earlier log's directory
+// is gone, too, the status calls nothing restorable.
+func TestArchive_OldSegmentFails(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	old := newWhole(t, "n1", archiving(dir))
+	old.append(400)
+	s := old.awaitArchive()
+	old.stop()
+	data, made := restoreChecked(t, dir, backup.RestoreOptions{})
+	obstacle := filepath.Join(dir, made.Log, "log", eventlog.SegmentName(1))
+	if err := os.MkdirAll(filepath.Join(obstacle, "in the way"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	w := newWhole(t, "r1", func(o *Options) { o.Dir, o.Stores = data, nil; archiving(dir)(o) })
+	await := func(what string, is func(api.Cluster) bool) {
+		t.Helper()
+		eventually.True(t, what, func() bool {
+			var s api.Cluster
+			return w.ask(t, "GET", "/v1/cluster", "", &s) == 200 && s.Archive != nil && len(s.Members) > 0 && is(s)
+		})
+	}
+	await("an error in the status", func(s api.Cluster) bool { return s.Members[0].ArchiveError != "" })
+	w.append(1)
+	if s := w.awaitArchive(); s.Members[0].ArchiveError == "" {
+		t.Error("a new event has ended the failure")
+	}
+	if err := os.RemoveAll(filepath.Join(dir, s.Log)); err != nil {
+		t.Fatal(err)
+	}
+	await("nothing to be restorable", func(s api.Cluster) bool { return s.Archive.Restorable.IsZero() })
+	o := backup.RestoreOptions{FS: vfs.Default, Data: filepath.Join(t.TempDir(), "data"), Raft: "127.0.0.1:7071", Now: time.Now}
+	eventually.True(t, "a restore to name the earlier log", func() bool { // it may also fail because the node replaces a file
+		var err error
+		if o.FromFS, o.From, err = backup.Open(t.Context(), dir); err == nil {
+			_, err = backup.Restore(t.Context(), o)
+		}
+		return err != nil && strings.Contains(err.Error(), "also in log "+s.Log)
+	})
+	if err := os.RemoveAll(obstacle); err != nil {
+		t.Fatal(err)
+	}
+	await("the failure to end", func(s api.Cluster) bool { return s.Members[0].ArchiveError == "" && !s.Archive.Restorable.IsZero() })
 }
