@@ -1,10 +1,7 @@
 package client
 
 import (
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/binary"
-
+	"cairn/client/api"
 	"cairn/event"
 )
 
@@ -20,11 +17,5 @@ import (
 // restore from a backup. It is the base64url form of the SHA-256 over e.Stream, e.ID and name, each
 // after its length as 8 bytes in big endian, and then n as 8 bytes.
 func ReactionID(e *event.Event, name string, n int) string {
-	var b []byte
-	for _, s := range []string{e.Stream, e.ID, name} {
-		b = binary.BigEndian.AppendUint64(b, uint64(len(s)))
-		b = append(b, s...)
-	}
-	sum := sha256.Sum256(binary.BigEndian.AppendUint64(b, uint64(n)))
-	return base64.RawURLEncoding.EncodeToString(sum[:])
+	return api.ReactionID(e.Stream, e.ID, name, uint64(n))
 }

@@ -20,6 +20,8 @@ allowed() {
     log) echo event internal ;;
     client/api | snapshot) echo event ;;
     client) echo event client/api ;;
+    internal/flow) echo event client/api ;;
+    client/process) echo event client client/api internal/flow ;; # its tests run the rules of the nodes
     proof) echo event log client/api ;; # client/api: the forms of what a node proves
     fsm/index | fsm/projection) echo event internal ;;
     fsm) echo event internal log snapshot fsm/index fsm/projection ;;
@@ -35,27 +37,28 @@ allowed() {
       echo event internal client/api proof log fsm fsm/projection fsm/index cluster httpapi/request httpapi/form ;;
     httpapi/timers) echo event internal client/api fsm httpapi/request httpapi/form httpapi/groups ;; # timers are in force when groups are
     httpapi/appends) echo event internal client/api fsm httpapi/request httpapi/form httpapi/groups httpapi/timers httpapi/proofs ;; # an append may settle events, wait, or ask for receipts
+    httpapi/processes) echo event internal internal/flow client/api fsm fsm/projection httpapi/request httpapi/appends httpapi/groups httpapi/projections httpapi/timers ;; # a process is made of all these
     httpapi/admin) echo event internal client/api log fsm snapshot cluster httpapi/request httpapi/form httpapi/groups httpapi/projections ;; # it says what needs a person in both
     httpapi) echo event internal client/api clients proof log fsm fsm/index fsm/projection snapshot cluster \
       httpapi/request httpapi/form httpapi/window httpapi/admin httpapi/appends httpapi/groups httpapi/projections httpapi/proofs httpapi/reads \
-      httpapi/removals httpapi/timers httpapi/tokens ;;
+      httpapi/processes httpapi/removals httpapi/timers httpapi/tokens ;;
     server/node) echo event internal internal/agents internal/archive internal/datadir log fsm fsm/index fsm/projection snapshot cluster httpapi proof client client/api ;; # client: the files of other nodes
     server) echo event internal internal/datadir log snapshot cluster server/node ;;
     offline) echo event internal internal/archive internal/datadir client/api log fsm fsm/index fsm/projection snapshot ;; # the data of a node that is stopped
-    cmd) echo bench event internal internal/agents internal/archive internal/datadir client client/api proof log fsm fsm/index fsm/projection snapshot cluster offline server ;;
+    cmd) echo bench event internal internal/agents internal/archive internal/datadir internal/flow client client/api client/process proof log fsm fsm/index fsm/projection snapshot cluster offline server ;;
     jepsen-lite/sim) echo event internal log client snapshot fsm cluster server/node jepsen-lite ;;
-    jepsen-lite) echo event internal internal/archive log client proof fsm/projection offline ;; # the checkers fold the log themselves; offline restores the archive
+    jepsen-lite) echo event internal internal/archive log client client/process proof fsm/projection offline ;; # the checkers fold the log themselves; offline restores the archive
     bench) echo client event ;;
     clients) ;;
     clients/cases) echo event httpapi ;; # it serves a node in memory
-    examples) echo event client internal ;; # internal: addresses for the node that their tests start
+    examples) echo event client client/process internal ;; # internal: addresses for the node that their tests start
   esac
 }
 
 # owner PACKAGE: the entry of the table above that it falls under.
 owner() {
   case $1 in
-    client/api | fsm/index* | fsm/projection* | server/node* | jepsen-lite/sim* | cluster/* | httpapi/* | internal/agents | internal/datadir | internal/archive* | clients/cases*) echo "$1" | cut -d / -f 1,2 ;;
+    client/api | client/process | internal/flow* | fsm/index* | fsm/projection* | server/node* | jepsen-lite/sim* | cluster/* | httpapi/* | internal/agents | internal/datadir | internal/archive* | clients/cases*) echo "$1" | cut -d / -f 1,2 ;;
     *) echo "${1%%/*}" ;;
   esac
 }

@@ -19,8 +19,12 @@ type row struct {
 	Steps        int
 	Did          []string
 	Failure      string
-	Waiting      *waitingData
-	Doing        *startedData
+	Waiting      *struct {
+		ID    string
+		For   []string
+		Until *time.Time
+	}
+	Doing *struct{ ID, Step string }
 }
 
 // The list says what each process did, and what it waits for. Those that have ended are not in it.
@@ -66,7 +70,8 @@ func TestDefine_List(t *testing.T) {
 	}
 
 	// A person wakes it: the time is up, and the timer is cancelled.
-	woken := (&Process{w: &worker{def: &Definition{Name: "fulfil"}}, delivery: &client.Delivery{Key: "order:7"}}).wake(r.Waiting.ID)
+	woken := about("fulfil.Woken")
+	woken.ID = r.Waiting.ID
 	if _, err := c.Append(t.Context(), "fulfil", []event.Event{woken}); err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"cairn/client"
 	"cairn/event"
+	"cairn/internal/flow/memory"
 )
 
 // bank takes each key once, as payment providers do.
@@ -302,7 +303,7 @@ func TestDoOnce(t *testing.T) {
 	test.Crash = func(step string) bool { return step == "Booked" }
 	names(t, test.Append(about("OrderPlaced")), "nobody knows whether Booked has happened")
 	names(t, test.Retry(), "nobody knows")
-	var started startedData
+	var started struct{ ID string }
 	ok(t, json.Unmarshal(test.Events("fulfil-7")[1].Data, &started))
 	names(t, test.Append(event.Event{Stream: "fulfil-7", Type: "Booked", ID: started.ID, Data: []byte(`"15B"`)}), "nobody knows")
 	ok(t, test.Retry())
@@ -330,11 +331,11 @@ func TestOnFailure_Fails(t *testing.T) {
 	})
 	err := test.Append(about("OrderPlaced"))
 	names(t, err, "Refunded was to undo a step, and failed: the card is blocked")
-	_, id, _ := strings.Cut(err.Error(), "with the id ")
-	id, _, _ = strings.Cut(id, " ")
-	_ = test.Append(event.Event{Stream: "fulfil-7", Type: "fulfil.Begun", Data: []byte(`{"after":1}`)}, event.Event{Stream: "fulfil-7", Type: "Refunded", ID: id})
+	var started struct{ ID string }
+	ok(t, json.Unmarshal(test.Events("fulfil-7")[1].Data, &started))
+	_ = test.Append(event.Event{Stream: "fulfil-7", Type: "Refunded", ID: started.ID})
 	ok(t, test.Retry())
-	want(t, test, "Begun Refunded Released Ended")
+	want(t, test, "Begun Started Refunded Released Ended")
 }
 
 // An old version of the program and a new one share processes. Steps are found by their types.
@@ -424,8 +425,9 @@ func TestProcess_OldVersion(t *testing.T) {
 
 // replace has another version of the program go on.
 func (t *Test) replace(run func(*Process) error) {
-	d := definition(run)
-	t.memory.worker = newWorker(&d, &t.memory, t.memory.worker.now)
+	if err := t.Deploy(definition(run)); err != nil {
+		panic(err)
+	}
 }
 
 func TestProcess_Mistakes(t *testing.T) {
@@ -443,7 +445,7 @@ func TestProcess_Mistakes(t *testing.T) {
 			return err
 		}, event.Event{}, "on chance"},
 		{"a step is missing", func(p *Process) error {
-			if len(p.outcomes) == 0 {
+			if len(p.past) == 0 {
 				_, err := Do(p, "First", note(""))
 				return err
 			}
@@ -461,8 +463,8 @@ func TestProcess_Mistakes(t *testing.T) {
 			_, err := DoOnce(p, "Read", note(strings.Repeat("x", event.MaxData)))
 			return err
 		}, event.Event{}, "type cairn process retry fulfil order:7 with a --result that can be stored: the step isn't done again"},
-		{"a type that it doesn't hear", func(p *Process) error { p.Wait("PaymentRecieved"); return nil }, event.Event{}, "PaymentRecieved, which is not in Hears"},
-		{"a type of this package", func(p *Process) error { _, err := Do(p, "fulfil.Ended", note("")); return err }, event.Event{}, "belong to package process"},
+		{"a type that it doesn't hear", func(p *Process) error { p.Wait("PaymentRecieved"); return nil }, event.Event{}, "PaymentRecieved, which is not among the types that fulfil hears"},
+		{"a type of this package", func(p *Process) error { _, err := Do(p, "fulfil.Ended", note("")); return err }, event.Event{}, "belong to processes"},
 		{"two tags", waits, two, "tags order:7 and order:8"},
 		{"no tag", waits, event.Event{Type: "OrderPlaced"}, "no tag that begins with order:"},
 		{"a step fails the test", func(p *Process) error {
@@ -531,7 +533,7 @@ func TestProcess_AnotherWay(t *testing.T) {
 	orders := newTest(t, func(p *Process) error { p.Wait(typ); return nil })
 	ok(t, orders.Append(about("OrderPlaced")))
 	typ = "OrderCancelled"
-	clear(orders.memory.worker.ways.of)
+	clear(orders.worker.ways.of)
 	names(t, orders.Append(about("OrderCancelled")), `doesn't come to the wait for ["PaymentReceived"] again`)
 }
 
@@ -547,12 +549,13 @@ func TestProcess_Restored(t *testing.T) {
 	})
 	ok(t, orders.Append(about("OrderPlaced")))
 	want(t, orders, "Begun Charged Waiting")
-	m := &orders.memory
-	placed := m.log[0]
-	m.log = m.log[:1]
+	placed := orders.cluster.Log[0]
+	orders.cluster = memory.New("fulfil", orders.worker.def.form())
+	ok(t, orders.cluster.Add(placed))
 	bank.refuses = "charge"
-	m.work = append(m.work, &work{Delivery: client.Delivery{Event: placed, Group: "fulfil", Key: "order:7", Attempt: 1, Log: "restored"}, at: m.clock})
-	ok(t, orders.Retry())
+	for range 2 { // the worker crashes once
+		_ = orders.worker.handle(t.Context(), &client.Delivery{Event: placed, Group: "fulfil", Key: "order:7", Attempt: 1, Fence: 2, Log: "restored"})
+	}
 	want(t, orders, "Begun Failed Ended")
 }
 
@@ -595,8 +598,9 @@ func TestProcess_ErasedAndDeleted(t *testing.T) {
 			orders := newTest(t, run)
 			ok(t, orders.Append(about("OrderPlaced"), about("PaymentReceived")))
 			want(t, orders, "Begun Asked Waited Waiting")
-			at := slices.IndexFunc(orders.memory.log, func(e event.Event) bool { return e.Type == test.typ })
-			test.change(&orders.memory.log[at])
+			at := slices.IndexFunc(orders.cluster.Log, func(e event.Event) bool { return e.Type == test.typ })
+			test.change(&orders.cluster.Log[at])
+			orders.cluster.Forget()
 			names(t, orders.Append(about("PaymentReceived")), test.want)
 		})
 	}

@@ -19,7 +19,7 @@ type wayID struct {
 	position uint64
 }
 
-// mostWays is how many processes a worker remembers. Of the others it only knows where they wait: see [Process.goOn].
+// mostWays is how many processes a worker remembers. Of the others, nodes know where they wait.
 const mostWays = 1000
 
 // find returns the way of a process.

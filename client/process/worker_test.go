@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -14,8 +13,10 @@ import (
 
 	"cairn/client"
 	"cairn/event"
+	"cairn/httpapi"
 	"cairn/httpapi/memserver"
 	"cairn/internal/eventually"
+	"cairn/internal/flow"
 )
 
 // newNode returns a node in memory whose leases follow the real time, and a client of it.
@@ -56,7 +57,7 @@ func startWork(t *testing.T, c *client.Client, d Definition) (crash func()) {
 	t.Cleanup(crash)
 	eventually.True(t, "the group hands out what the processes hear", func() bool {
 		g, err := c.Group(t.Context(), d.Name)
-		return err == nil && !slices.ContainsFunc(d.types(), func(typ string) bool { return !strings.Contains(string(g.Match), typ) })
+		return err == nil && !slices.ContainsFunc(flow.Types(d.Name, d.form(), nil), func(typ string) bool { return !strings.Contains(string(g.Match), typ) })
 	})
 	return crash
 }
@@ -152,32 +153,15 @@ func TestWork(t *testing.T) {
 	}
 }
 
-// A worker adds what the group lacks, and nothing else changes. Without the right to do that, it ends with the command for an
-// admin.
+// A worker adds what the group lacks, and nothing else changes.
 func TestWork_Group(t *testing.T) {
-	s, c := newNode(t)
+	_, c := newNode(t)
 	ctx := t.Context()
 	if _, err := c.DefineGroup(ctx, "fulfil", client.GroupDefinition{Key: "tag:order", Lease: "7s", Match: []byte(`{"types":["It's old","OrderPlaced"]}`)}); err != nil {
 		t.Fatal(err)
 	}
 	sleeps := definition(func(p *Process) error { p.Wait("PaymentReceived"); return nil })
-	var refuse atomic.Bool
-	refuse.Store(true)
-	s.Replace("PUT /v1/groups/fulfil", func(w http.ResponseWriter, r *http.Request) {
-		if !refuse.Load() {
-			s.API.ServeHTTP(w, r)
-			return
-		}
-		w.Header().Set("Content-Type", "application/problem+json")
-		w.WriteHeader(http.StatusForbidden)
-		fmt.Fprint(w, `{"type":"urn:cairn:error:forbidden","status":403,"detail":"no"}`)
-	})
 	sleeps.Hears = append(sleeps.Hears, "It's lost")
-	err := sleeps.Work(ctx, c, client.WorkOptions{})
-	if want := `cairn process define fulfil --key order --begins OrderPlaced --hears PaymentReceived --hears OrderCancelled --hears 'It'\''s lost'`; err == nil || !strings.HasSuffix(err.Error(), "\n"+want) {
-		t.Errorf("got %v, want %s", err, want)
-	}
-	refuse.Store(false)
 	startWork(t, c, sleeps)
 	add(t, c, 1, "OrderPlaced")
 	comes(t, c, 1, "Begun Waiting")
@@ -190,6 +174,8 @@ func TestWork_Group(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := definition(sleeps.Run)
+	all.Name = "order"
+	names(t, all.Work(ctx, c, client.WorkOptions{}), "other events are in such streams already: give the processes another name")
 	all.Name = "all"
 	err = all.Work(ctx, c, client.WorkOptions{})
 	if want := `cairn group put all --key tag:order --type OrderPlaced --type all.Woken --type PaymentReceived --type OrderCancelled --lease 7s --attempts 20 --on-failure hold`; err == nil || !strings.HasSuffix(err.Error(), "\n"+want) {
@@ -202,21 +188,40 @@ func TestWork_Group(t *testing.T) {
 	}
 }
 
+// Without the right to change the group, a worker ends with the command for an admin.
+func TestWork_NarrowToken(t *testing.T) {
+	s := memserver.New(t, func(o *httpapi.Options) { o.Auth = true })
+	s.Now = func() int64 { return time.Now().UnixNano() }
+	as := func(token string) *client.Client {
+		c, err := client.New(client.Config{Nodes: []string{s.URL}, Fixed: true, Token: token})
+		ok(t, err)
+		t.Cleanup(c.Close)
+		return c
+	}
+	operator, _ := s.Operator()
+	admin := as(operator.Token(time.Now()))
+	token, err := admin.CreateToken(t.Context(), client.Token{Name: "fulfil", Rights: event.Rights{Work: []string{"fulfil"}, Read: []string{"fulfil-*"}, Append: []string{"fulfil-*"}}})
+	ok(t, err)
+	d := definition(func(p *Process) error { p.WaitRow("stock", "tea", "true"); return nil })
+	d.Hears = append(d.Hears, "It's lost")
+	worker := as(token.Token)
+	err = d.Work(t.Context(), worker, client.WorkOptions{})
+	names(t, err, "\n"+`cairn process define fulfil --key order --begins OrderPlaced --hears PaymentReceived --hears OrderCancelled --hears 'It'\''s lost'`)
+	ok(t, d.Define(t.Context(), admin))
+	startWork(t, worker, d)
+	add(t, admin, 1, "OrderPlaced")
+	eventually.True(t, "a person reads that it may not read the row", func() bool {
+		for e := range admin.Parked(t.Context(), "fulfil") {
+			return strings.Contains(e.Reason, "projection stock")
+		}
+		return false
+	})
+}
+
 // Two new versions of a program start at the same instant, and each hears another type. Neither takes away what the other has added.
 func TestWork_TwoVersionsAtOnce(t *testing.T) {
-	s, c := newNode(t)
-	var changes atomic.Int32
-	both := make(chan bool)
-	s.Replace("PUT /v1/groups/fulfil", func(w http.ResponseWriter, r *http.Request) {
-		if changes.Add(1) == 2 {
-			close(both)
-		}
-		<-both // so each has read the group before the other one changes it
-		s.API.ServeHTTP(w, r)
-	})
-	for round := range 2 { // the group is new, and then it is not
-		changes.Store(0)
-		both = make(chan bool)
+	_, c := newNode(t)
+	for round := range 20 { // the group is new, and then it is not
 		var versions sync.WaitGroup
 		for _, typ := range []string{"A", "B"} {
 			d := definition(nil)
@@ -229,7 +234,7 @@ func TestWork_TwoVersionsAtOnce(t *testing.T) {
 		}
 		versions.Wait()
 	}
-	if g, err := c.Group(t.Context(), "fulfil"); err != nil || string(g.Match) != `{"types":["A0","A1","B0","B1","OrderPlaced","fulfil.Woken"]}` {
+	if g, err := c.Group(t.Context(), "fulfil"); err != nil || strings.Count(string(g.Match), ",") != 41 {
 		t.Errorf("%s, %v", g.Match, err)
 	}
 }

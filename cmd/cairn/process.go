@@ -29,7 +29,7 @@ TypeScript and Python.`,
   cairn process retry fulfil order:71`,
 	}
 	group(cmd)
-	cmd.AddCommand(a.newProcessList(), a.newProcessWake(), a.newProcessEnd(), a.newProcessRetry(), a.newProcessDefine())
+	cmd.AddCommand(a.newProcessList(), a.newProcessWake(), a.newProcessEnd(), a.newProcessRetry(), a.newProcessDefine(), newProcessTest())
 	return cmd
 }
 

@@ -68,7 +68,7 @@ func (s *Service) defineGroup(x *request.Exchange, name string) error {
 	}
 	ctx := x.Within(request.AppendTimeout)
 	status := http.StatusOK
-	known, err := s.putGroup(ctx, name, body.B, x.Log)
+	known, err := s.Put(ctx, name, body.B, x.Log)
 	if err != nil {
 		return s.ChangeError(err)
 	}
@@ -79,8 +79,8 @@ func (s *Service) defineGroup(x *request.Exchange, name string) error {
 	return s.answerGroup(ctx, x, status, name)
 }
 
-// putGroup defines or changes a group, and reports whether it was known before.
-func (s *Service) putGroup(ctx context.Context, name string, given []byte, log string) (known bool, err error) {
+// Put defines or changes a group, and reports whether it was known before.
+func (s *Service) Put(ctx context.Context, name string, given []byte, log string) (known bool, err error) {
 	def, start, err := group.Parse(name, given, nil)
 	if err != nil {
 		return false, err
@@ -279,10 +279,11 @@ func maySeeGroup(x *request.Exchange) error {
 	if x.Caller.MayReadAll() {
 		return nil
 	}
-	return mayWork(x)
+	return MayWork(x)
 }
 
-func mayWork(x *request.Exchange) error {
+// MayWork returns an error if the caller may not take events of the group in the path.
+func MayWork(x *request.Exchange) error {
 	name, err := x.PathName()
 	if err != nil {
 		return err

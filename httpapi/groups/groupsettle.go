@@ -56,7 +56,7 @@ func (s *Service) settleWork(x *request.Exchange, name string) error {
 		return err
 	}
 	ctx := x.Within(request.AppendTimeout)
-	if err := s.hasFence(ctx, last, x.Log); err != nil {
+	if err := s.HasFence(ctx, last, x.Log); err != nil {
 		return err
 	}
 	g, err := s.Named(ctx, name)
@@ -145,9 +145,9 @@ func decodeResult(raw []byte) (givenResult, error) {
 	return givenResult{r, reason}, err
 }
 
-// hasFence returns when this node has applied the delivery with a fence. The error says that the log does
+// HasFence returns when this node has applied the delivery with a fence. The error says that the log does
 // not have it.
-func (s *Service) hasFence(ctx context.Context, fence uint64, log string) error {
+func (s *Service) HasFence(ctx context.Context, fence uint64, log string) error {
 	err := s.CheckPositions(ctx, request.Position{N: fence, Log: log})
 	if err == nil {
 		err = s.CheckEnd(ctx, fence)
@@ -232,7 +232,7 @@ func (s *Service) SetSettledKeys(ctx context.Context, a *event.Append, log strin
 	if err := s.CheckInForce(); err != nil {
 		return err
 	}
-	if err := s.hasFence(ctx, lastFence(a), log); err != nil {
+	if err := s.HasFence(ctx, lastFence(a), log); err != nil {
 		return err
 	}
 	v := s.Reads.View(0).WithDeleted()

@@ -12,7 +12,7 @@ func (s *Service) Routes() []request.Route {
 			Answers: []request.Given{{Status: 200, Form: "Handlings", Text: "The groups that the caller may see and that match the event."}},
 		},
 		{
-			Method: "POST", Path: pathGroup + "/lease", Handle: request.WithName(s.lease), May: mayWork, Traits: request.Writes | request.TakesParams,
+			Method: "POST", Path: pathGroup + "/lease", Handle: request.WithName(s.lease), May: MayWork, Traits: request.Writes | request.TakesParams,
 			ID: "leaseEvents", Summary: "Take events of a group",
 			More: "Order by key holds whatever happens: a later event comes only when the earlier ones are settled, or with them. An event with " +
 				"a schema that the program does not know goes back for a newer program; if there is no other, that is 409 `schema-unknown`.",
@@ -25,7 +25,7 @@ func (s *Service) Routes() []request.Route {
 			Answers: []request.Given{{Status: 200, Form: "Leased", Text: "The events."}},
 		},
 		{
-			Method: "POST", Path: pathGroup + "/settle", Handle: request.WithName(s.settleWork), May: mayWork, Traits: request.Writes,
+			Method: "POST", Path: pathGroup + "/settle", Handle: request.WithName(s.settleWork), May: MayWork, Traits: request.Writes,
 			ID: "settleEvents", Summary: "Say what became of events of a group",
 			More:    "Each result counts by itself. To settle an event together with its answer, see `settles` of `POST /v1/append`.",
 			Body:    "SettleRequest",
@@ -87,7 +87,7 @@ func (s *Service) Routes() []request.Route {
 			Answers: []request.Given{{Status: 200, Form: "Group", Text: "The group as it is now."}},
 		},
 		{
-			Method: "GET", Path: pathGroup + "/delayed", Handle: request.WithName(s.listDelayed), May: mayWork, Traits: request.TakesParams,
+			Method: "GET", Path: pathGroup + "/delayed", Handle: request.WithName(s.listDelayed), May: MayWork, Traits: request.TakesParams,
 			ID: "listDelayed", Summary: "The events that were given back, and wait until a time",
 			Params: request.Reads(
 				request.Param{Name: "after", Form: "time.Time", Text: "Only events that wait until later. `next` sets it."},
@@ -96,7 +96,7 @@ func (s *Service) Routes() []request.Route {
 			Answers: []request.Given{{Status: 200, Form: "DelayedEvents", Text: "The events."}},
 		},
 		{
-			Method: "GET", Path: pathParked, Handle: request.WithName(s.listParked), May: mayWork, Traits: request.TakesParams,
+			Method: "GET", Path: pathParked, Handle: request.WithName(s.listParked), May: MayWork, Traits: request.TakesParams,
 			ID: "listParked", Summary: "The events that wait for a person",
 			Params: request.Reads(
 				request.Param{Name: "after", Form: "Place", Text: "Only events after this position. `next` sets it."},

@@ -299,6 +299,17 @@ func (n *Node) dispatch(ctx context.Context, name string, want dispatch.Request)
 	return leases[0], nil
 }
 
+// FireTimers appends the events of the timers that are due, as the leader does.
+func (n *Node) FireTimers() error {
+	due, _, err := n.Machine.DueTimers(n.Now(), 1000, 1<<20, nil)
+	for i := 0; i < len(due) && err == nil; i++ {
+		if due[i].Append != nil {
+			_, err = n.Propose(context.Background(), due[i].Append)
+		}
+	}
+	return err
+}
+
 // Enforce puts projections and schemas in force. It returns when there is nothing more to build.
 func (n *Node) Enforce() {
 	for n.enforceBuilt() {

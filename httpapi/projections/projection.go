@@ -38,7 +38,7 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	if err != nil {
 		return err
 	}
-	o, err := s.define(ctx, name, body.B)
+	o, err := s.Define(ctx, name, body.B)
 	if err != nil {
 		return s.ChangeError(err)
 	}
@@ -60,9 +60,9 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 // defineTries is how often a definition is made again because a schema was registered at the same time.
 const defineTries = 3
 
-// define returns when the definition is in the log and visible to reads of this node. Body is the
+// Define returns when the definition is in the log and visible to reads of this node. Body is the
 // definition as it was sent. To define the same again changes nothing and is always safe.
-func (s *Service) define(ctx context.Context, name string, body []byte) (event.Outcome, error) {
+func (s *Service) Define(ctx context.Context, name string, body []byte) (event.Outcome, error) {
 	for try := 1; ; try++ {
 		// It is compiled against the newest schemas.
 		if err := s.Cluster.ReadIndex(ctx); err != nil {

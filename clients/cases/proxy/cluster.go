@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -32,6 +33,8 @@ type cluster struct {
 	secure  bool   // clients need a token
 	limited string // that of the client; "" = one that may do everything
 	folder  string // of sockets
+
+	advanced atomic.Int64 // by how much the clock was moved on
 
 	mu     sync.Mutex
 	node   *memnode.Node
@@ -83,7 +86,7 @@ func newCluster(b *beginning) (*cluster, error) {
 // use has the cluster serve a node.
 func (c *cluster) use(n *memnode.Node) error {
 	// Its clock is an hour behind that of the client, which must count no time by its own.
-	n.Now = func() int64 { return time.Now().Add(-time.Hour).UnixNano() }
+	n.Now = func() int64 { return time.Now().Add(-time.Hour).UnixNano() + c.advanced.Load() }
 	api, err := httpapi.New(httpapi.Options{
 		RequestOptions: httpapi.RequestOptions{
 			NodeID: memnode.ID, Machine: n.Machine, Cluster: node{n, c}, Operator: n.Operator,
@@ -172,6 +175,8 @@ func (c *cluster) do(a *action) (any, error) {
 		return c.ask(a.Request)
 	case a.Restore > 0:
 		return struct{}{}, c.restore(a.Restore)
+	case a.Advance != "":
+		return struct{}{}, c.advance(a.Advance)
 	case a.Lead != nil:
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -182,6 +187,19 @@ func (c *cluster) do(a *action) (any, error) {
 		c.faults = a.Faults
 	}
 	return struct{}{}, nil
+}
+
+// advance moves the clock on.
+func (c *cluster) advance(by string) error {
+	d, err := event.ParseDuration(by)
+	if err != nil {
+		return err
+	}
+	c.advanced.Add(int64(d))
+	c.mu.Lock()
+	n := c.node
+	c.mu.Unlock()
+	return n.FireTimers()
 }
 
 // ask has the node answer a request, which must succeed.

@@ -68,6 +68,8 @@ func kindOf(r *http.Request) string {
 		return "append"
 	case strings.HasSuffix(path, "/lease"):
 		return "lease"
+	case strings.HasSuffix(path, "/report"):
+		return "report"
 	case strings.HasSuffix(path, "/settle"):
 		return "settle"
 	case r.Header.Get("Accept") == "text/event-stream" || r.URL.Query().Get("follow") == "true":

@@ -64,6 +64,7 @@ type action struct {
 	Faults  []*fault `json:"faults"`  // from now on, instead of those before
 	Request *request `json:"request"` // to the node, without faults
 	Restore uint64   `json:"restore"` // a backup that ended with this position
+	Advance string   `json:"advance"` // the clock moves on by this duration, and the timers fire that are due
 	Lead    *int     `json:"lead"`    // which address the leader has from now on
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"cairn/client"
 	"cairn/client/process"
@@ -32,10 +33,15 @@ type act struct {
 
 	Wait   []string
 	Within string
+	Until  time.Time
+	Row    *struct{ Projection, Key, Where string }
 	Else   string
 
 	Fail    string
 	Restart json.RawMessage
+	Now     bool
+
+	FromNowOn string `json:"from_now_on"`
 }
 
 // done is a step that was done.
@@ -89,6 +95,11 @@ func (f *function) run(p *process.Process) error {
 		a := &f.Run[i]
 		var err error
 		switch {
+		case a.FromNowOn != "" && !p.FromNowOn(a.FromNowOn):
+		case a.Now:
+			last = fmt.Append(nil, p.Now().Unix())
+		case a.Row != nil:
+			last = waitRow(p, a)
 		case a.Do != "":
 			do := process.Do[json.RawMessage]
 			if a.Once {
@@ -127,10 +138,13 @@ func quoted(text string) json.RawMessage {
 
 func wait(p *process.Process, a *act) (json.RawMessage, error) {
 	var e *event.Event
-	if a.Within == "" {
-		e = p.Wait(a.Wait...)
-	} else {
+	switch {
+	case !a.Until.IsZero():
+		e = p.WaitUntil(a.Until, a.Wait...)
+	case a.Within != "":
 		e = p.WaitFor(duration(a.Within), a.Wait...)
+	default:
+		e = p.Wait(a.Wait...)
 	}
 	switch {
 	case e != nil:
@@ -139,6 +153,16 @@ func wait(p *process.Process, a *act) (json.RawMessage, error) {
 		return nil, process.Failure(a.Else)
 	}
 	return json.RawMessage("null"), nil
+}
+
+func waitRow(p *process.Process, a *act) (state json.RawMessage) {
+	if a.Within == "" {
+		return p.WaitRow(a.Row.Projection, a.Row.Key, a.Row.Where)
+	}
+	if state = p.WaitRowFor(duration(a.Within), a.Row.Projection, a.Row.Key, a.Row.Where); state == nil {
+		return json.RawMessage("null")
+	}
+	return state
 }
 
 // step returns what a step does.

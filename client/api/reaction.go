@@ -1,0 +1,18 @@
+package api
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
+)
+
+// ReactionID is client.ReactionID for the event with this stream and id. Nodes make the same ids for the steps of processes.
+func ReactionID(stream, id, name string, n uint64) string {
+	var b []byte
+	for _, s := range []string{stream, id, name} {
+		b = binary.BigEndian.AppendUint64(b, uint64(len(s)))
+		b = append(b, s...)
+	}
+	sum := sha256.Sum256(binary.BigEndian.AppendUint64(b, n))
+	return base64.RawURLEncoding.EncodeToString(sum[:])
+}

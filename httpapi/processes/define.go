@@ -1,0 +1,118 @@
+package processes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+
+	"cairn/client/api"
+	"cairn/event"
+	"cairn/fsm"
+	"cairn/fsm/group"
+	"cairn/httpapi/request"
+	"cairn/internal/flow"
+)
+
+// define is PUT /v1/processes/{name}.
+func (s *Service) define(x *request.Exchange, name string) error {
+	var d api.ProcessDefinition
+	if err := readForm(x, request.MaxDefinition, &d); err != nil {
+		return err
+	}
+	if err := flow.Check(name, &d); err != nil {
+		return request.Problemf(api.CodeInvalidRequest, "definition of process %s: %v", name, err)
+	}
+	if err := s.groups.CheckInForce(); err != nil {
+		return err
+	}
+	ctx := x.Within(request.AppendTimeout)
+	for overtaken := true; overtaken; { // by another version of the program
+		err := s.defineGroup(ctx, x, name, &d)
+		p, _ := errors.AsType[*request.Problem](err)
+		if overtaken = p != nil && p.Code == api.CodeConditionFailed; err != nil && !overtaken {
+			return s.ChangeError(err)
+		}
+	}
+	// Processes run without their list, so a token needs no right for it.
+	if live, next := s.Machine.Catalog().Find(name); live == nil && next == nil && request.MayAdminister(x) == nil {
+		if _, err := s.projections.Define(ctx, name, flow.List(name)); err != nil {
+			return s.ChangeError(err)
+		}
+	}
+	x.SetPosition(s.Applied())
+	return x.AnswerNothing()
+}
+
+// defineGroup defines the group, or adds the types to it that it lacks.
+func (s *Service) defineGroup(ctx context.Context, x *request.Exchange, name string, d *api.ProcessDefinition) error {
+	if err := s.Cluster.ReadIndex(ctx); err != nil {
+		return err
+	}
+	next := api.GroupDefinition{Key: "tag:" + d.Key, Replaces: new(uint64)}
+	var known []string
+	if g := s.Machine.Groups().Find(name); g != nil {
+		if err := checkGroup(g, d); err != nil {
+			return err
+		}
+		known, *next.Replaces = g.Match.Types, g.Defined
+	} else if err := s.checkName(ctx, name); err != nil {
+		return err
+	}
+	types := flow.Types(name, d, known)
+	if len(types) == len(known) {
+		return nil
+	}
+	if request.MayAdminister(x) != nil {
+		p := x.Missing("admin")
+		p.Detail = fmt.Sprintf("group %s doesn't hand out all that the processes hear, and this token can't change it. An admin types:\ncairn process define %[1]s --key %s --begins %s%s",
+			name, flow.Quote(d.Key), flow.Quote(d.Begins), flags("--hears", d.Hears))
+		return p
+	}
+	var err error
+	if next.Match, err = json.Marshal(map[string][]string{"types": types}); err != nil {
+		return err
+	}
+	body, err := json.Marshal(next)
+	if err == nil {
+		_, err = s.groups.Put(ctx, name, body, x.Log)
+	}
+	return err
+}
+
+// checkGroup returns an error if a group would not wake the processes, or hand out what they don't hear.
+func checkGroup(g *group.Group, d *api.ProcessDefinition) error {
+	switch m := &g.Match; {
+	case g.Key != "tag:"+d.Key:
+		return request.Problemf(api.CodeInvalidRequest, "group %s has the key %s, and the processes have tag:%s: give them another name", g.Name, g.Key, d.Key)
+	case len(m.Types) == 0 || m.Category != "" || m.StreamPrefix != "" || len(m.Streams) > 0 || len(m.Tags) > 0:
+		return request.Problemf(api.CodeInvalidRequest, "group %s has to choose events by their types alone, and has the match %s. If only these processes use it, an admin types:\n"+
+			"cairn group put %[1]s --key %[3]s%s --lease %s --attempts %d --on-failure %s",
+			g.Name, g.MatchForm(), flow.Quote(g.Key), flags("--type", flow.Types(g.Name, d, nil)), g.Lease, g.Attempts, g.OnFailure)
+	}
+	return nil
+}
+
+// checkName returns an error if the streams of the processes would be those of something else.
+func (s *Service) checkName(ctx context.Context, name string) error {
+	v := s.Reads.View(0)
+	defer v.Close()
+	return v.Each(ctx, fsm.Selection{Filter: event.Filter{Category: name}}, func(e *event.Event) (bool, error) {
+		if e.Stream == name {
+			return true, nil
+		}
+		if e.Version > 1 || strings.HasPrefix(e.Type, name+".") {
+			return false, nil
+		}
+		return false, request.Problemf(api.CodeInvalidRequest, "processes have streams such as %s-71, and other events are in such streams already: give the processes another name", name)
+	})
+}
+
+func flags(name string, values []string) (text string) {
+	for _, value := range values {
+		text += " " + name + " " + flow.Quote(value)
+	}
+	return text
+}

@@ -1,0 +1,164 @@
+package processes
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"cairn/client/api"
+	"cairn/event"
+	"cairn/fsm"
+	"cairn/fsm/group"
+	"cairn/httpapi/request"
+	"cairn/httpapi/timers"
+	"cairn/internal/flow"
+	"cairn/internal/idempotency"
+)
+
+// nodeLog is the [flow.Log] of one request. It reads and appends with the rights and the schemas of the caller.
+type nodeLog struct {
+	*Service
+	x     *request.Exchange
+	group *group.Group
+	form  request.Converter
+}
+
+func (l *nodeLog) Time() (log, clock time.Time) {
+	return time.Unix(0, l.Machine.Time()).UTC(), l.ClusterTime().UTC()
+}
+
+// kept returns an event as the caller's program reads it, with memory of its own.
+func (l *nodeLog) kept(e *event.Event) (event.Event, error) {
+	sent, err := l.form.Convert(e)
+	if err != nil {
+		return event.Event{}, err
+	}
+	own := *sent.Event
+	own.Data, own.Meta, own.Tags, own.Settles = bytes.Clone(own.Data), bytes.Clone(own.Meta), slices.Clone(own.Tags), slices.Clone(own.Settles)
+	return own, nil
+}
+
+// query chooses the events of the group that have these tags.
+func (l *nodeLog) query(tags ...string) event.Query {
+	return l.form.Widen(event.Query{Items: []event.QueryItem{{Types: l.group.Match.Types, Tags: tags}}})
+}
+
+func (l *nodeLog) Event(_ context.Context, position uint64) (*event.Event, error) {
+	v := l.Reads.View(0)
+	defer v.Close()
+	e, err := v.Event(position)
+	if errors.Is(err, fsm.ErrDeleted) || request.IsNotFound(err) {
+		return nil, nil
+	}
+	if q := l.query(); err != nil || !q.Matches(&e) {
+		return nil, err
+	}
+	e, err = l.kept(&e)
+	return &e, err
+}
+
+func (l *nodeLog) Stream(ctx context.Context, name string, visit func(event.Event) bool) error {
+	if !l.x.Caller.MayRead(name) {
+		return l.x.Missing("read " + name)
+	}
+	v := l.Reads.View(0)
+	defer v.Close()
+	return v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: name}, Backward: true}, func(e *event.Event) (bool, error) {
+		own, err := l.kept(e)
+		return err == nil && visit(own), err
+	})
+}
+
+func (l *nodeLog) Heard(ctx context.Context, tag string, after uint64) (all []event.Event, err error) {
+	v := l.Reads.View(0)
+	defer v.Close()
+	err = v.Each(ctx, fsm.Selection{Filter: event.Filter{Query: l.query(tag)}, After: after}, func(e *event.Event) (bool, error) {
+		own, err := l.kept(e)
+		all = append(all, own)
+		return true, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return all, nil
+}
+
+func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow) ([]byte, error) {
+	if !l.x.Caller.MayReadProjection(row.Projection) {
+		return nil, &flow.Refusal{Reason: l.x.Missing("projection " + row.Projection).Detail}
+	}
+	return l.fulfilling(ctx, row)
+}
+
+func (l *nodeLog) IsOpen(tag string, position uint64) (bool, error) {
+	v := l.Reads.View(0)
+	defer v.Close()
+	return group.IsOpen(v.GroupRecords(), l.group, group.ID{Key: tag}, position)
+}
+
+func (l *nodeLog) Append(ctx context.Context, a *event.Append) (event.Outcome, error) {
+	o, err := l.appends.Append(ctx, l.x, a, event.NewID(), http.StatusConflict)
+	if err == nil {
+		return o, nil
+	}
+	if o.Code == event.NotOpen {
+		err = flow.ErrLeaseLost
+	} else if refusal := l.refusal(err); refusal == nil {
+		return o, err
+	} else if err = refusal; o.Code == event.GuardFailed {
+		refusal.Guard, refusal.Event = true, o.Guard.Event
+	}
+	if behind := l.Cluster.ReadIndex(ctx); behind != nil {
+		return o, behind
+	}
+	return o, err
+}
+
+// final are the refusals that the same events would always get.
+var final = []request.Code{
+	api.CodeConditionFailed, api.CodeGuardFailed, api.CodeInvalidRequest, api.CodeInvalidEvent, api.CodeTooLarge, api.CodeForbidden,
+	api.CodeIDReused, api.CodeFoldFailed, api.CodeSchemaUnknown, api.CodeSchemaViolation,
+}
+
+// refusal returns nil if another attempt may succeed.
+func (l *nodeLog) refusal(err error) *flow.Refusal {
+	p, ok := errors.AsType[*request.Problem](err)
+	if !ok {
+		p = request.InvalidProblem(err)
+	}
+	if p == nil || !slices.Contains(final, p.Code) {
+		return nil
+	}
+	return &flow.Refusal{Reason: p.Error()}
+}
+
+func (l *nodeLog) SetTimer(ctx context.Context, key string, at time.Time, e event.Event) (time.Time, error) {
+	known, err := l.Machine.TimerByID(idempotency.ID(key, 0))
+	switch {
+	case err == nil && (known.Result == "" || known.First > 0):
+		return time.Unix(0, known.Due).UTC(), nil
+	case err == nil: // it will never fire
+		return l.SetTimer(ctx, key+"+", at, e)
+	case !request.IsNotFound(err):
+		return at, err
+	}
+	set, err := l.appends.SetTimer(ctx, l.x, &event.Append{Events: []event.Event{e}}, &timers.Moment{At: at}, key)
+	if refusal := l.refusal(err); refusal != nil {
+		return at, refusal
+	}
+	return set.At, err
+}
+
+func (l *nodeLog) CancelTimer(ctx context.Context, key string) {
+	t, err := l.Machine.TimerByID(idempotency.ID(key, 0))
+	woken := func(e event.Event) bool { return e.Stream == l.group.Name && e.ID == key }
+	if err == nil && t.Result == "" && t.Append != nil && slices.ContainsFunc(t.Append.Events, woken) { // no worker may cancel other timers
+		err = l.timers.Cancel(ctx, t.Position)
+	}
+	if err != nil {
+		l.Logger.Debug("cancelling the timer of a wait", "group", l.group.Name, "error", err)
+	}
+}

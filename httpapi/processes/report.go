@@ -1,0 +1,115 @@
+package processes
+
+import (
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/go-json-experiment/json"
+
+	"cairn/client/api"
+	"cairn/event"
+	"cairn/httpapi/request"
+	"cairn/internal/flow"
+)
+
+// readForm reads the body of a request.
+func readForm(x *request.Exchange, limit int, to any) error {
+	body, err := x.ReadJSON(limit)
+	if err != nil {
+		return err
+	}
+	defer body.Release()
+	if err := json.Unmarshal(body.B, to, json.RejectUnknownMembers(true)); err != nil {
+		return request.Problemf(api.CodeInvalidRequest, "body: %v", err)
+	}
+	return nil
+}
+
+// report is POST /v1/processes/{name}/report.
+func (s *Service) report(x *request.Exchange, name string) error {
+	p := x.Params()
+	if x.Schemas = p.Schemas(); p.Err != nil {
+		return p.Err
+	}
+	var r api.ProcessReport
+	if err := readForm(x, request.MaxBody, &r); err != nil {
+		return err
+	}
+	if r.Position == 0 || r.Fence <= r.Position {
+		return request.Problemf(api.CodeInvalidRequest, "fence: must be that of the delivery, and position that of its event")
+	}
+	ctx := x.Within(request.AppendTimeout)
+	if err := s.groups.HasFence(ctx, max(r.Fence, r.Last), x.Log); err != nil {
+		return err
+	}
+	g, err := s.groups.Named(ctx, name)
+	if err != nil {
+		return err
+	}
+	all := s.processesOf(g)
+	if all == nil {
+		return request.Problemf(api.CodeInvalidRequest, "group %s hands out no processes: define them with PUT /v1/processes/%[1]s", name)
+	}
+	cache, err := s.cacheFor(x.Schemas) // before anything is read, so that it is never newer than what it keeps
+	if err != nil {
+		return err
+	}
+	form, err := s.Converter(ctx, request.ReadOptions{Schemas: x.Schemas})
+	if err != nil {
+		return err
+	}
+	reply, err := flow.Report(ctx, &nodeLog{Service: s, x: x, group: g, form: form}, all, &r, cache)
+	if err != nil {
+		return s.ChangeError(err)
+	}
+	x.SetPosition(max(s.Applied(), reply.Last))
+	return x.AnswerJSON(http.StatusOK, &reply)
+}
+
+const (
+	cacheTime = time.Minute // after which all is read again
+	maxCaches = 8           // programs that read other schemas
+)
+
+// caches keep what was read of processes, by the schemas that their programs read.
+type caches struct {
+	mu    sync.Mutex
+	state string // of what makes them invalid
+	since time.Time
+	of    map[string]*flow.Cache
+}
+
+// cacheFor returns a cache that has nothing from before the last erasure, deletion or schema.
+func (s *Service) cacheFor(schemas request.SchemaNumbers) (*flow.Cache, error) {
+	v := s.Reads.View(0)
+	defer v.Close()
+	state := v.LogID()
+	for _, stream := range [...]string{event.StreamErasures, event.StreamDeletions, event.StreamTypes} {
+		version, err := v.Version(stream)
+		if err != nil {
+			return nil, err
+		}
+		state += fmt.Sprint(" ", version)
+	}
+	c, key := &s.caches, schemas.String()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.of == nil || c.state != state || len(c.of) > maxCaches {
+		c.state, c.since, c.of = state, time.Now(), map[string]*flow.Cache{}
+	}
+	if c.of[key] == nil {
+		c.of[key] = &flow.Cache{}
+	}
+	return c.of[key], nil
+}
+
+// dropOld frees the memory of caches, which may have data that was erased since.
+func (c *caches) dropOld() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Since(c.since) > cacheTime {
+		c.of = nil
+	}
+}

@@ -1,0 +1,54 @@
+// Package processes answers the workers of processes. Package flow decides; this package gives it the log of the node, with the rights of
+// the caller. It also wakes processes that wait for rows.
+//
+// New returns its Service, and Routes says what it answers. Any number of goroutines may use it.
+package processes
+
+import (
+	"slices"
+	"strings"
+	"sync"
+
+	"cairn/fsm/group"
+	"cairn/httpapi/appends"
+	"cairn/httpapi/groups"
+	"cairn/httpapi/projections"
+	"cairn/httpapi/request"
+	"cairn/httpapi/timers"
+	"cairn/internal/flow"
+)
+
+// Service answers requests about processes.
+type Service struct {
+	*request.Node
+	groups      *groups.Service
+	appends     *appends.Service
+	timers      *timers.Service
+	projections *projections.Service
+
+	caches   caches
+	watching sync.WaitGroup
+}
+
+// New returns what answers requests about processes. Close ends its goroutine.
+func New(n *request.Node, g *groups.Service, a *appends.Service, t *timers.Service, p *projections.Service) *Service {
+	s := &Service{Node: n, groups: g, appends: a, timers: t, projections: p}
+	s.watching.Go(s.watchRows)
+	return s
+}
+
+// Close returns when the goroutine has ended. It does that when the node ends.
+func (s *Service) Close() { s.watching.Wait() }
+
+// processesOf returns a group as package flow needs it, or nil if it hands out no processes.
+func (s *Service) processesOf(g *group.Group) *flow.Group {
+	if g == nil {
+		return nil
+	}
+	key, isTag := strings.CutPrefix(g.Key, "tag:")
+	all := &flow.Group{Name: g.Name, Key: key, Types: g.Match.Types, Names: s.Machine.Catalog().Types().Names}
+	if !isTag || !slices.Contains(g.Match.Types, all.Own(flow.TypeWoken)) {
+		return nil
+	}
+	return all
+}

@@ -1,0 +1,121 @@
+package memory
+
+import (
+	"slices"
+	"time"
+
+	"cairn/client/api"
+)
+
+// Delivery is an event that the worker has.
+type Delivery struct {
+	Position uint64 `json:"position"`
+	Fence    uint64 `json:"fence"`
+	Attempt  int    `json:"attempt"`
+	Key      string `json:"key,omitempty"`
+}
+
+// Problem is an event that is to be tried again, or waits for a person.
+type Problem struct {
+	Position uint64 `json:"position"`
+	Key      string `json:"key,omitempty"`
+	Reason   string `json:"reason"`
+}
+
+// queue is a group with the usual settings.
+type queue struct {
+	work   []*work // that is not done, in the order of the log
+	leases uint64
+}
+
+type work struct {
+	Delivery
+	at     time.Time // when it is handed out
+	failed bool
+	reason string
+	parked bool
+}
+
+const (
+	attempts      = 20
+	shortestPause = time.Second
+	longestPause  = 10 * time.Minute
+)
+
+func (q *queue) add(w *work) { q.work = append(q.work, w) }
+
+func (q *queue) find(position uint64) int {
+	return slices.IndexFunc(q.work, func(w *work) bool { return w.Position == position })
+}
+
+func (q *queue) remove(position uint64) {
+	if at := q.find(position); at >= 0 {
+		q.work = slices.Delete(q.work, at, at+1)
+	}
+}
+
+// IsOpen is that of [flow.Reader].
+func (q *queue) IsOpen(_ string, position uint64) (bool, error) { return q.find(position) >= 0, nil }
+
+// due returns an event that can be handed out: it is the first one of its key, and its time has come. Otherwise it returns when there is one, or end.
+func (q *queue) due(now, end time.Time) (*Delivery, time.Time) {
+	busy := map[string]bool{}
+	for _, w := range q.work {
+		switch {
+		case w.Key != "" && busy[w.Key] || w.parked:
+		case !w.at.After(now):
+			q.leases++
+			w.Fence = w.Position + q.leases
+			return new(w.Delivery), now
+		case w.at.Before(end):
+			end = w.at
+		}
+		busy[w.Key] = true
+	}
+	return nil, end
+}
+
+// Settle takes the result of a delivery. in is nil if an attempt has failed.
+func (c *Cluster) Settle(position uint64, how string, in *time.Duration, reason string) {
+	at := c.find(position)
+	if at < 0 {
+		return
+	}
+	w := c.work[at]
+	switch {
+	case how == api.LeaveDone || how == api.LeaveSettled:
+		c.remove(position)
+		return
+	case reason == Crashed:
+		if in == nil {
+			w.Attempt++
+		}
+		return
+	case how == api.LeavePark:
+		w.parked = true
+	case in != nil:
+		w.at = c.Clock.Add(*in)
+	default:
+		w.at = c.Clock.Add(min(shortestPause<<min(w.Attempt-1, 10), longestPause))
+		w.Attempt++
+		w.parked = w.Attempt > attempts
+	}
+	w.failed, w.reason = true, reason
+}
+
+// Retry has all events handed out at once, also those that wait for a person.
+func (c *Cluster) Retry() {
+	for _, w := range c.work {
+		w.parked, w.Attempt, w.at = false, 1, c.Clock
+	}
+}
+
+// Problems returns what went wrong.
+func (c *Cluster) Problems() (all []Problem) {
+	for _, w := range c.work {
+		if w.failed {
+			all = append(all, Problem{w.Position, w.Key, w.reason})
+		}
+	}
+	return all
+}

@@ -1,0 +1,66 @@
+package flow
+
+import (
+	"slices"
+	"time"
+
+	"cairn/client/api"
+	"cairn/event"
+)
+
+// limit is that of a wait: none, a duration or a date.
+type limit struct {
+	given bool
+	in    time.Duration
+	date  time.Time
+}
+
+// parseLimit returns false if a text is neither a duration nor a date.
+func parseLimit(text string) (limit, bool) {
+	if text == "" {
+		return limit{}, true
+	}
+	if date, ok := event.RFC3339(text); ok {
+		return limit{given: true, date: date.UTC()}, true
+	}
+	in, err := event.ParseDuration(text)
+	return limit{given: true, in: in}, err == nil
+}
+
+func limitOf(n *notes) limit {
+	l, _ := parseLimit(n.Limit) // it was checked before it was stored
+	return l
+}
+
+func (l limit) same(other limit) bool {
+	return l.given && other.given && l.in == other.in && l.date.Equal(other.date)
+}
+
+// isRound reports whether a duration looks like one that stands in the program. Others were computed from a clock, and differ in each run.
+func (l limit) isRound() bool {
+	return l.in > 0 && (l.in%time.Second == 0 || l.in < 10*time.Second && l.in%(50*time.Millisecond) == 0)
+}
+
+// isShorter reports whether a sleep may be one that a deploy has added before another one.
+func (l limit) isShorter(other limit) bool { return l.isRound() && other.isRound() && l.in < other.in }
+
+// question is a wait to which the function has come.
+type question struct {
+	*api.ProcessWait
+	limit
+}
+
+func (q *question) isSleep() bool { return len(q.For) == 0 && q.Row == nil }
+
+func (q *question) notes() notes { return notes{For: q.For, Limit: q.Limit, Row: q.Row} }
+
+// resembles reports whether a stored wait may be this one, as another version of the program had it.
+func (q *question) resembles(n *notes) bool {
+	switch {
+	case q.Row != nil || n.Row != nil:
+		return q.Row != nil && n.Row != nil && q.Row.Projection == n.Row.Projection && q.Row.Key == n.Row.Key
+	case len(q.For) == 0:
+		return len(n.For) == 0
+	}
+	return slices.ContainsFunc(q.For, func(typ string) bool { return slices.Contains(n.For, typ) })
+}

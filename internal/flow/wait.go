@@ -1,0 +1,228 @@
+package flow
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+
+	"cairn/client/api"
+	"cairn/event"
+)
+
+// wait decides what a wait returns, or has the process sleep.
+func (t *turn) wait(w *api.ProcessWait) (none api.ProcessReply, err error) {
+	l, ok := parseLimit(w.Limit)
+	q := &question{w, l}
+	switch {
+	case !ok:
+		return none, park("the limit of a wait must be a duration such as 15m, or a date such as 2027-01-31T09:30:00Z, and not %q", w.Limit)
+	case q.isSleep() && !q.given:
+		return none, park("the function waits for no event, and without a limit")
+	}
+	if o, err := t.past(q); o != nil || err != nil {
+		return api.ProcessReply{Outcome: o}, err
+	}
+	for _, typ := range q.For {
+		if !t.hears(t.Group, typ) {
+			return none, park("the function waits for %s, which is not among the types that %s hears", typ, t.Name)
+		}
+	}
+	c, err := t.current(q)
+	if err != nil {
+		return none, err
+	}
+	data, isOver, err := t.isOver(c)
+	switch {
+	case err != nil:
+		return none, err
+	case isOver:
+		return t.note(c, data)
+	}
+	return none, t.sleep(c)
+}
+
+// current is a wait without an outcome.
+type current struct {
+	*question
+	id     string
+	slept  *waiting  // the process sleeps at it, or at a longer sleep if passes is set; nil = it is new
+	passes bool      // see notes.Passes
+	until  time.Time // zero = there is no limit
+	isDate bool      // later events don't count, and it is over when that time has come. Otherwise its Woken decides
+	late   uint64
+}
+
+// current finds out whether a wait is the one at which the process sleeps, and when its time is up.
+func (t *turn) current(q *question) (*current, error) {
+	c := &current{question: q}
+	p := t.pending
+	if p != nil && q.resembles(&p.notes) {
+		stored := limitOf(&p.notes)
+		switch {
+		case p.passed && !q.same(stored), !p.passed && t.asleep() == nil:
+		case !q.isSleep() || q.same(stored):
+			c.slept = p
+		case len(t.ahead()) > 0 && q.isRound() && stored.given: // it may be one of an earlier place
+		default:
+			c.slept, c.passes = p, q.isShorter(stored)
+		}
+	}
+	if c.slept == nil {
+		if err := t.keepsWay(); err != nil {
+			return nil, err
+		}
+		c.late = t.lateness()
+	}
+	if c.id = t.freeID(q.For); c.slept != nil {
+		c.id = p.wait.ID
+	}
+	switch {
+	case !q.given:
+	case c.slept != nil && p.wait.Until != nil:
+		c.until, c.isDate = *p.wait.Until, !limitOf(&p.notes).date.IsZero()
+	case !q.date.IsZero():
+		c.until, c.isDate = q.date, true
+	case q.isSleep() && c.late > 0 && q.isRound():
+		c.until, c.isDate = t.report.Now.Add(q.in), true
+	default:
+		c.until, c.isDate = t.clock.Add(q.in), q.in < 0
+	}
+	return c, nil
+}
+
+// isOver decides a wait by the events that no wait has returned, in the order of the log.
+func (t *turn) isOver(c *current) (data waitedData, over bool, err error) {
+	for i := range t.heard {
+		e := &t.heard[i]
+		switch reason := t.cancels(e); {
+		case reason != nil && len(t.ahead()) == 0: // the function has named all that is to be undone
+			return data, false, &leave{api.ProcessLeave{How: api.LeaveUndo, Reason: *reason}}
+		case e.Type == t.Own(TypeWoken) && e.ID == c.id && c.given:
+			return data, true, nil
+		case t.taken[e.Position] || !slices.Contains(c.For, e.Type):
+		case c.isDate && timeOf(e).After(c.until):
+		case e.Erased:
+			return data, false, erased(e)
+		default:
+			return waitedData{Heard: e.Position}, true, nil
+		}
+	}
+	if c.Row != nil {
+		data.Row, err = t.log.Row(t.ctx, c.Row)
+		if refusalOf(err) != nil {
+			err = park("the function waits for the row %s of %s: %v", c.Row.Key, c.Row.Projection, err)
+		}
+		if data.Row != nil || err != nil {
+			return data, true, err
+		}
+	}
+	if c.given && c.slept == nil && c.date.IsZero() && c.in <= 0 {
+		return data, true, nil
+	}
+	// The log may be ahead of the clocks, and a node's clock may be ahead of the log.
+	return data, c.isDate && !c.until.After(t.now) && !c.until.After(t.clock), nil
+}
+
+// cancels returns why a person has cancelled the process with an event, or nil.
+func (t *turn) cancels(e *event.Event) *string {
+	var woken wokenData
+	if e.Type != t.Own(TypeWoken) || len(e.Data) == 0 || e.Data[0] != '{' || json.Unmarshal(e.Data, &woken) != nil {
+		return nil
+	}
+	return woken.Cancel
+}
+
+func (t *turn) cancellation() *string {
+	for i := range t.heard {
+		if reason := t.cancels(&t.heard[i]); reason != nil {
+			return reason
+		}
+	}
+	return nil
+}
+
+// note stores what a wait returns.
+func (t *turn) note(c *current, data waitedData) (api.ProcessReply, error) {
+	id, n := c.id, c.notes()
+	n.Late, n.Passes = c.late, c.passes
+	if c.slept != nil && c.slept.Late > 0 && len(t.ahead()) > 0 {
+		n.Late = t.place
+	}
+	if c.passes {
+		id = t.freeID(nil)
+	}
+	e, err := t.mustStore(false, t.event(TypeWaited, id, data, n))
+	if err != nil {
+		return api.ProcessReply{}, err
+	}
+	if c.slept != nil && !c.passes {
+		t.cancelTimer(c.slept)
+	}
+	f := t.form(&outcome{Event: e, notes: n, waitedData: data})
+	return api.ProcessReply{Outcome: &f, Ahead: n.Late == 0 && t.isAhead()}, nil
+}
+
+func (t *turn) cancelTimer(w *waiting) {
+	if w.wait.Until != nil {
+		t.log.CancelTimer(t.ctx, w.wait.ID)
+	}
+}
+
+// sleep notes that the process waits. The stream of a process that sleeps ends with this event, so it is appended again if others have come after it.
+func (t *turn) sleep(c *current) error {
+	if w := t.sleeps; w != nil && w == c.slept && (w.wait.Until != nil) == c.given && !t.needsNews(w, c) {
+		return done
+	}
+	data, n := waitingData{ID: c.id, For: append([]string{}, c.For...), Worker: t.report.Worker}, c.notes()
+	n.For, n.Late = nil, c.late // the data have the types
+	switch {
+	case !c.given:
+	case c.slept != nil && c.slept.wait.Until != nil:
+		data.Until, n.Limit, n.Late = &c.until, c.slept.Limit, c.slept.Late
+	default:
+		woken := t.wake(c.id)
+		t.link(&woken, t.begun.ID) // a repetition has to set the same timer, whatever the process woke from
+		at, err := t.log.SetTimer(t.ctx, c.id, c.until, woken)
+		if refusalOf(err) != nil {
+			err = park("the timer of a wait can't be set: %v", err)
+		}
+		if err != nil {
+			return err
+		}
+		if data.Until = &at; c.isDate && at.After(c.until) && !c.until.After(t.clock) {
+			data.Until = &c.until // a timer is never in the past
+		}
+	}
+	e := t.event(TypeWaiting, "", data, n)
+	if c.Row != nil {
+		e.Tags = append(e.Tags, RowTag)
+	}
+	_, err := t.mustStore(true, e)
+	return err
+}
+
+// needsNews reports whether the Waiting at the end of the stream no longer says what the process waits for.
+func (t *turn) needsNews(w *waiting, c *current) bool {
+	if c.Row == nil {
+		return false
+	}
+	woke := func(e event.Event) bool { return e.ID == rowWokenID(&w.Event) }
+	return *w.Row != *c.Row || slices.ContainsFunc(t.heard, woke)
+}
+
+// RowTag is a tag of each Waiting for a row, by which nodes find these.
+const RowTag = "waits-for:row"
+
+func rowWokenID(w *event.Event) string { return w.ID + "/row" }
+
+// RowWait returns the row that a Waiting names, and the event that wakes its process once the row fulfils its condition. row is nil if there is none.
+func RowWait(g *Group, e *event.Event) (row *api.ProcessRow, woken event.Event) {
+	var n notes
+	tags := g.Tags(e)
+	if e.Type != g.Own(TypeWaiting) || json.Unmarshal(e.Meta, &n) != nil || len(tags) != 1 || e.Stream != g.Stream(tags[0]) {
+		return nil, woken
+	}
+	return n.Row, event.Event{
+		Stream: g.Name, Type: g.Own(TypeWoken), ID: rowWokenID(e), IDChosen: true, Data: []byte("null"), Tags: tags, CorrelationID: e.CorrelationID, CausationID: e.ID,
+	}
+}

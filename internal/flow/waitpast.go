@@ -1,0 +1,81 @@
+package flow
+
+import (
+	"slices"
+
+	"cairn/client/api"
+	"cairn/event"
+)
+
+// past returns what a wait has returned in an earlier run, or nil if it has no outcome.
+func (t *turn) past(q *question) (*api.ProcessOutcome, error) {
+	if q.isSleep() {
+		return t.pastSleep(q), nil
+	}
+	fits := func(o *outcome) bool {
+		e := t.returned(o)
+		return o.step == "" && (q.resembles(&o.notes) || e != nil && slices.Contains(q.For, e.Type))
+	}
+	all := t.ahead()
+	if !slices.ContainsFunc(all, fits) {
+		all = t.left // the waits have another order now
+	}
+	at := slices.IndexFunc(all, fits)
+	if at < 0 {
+		return nil, nil
+	}
+	o := all[at]
+	f := t.form(o)
+	e := t.returned(o)
+	switch {
+	case o.Heard == 0 && o.waitedData.Row == nil && !q.given:
+		return nil, park("the time of the wait for %q was up, and now the program waits without a limit: give the wait one again, or end the process", q.For)
+	case o.Heard == 0:
+		return &f, nil
+	case e == nil:
+		return nil, park("the event at position %d, which a wait for %q has returned, was deleted, or group %s no longer has its type", o.Heard, q.For, t.Name)
+	case e.Erased:
+		return nil, erased(e)
+	case slices.Contains(q.For, e.Type):
+		f.Event = event.AppendJSON(nil, e)
+		return &f, nil
+	}
+	const why = "a wait for %q has returned the %s at position %d, and now it lacks its type"
+	if t.clock.Sub(timeOf(&o.Event)) < longestDeploy { // a newer version of the program may have heard it
+		return nil, t.later(&o.Event, why, q.For, e.Type, o.Heard)
+	}
+	return nil, park(why, q.For, e.Type, o.Heard)
+}
+
+// pastSleep finds the outcome of a sleep. Nothing tells sleeps apart but their durations and their places.
+func (t *turn) pastSleep(q *question) *api.ProcessOutcome {
+	isSleep := func(o *outcome) bool { return o.step == "" && o.Heard == 0 && q.resembles(&o.notes) }
+	found := func(o *outcome) *api.ProcessOutcome { return new(t.form(o)) }
+	for _, o := range t.left {
+		if isSleep(o) && (o.old || o.Late == t.place && (q.same(limitOf(&o.notes)) || !q.isRound())) {
+			return found(o)
+		}
+	}
+	beside := true // nothing lies between the place and the outcome
+	for _, o := range t.ahead() {
+		if o.Late > 0 {
+			continue
+		}
+		if !isSleep(o) {
+			beside = false
+			continue
+		}
+		stored := limitOf(&o.notes)
+		switch over := t.report.Now.Add(q.in); {
+		case q.same(stored):
+			return found(o)
+		case !beside && q.isRound():
+		case q.isShorter(stored) && !over.After(timeOf(&o.Event)):
+			return &api.ProcessOutcome{Time: over}
+		default:
+			return found(o)
+		}
+		return nil
+	}
+	return nil
+}
