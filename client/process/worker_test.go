@@ -204,7 +204,7 @@ func TestWork_NarrowToken(t *testing.T) {
 	ok(t, err)
 	d := definition(func(p *Process) error { p.WaitRow("stock", "tea", "true"); return nil })
 	d.Hears = append(d.Hears, "It's lost")
-	worker := as(token.Token)
+	worker := as(token.Secret)
 	err = d.Work(t.Context(), worker, client.WorkOptions{})
 	names(t, err, "\n"+`cairn process define fulfil --key order --begins OrderPlaced --hears PaymentReceived --hears OrderCancelled --hears 'It'\''s lost'`)
 	ok(t, d.Define(t.Context(), admin))

@@ -18,16 +18,20 @@ func (t *turn) mayFail(f *api.ProcessFailure) error {
 			return err
 		}
 	}
-	for _, o := range t.ahead() {
+	if err := t.forgetsNothing("fails", f.Undo); err != nil {
+		return err
+	}
+	for _, o := range slices.Backward(t.ahead()) {
 		if o.step != "" && o.failure == nil && !slices.Contains(f.Undo, o.step) {
-			return park("the function fails before %s, which the process has done, so that would not be undone. Nothing was undone: correct the program, and type %s", o.step, t.retryCommand())
+			return t.otherVersion(o, "the function fails before %s, which the process has done, so that would not be undone. Nothing was undone: correct the program, and type %s", o.step, t.retryCommand())
 		}
 	}
-	return t.forgetsNothing("fails", f.Undo)
+	return nil
 }
 
 // forgetsNothing returns an error if something has happened to which the function has not come. It is about to come to the steps of the types next.
 func (t *turn) forgetsNothing(does string, next []string) error {
+	t.stepBack()
 	for _, o := range t.ahead() {
 		if o.Heard == 0 {
 			continue

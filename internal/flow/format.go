@@ -63,7 +63,9 @@ type notes struct {
 	Passes bool `json:"passes,omitempty"`
 
 	// Late is the place of a function that was behind.
-	Late   uint64 `json:"late,omitempty"`
+	Late uint64 `json:"late,omitempty"`
+	// From is that place if the process has really slept at a late wait. The function may have left what was ahead for good, so its place moves.
+	From   uint64 `json:"from,omitempty"`
 	Undoes bool   `json:"undoes,omitempty"`
 
 	// Of Started.

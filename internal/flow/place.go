@@ -55,6 +55,13 @@ func (t *turn) ahead() (all []*outcome) {
 	return all
 }
 
+// stepBack takes the place back if only a late wait has moved it. A function that stops right after that wait may have missed what was ahead.
+func (t *turn) stepBack() {
+	if at, found := t.find(t.place); found {
+		t.place = cmp.Or(t.outcomes[at].From, t.place)
+	}
+}
+
 // asleep returns the wait at which the process sleeps, unless the function has gone past it.
 func (t *turn) asleep() *waiting {
 	if p := t.pending; p != nil && !p.passed && p.Position > t.place {

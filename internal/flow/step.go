@@ -27,7 +27,7 @@ func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 		}
 		return none, t.unsure(s, fmt.Sprintf("it began at %s, and its worker ended", time.Unix(0, before.Time).UTC().Format(time.RFC3339)))
 	}
-	if undone := t.undoing(); undone != nil && !s.Undoes {
+	if undone := t.undoing(); undone != nil && !s.Undoes && len(t.ahead()) == 0 {
 		return none, park("the process has failed before, and has done %s to undo a step. Now the function goes on with %s: correct the program, or end the process", undone.step, s.Type)
 	}
 	if doubt := t.doubt(s); doubt != "" && !t.allowed[id] {

@@ -62,7 +62,8 @@ func (t *turn) current(q *question) (*current, error) {
 		case p.passed && !q.same(stored), !p.passed && t.asleep() == nil:
 		case !q.isSleep() || q.same(stored):
 			c.slept = p
-		case len(t.ahead()) > 0 && q.isRound() && stored.given: // it may be one of an earlier place
+		case len(t.ahead()) > 0 && stored.given && (q.isRound() || stored.isRound()): // it may be one of an earlier place
+		case stored.isShorter(q.limit) && p.wait.Worker != t.report.Worker:
 		default:
 			c.slept, c.passes = p, q.isShorter(stored)
 		}
@@ -146,7 +147,7 @@ func (t *turn) note(c *current, data waitedData) (api.ProcessReply, error) {
 	id, n := c.id, c.notes()
 	n.Late, n.Passes = c.late, c.passes
 	if c.slept != nil && c.slept.Late > 0 && len(t.ahead()) > 0 {
-		n.Late = t.place
+		n.From = t.place
 	}
 	if c.passes {
 		id = t.freeID(nil)

@@ -40,25 +40,24 @@ func (t *turn) past(q *question) (*api.ProcessOutcome, error) {
 		f.Event = event.AppendJSON(nil, e)
 		return &f, nil
 	}
-	const why = "a wait for %q has returned the %s at position %d, and now it lacks its type"
-	if t.clock.Sub(timeOf(&o.Event)) < longestDeploy { // a newer version of the program may have heard it
-		return nil, t.later(&o.Event, why, q.For, e.Type, o.Heard)
-	}
-	return nil, park(why, q.For, e.Type, o.Heard)
+	return nil, t.otherVersion(o, "a wait for %q has returned the %s at position %d, and now it lacks its type", q.For, e.Type, o.Heard)
 }
 
 // pastSleep finds the outcome of a sleep. Nothing tells sleeps apart but their durations and their places.
 func (t *turn) pastSleep(q *question) *api.ProcessOutcome {
 	isSleep := func(o *outcome) bool { return o.step == "" && o.Heard == 0 && q.resembles(&o.notes) }
 	found := func(o *outcome) *api.ProcessOutcome { return new(t.form(o)) }
+	if p := t.asleep(); p != nil && p.Late == t.place && q.resembles(&p.notes) && q.same(limitOf(&p.notes)) {
+		return nil
+	}
 	for _, o := range t.left {
-		if isSleep(o) && (o.old || o.Late == t.place && (q.same(limitOf(&o.notes)) || !q.isRound())) {
+		if isSleep(o) && (o.old || max(o.Late, o.From) == t.place && (q.same(limitOf(&o.notes)) || !q.isRound())) {
 			return found(o)
 		}
 	}
 	beside := true // nothing lies between the place and the outcome
 	for _, o := range t.ahead() {
-		if o.Late > 0 {
+		if o.Late > 0 || o.From > 0 {
 			continue
 		}
 		if !isSleep(o) {
@@ -69,7 +68,7 @@ func (t *turn) pastSleep(q *question) *api.ProcessOutcome {
 		switch over := t.report.Now.Add(q.in); {
 		case q.same(stored):
 			return found(o)
-		case !beside && q.isRound():
+		case !beside && (q.isRound() || stored.isRound()), stored.isShorter(q.limit) && over.After(t.clock):
 		case q.isShorter(stored) && !over.After(timeOf(&o.Event)):
 			return &api.ProcessOutcome{Time: over}
 		default:

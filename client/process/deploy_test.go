@@ -1,0 +1,335 @@
+package process
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"cairn/event"
+)
+
+const day = 24 * time.Hour
+
+// diary notes on which day each step was done. Each key counts once.
+type diary struct {
+	test  *Test
+	begun time.Time
+	keys  map[string]bool
+	did   []string
+}
+
+func newDiary(t *testing.T, run func(*diary, *Process) error) *diary {
+	d := &diary{keys: map[string]bool{}}
+	d.test = newTest(t, func(p *Process) error { return run(d, p) })
+	d.begun = d.test.Now()
+	ok(t, d.test.Append(about("OrderPlaced")))
+	return d
+}
+
+func (d *diary) deploy(run func(*diary, *Process) error) {
+	d.test.replace(func(p *Process) error { return run(d, p) })
+}
+
+func (d *diary) step(typ string) func(context.Context, *Step) (int, error) {
+	return func(_ context.Context, s *Step) (int, error) {
+		if !d.keys[s.Key] {
+			d.keys[s.Key] = true
+			d.did = append(d.did, fmt.Sprintf("%s@%d", typ, d.test.Now().Sub(d.begun)/day))
+		}
+		return 1, nil
+	}
+}
+
+func (d *diary) do(p *Process, typ string) { _, _ = Do(p, typ, d.step(typ)) }
+
+func (d *diary) want(t *testing.T, did string) {
+	t.Helper()
+	if got := strings.Join(d.did, " "); got != did {
+		t.Errorf("got  %s\nwant %s", got, did)
+	}
+}
+
+// every returns a program that charges, sleeps, and does so again.
+func every(days time.Duration, round ...string) func(*diary, *Process) error {
+	return func(d *diary, p *Process) error {
+		for {
+			for _, typ := range round {
+				if name, isNew := strings.CutPrefix(typ, "new "); !isNew || p.FromNowOn(name) {
+					d.do(p, name)
+				}
+			}
+			p.Sleep(days * day)
+		}
+	}
+}
+
+// after returns a program that does something before another one.
+func after(first func(*diary, *Process), then func(*diary, *Process) error) func(*diary, *Process) error {
+	return func(d *diary, p *Process) error { first(d, p); return then(d, p) }
+}
+
+// A loop runs for 70 days, is changed, and runs for 60 more.
+func TestDeploy_Loop(t *testing.T) {
+	const before = "C@0 C@30 C@60 "
+	for _, test := range []struct {
+		name       string
+		next       func(*diary, *Process) error
+		did, parks string
+	}{
+		{"the same", every(30, "C"), "C@90 C@120", ""},
+		{"a shorter sleep", every(15, "C"), "C@90 C@105 C@120", ""},
+		{"a longer sleep", every(35, "C"), "C@95 C@130", ""},
+		{"a step before it", after(func(d *diary, p *Process) { d.do(p, "Welcome") }, every(30, "C")), "Welcome@90 C@90 C@120", ""},
+		{"a short sleep before it", after(func(d *diary, p *Process) { p.Sleep(day) }, every(30, "C")), "C@90 C@120", ""},
+		{"a long sleep before it", after(func(d *diary, p *Process) { p.Sleep(45 * day) }, every(30, "C")), "C@90 C@120", ""},
+		{"a date before it", after(func(d *diary, p *Process) { p.SleepUntil(p.Now().Add(day)) }, every(30, "C")), "C@90 C@120", ""},
+		{"a bonus from now on", every(30, "C", "new Bonus"), "C@90 Bonus@90 C@120 Bonus@120", ""},
+		{"a bonus first, from now on", every(30, "new Bonus", "C"), "Bonus@90 C@90 Bonus@120 C@120", ""},
+		{"a bonus", every(30, "C", "Bonus"), "", "Bonus for rounds of a loop that are past"},
+		{"a bonus first", every(30, "Bonus", "C"), "Bonus@90", "Bonus for rounds of a loop that are past"},
+		{"a fee of the same type charges nothing twice", after(func(d *diary, p *Process) { d.do(p, "C") }, every(30, "C")), "C@90 C@120", ""},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			d := newDiary(t, every(30, "C"))
+			ok(t, d.test.Advance(70*day))
+			d.deploy(test.next)
+			if err := d.test.Advance(60 * day); test.parks == "" {
+				ok(t, err)
+			} else {
+				names(t, err, test.parks)
+			}
+			d.want(t, strings.TrimSpace(before+test.did))
+		})
+	}
+}
+
+// Steps go, and the sleeps between them stay.
+func TestDeploy_RemovedStep(t *testing.T) {
+	d := newDiary(t, every(30, "C", "Old"))
+	ok(t, d.test.Advance(40*day))
+	d.deploy(every(30, "C", "new Bonus"))
+	ok(t, d.test.Advance(60*day))
+	d.want(t, "C@0 Old@0 C@30 Old@30 C@60 Bonus@60 C@90 Bonus@90")
+}
+
+// A person decides that a step is to be done that looked like a mistake.
+func TestDeploy_PersonAllows(t *testing.T) {
+	d := newDiary(t, every(30, "C"))
+	d.deploy(after(func(d *diary, p *Process) { d.do(p, "C") }, every(30, "C")))
+	names(t, d.test.Advance(30*day), "give the new step a type of its own")
+	all := d.test.Events("fulfil-7")
+	_ = d.test.Append(event.Event{Stream: "fulfil-7", Type: "fulfil.NotDone", Data: all[len(all)-1].Data})
+	ok(t, d.test.Retry())
+	ok(t, d.test.Advance(30*day))
+	d.want(t, "C@0 C@30 C@30 C@60")
+}
+
+// The function has a time of its own, which follows the clock of the test. A duration that is computed from a clock stays what it was at first.
+func TestNow(t *testing.T) {
+	for name, sleep := range map[string]func(*diary, *Process, time.Time){
+		"a date":     func(_ *diary, p *Process, until time.Time) { p.SleepUntil(until) },
+		"a duration": func(d *diary, p *Process, until time.Time) { p.Sleep(until.Sub(d.test.Now()) + time.Microsecond) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := newDiary(t, func(d *diary, p *Process) error {
+				for {
+					d.do(p, "C")
+					sleep(d, p, p.Now().Add(30*day))
+				}
+			})
+			for range 10 {
+				ok(t, d.test.Advance(10*day))
+				ok(t, d.test.Append(about("PaymentReceived"))) // so that it runs in between
+			}
+			d.want(t, "C@0 C@30 C@60 C@90")
+			if n := len(d.test.Events("fulfil-7")); n != 12 {
+				t.Errorf("%d events: %s", n, story(d.test.Events("fulfil-7")))
+			}
+		})
+	}
+}
+
+// A function that fails earlier than the process has come would leave a charge without its refund.
+func TestDeploy_EarlierFailure(t *testing.T) {
+	shop := func(d *diary, p *Process) error {
+		d.do(p, "Charged")
+		OnFailure(p, "Refunded", d.step("Refunded"))
+		p.Wait("PaymentReceived")
+		return nil
+	}
+	d := newDiary(t, shop)
+	d.deploy(func(*diary, *Process) error { return Failure("out of stock") })
+	names(t, d.test.Append(about("OrderCancelled")), "fails before Charged, which the process has done")
+	d.deploy(func(d *diary, p *Process) error { // so does one whose new wait is over
+		if p.WaitFor(time.Hour, "OrderPlaced") == nil {
+			return Failure("not confirmed")
+		}
+		return shop(d, p)
+	})
+	ok(t, d.test.Retry())
+	names(t, d.test.Advance(time.Hour), "fails before Charged")
+	d.deploy(shop)
+	ok(t, d.test.Retry())
+	ok(t, d.test.Append(about("PaymentReceived")))
+	want(t, d.test, "Begun Charged Waiting Waiting Waited Waiting Waited Ended")
+}
+
+// A process that has begun to undo its steps doesn't go on as if nothing had happened.
+func TestDeploy_WhileUndoing(t *testing.T) {
+	test := newTest(t, func(p *Process) error {
+		OnFailure(p, "Released", (&bank{busy: 1}).ask("release"))
+		OnFailure(p, "Refunded", note(""))
+		return Failure("not paid")
+	})
+	names(t, test.Append(about("OrderPlaced")), "busy")
+	test.replace(func(p *Process) error { _, err := Do(p, "Shipped", note("")); return err })
+	names(t, test.Retry(), "has done Refunded to undo a step")
+}
+
+// A cancellation counts at the next wait, also after a restart, and after a deploy that adds a sleep.
+func TestCancel(t *testing.T) {
+	cancel := about("fulfil.Woken")
+	cancel.Stream, cancel.Data = "fulfil", []byte(`{"cancel":"she has called"}`)
+	shop := func(d *diary, p *Process) error {
+		if p.Begun.Type == "OrderPlaced" {
+			p.Wait("PaymentReceived")
+			p.Restart(1)
+		}
+		d.do(p, "Charged")
+		OnFailure(p, "Refunded", d.step("Refunded"))
+		p.Sleep(day)
+		d.do(p, "Shipped")
+		return nil
+	}
+	d := newDiary(t, shop)
+	ok(t, d.test.Append(about("PaymentReceived"), cancel))
+	d.want(t, "Charged@0 Refunded@0")
+	if all := d.test.Events("fulfil-7"); string(all[len(all)-1].Data) != `{"failure":"she has called"}` {
+		t.Errorf("it ended with %s", all[len(all)-1].Data)
+	}
+
+	d = newDiary(t, shop)
+	ok(t, d.test.Append(about("PaymentReceived")))
+	ok(t, d.test.Advance(time.Hour))
+	d.deploy(after(func(_ *diary, p *Process) { p.Sleep(time.Minute) }, shop))
+	ok(t, d.test.Append(cancel))
+	d.want(t, "Charged@0 Refunded@0")
+}
+
+func TestWaitRow(t *testing.T) {
+	test := newTest(t, func(p *Process) error {
+		_, err := Do(p, "Seen", note(string(p.WaitRow("stock", "tea", "state.left > 0"))+string(p.WaitRowFor(time.Hour, "stock", "rum", "true"))))
+		return err
+	})
+	ok(t, test.Append(about("OrderPlaced")))
+	ok(t, test.SetRow("stock", "tea", 3))
+	ok(t, test.SetRow("stock", "tea", nil)) // what the wait has returned stays
+	ok(t, test.Advance(time.Hour))
+	want(t, test, "Begun Waiting Waited Waiting Waited Seen Ended")
+	if got := string(test.Events("fulfil-7")[5].Data); got != `"3"` {
+		t.Errorf("it saw %s", got)
+	}
+}
+
+func TestProcess_Goroutines(t *testing.T) {
+	test := newTest(t, func(p *Process) error {
+		begun, second := make(chan bool), make(chan bool)
+		var both sync.WaitGroup
+		both.Go(func() {
+			_, _ = Do(p, "Flight", func(context.Context, *Step) (int, error) { close(begun); <-second; return 1, nil })
+		})
+		both.Go(func() {
+			defer close(second)
+			<-begun
+			_, _ = Do(p, "Hotel", note(""))
+		})
+		both.Wait()
+		return nil
+	})
+	names(t, test.Append(about("OrderPlaced")), "came to Hotel before the last step or wait had ended")
+	want(t, test, "Begun Flight")
+}
+
+// Events that a wait has returned cost no run of the function.
+func TestProcess_ManyEvents(t *testing.T) {
+	runs := 0
+	test := newTest(t, func(p *Process) error {
+		for runs++; ; {
+			p.Wait("PaymentReceived")
+		}
+	})
+	ok(t, test.Append(append([]event.Event{about("OrderPlaced")}, slices.Repeat([]event.Event{about("PaymentReceived")}, 300)...)...))
+	if all := test.Events("fulfil-7"); len(all) != 302 || runs != 100 { // the worker of a test crashes after each of the first ones
+		t.Errorf("%d events in %d runs", len(all), runs)
+	}
+}
+
+// Whatever a deploy changes in an order's steps and waits: no key is used for two steps, no step has two keys, an order that was paid in time is not
+// refunded, and none is refunded early. Or a person decides.
+func TestDeploy_Random(t *testing.T) {
+	ended := 0
+	for seed := range uint64(300) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		version := func() func(*diary, *Process) error {
+			types, extra := []string{"PaymentReceived", "OrderCancelled"}[:1+rng.IntN(2)], rng.Perm(6)[:rng.IntN(4)]
+			rng.Shuffle(len(types), func(i, j int) { types[i], types[j] = types[j], types[i] })
+			return func(d *diary, p *Process) error {
+				some := func(from int) {
+					for _, n := range extra {
+						if n/2 == from {
+							d.do(p, fmt.Sprint("Extra", n))
+							if n%2 == 0 {
+								p.Sleep(time.Duration(n+1) * time.Hour)
+							}
+						}
+					}
+				}
+				some(0)
+				d.do(p, "Charged")
+				OnFailure(p, "Refunded", d.step("Refunded"))
+				some(1)
+				if p.WaitFor(3*day, types...) == nil {
+					return Failure("not paid")
+				}
+				some(2)
+				p.Sleep(2 * day)
+				d.do(p, "Shipped")
+				return nil
+			}
+		}
+		d := newDiary(t, version())
+		paid, err := rng.IntN(3) > 0, error(nil)
+		for hour, pays := 0, rng.IntN(70); hour < 12*24; hour++ {
+			if rng.IntN(30) == 0 {
+				d.deploy(version())
+			}
+			if paid && hour == pays {
+				_ = d.test.Append(about("PaymentReceived"))
+			}
+			if rng.IntN(20) == 0 {
+				_ = d.test.Append(about("OrderPlaced")) // so that it runs
+			}
+			err = d.test.Advance(time.Hour)
+		}
+		did := strings.Join(d.did, " ")
+		count := func(typ string) int { return strings.Count(did, typ) }
+		isOver := strings.HasSuffix(story(d.test.Events("fulfil-7")), "Ended")
+		switch {
+		case count("Charged") != 1 || paid && count("Refunded") > 0 || !paid && count("Shipped") > 0,
+			slices.ContainsFunc([]string{"Refunded@0", "Refunded@1", "Refunded@2", "Shipped@0", "Shipped@1"}, func(early string) bool { return slices.Contains(d.did, early) }),
+			isOver && count("Refunded")+count("Shipped") != 1,
+			!isOver && err == nil:
+			t.Fatalf("seed %d, paid %v: %s\n%s\n%v", seed, paid, did, story(d.test.Events("fulfil-7")), err)
+		case isOver:
+			ended++
+		}
+	}
+	if ended < 270 {
+		t.Errorf("only %d of 300 ended without a person", ended)
+	}
+}
