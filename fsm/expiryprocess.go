@@ -8,7 +8,7 @@ import (
 	"cairn/fsm/group"
 )
 
-// A process is a function that survives crashes. client/process/DESIGN.md describes its events: they are all that it knows. So a
+// A process is a function that survives crashes. internal/flow/DESIGN.md describes its events: they are all that it knows. So a
 // rule spares what a process needs that has not ended: its own stream, and the events that it began with or could hear.
 
 // neededEvents finds the processes that need a stream.

@@ -68,7 +68,7 @@ type processes struct {
 	events map[string][]uint64 // positions of all of both, by tag
 }
 
-// processForm is a process as JSON. The members of its state are described in client/process/DESIGN.md.
+// processForm is a process as JSON. The members of its state are described in internal/flow/DESIGN.md.
 type processForm struct {
 	Process string `json:"process,omitzero"` // its tag; "" = the parked event belongs to none
 	Stream  string `json:"stream,omitzero"`
