@@ -334,6 +334,7 @@ func TestOpenAPI_AnswersFit(t *testing.T) {
 	checkDeletions(check)
 	checkExpiry(check)
 	checkGroups(check)
+	checkProcesses(t, ts, check)
 	check("POST", many, "/v1/append", `{"in":"1h","events":[{"stream":"y","type":"T","tags":["t"]}]}`, isJSON, "Idempotency-Key: later")
 	waits := "/v1/timers/" + url.PathEscape(idempotency.ID("later", 0))
 	check("GET", "/v1/timers", "/v1/timers", "")

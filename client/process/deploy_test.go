@@ -191,6 +191,52 @@ func TestDeploy_WhileUndoing(t *testing.T) {
 	names(t, test.Retry(), "has done Refunded to undo a step")
 }
 
+// A wait doesn't take the time of a removed one for its own.
+func TestDeploy_RemovedWait(t *testing.T) {
+	for _, invoices := range []bool{false, true} {
+		shop := func(twice bool) func(*diary, *Process) error {
+			return func(d *diary, p *Process) error {
+				if twice {
+					p.WaitFor(time.Hour, "PaymentReceived")
+				}
+				if invoices {
+					d.do(p, "Invoiced")
+				}
+				if p.WaitFor(3*day, "PaymentReceived") == nil {
+					return Failure("not paid")
+				}
+				d.do(p, "Shipped")
+				return nil
+			}
+		}
+		d := newDiary(t, shop(true))
+		ok(t, d.test.Advance(day))
+		d.deploy(shop(false))
+		ok(t, d.test.Append(about("PaymentReceived")))
+		if !slices.Contains(d.did, "Shipped@1") {
+			t.Errorf("with invoices %v: %s", invoices, story(d.test.Events("fulfil-7")))
+		}
+	}
+}
+
+// A wait keeps its time and its id if another one is added before it.
+func TestDeploy_AddedWait(t *testing.T) {
+	confirms := func(_ *diary, p *Process) { p.Wait("OrderCancelled") }
+	shop := func(d *diary, p *Process) error {
+		d.do(p, "Charged")
+		p.WaitFor(3*day, "PaymentReceived")
+		d.do(p, "Closed")
+		return nil
+	}
+	d := newDiary(t, shop)
+	d.deploy(after(confirms, shop))
+	ok(t, d.test.Append(about("OrderPlaced")))
+	ok(t, d.test.Advance(2*day))
+	ok(t, d.test.Append(about("OrderCancelled")))
+	ok(t, d.test.Advance(9*day))
+	d.want(t, "Charged@0 Closed@3")
+}
+
 // A cancellation counts at the next wait, also after a restart, and after a deploy that adds a sleep.
 func TestCancel(t *testing.T) {
 	cancel := about("fulfil.Woken")

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cairn/client"
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/httpapi"
 	"cairn/httpapi/memserver"
@@ -302,5 +303,51 @@ func TestWork_EndedByHand(t *testing.T) {
 	})
 	if comes(t, c, 1, "Ended"); steps.Load() != 1 {
 		t.Errorf("the step was done %d times", steps.Load())
+	}
+}
+
+// A step may take away what its process began with. The run has that, and comes to its end.
+func TestWork_RemovesItsBeginning(t *testing.T) {
+	for name, remove := range map[string]func(context.Context, *client.Client) error{
+		"deletes": func(ctx context.Context, c *client.Client) error {
+			_, err := c.Delete(ctx, "order-1", client.DeleteOptions{})
+			return err
+		},
+		"erases": func(ctx context.Context, c *client.Client) error {
+			_, err := c.Erase(ctx, client.ErasureRequest{Tag: "order:1", Reason: "asked for"})
+			return err
+		},
+	} {
+		for steps, before := range []string{"", "Asked "} {
+			t.Run(name+" "+before, func(t *testing.T) {
+				_, c := newNode(t)
+				startWork(t, c, definition(func(p *Process) error {
+					for range steps {
+						_, _ = Do(p, "Asked", note(""))
+					}
+					_, _ = Do(p, "Removed", func(ctx context.Context, _ *Step) (any, error) { return nil, remove(ctx, c) })
+					_, err := Do(p, "Told", note(""))
+					return err
+				}))
+				add(t, c, 1, "OrderPlaced")
+				comes(t, c, 1, "Begun "+before+"Removed Told Ended")
+				all := read(t, c, 1)
+				placed := event.Event{Stream: "order-1", ID: all[0].CausationID}
+				if got := all[len(all)-2].ID; got != client.ReactionID(&placed, "fulfil/Told", 0) {
+					t.Errorf("the last step has the id %s, which is not its key", got)
+				}
+			})
+		}
+	}
+}
+
+// A worker learns nothing about an event that the group has not handed out.
+func TestReport_NotHandedOut(t *testing.T) {
+	_, c := newNode(t)
+	add(t, c, 1, "OrderPlaced")
+	ok(t, definition(nil).Define(t.Context(), c))
+	reply, err := c.ReportProcess(t.Context(), &client.Delivery{Group: "fulfil"}, &api.ProcessReport{Begins: "OrderPlaced", Position: 2, Fence: 3, Opens: true})
+	if err != nil || reply.Begun != nil || reply.Leave == nil || reply.Leave.How != api.LeaveSettled {
+		t.Errorf("%+v, %v", reply, err)
 	}
 }

@@ -46,18 +46,23 @@ func (l *nodeLog) query(tags ...string) event.Query {
 	return l.form.Widen(event.Query{Items: []event.QueryItem{{Types: l.group.Match.Types, Tags: tags}}})
 }
 
-func (l *nodeLog) Event(_ context.Context, position uint64) (*event.Event, error) {
+func (l *nodeLog) Event(_ context.Context, position uint64) (*event.Event, bool, error) {
 	v := l.Reads.View(0)
 	defer v.Close()
 	e, err := v.Event(position)
-	if errors.Is(err, fsm.ErrDeleted) || request.IsNotFound(err) {
-		return nil, nil
+	deleted := errors.Is(err, fsm.ErrDeleted)
+	if deleted {
+		e, err = v.WithDeleted().Event(position)
+		e.Data, e.Meta, e.Erased = nil, nil, true
+	}
+	if request.IsNotFound(err) {
+		return nil, false, nil
 	}
 	if q := l.query(); err != nil || !q.Matches(&e) {
-		return nil, err
+		return nil, false, err
 	}
 	e, err = l.kept(&e)
-	return &e, err
+	return &e, deleted, err
 }
 
 func (l *nodeLog) Stream(ctx context.Context, name string, visit func(event.Event) bool) error {
@@ -93,10 +98,10 @@ func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow) ([]byte, error) 
 	return l.fulfilling(ctx, row)
 }
 
-func (l *nodeLog) IsOpen(tag string, position uint64) (bool, error) {
+func (l *nodeLog) IsOpen(e *event.Event) (bool, error) {
 	v := l.Reads.View(0)
 	defer v.Close()
-	return group.IsOpen(v.GroupRecords(), l.group, group.ID{Key: tag}, position)
+	return group.IsOpen(v.GroupRecords(), l.group, l.group.IDOf(e), e.Position)
 }
 
 func (l *nodeLog) Append(ctx context.Context, a *event.Append) (event.Outcome, error) {

@@ -3,6 +3,8 @@ package processes
 import (
 	"fmt"
 	"net/http"
+	"reflect"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,17 +16,22 @@ import (
 	"cairn/internal/flow"
 )
 
-// readForm reads the body of a request.
+// readForm reads the body of a request into a struct, whose tags name its members.
 func readForm(x *request.Exchange, limit int, to any) error {
-	body, err := x.ReadJSON(limit)
-	if err != nil {
-		return err
-	}
-	defer body.Release()
-	if err := json.Unmarshal(body.B, to, json.RejectUnknownMembers(true)); err != nil {
-		return request.Problemf(api.CodeInvalidRequest, "body: %v", err)
-	}
-	return nil
+	form := reflect.ValueOf(to).Elem()
+	return x.ReadObject(limit, func(member string, d *event.Decoder) error {
+		for i := range form.NumField() {
+			if name, _, _ := strings.Cut(form.Type().Field(i).Tag.Get("json"), ","); name != member {
+				continue
+			}
+			raw, err := d.Raw()
+			if err != nil {
+				return err
+			}
+			return json.Unmarshal(raw, form.Field(i).Addr().Interface(), json.RejectUnknownMembers(true))
+		}
+		return event.ErrUnknownMember
+	})
 }
 
 // report is POST /v1/processes/{name}/report.

@@ -31,7 +31,7 @@ func (t *turn) mayFail(f *api.ProcessFailure) error {
 
 // forgetsNothing returns an error if something has happened to which the function has not come. It is about to come to the steps of the types next.
 func (t *turn) forgetsNothing(does string, next []string) error {
-	t.stepBack()
+	t.place = t.firmPlace()
 	for _, o := range t.ahead() {
 		if o.Heard == 0 {
 			continue

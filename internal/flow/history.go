@@ -21,10 +21,12 @@ type history struct {
 	last        uint64 // position of that version
 	size        int    // bytes of the events, about
 
-	begun     event.Event // with the state as its data after a restart
-	restarted bool
-	after     uint64   // later events are heard
-	early     []uint64 // positions of earlier events that are heard, too
+	// damage says why the function can't run again: data that it needs is gone. A run that is under way has it, so it may store its steps and its end.
+	damage error
+
+	begun event.Event // with the state as its data after a restart
+	after uint64      // later events are heard
+	early []uint64    // positions of earlier events that are heard, too
 
 	outcomes []*outcome // in the order of the log
 	byID     map[string]*outcome
@@ -103,7 +105,7 @@ func (h *history) catchUp(ctx context.Context, log Reader, delivered *event.Even
 		return park("stream %s has events, and is not that of a process: give the processes another name than %s, which is a category of other streams", h.stream, h.Name)
 	case len(fresh) > 0:
 		return park("the beginning of stream %s was deleted: delete the rest, too, or append %s", h.stream, h.Own(TypeEnded))
-	case delivered.Type != begins || delivered.Erased:
+	case delivered.Type != begins:
 		return done
 	default:
 		*h = *newHistory(h.Group, h.tag)
@@ -120,29 +122,51 @@ func (h *history) catchUp(ctx context.Context, log Reader, delivered *event.Even
 
 // begin sets where the process began.
 func (h *history) begin(ctx context.Context, log Reader, first *event.Event, begins string) error {
+	if first.Erased {
+		return h.beginErased(ctx, log, first)
+	}
 	var b begunData
 	if err := decode(first, &b); err != nil {
 		return err
 	}
-	h.after, h.early, h.restarted, h.through = b.After, b.Early, b.State != nil, b.After
+	h.after, h.early, h.through = b.After, b.Early, b.After
 	if len(b.Early) > 0 {
 		h.through = slices.Min(b.Early) - 1
 	}
-	if h.restarted {
+	if b.State != nil {
 		h.begun = *first
 		h.begun.Data = b.State
 		return nil
 	}
-	e, err := log.Event(ctx, b.After)
-	switch {
-	case err != nil:
+	e, deleted, err := log.Event(ctx, b.After)
+	if err != nil {
 		return err
+	}
+	gone := park("the event with which %s began was deleted, or is no %s", h.stream, begins)
+	switch {
 	case e == nil || !slices.Contains(e.Tags, h.tag):
-		return park("the event with which %s began was deleted, or is no %s", h.stream, begins)
+		return gone
+	case deleted:
+		h.damage = gone
 	case e.Erased:
-		return erased(e)
+		h.damage = erased(e)
 	}
 	h.begun = *e
+	return nil
+}
+
+// beginErased finds the event that the keys of steps are made of, without the data of Begun.
+func (h *history) beginErased(ctx context.Context, log Reader, first *event.Event) error {
+	h.damage, h.begun, h.after, h.through = erased(first), *first, first.Position, first.Position
+	if first.Version > 1 { // of a restart
+		return nil
+	}
+	all, err := log.Heard(ctx, h.tag, 0)
+	at := slices.IndexFunc(all, func(e event.Event) bool { return e.ID == first.CausationID })
+	if at < 0 {
+		return cmp.Or(err, h.damage)
+	}
+	h.begun = all[at]
 	return nil
 }
 
@@ -159,10 +183,11 @@ func (h *history) hear(ctx context.Context, log Reader) error {
 
 // take notes the next event of the stream.
 func (h *history) take(e *event.Event) error {
-	if e.Erased {
-		return erased(e)
-	}
 	h.version, h.last, h.size, h.sleeps = e.Version, e.Position, h.size+e.JSONSize(), nil
+	if e.Erased {
+		h.damage = cmp.Or(h.damage, erased(e))
+		return nil
+	}
 	var n notes
 	if len(e.Meta) > 0 && json.Unmarshal(e.Meta, &n) != nil {
 		n = notes{} // a person's event may have any meta
@@ -274,11 +299,7 @@ func (h *history) id(what string, n uint32) string {
 func (h *history) stepID(s *api.ProcessStep) string { return h.id(s.Type, s.N) }
 
 // freeID returns the id of a new wait.
-func (h *history) freeID(types []string) string {
-	key := "wait/"
-	if len(types) > 0 {
-		key += types[0]
-	}
+func (h *history) freeID(key string) string {
 	for ; ; h.used[key]++ {
 		if id := h.id(key, h.used[key]); h.byID[id] == nil && h.waits[id] == nil {
 			return id
@@ -316,9 +337,6 @@ func (h *history) form(o *outcome) api.ProcessOutcome {
 }
 
 func decode(e *event.Event, to any) error {
-	if e.Erased {
-		return erased(e)
-	}
 	if err := json.Unmarshal(e.Data, to); err != nil {
 		return park("event %s in stream %s has other data than processes write: %v", e.ID, e.Stream, err)
 	}

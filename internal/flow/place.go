@@ -55,11 +55,12 @@ func (t *turn) ahead() (all []*outcome) {
 	return all
 }
 
-// stepBack takes the place back if only a late wait has moved it. A function that stops right after that wait may have missed what was ahead.
-func (t *turn) stepBack() {
+// firmPlace returns the place before a late wait has moved it. A function that stops right after that wait may have missed what was ahead.
+func (t *turn) firmPlace() uint64 {
 	if at, found := t.find(t.place); found {
-		t.place = cmp.Or(t.outcomes[at].From, t.place)
+		return cmp.Or(t.outcomes[at].From, t.place)
 	}
+	return t.place
 }
 
 // asleep returns the wait at which the process sleeps, unless the function has gone past it.

@@ -52,6 +52,14 @@ type question struct {
 
 func (q *question) isSleep() bool { return len(q.For) == 0 && q.Row == nil }
 
+// idName returns what the id of the wait is made of.
+func (q *question) idName() string {
+	if len(q.For) == 0 {
+		return "wait/"
+	}
+	return "wait/" + q.For[0]
+}
+
 func (q *question) notes() notes { return notes{For: q.For, Limit: q.Limit, Row: q.Row} }
 
 // resembles reports whether a stored wait may be this one, as another version of the program had it.

@@ -188,7 +188,7 @@ func (t *turn) storeStep(events []event.Event, o api.ProcessOutcome) (api.Proces
 }
 
 // isAhead reports whether a function that is not behind may do its next step without asking.
-func (t *turn) isAhead() bool { return len(t.started) == 0 && t.undoing() == nil }
+func (t *turn) isAhead() bool { return len(t.started) == 0 && len(t.left) == 0 }
 
 // retryCommand returns the command with which a person has the process go on.
 func (t *turn) retryCommand() string { return "cairn process retry " + t.Name + " " + Quote(t.tag) }

@@ -69,12 +69,15 @@ func (t *turn) current(q *question) (*current, error) {
 		}
 	}
 	if c.slept == nil {
+		c.slept = t.interrupted(q)
+	}
+	if p = c.slept; p == nil {
 		if err := t.keepsWay(); err != nil {
 			return nil, err
 		}
 		c.late = t.lateness()
 	}
-	if c.id = t.freeID(q.For); c.slept != nil {
+	if c.id = t.freeID(q.idName()); c.slept != nil {
 		c.id = p.wait.ID
 	}
 	switch {
@@ -89,6 +92,21 @@ func (t *turn) current(q *question) (*current, error) {
 		c.until, c.isDate = t.clock.Add(q.in), q.in < 0
 	}
 	return c, nil
+}
+
+// interrupted returns the same wait if the process slept there, until a deploy added another one before it. It keeps its id and its time.
+func (t *turn) interrupted(q *question) (newest *waiting) {
+	for id, w := range t.waits {
+		if w != t.pending && w.Position > t.firmPlace() && t.byID[id] == nil && !w.passed && q.resembles(&w.notes) && (!q.isSleep() || q.same(limitOf(&w.notes))) {
+			if newest == nil || w.Position > newest.Position {
+				newest = w
+			}
+		}
+	}
+	if newest != nil && len(t.ahead()) > 0 && t.ahead()[0].Position < newest.Position {
+		return nil // it is one of a later place
+	}
+	return newest
 }
 
 // isOver decides a wait by the events that no wait has returned, in the order of the log.
@@ -146,11 +164,11 @@ func (t *turn) cancellation() *string {
 func (t *turn) note(c *current, data waitedData) (api.ProcessReply, error) {
 	id, n := c.id, c.notes()
 	n.Late, n.Passes = c.late, c.passes
-	if c.slept != nil && c.slept.Late > 0 && len(t.ahead()) > 0 {
+	if c.slept != nil && c.slept.Late > 0 {
 		n.From = t.place
 	}
 	if c.passes {
-		id = t.freeID(nil)
+		id = t.freeID("passes/") // a worker of an earlier release must not take it for its next sleep
 	}
 	e, err := t.mustStore(false, t.event(TypeWaited, id, data, n))
 	if err != nil {

@@ -12,19 +12,10 @@ func (t *turn) past(q *question) (*api.ProcessOutcome, error) {
 	if q.isSleep() {
 		return t.pastSleep(q), nil
 	}
-	fits := func(o *outcome) bool {
-		e := t.returned(o)
-		return o.step == "" && (q.resembles(&o.notes) || e != nil && slices.Contains(q.For, e.Type))
-	}
-	all := t.ahead()
-	if !slices.ContainsFunc(all, fits) {
-		all = t.left // the waits have another order now
-	}
-	at := slices.IndexFunc(all, fits)
-	if at < 0 {
+	o := t.pastWait(q)
+	if o == nil {
 		return nil, nil
 	}
-	o := all[at]
 	f := t.form(o)
 	e := t.returned(o)
 	switch {
@@ -41,6 +32,35 @@ func (t *turn) past(q *question) (*api.ProcessOutcome, error) {
 		return &f, nil
 	}
 	return nil, t.otherVersion(o, "a wait for %q has returned the %s at position %d, and now it lacks its type", q.For, e.Type, o.Heard)
+}
+
+// pastWait finds the outcome of a wait for events or for a row. The time of another wait must not be taken for its own, because it would end early.
+func (t *turn) pastWait(q *question) *outcome {
+	fits := func(o *outcome) bool {
+		e := t.returned(o)
+		return o.step == "" && (q.resembles(&o.notes) || e != nil && slices.Contains(q.For, e.Type))
+	}
+	wasUp := func(o *outcome) bool { return o.Heard == 0 && o.waitedData.Row == nil }
+	p := t.asleep()
+	sleepsHere := p != nil && q.resembles(&p.notes)
+	ahead := t.ahead()
+	for i, o := range ahead {
+		if !fits(o) {
+			continue
+		}
+		if wasUp(o) && limitOf(&o.notes).isShorter(q.limit) { // that wait was removed if this one comes right after it
+			if i+1 < len(ahead) && fits(ahead[i+1]) && q.same(limitOf(&ahead[i+1].notes)) || i+1 == len(ahead) && sleepsHere && q.same(limitOf(&p.notes)) {
+				continue
+			}
+		}
+		return o
+	}
+	for _, o := range t.left { // the waits have another order now
+		if fits(o) && !slices.Contains(ahead, o) && (!wasUp(o) || !sleepsHere && (o.old || o.Limit == q.Limit || q.same(limitOf(&o.notes)))) {
+			return o
+		}
+	}
+	return nil
 }
 
 // pastSleep finds the outcome of a sleep. Nothing tells sleeps apart but their durations and their places.

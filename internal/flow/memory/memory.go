@@ -118,11 +118,11 @@ func (c *Cluster) Report(r *api.ProcessReport) (api.ProcessReply, error) {
 // Time is that of [flow.Reader], as are the next methods.
 func (c *Cluster) Time() (log, clock time.Time) { return c.Clock, c.Clock }
 
-func (c *Cluster) Event(_ context.Context, position uint64) (*event.Event, error) {
+func (c *Cluster) Event(_ context.Context, position uint64) (e *event.Event, deleted bool, err error) {
 	if position == 0 || position > uint64(len(c.Log)) || !slices.Contains(c.group.Types, c.Log[position-1].Type) {
-		return nil, nil
+		return nil, false, nil
 	}
-	return new(c.Log[position-1]), nil
+	return new(c.Log[position-1]), false, nil
 }
 
 func (c *Cluster) Stream(_ context.Context, name string, visit func(event.Event) bool) error {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cairn/client/api"
+	"cairn/event"
 )
 
 // Delivery is an event that the worker has.
@@ -55,7 +56,7 @@ func (q *queue) remove(position uint64) {
 }
 
 // IsOpen is that of [flow.Reader].
-func (q *queue) IsOpen(_ string, position uint64) (bool, error) { return q.find(position) >= 0, nil }
+func (q *queue) IsOpen(e *event.Event) (bool, error) { return q.find(e.Position) >= 0, nil }
 
 // due returns an event that can be handed out: it is the first one of its key, and its time has come. Otherwise it returns when there is one, or end.
 func (q *queue) due(now, end time.Time) (*Delivery, time.Time) {
