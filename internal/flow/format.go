@@ -39,7 +39,7 @@ type (
 	}
 	waitedData struct {
 		Heard uint64          `json:"heard,omitempty"`
-		Row   json.RawMessage `json:"row,omitempty"` // its state
+		Row   json.RawMessage `json:"state,omitempty"`
 	}
 	startedData struct {
 		ID   string `json:"id"`
