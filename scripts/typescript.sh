@@ -14,7 +14,7 @@ npm ci --no-audit --no-fund
 npm run types -- --check
 npm run lint
 rm -rf dist
-CHROMIUM=$(command -v chromium || true) CASES_PROXY=$bin/cases-proxy RUNTIMES=node,deno,bun PATH=$bin/runtimes/node_modules/.bin:$PATH npm test
+CHROMIUM=$(command -v chromium || true) CAIRN_BIN=$bin/cairn CASES_PROXY=$bin/cases-proxy RUNTIMES=node,deno,bun PATH=$bin/runtimes/node_modules/.bin:$PATH npm test
 changed=$(git status --porcelain dist)
 [ -z "$changed" ] || {
   echo "clients/typescript/dist is not what the compiler makes of src: commit it too" >&2

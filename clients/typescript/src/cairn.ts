@@ -416,7 +416,7 @@ export abstract class Client {
     run: (p: Process<B, H>) => Promise<unknown>,
     options: ProcessOptions<B, H>,
   ): Promise<never> {
-    return work(this, name, run, options);
+    return work(this, this.#cluster, name, run, options);
   }
 
   /**

@@ -1,13 +1,20 @@
+import { mayStillSucceed } from "./answers.js";
+import type * as api from "./api.js";
+import { pause } from "./attempt.js";
 import type { Client } from "./cairn.js";
-import type { AnyEvent, NewEvent, Recorded } from "./events.js";
-import { newId } from "./ids.js";
-import { define } from "./processdefine.js";
-import { Run } from "./processrun.js";
+import type { Cluster } from "./cluster.js";
+import { NotFound } from "./errors.js";
+import { type AnyEvent, type NewEvent, type Recorded, schemasOf } from "./events.js";
+import { complete, newId } from "./ids.js";
+import { type IfJsonChanges, type Json, parse, stringify } from "./json.js";
+import { Run, type Worker } from "./processrun.js";
 import { Ways } from "./processways.js";
-import { type Delivery, Park, RetryIn } from "./settling.js";
+import { withQuery } from "./reading.js";
+import { type Delivery, noteSettled } from "./settling.js";
+import { currentTrace } from "./trace.js";
 import type { WorkOptions } from "./work.js";
 
-// client/process/DESIGN.md says which events a process writes. Workers in all languages write the same.
+// A worker runs the function and reports what it came to. The node decides what follows: see internal/flow/DESIGN.md.
 
 /** An attempt to do a step. */
 export interface Step {
@@ -34,22 +41,29 @@ type OfType<E extends AnyEvent, T> = E extends AnyEvent
 /**
  * What the function of a process does. `B` is the type of the event that begins it, and `H` that of the events
  * that it hears. Await each call before the next one.
+ *
+ * When the process goes to sleep, or a step is to be done again later, the call throws an exception that is no
+ * {@link Failure}. So `finally` blocks run. Catching it changes nothing: all later calls of this run throw it, too.
  */
 export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent> {
   /** The event with which the process began. After `restart`, its data is the state. */
   readonly begun: Recorded<B>;
   /**
    * Does a step, and appends what it returns as an event of this type. If there is one already, `do` only
-   * returns its data, as JSON has them.
+   * returns its data. They come as JSON has them: a `Date` is a text, and `undefined` is `null`.
    *
-   * If the step throws a {@link Failure}, or a guard refuses the events, so does `do`, also when the function
-   * runs again. After any other exception the step is done again, later each time.
+   * If the step throws a {@link Failure}, so does `do`, also when the function runs again. So it does if the step
+   * returns nothing, and a guard refuses its `also`. After any other exception the step is done again, later each time.
    */
+  do<T>(type: IfJsonChanges<T, string>, step: (step: Step) => T | Promise<T>): Promise<Json<T>>;
+  /** Does a step whose result JSON leaves as it is. */
   do<T>(type: string, step: (step: Step) => T | Promise<T>): Promise<T>;
   /**
    * `do` for a step that must not be done twice. If its worker crashes, or it throws an exception, the process
    * waits for a person, who finds out whether the step has happened. {@link RetryIn} says that it has not.
    */
+  doOnce<T>(type: IfJsonChanges<T, string>, step: (step: Step) => T | Promise<T>): Promise<Json<T>>;
+  /** `doOnce` for a step whose result JSON leaves as it is. */
   doOnce<T>(type: string, step: (step: Step) => T | Promise<T>): Promise<T>;
   /** Names a step that undoes an earlier one. If the function throws a {@link Failure}, they are done, the last one first. */
   onFailure(type: string, step: (step: Step) => unknown): void;
@@ -62,6 +76,17 @@ export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
   wait<T extends H["type"]>(types: T | readonly T[], time: string | Date): Promise<OfType<H, T> | undefined>;
   /** Waits for a duration such as `15m`, or until a date. */
   sleep(time: string | Date): Promise<void>;
+  /** Waits until a row of a projection fulfils a condition such as `state.left > 0`, and returns its state. */
+  waitRow<S = unknown>(projection: string, key: string, where: string): Promise<S>;
+  /** Returns undefined if the row doesn't fulfil it in time. */
+  waitRow<S = unknown>(projection: string, key: string, where: string, time: string | Date): Promise<S | undefined>;
+  /** Returns the time of the last step or wait, or that of `begun`. It is the same each time the function comes here. */
+  now(): Date;
+  /**
+   * Reports whether a change of the program is in force. It is false where the process has been already, and true from
+   * there on. So a step that is added to a loop is not done for the rounds that are past.
+   */
+  fromNowOn(name: string): Promise<boolean>;
   /**
    * Begins the function anew, with this state as the data of `begun`, and without the steps that were done. Use it
    * after some thousand steps, because a process reads all of them each time it wakes.
@@ -79,37 +104,28 @@ export interface ProcessOptions<B extends AnyEvent = AnyEvent, H extends AnyEven
   hears?: readonly H["type"][];
 }
 
-/** What runs processes. */
-export interface Worker {
-  readonly name: string;
-  readonly run: (p: Process) => unknown;
-  readonly key: string;
-  /** What wakes a process. The first one begins it. */
-  readonly types: readonly string[];
-  readonly cairn: Pick<Client, "append" | "appendAt" | "cancelTimer" | "cluster" | "query" | "read" | "request">;
-  /** A random text, by which the worker knows what it has written itself. */
-  readonly id: string;
-  /** Returns the time of the cluster, because the clock of this machine may be wrong. */
-  readonly now: () => Promise<number>;
-  /** Returns a type of events that only processes append. */
-  readonly type: (what: string) => string;
-  readonly ways: Ways;
-}
-
 /** Makes sure that the group hands out what the processes hear, and runs them. */
 export async function work<B extends AnyEvent, H extends AnyEvent>(
   cairn: Client,
+  cluster: Cluster,
   name: string,
   run: (p: Process<B, H>) => unknown,
-  { key, begins, hears, ...options }: ProcessOptions<B, H>,
+  options: ProcessOptions<B, H>,
 ): Promise<never> {
-  const worker = workerOf(cairn, name, run, { key, begins, ...(hears && { hears }) });
-  await define(cairn, worker);
-  return cairn.work(name, (event, delivery) => handle(worker, event, delivery), { ...options, erased: true });
+  const worker = workerOf(name, run, options);
+  const path = `/v1/processes/${encodeURIComponent(name)}`;
+  await cairn.request("PUT", path, worker.definition).catch((cause: unknown) => {
+    if (!(cause instanceof NotFound)) throw cause;
+    throw new Error(`process ${name}: the nodes are older than this client: upgrade them first`, { cause });
+  });
+  const handle = async (_: Recorded, delivery: Delivery) => {
+    const how = await new Run(worker, delivery, (report) => send(cluster, `${path}/report`, delivery, report)).run();
+    if (how === "settled") noteSettled(delivery);
+  };
+  return cairn.work<B | H>(name, handle, { ...options, erased: true });
 }
 
 export function workerOf<B extends AnyEvent, H extends AnyEvent>(
-  cairn: Worker["cairn"],
   name: string,
   run: (p: Process<B, H>) => unknown,
   { key, begins, hears = [] }: ProcessOptions<B, H>,
@@ -117,34 +133,35 @@ export function workerOf<B extends AnyEvent, H extends AnyEvent>(
   for (const [what, text] of Object.entries({ name, key, begins }))
     if (!text) throw new TypeError(`process ${name}: ${what} is missing`);
   if (name.includes("-")) throw new TypeError(`process ${name}: a name can't have a "-"`);
-  const type = (what: string) => `${name}.${what}`;
-  const types = [begins, type("Woken"), ...hears];
-  const now = async () => {
-    const { time } = await cairn.cluster();
-    return time ? Date.parse(time) : Date.now(); // an older node doesn't tell it
+  const definition = { key, begins, hears: [...hears] };
+  return { name, definition, run: run as Worker["run"], id: newId(), ways: new Ways() };
+}
+
+/** Sends a report. While the cluster can't decide, it tries again: the effect of a step would be repeated otherwise. */
+async function send(
+  cluster: Cluster,
+  path: string,
+  { fence, log, signal: lost }: Delivery,
+  report: api.ProcessReport,
+): Promise<api.ProcessReply> {
+  // A step may end after the work has. What came of it still gets one attempt.
+  const signal = report.did && lost.aborted ? AbortSignal.timeout(cluster.settings.attemptTimeout) : lost;
+  const also = report.did?.also && complete(cluster, report.did.also as NewEvent[], undefined, false);
+  const call = {
+    method: "POST",
+    path: withQuery(path, { schema: schemasOf(cluster) }),
+    headers: { ...currentTrace() },
+    body: stringify(also ? { ...report, did: { ...report.did, also } } : report),
+    place: { position: fence, log },
+    write: true,
+    signal,
   };
-  return { name, run: run as Worker["run"], key, types, cairn, id: newId(), now, type, ways: new Ways() };
-}
-
-/** Gives an event back that only a newer version of the program understands, for about as long as `since` is old. */
-export async function later(worker: Worker, since: Recorded, why: string): Promise<RetryIn> {
-  return new RetryIn(`${Math.min(Math.max((await worker.now()) - Date.parse(since.time), 1_000), 600_000)}ms`, why);
-}
-
-/** Handles an event that wakes a process, or begins one. */
-export async function handle(worker: Worker, event: Recorded, delivery: Delivery): Promise<void> {
-  const { name, key, types } = worker;
-  const tags = event.tags?.filter((tag) => tag.startsWith(`${key}:`)) ?? [];
-  if (!types.includes(event.type)) {
-    const why = `this worker's program doesn't hear ${event.type}: a newer version has added it to group ${name}`;
-    throw await later(worker, event, `${why}. If none hears it any more, take it out of the group`);
+  for (let wait = 50; ; wait = Math.min(2 * wait, 2_000)) {
+    try {
+      return parse((await cluster.request(call)).text) as api.ProcessReply;
+    } catch (error) {
+      if (!mayStillSucceed(error)) throw error;
+    }
+    await pause(wait, signal);
   }
-  if (tags.length > 1) {
-    const why = `the event has the tags ${tags.join(" and ")}, and belongs to one process only`;
-    throw new Park(`${why}: append one event for each, and drop this one`);
-  }
-  const [tag] = tags;
-  if (tag) await new Run(worker, event, delivery, tag).run();
-  else if (event.type === types[0])
-    throw new Park(`the event begins a process, and has no tag that begins with ${key}:`);
 }

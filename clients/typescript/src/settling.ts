@@ -55,6 +55,17 @@ export function end(delivery: Delivery): void {
   delivered.delete(delivery);
 }
 
+const settled = new WeakSet<Delivery>();
+
+/** Notes that a node has settled a delivery, so that its worker does not. */
+export function noteSettled(delivery: Delivery): void {
+  settled.add(delivery);
+}
+
+export function isSettled(delivery: Delivery): boolean {
+  return settled.has(delivery);
+}
+
 /** Reports whether a worker still has a delivery, and may go on with it. */
 export function isUnderWay(delivery: Delivery): boolean {
   return delivered.has(delivery) && !delivery.signal.aborted;

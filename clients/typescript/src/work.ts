@@ -13,6 +13,7 @@ import {
   type Delivery,
   deliver,
   end,
+  isSettled,
   milliseconds,
   type Outcome,
   reasonOf,
@@ -302,6 +303,7 @@ export class Work<E extends AnyEvent> {
       await this.#notDone(run, delivery, result);
       return false;
     }
+    if (isSettled(delivery)) return true;
     const inTime = Date.now() < run.until;
     const refusal =
       handled.length > 0

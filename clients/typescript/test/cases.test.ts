@@ -223,6 +223,8 @@ function functionOf({ crash, run }: Arguments): [(p: Process) => Promise<void>, 
   const function_ = async (p: Process) => {
     let last = p.begun.data;
     for (const [i, act] of run.entries()) {
+      if (act.from_now_on && !(await p.fromNowOn(act.from_now_on))) continue;
+      const limit = act.until ? new Date(act.until) : act.within;
       if (act.do) {
         const step = does(act.do, act, last);
         try {
@@ -233,10 +235,15 @@ function functionOf({ crash, run }: Arguments): [(p: Process) => Promise<void>, 
         }
       } else if (act.undo) p.onFailure(act.undo, does(act.undo, act, last));
       else if (act.wait) {
-        const event = await (act.within ? p.wait(act.wait, act.within) : p.wait(act.wait));
+        const event = await (limit ? p.wait(act.wait, limit) : p.wait(act.wait));
         if (!event && act.else) throw new Failure(act.else);
         last = event?.data;
-      } else if (act.fail) throw new Failure(act.fail);
+      } else if (act.row) {
+        const { projection, key, where } = act.row;
+        last = await (limit ? p.waitRow(projection, key, where, limit) : p.waitRow(projection, key, where));
+        if (last === undefined && act.else) throw new Failure(act.else);
+      } else if (act.now) last = Math.floor(p.now().getTime() / 1_000);
+      else if (act.fail) throw new Failure(act.fail);
       else if (!p.begun.type.endsWith(".Begun")) await p.restart(act.restart);
       if (crash && first(i, p.begun.stream, p.begun.id)) throw lost;
     }

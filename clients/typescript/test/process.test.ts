@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { delimiter, dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
-import { Cairn, Failure, Park, type Process, ProcessTest, type Step } from "cairn-events";
+import { Cairn, Failure, type Json, Park, type Process, ProcessTest, type Step } from "cairn-events";
 import { FaultyNodes } from "./faulty.js";
 
 type Placed = { type: "OrderPlaced"; data: { total: number } };
@@ -88,10 +88,26 @@ test("mistakes of a process are named", async () => {
     [(p) => p.do(`Step ${Math.random()}`, nothing), /took another way than before: it comes to Step .* on chance/],
     [(p) => Promise.all([p.do("A", nothing), p.do("B", nothing)]), /came to B before A had ended: await that first/],
     [async (p) => void p.do("A", nothing), /came to its end before A had ended/],
+    [async (p) => void p.sleep("1h"), /came to its end before the wait for \[\] had ended/],
+    [
+      (p) => Promise.race([p.sleep("1h"), p.wait("PaymentReceived")]),
+      /came to the wait for \[PaymentReceived\] before/,
+    ],
+    [(p) => p.do("A", () => p.do("B", nothing)), /came to B before A had ended/],
+    [
+      async (p) => {
+        p.onFailure("Undone", () => p.do("B", nothing));
+        throw new Failure("no");
+      },
+      /came to B before a failure with \[Undone\] to undo had ended/,
+    ],
+    [(p) => p.do("A", () => "\ud800"), /A was done, and its result can't be stored/],
+    [(p) => p.restart(nothing), /the state of the restart can't be stored: it has no JSON form/],
+    [(p) => p.sleep(new Date(Number.NaN)), /or a date, not Invalid Date/],
     [(p) => p.do("A", () => nothing), /A was done, and its result can't be stored: it has no JSON form/],
     [(p) => p.doOnce("A", () => nothing), /type cairn process retry fulfil order:7 with a --result that can be stored/],
     [(p) => p.do("fulfil.Ended", nothing), /can't have the type fulfil.Ended/],
-    [(p) => p.wait("PaymentRecieved"), /waits for PaymentRecieved, which fulfil doesn't hear/],
+    [(p) => p.wait("PaymentRecieved"), /waits for PaymentRecieved, which is not among the types that fulfil hears/],
     [(p) => p.wait("PaymentReceived", "soon"), /takes a duration such as "15m" or a date, not soon/],
   ];
   for (const [run, want] of mistakes) {
@@ -207,6 +223,248 @@ test("a process can sleep for days", async () => {
   assert.equal(orders.events("fulfil-7").at(-1)?.type, "fulfil.Waiting");
   await orders.advance("1h");
   assert.equal(orders.events("fulfil-7").at(-2)?.type, "Woken");
+});
+
+/** Returns the types of the steps of a process. */
+function stepsOf(test: Pick<ProcessTest, "events">, stream = "fulfil-7"): string[] {
+  return test.events(stream).flatMap(({ type }) => (type.startsWith("fulfil.") ? [] : type));
+}
+
+test("of two calls at once none is done, and a function that nobody awaits ends no worker", async () => {
+  const done: string[] = [];
+  const run = async (p: Process) => {
+    const [a, b] = ["A", "B"].map(async (type) => await p.do(type, () => done.push(type)));
+    await a;
+    await b;
+  };
+  const orders = new ProcessTest("fulfil", run, order);
+  await assert.rejects(orders.append(about("OrderPlaced")), /came to B before A had ended/);
+  assert.deepEqual([done, stepsOf(orders)], [[], []]);
+});
+
+test("finally runs when a process goes to sleep, or a step is to be done again", async () => {
+  let taken = 0;
+  let busy = true;
+  const run = async (p: Process) => {
+    taken++;
+    try {
+      try {
+        await p.sleep("1h");
+        await p.do("Charged", () => assert.ok(!busy, "the bank is busy"));
+      } finally {
+        await p.do("Closed", () => null);
+      }
+    } finally {
+      await setTimeout(1);
+      taken--;
+    }
+  };
+  const orders = new ProcessTest("fulfil", run, order);
+  await orders.append(about("OrderPlaced"));
+  assert.deepEqual([taken, stepsOf(orders)], [0, []]);
+  await assert.rejects(orders.advance("1h"), /busy/);
+  assert.deepEqual([taken, stepsOf(orders)], [0, []]);
+  busy = false;
+  await orders.advance("1m");
+  assert.deepEqual([taken, stepsOf(orders)], [0, ["Charged", "Closed"]]);
+});
+
+test("catching the exception that leaves a function changes nothing", async () => {
+  const handlers: ((p: Process) => unknown)[] = [
+    () => undefined,
+    () => Promise.reject(new Failure("caught")),
+    () => Promise.reject(new Park("caught")),
+    (p) => p.do("Caught", () => assert.fail("a function that was left did a step")),
+    (p) => p.restart(1),
+    async (p) => {
+      for (;;) await p.sleep("1h").catch(() => undefined);
+    },
+    () => new Promise(() => undefined),
+  ];
+  const tests = handlers.map(async (handler) => {
+    const run = async (p: Process) => {
+      p.onFailure("Undone", () => null);
+      await p.wait("PaymentReceived").catch(() => handler(p));
+    };
+    const orders = new ProcessTest("fulfil", run, order);
+    await orders.append(about("OrderPlaced"));
+    assert.equal(orders.events("fulfil-7").at(-1)?.type, "fulfil.Waiting");
+    await orders.append(about("PaymentReceived"));
+    assert.deepEqual([stepsOf(orders), orders.events("fulfil-7").at(-1)?.data], [[], {}]);
+  });
+  await Promise.all(tests);
+});
+
+test("a process that is cancelled undoes its steps, whatever it catches", async () => {
+  const run = async (p: Process) => {
+    await p.do("Charged", () => null);
+    p.onFailure("Refunded", () => null);
+    await p.wait("PaymentReceived").catch(() => p.onFailure("Caught", () => null));
+    await p.do("Shipped", () => null);
+  };
+  const orders = new ProcessTest("fulfil", run, order);
+  await orders.append(about("OrderPlaced"));
+  await orders.append({ ...about("fulfil.Woken", { cancel: "the customer has called" }), stream: "fulfil" });
+  assert.deepEqual(stepsOf(orders), ["Charged", "Refunded"]);
+  assert.match(orders.events("fulfil-7").at(-1)?.data.failure, /the customer has called/);
+});
+
+/** Compiles only if both types are the same. */
+function same<A, B>(..._: (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? [] : [never]): void {}
+
+test("a step has the type of what arrives", async () => {
+  type Tree = string | Tree[] | { [name: string]: Tree };
+  interface Receipt {
+    id: string;
+    note?: string;
+    lines: readonly { price: number }[];
+    pair: [string, number];
+    tree: Tree;
+    more: Record<string, unknown>;
+  }
+  const receipt: Receipt = { id: "r", lines: [], pair: ["a", 1], tree: [], more: {} };
+  // Programs that were written before steps had these types.
+  const generic = <T>(p: Process, type: string, step: () => Promise<T>): Promise<T> => p.do(type, step);
+  const last = (p: Process): Promise<void> => p.do("Last", (step) => void step.key);
+  let seen: unknown;
+  const run = async (p: Process) => {
+    const { date } = await p.do("Date", ({ attempt }) => ({ date: new Date(attempt) }));
+    const all = await p.doOnce("All", async () => ({ at: [new Date(0)], set: new Set([1]), big: 1n, call() {} }));
+    const found = await p.do("Found", () => new Map<string, string>().get("a"));
+    const plain = await p.do("Plain", async (step) => (step.key ? receipt : null));
+    const named = await p.do<Receipt>("Named", () => receipt);
+    same<typeof date, string>();
+    same<typeof all, { at: string[]; set: Record<never, never>; big: number | bigint }>();
+    same<typeof found, string | null>();
+    same<[typeof plain, typeof named], [Receipt | null, Receipt]>();
+    same<Json<[Date, { at?: Date }]>, [string, { at?: string }]>();
+    seen = [date, all, found, plain, named, await generic(p, "Generic", async () => 7)];
+    const literal: { kind: "paid" } = await p.do("Literal", async ({ key }) => ({ kind: "paid", key }));
+    assert.equal(literal.kind, "paid");
+    await last(p);
+  };
+  await new ProcessTest("fulfil", run, order).append(about("OrderPlaced"));
+  const all = { at: ["1970-01-01T00:00:00.000Z"], set: {}, big: 1 };
+  assert.deepEqual(seen, ["1970-01-01T00:00:00.001Z", all, null, receipt, receipt, 7]);
+});
+
+test("a test plays a deploy that sorts the types of a wait, and adds a sleep", async () => {
+  const version = (types: string[], first?: string) => async (p: Process) => {
+    if (!(await p.wait(types, "15m"))) throw new Failure("not paid in time");
+    if (first) await p.sleep(first);
+    await p.sleep("8h");
+    await p.do("Shipped", () => null);
+  };
+  const orders = new ProcessTest("fulfil", version(["PaymentReceived", "OrderCancelled"]), order);
+  await orders.append(about("OrderPlaced"), about("PaymentReceived"));
+  await orders.advance("7h");
+  await orders.deploy(version(["Waived", "OrderCancelled", "PaymentReceived"], "2h"), {
+    ...order,
+    hears: [...order.hears, "Waived"],
+  });
+  assert.deepEqual(stepsOf(orders), []);
+  await orders.advance("1h");
+  assert.deepEqual(stepsOf(orders), ["Shipped"]);
+});
+
+test("a process goes on when its program is corrected", async () => {
+  const orders = new ProcessTest("fulfil", (p: Process) => p.do("Charged", () => Number.NaN), order);
+  await assert.rejects(orders.append(about("OrderPlaced")), /JSON has no NaN/);
+  await orders.deploy((p) => p.do("Charged", () => 7));
+  await assert.rejects(orders.advance("1h"), Park);
+  await orders.retry();
+  assert.deepEqual(orders.events("fulfil-7").at(-2)?.data, 7);
+});
+
+test("a test takes events that come at the same time, and during a step", async () => {
+  const done: string[] = [];
+  const run = async (p: Process) => {
+    const { tags = [] } = p.begun;
+    await p.do("Asked", async () => {
+      done.push(`${tags}`);
+      await orders.append({ type: "PaymentReceived", tags });
+    });
+    await p.wait("PaymentReceived");
+  };
+  const orders: ProcessTest = new ProcessTest("fulfil", run, order);
+  await Promise.all([1, 2].map((id) => orders.append({ type: "OrderPlaced", tags: [`order:${id}`] })));
+  assert.deepEqual(done, ["order:1", "order:2"]);
+  for (const id of [1, 2]) assert.equal(orders.events(`fulfil-${id}`).at(-1)?.type, "fulfil.Ended");
+});
+
+test("a process waits for a row", async () => {
+  const run = async (p: Process) => {
+    const early = await p.waitRow("stock", "tea", "state.left > 0", "1h");
+    const { left } = await p.waitRow<{ left: number }>("stock", "tea", "state.left > 0");
+    await p.do("Shipped", () => [early === undefined, left]);
+  };
+  const orders = new ProcessTest("fulfil", run, order);
+  await orders.append(about("OrderPlaced"));
+  await orders.advance("1d");
+  await orders.setRow("stock", "coffee", { left: 1 });
+  assert.deepEqual(stepsOf(orders), []);
+  await orders.setRow("stock", "tea", { left: 3 });
+  assert.deepEqual(orders.events("fulfil-7").at(-2)?.data, [true, 3]);
+});
+
+// The limit is far above what it takes on a busy machine.
+test("half a year of 80 subscriptions takes seconds, with a bonus from now on", { timeout: 60_000 }, async () => {
+  const day = 86_400_000;
+  const version = (bonus: boolean) => async (p: Process) => {
+    const begun = p.now().getTime();
+    for (let month = 1; ; month++) {
+      await p.sleep(new Date(begun + month * 30 * day));
+      await p.do("Charged", () => Math.round((p.now().getTime() - begun) / day));
+      if (bonus && (await p.fromNowOn("bonus"))) await p.do("BonusPaid", () => month);
+    }
+  };
+  using customers = new ProcessTest("fulfil", version(false), order);
+  const begun = await customers.now();
+  await customers.append(...Array.from({ length: 80 }, (_, i) => ({ type: "OrderPlaced", tags: [`order:${i}`] })));
+  await customers.advance("125d");
+  await customers.deploy(version(true));
+  await customers.advance("57d");
+  for (let i = 0; i < 80; i++) {
+    const of = (type: string) => customers.events(`fulfil-${i}`).flatMap((e) => (e.type === type ? e.data : []));
+    assert.deepEqual(of("Charged"), [30, 60, 90, 120, 150, 180]);
+    assert.deepEqual(of("BonusPaid"), [5, 6]);
+  }
+  assert.equal(Math.round(((await customers.now()).getTime() - begun.getTime()) / day), 182);
+});
+
+// RUNTIMES names the programs that this machine has, as node,deno,bun.
+for (const runtime of (process.env["RUNTIMES"] ?? "node").split(",")) {
+  test(`a test finds cairn or says how, and lets ${runtime} exit`, { timeout: 60_000 }, async () => {
+    const file = join(folder, "exits.mjs");
+    await writeFile(
+      file,
+      `import { ProcessTest } from "${new URL("../dist/index.js", import.meta.url)}";
+      globalThis.orders = new ProcessTest("fulfil", (p) => p.sleep("1h"), { key: "order", begins: "OrderPlaced" });
+      await orders.append({ type: "OrderPlaced", tags: ["order:7"] }).catch((error) => console.log(error.message));
+      console.log(orders.events("fulfil-7").length);`,
+    );
+    const output = async (more: object) => {
+      const given = runtime.endsWith("deno") ? ["run", "--allow-all", file] : [file];
+      return (await promisify(execFile)(runtime, given, { env: { ...process.env, ...more }, timeout: 50_000 })).stdout;
+    };
+    const PATH = [dirname(process.env["CAIRN_BIN"] ?? ""), process.env["PATH"]].join(delimiter);
+    assert.equal(await output({ CAIRN_BIN: "", PATH, NO_COLOR: "1" }), "2\n");
+    assert.match(
+      await output({ CAIRN_BIN: join(folder, "none") }),
+      /none process test', which could not be started .* CAIRN_BIN/,
+    );
+    assert.match(await output({ CAIRN_BIN: "false" }), /which has ended \(code 1\). It needs cairn 0.4 or later/);
+  });
+}
+
+test("what browsers load names no module of Node.js", async () => {
+  const files = new Set(["./browser.js"]);
+  for (const file of files) {
+    const code = await readFile(new URL(`../dist/${file}`, import.meta.url), "utf8");
+    assert.doesNotMatch(code, /["']node:/, file);
+    for (const [, other = ""] of code.matchAll(/ from "(.*)";/g)) files.add(other);
+  }
+  assert.ok(files.has("./processprogram.js"));
 });
 
 let faulty: FaultyNodes;
