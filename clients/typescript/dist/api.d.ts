@@ -502,6 +502,107 @@ export type Problem = {
     /** already-settled, lease-lost: the group; `position` is that of the event. */
     group?: string;
 };
+export type ProcessDefinition = {
+    /** What their tags begin with: `order` for `order:71`. */
+    key: string;
+    /** The type of the event that begins a process. */
+    begins: string;
+    /** The types of the events that a process can wait for. */
+    hears?: string[];
+};
+/** What a step or a wait returns. The time of a wait was up if it has neither `event` nor `row`. */
+export type ProcessOutcome = {
+    /** The position of its event. Left out if it needs none. */
+    at?: number;
+    time: string;
+    /** The type of a step. */
+    step?: string;
+    n?: number;
+    data?: unknown;
+    failure?: string;
+    /** As the wait had it. Without `step`, `for` and `limit`, only the node knows what the outcome fits. */
+    for?: string[];
+    /** As the wait had it. */
+    limit?: string;
+    event?: Event;
+    /** The state of the row. */
+    row?: unknown;
+};
+export type ProcessReply = {
+    /** For the next report. */
+    last: number;
+    /** The next step needs no report `starts`, unless it must not be done twice. */
+    ahead?: boolean;
+    begun?: Event;
+    /** In the order of the log. */
+    past?: ProcessOutcome[];
+    /** From which call on each change of the program is in force. */
+    changes?: Record<string, number>;
+    outcome?: ProcessOutcome;
+    leave?: ProcessLeave;
+};
+/** What the function of a process came to. It has one of the members from `opens` on. */
+export type ProcessReport = {
+    /** As in the definition. */
+    begins: string;
+    /** As in the definition. */
+    hears?: string[];
+    /** A random text, which stays the same until the worker ends. */
+    worker: string;
+    /** Of the delivered event. */
+    position: number;
+    /** Of the delivery. */
+    fence: number;
+    /** Of the delivery. */
+    attempt: number;
+    /** As in the last reply. */
+    last?: number;
+    /** `at` of each outcome in `past` to which the function has not come. */
+    left?: number[];
+    /** Of the last outcome that the function got and that has one. */
+    at?: number;
+    /** `time` of the last outcome that the function got, or that of `begun`. */
+    now?: string;
+    /** The function is about to run. */
+    opens?: boolean;
+    starts?: ProcessStep;
+    did?: ProcessStep;
+    waits?: ProcessWait;
+    reaches?: ProcessChange;
+    restarts?: ProcessRestart;
+    fails?: ProcessFailure;
+    ends?: ProcessEnd;
+};
+/** A step that is about to be done, or what came of it. */
+export type ProcessStep = {
+    type: string;
+    /** How many steps of this type the function came to before. */
+    n: number;
+    /** It must not be done twice. */
+    once?: boolean;
+    /** It is done because the function has failed. */
+    undoes?: boolean;
+    /** What it returned. */
+    data?: unknown;
+    /** Events for other streams, as in an append. */
+    also?: unknown[];
+    /** Why it has failed for good. */
+    failure?: string;
+    /** Why what it returned has no JSON form. */
+    unstorable?: string;
+    /** Another error of a step that must not be done twice. */
+    error?: string;
+    /** That error says that the step has not happened. */
+    again?: boolean;
+};
+/** A wait for events, for a row, or only for time. */
+export type ProcessWait = {
+    /** Types of events. */
+    for?: string[];
+    /** A duration, which may be negative, or a date. Left out: there is none. */
+    limit?: string;
+    row?: ProcessRow;
+};
 /**
  * Matches an event that one of its items matches, if it is of `category` and one of `streams`, where these
  * are given. Without any member it matches every event. Events of `$` streams never match. A token needs the
@@ -742,6 +843,41 @@ export type Delivery = {
  * neither, and is answered as soon as it is decided. Nodes whose `GET /v1/limits` lacks `request` refuse it.
  */
 export type LineRequest = number | string;
+export type ProcessLeave = {
+    /**
+     * `settled`: the node has settled the delivery. `undo`: the function has failed with `reason`. The others
+     * are results for the delivery.
+     */
+    how: "done" | "settled" | "retry" | "park" | "undo";
+    /** Of `retry`: a duration. */
+    in?: string;
+    reason?: string;
+};
+/** A place where the function asks whether a change of the program is in force. */
+export type ProcessChange = {
+    name: string;
+    /** How often the function has asked for this name before. */
+    n: number;
+};
+export type ProcessRestart = {
+    /** The data of `begun` from then on. */
+    state?: unknown;
+};
+export type ProcessFailure = {
+    /** The types of the steps that undo others. */
+    undo?: string[];
+};
+/** The end of a process. */
+export type ProcessEnd = {
+    failure?: string;
+};
+/** A row that has to fulfil a condition. */
+export type ProcessRow = {
+    projection: string;
+    key: string;
+    /** An expression over `key` and `state`, such as `state.left > 0`. */
+    where: string;
+};
 /** What the projection's key expression yields. */
 export type RowKey = string;
 /** The row stopped at this event. */

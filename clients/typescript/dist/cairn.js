@@ -215,7 +215,7 @@ export class Client {
      * other exception it runs again. `process` ends as `work` does.
      */
     process(name, run, options) {
-        return work(this, name, run, options);
+        return work(this, this.#cluster, name, run, options);
     }
     /**
      * The position of the newest event, with its log. To follow only what comes from now on, pass it

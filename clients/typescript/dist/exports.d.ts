@@ -7,6 +7,7 @@ export type { AnyEvent, Filter, NewEvent, OfRow, ReadOptions, Recorded } from ".
 export type { FollowOptions } from "./follow.js";
 export type { Place } from "./history.js";
 export { reactionId } from "./ids.js";
+export type { Json } from "./json.js";
 export type { Process, ProcessOptions, Step } from "./process.js";
 export { ProcessTest } from "./processtest.js";
 export type { DeletedRows, Found, FoundInStream, FoundRows } from "./reading.js";

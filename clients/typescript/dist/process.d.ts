@@ -1,7 +1,8 @@
 import type { Client } from "./cairn.js";
-import type { AnyEvent, NewEvent, Recorded } from "./events.js";
-import { Ways } from "./processways.js";
-import { type Delivery, RetryIn } from "./settling.js";
+import type { Cluster } from "./cluster.js";
+import { type AnyEvent, type NewEvent, type Recorded } from "./events.js";
+import { type IfJsonChanges, type Json } from "./json.js";
+import { type Worker } from "./processrun.js";
 import type { WorkOptions } from "./work.js";
 /** An attempt to do a step. */
 export interface Step {
@@ -22,22 +23,29 @@ type OfType<E extends AnyEvent, T> = E extends AnyEvent ? [T & E["type"]] extend
 /**
  * What the function of a process does. `B` is the type of the event that begins it, and `H` that of the events
  * that it hears. Await each call before the next one.
+ *
+ * When the process goes to sleep, or a step is to be done again later, the call throws an exception that is no
+ * {@link Failure}. So `finally` blocks run. Catching it changes nothing: all later calls of this run throw it, too.
  */
 export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent> {
     /** The event with which the process began. After `restart`, its data is the state. */
     readonly begun: Recorded<B>;
     /**
      * Does a step, and appends what it returns as an event of this type. If there is one already, `do` only
-     * returns its data, as JSON has them.
+     * returns its data. They come as JSON has them: a `Date` is a text, and `undefined` is `null`.
      *
-     * If the step throws a {@link Failure}, or a guard refuses the events, so does `do`, also when the function
-     * runs again. After any other exception the step is done again, later each time.
+     * If the step throws a {@link Failure}, so does `do`, also when the function runs again. So it does if the step
+     * returns nothing, and a guard refuses its `also`. After any other exception the step is done again, later each time.
      */
+    do<T>(type: IfJsonChanges<T, string>, step: (step: Step) => T | Promise<T>): Promise<Json<T>>;
+    /** Does a step whose result JSON leaves as it is. */
     do<T>(type: string, step: (step: Step) => T | Promise<T>): Promise<T>;
     /**
      * `do` for a step that must not be done twice. If its worker crashes, or it throws an exception, the process
      * waits for a person, who finds out whether the step has happened. {@link RetryIn} says that it has not.
      */
+    doOnce<T>(type: IfJsonChanges<T, string>, step: (step: Step) => T | Promise<T>): Promise<Json<T>>;
+    /** `doOnce` for a step whose result JSON leaves as it is. */
     doOnce<T>(type: string, step: (step: Step) => T | Promise<T>): Promise<T>;
     /** Names a step that undoes an earlier one. If the function throws a {@link Failure}, they are done, the last one first. */
     onFailure(type: string, step: (step: Step) => unknown): void;
@@ -50,6 +58,17 @@ export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
     wait<T extends H["type"]>(types: T | readonly T[], time: string | Date): Promise<OfType<H, T> | undefined>;
     /** Waits for a duration such as `15m`, or until a date. */
     sleep(time: string | Date): Promise<void>;
+    /** Waits until a row of a projection fulfils a condition such as `state.left > 0`, and returns its state. */
+    waitRow<S = unknown>(projection: string, key: string, where: string): Promise<S>;
+    /** Returns undefined if the row doesn't fulfil it in time. */
+    waitRow<S = unknown>(projection: string, key: string, where: string, time: string | Date): Promise<S | undefined>;
+    /** Returns the time of the last step or wait, or that of `begun`. It is the same each time the function comes here. */
+    now(): Date;
+    /**
+     * Reports whether a change of the program is in force. It is false where the process has been already, and true from
+     * there on. So a step that is added to a loop is not done for the rounds that are past.
+     */
+    fromNowOn(name: string): Promise<boolean>;
     /**
      * Begins the function anew, with this state as the data of `begun`, and without the steps that were done. Use it
      * after some thousand steps, because a process reads all of them each time it wakes.
@@ -64,27 +83,7 @@ export interface ProcessOptions<B extends AnyEvent = AnyEvent, H extends AnyEven
     /** The types of events that a process can wait for. Those that no wait names any more stay here. */
     hears?: readonly H["type"][];
 }
-/** What runs processes. */
-export interface Worker {
-    readonly name: string;
-    readonly run: (p: Process) => unknown;
-    readonly key: string;
-    /** What wakes a process. The first one begins it. */
-    readonly types: readonly string[];
-    readonly cairn: Pick<Client, "append" | "appendAt" | "cancelTimer" | "cluster" | "query" | "read" | "request">;
-    /** A random text, by which the worker knows what it has written itself. */
-    readonly id: string;
-    /** Returns the time of the cluster, because the clock of this machine may be wrong. */
-    readonly now: () => Promise<number>;
-    /** Returns a type of events that only processes append. */
-    readonly type: (what: string) => string;
-    readonly ways: Ways;
-}
 /** Makes sure that the group hands out what the processes hear, and runs them. */
-export declare function work<B extends AnyEvent, H extends AnyEvent>(cairn: Client, name: string, run: (p: Process<B, H>) => unknown, { key, begins, hears, ...options }: ProcessOptions<B, H>): Promise<never>;
-export declare function workerOf<B extends AnyEvent, H extends AnyEvent>(cairn: Worker["cairn"], name: string, run: (p: Process<B, H>) => unknown, { key, begins, hears }: ProcessOptions<B, H>): Worker;
-/** Gives an event back that only a newer version of the program understands, for about as long as `since` is old. */
-export declare function later(worker: Worker, since: Recorded, why: string): Promise<RetryIn>;
-/** Handles an event that wakes a process, or begins one. */
-export declare function handle(worker: Worker, event: Recorded, delivery: Delivery): Promise<void>;
+export declare function work<B extends AnyEvent, H extends AnyEvent>(cairn: Client, cluster: Cluster, name: string, run: (p: Process<B, H>) => unknown, options: ProcessOptions<B, H>): Promise<never>;
+export declare function workerOf<B extends AnyEvent, H extends AnyEvent>(name: string, run: (p: Process<B, H>) => unknown, { key, begins, hears }: ProcessOptions<B, H>): Worker;
 export {};

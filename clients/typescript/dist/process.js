@@ -1,47 +1,61 @@
-import { newId } from "./ids.js";
-import { define } from "./processdefine.js";
+import { mayStillSucceed } from "./answers.js";
+import { pause } from "./attempt.js";
+import { NotFound } from "./errors.js";
+import { schemasOf } from "./events.js";
+import { complete, newId } from "./ids.js";
+import { parse, stringify } from "./json.js";
 import { Run } from "./processrun.js";
 import { Ways } from "./processways.js";
-import { Park, RetryIn } from "./settling.js";
+import { withQuery } from "./reading.js";
+import { noteSettled } from "./settling.js";
+import { currentTrace } from "./trace.js";
 /** Makes sure that the group hands out what the processes hear, and runs them. */
-export async function work(cairn, name, run, { key, begins, hears, ...options }) {
-    const worker = workerOf(cairn, name, run, { key, begins, ...(hears && { hears }) });
-    await define(cairn, worker);
-    return cairn.work(name, (event, delivery) => handle(worker, event, delivery), { ...options, erased: true });
+export async function work(cairn, cluster, name, run, options) {
+    const worker = workerOf(name, run, options);
+    const path = `/v1/processes/${encodeURIComponent(name)}`;
+    await cairn.request("PUT", path, worker.definition).catch((cause) => {
+        if (!(cause instanceof NotFound))
+            throw cause;
+        throw new Error(`process ${name}: the nodes are older than this client: upgrade them first`, { cause });
+    });
+    const handle = async (_, delivery) => {
+        const how = await new Run(worker, delivery, (report) => send(cluster, `${path}/report`, delivery, report)).run();
+        if (how === "settled")
+            noteSettled(delivery);
+    };
+    return cairn.work(name, handle, { ...options, erased: true });
 }
-export function workerOf(cairn, name, run, { key, begins, hears = [] }) {
+export function workerOf(name, run, { key, begins, hears = [] }) {
     for (const [what, text] of Object.entries({ name, key, begins }))
         if (!text)
             throw new TypeError(`process ${name}: ${what} is missing`);
     if (name.includes("-"))
         throw new TypeError(`process ${name}: a name can't have a "-"`);
-    const type = (what) => `${name}.${what}`;
-    const types = [begins, type("Woken"), ...hears];
-    const now = async () => {
-        const { time } = await cairn.cluster();
-        return time ? Date.parse(time) : Date.now(); // an older node doesn't tell it
+    const definition = { key, begins, hears: [...hears] };
+    return { name, definition, run: run, id: newId(), ways: new Ways() };
+}
+/** Sends a report. While the cluster can't decide, it tries again: the effect of a step would be repeated otherwise. */
+async function send(cluster, path, { fence, log, signal: lost }, report) {
+    // A step may end after the work has. What came of it still gets one attempt.
+    const signal = report.did && lost.aborted ? AbortSignal.timeout(cluster.settings.attemptTimeout) : lost;
+    const also = report.did?.also && complete(cluster, report.did.also, undefined, false);
+    const call = {
+        method: "POST",
+        path: withQuery(path, { schema: schemasOf(cluster) }),
+        headers: { ...currentTrace() },
+        body: stringify(also ? { ...report, did: { ...report.did, also } } : report),
+        place: { position: fence, log },
+        write: true,
+        signal,
     };
-    return { name, run: run, key, types, cairn, id: newId(), now, type, ways: new Ways() };
-}
-/** Gives an event back that only a newer version of the program understands, for about as long as `since` is old. */
-export async function later(worker, since, why) {
-    return new RetryIn(`${Math.min(Math.max((await worker.now()) - Date.parse(since.time), 1_000), 600_000)}ms`, why);
-}
-/** Handles an event that wakes a process, or begins one. */
-export async function handle(worker, event, delivery) {
-    const { name, key, types } = worker;
-    const tags = event.tags?.filter((tag) => tag.startsWith(`${key}:`)) ?? [];
-    if (!types.includes(event.type)) {
-        const why = `this worker's program doesn't hear ${event.type}: a newer version has added it to group ${name}`;
-        throw await later(worker, event, `${why}. If none hears it any more, take it out of the group`);
+    for (let wait = 50;; wait = Math.min(2 * wait, 2_000)) {
+        try {
+            return parse((await cluster.request(call)).text);
+        }
+        catch (error) {
+            if (!mayStillSucceed(error))
+                throw error;
+        }
+        await pause(wait, signal);
     }
-    if (tags.length > 1) {
-        const why = `the event has the tags ${tags.join(" and ")}, and belongs to one process only`;
-        throw new Park(`${why}: append one event for each, and drop this one`);
-    }
-    const [tag] = tags;
-    if (tag)
-        await new Run(worker, event, delivery, tag).run();
-    else if (event.type === types[0])
-        throw new Park(`the event begins a process, and has no tag that begins with ${key}:`);
 }

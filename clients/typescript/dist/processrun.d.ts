@@ -1,17 +1,35 @@
+import type * as api from "./api.js";
 import type { Recorded } from "./events.js";
-import { type Process, type Step, type Worker } from "./process.js";
+import type { Process, Step } from "./process.js";
+import type { Ways } from "./processways.js";
 import { type Delivery } from "./settling.js";
-/** A process while a worker has it. */
+/** What runs the processes of one definition. */
+export interface Worker {
+    readonly name: string;
+    readonly definition: api.ProcessDefinition;
+    readonly run: (p: Process) => unknown;
+    /** A random text, by which nodes know what this worker has seen. */
+    readonly id: string;
+    readonly ways: Ways;
+}
+type Send = (report: api.ProcessReport) => Promise<api.ProcessReply>;
+type Effect = (step: Step) => unknown;
+type Result = Promise<any>;
+/** One run of the function of a process, for one delivery. */
 export declare class Run implements Process {
     #private;
-    constructor(worker: Worker, event: Recorded, delivery: Delivery, tag: string);
-    get begun(): Recorded;
-    /** Runs the function until it ends or waits. */
-    run(): Promise<void>;
-    do<T>(type: string, step: (step: Step) => T | Promise<T>): Promise<T>;
-    doOnce<T>(type: string, step: (step: Step) => T | Promise<T>): Promise<T>;
-    onFailure(type: string, step: (step: Step) => unknown): void;
-    wait(types: string | readonly string[], time?: string | Date): Promise<any>;
+    begun: Recorded;
+    constructor(worker: Worker, delivery: Delivery, send: Send);
+    /** Runs the function until it ends or sleeps. It throws as a handler does, or says who settles the delivery. */
+    run(): Promise<"done" | "settled">;
+    now(): Date;
+    do(type: string, effect: Effect): Result;
+    doOnce(type: string, effect: Effect): Result;
+    onFailure(type: string, effect: Effect): void;
+    wait(types: string | readonly string[], time?: string | Date): Result;
     sleep(time: string | Date): Promise<void>;
+    waitRow(projection: string, key: string, where: string, time?: string | Date): Result;
+    fromNowOn(name: string): Promise<boolean>;
     restart(state: unknown): Promise<never>;
 }
+export {};

@@ -1,409 +1,311 @@
-import { mayStillSucceed } from "./answers.js";
-import { pause } from "./attempt.js";
-import * as errors from "./errors.js";
-import { newId, reactionId } from "./ids.js";
-import { parse, stringify } from "./json.js";
-import { later } from "./process.js";
-import { quote } from "./processdefine.js";
-import { checkData, ProcessHistory } from "./processhistory.js";
+import { InvalidEvent, InvalidRequest, TooLarge } from "./errors.js";
+import { reactionId } from "./ids.js";
+import { stringify } from "./json.js";
 import { Failure, milliseconds, Park, RetryIn, reasonOf, textOf } from "./settling.js";
-/** Thrown to leave the function when the event is done that woke the process. */
-const asleep = Symbol("asleep");
-/** Returns the error of a function that does something else when it runs again. */
-function astray(how) {
-    const advice = "Outside of steps it must not depend on the time, on chance or on settings that change";
-    return new Park(`the function took another way than before: ${how}. ${advice}: make these the result of a step`);
+/** The node has the worker leave the function, and nothing went wrong. */
+class Leave extends Error {
+    how;
+    constructor(how, reason) {
+        super(reason);
+        this.how = how;
+    }
 }
-/** A process while a worker has it. */
+/**
+ * A function that was left has so many milliseconds for its `finally` blocks until the worker goes on. So many of its
+ * calls throw. Later ones never return, which stops a loop that catches everything.
+ */
+const patience = 1_000;
+const refusals = 100;
+/** One run of the function of a process, for one delivery. */
 export class Run {
+    begun;
     #worker;
-    /** What woke the process. */
-    #cause;
     #delivery;
-    #tag;
-    #past;
-    /** Steps and waits that the function came to, by what they do. */
+    #send;
+    #reply = { last: 0 };
+    #past = [];
+    /** Indexes in `#past`: of steps by their number and type, and by position of all that the function has not come to. */
+    #steps = new Map();
+    #ahead = new Map();
+    /** The index after the last outcome that the function took from `#past`. */
+    #next = 0;
+    #at = 0;
+    #time = "";
+    #changes = new Map();
     #counts = new Map();
     #undo = [];
-    /** The function has failed. */
-    #undoing = false;
-    /** What the function came to, also in earlier runs of this worker. */
+    /** What the function came to, also in earlier runs of this worker, and how much of it in this run. */
     #way = [];
-    /** How much of it in this run. */
     #came = 0;
-    /** What the function has come to, and waits for. */
-    #now;
-    /** The function was left: its promises stay open. */
-    #left = false;
-    #leave = () => undefined;
-    constructor(worker, event, delivery, tag) {
+    /** The call that is under way. */
+    #doing;
+    /** Why the function was left. From then on nothing is done or reported for it. */
+    #left;
+    #refusals = 0;
+    #timer;
+    /** Has the worker go on without waiting for the function. */
+    #letGo = () => undefined;
+    constructor(worker, delivery, send) {
         this.#worker = worker;
-        this.#cause = event;
         this.#delivery = delivery;
-        this.#tag = tag;
-        this.#past = new ProcessHistory(worker, event, delivery, tag);
+        this.#send = send;
     }
-    get begun() {
-        return this.#past.begun;
+    /** Runs the function until it ends or sleeps. It throws as a handler does, or says who settles the delivery. */
+    async run() {
+        let why = await this.#untilLeft(async () => {
+            await this.#open();
+            await this.#worker.run(this);
+            await this.#come("its end", () => this.#end({ ends: {} }));
+        });
+        const cancelled = why instanceof Leave && why.how === "undo";
+        if (cancelled)
+            this.#way.length = this.#came; // an earlier run may have come further
+        if (cancelled || why instanceof Failure)
+            why = await this.#untilLeft(() => this.#fail(textOf(why)));
+        if (why instanceof Leave && why.how !== "undo")
+            return why.how;
+        throw why;
+    }
+    /** Calls a function that only ends by an exception, and returns why it was left. */
+    async #untilLeft(run) {
+        this.#left = undefined;
+        const thrown = await new Promise((resolve) => {
+            this.#letGo = () => resolve(undefined);
+            run().catch(resolve);
+        });
+        clearTimeout(this.#timer);
+        this.#refusals = 0;
+        this.#left ??= { why: thrown };
+        return this.#left.why;
+    }
+    async #open() {
+        const { begun, past = [] } = await this.#report({ opens: true });
+        this.begun = begun;
+        this.#time = this.begun.time;
+        this.#past = past;
+        for (const [i, { at = 0, step, n = 0 }] of past.entries()) {
+            this.#ahead.set(at, i);
+            if (step)
+                this.#steps.set(`${n} ${step}`, i);
+        }
+        this.#way = this.#worker.ways.find(this.#place);
     }
     /** Where the process began. */
     get #place() {
         return `${this.begun.position}@${this.#delivery.log}`;
     }
-    /** Runs the function until it ends or waits. */
-    async run() {
-        if (!(await this.#past.load()))
-            return;
-        this.#way = this.#worker.ways.find(this.#place);
-        const left = new Promise((resolve) => {
-            this.#leave = resolve;
-        });
-        this.#call().catch((error) => this.#exit(error));
-        const error = await left;
-        if (error !== asleep)
-            throw error;
+    /** Tells the node what the function came to. It throws if the node has the worker leave. */
+    async #report(what) {
+        if (this.#left)
+            throw this.#left.why;
+        const { position, fence, attempt } = this.#delivery;
+        const { definition, id: worker } = this.#worker;
+        const { begins, hears = [] } = definition;
+        const place = !what.opens && {
+            last: this.#reply.last,
+            left: [...this.#ahead.keys()],
+            at: this.#at,
+            now: this.#time,
+        };
+        this.#reply = await this.#send({ begins, hears, worker, position, fence, attempt, ...place, ...what });
+        const { leave, changes = {} } = this.#reply;
+        for (const [name, from] of Object.entries(changes))
+            this.#changes.set(name, from);
+        if (!leave)
+            return this.#reply;
+        if (leave.how === "park")
+            throw new Park(leave.reason);
+        if (leave.how !== "retry")
+            throw new Leave(leave.how, leave.reason);
+        throw leave.in ? new RetryIn(leave.in, leave.reason) : new Error(leave.reason);
     }
-    async #call() {
-        let failure;
-        try {
-            await this.#worker.run(this);
-        }
-        catch (error) {
-            if (!(error instanceof Failure))
-                return this.#exit(error);
-            failure = textOf(error);
-            this.#undoing = true;
-            // Only a person can have stored that a step can't be undone.
-            for (let undo = this.#undo.pop(); undo; undo = this.#undo.pop())
-                await undo().catch(() => undefined);
-        }
-        await this.#come("its end", async () => {
-            this.#goOn("");
-            await this.#must(this.#own("Ended", failure === undefined ? {} : { failure }));
-            this.#worker.ways.forget(this.#place);
-            throw asleep;
-        });
-    }
-    /** Leaves the function, whose promises stay open. The error is for the group. */
-    #exit(error) {
-        this.#left = true;
-        this.#leave(error);
-        return new Promise(() => undefined);
-    }
-    /** Does what the function has come to. The function only gets failures; other exceptions end its run. */
+    /** Does what the function has come to. Any exception but a failure ends its run. */
     #come(what, run) {
-        const done = this.#one(what, run);
-        done.catch(() => undefined); // a failure that the function doesn't await would end the program
+        const done = this.#left ? this.#refuse() : this.#one(what, run);
+        done.catch(() => undefined); // an exception that the function doesn't await would end the program
         return done;
     }
     async #one(what, run) {
-        if (this.#left)
-            return this.#exit(asleep);
-        if (this.#now !== undefined)
-            return this.#exit(new Park(`the function came to ${what} before ${this.#now} had ended: await that first`));
-        this.#now = what;
+        if (this.#doing !== undefined) {
+            // Neither call throws, because one of them may be in a function that nobody awaits.
+            this.#left = { why: new Park(`the function came to ${what} before ${this.#doing} had ended: await that first`) };
+            return this.#refuse();
+        }
+        this.#doing = what;
         try {
+            await Promise.resolve().then(); // a second call that follows at once is noticed before this one does anything
             const before = this.#way[this.#came++];
             if (before === undefined)
                 this.#way.push(what);
             else if (before !== what)
-                throw astray(`it comes to ${what}, and came to ${before}`);
+                throw new Park(`the function took another way than before: it comes to ${what}, and came to ${before}. Outside of steps it must not depend on the time, on chance or on settings that change: use p.now(), or make these the result of a step`);
             return await run();
         }
-        catch (error) {
-            return error instanceof Failure ? Promise.reject(error) : this.#exit(error);
+        catch (why) {
+            if (!this.#left) {
+                if (why instanceof Failure)
+                    throw why;
+                this.#left = { why };
+                this.#refusals = refusals;
+                this.#timer = setTimeout(this.#letGo, patience);
+            }
+            return this.#refuse();
         }
         finally {
-            this.#now = undefined;
+            this.#doing = undefined;
         }
     }
-    /** Returns the id of a step or a wait. */
-    async #id(what) {
+    /** Answers a call of a function that was left. */
+    #refuse() {
+        if (this.#refusals-- > 0)
+            return Promise.reject(new Error("this run of the process is over, and its function runs again when it goes on"));
+        this.#letGo();
+        return new Promise(() => undefined);
+    }
+    /** Returns how often this was counted before. */
+    #count(what) {
         const n = this.#counts.get(what) ?? 0;
         this.#counts.set(what, n + 1);
-        return reactionId(this.begun, `${this.#worker.name}/${what}`, n);
+        return n;
     }
-    /**
-     * Called before the process does something new. If this worker has seen the process come to a wait, it comes to the
-     * same one again: whatever else it does, it does because of something that steps and waits have not returned.
-     */
-    #goOn(id) {
-        const last = this.#past.last;
-        if (last?.worker === this.#worker.id && last.id !== id)
-            throw astray(`it doesn't come to the wait for [${last.for}] again`);
-        this.#past.last = undefined;
+    /** Notes that the function gets an outcome. */
+    #take(outcome) {
+        if (!outcome)
+            throw new Error("the node's reply has no outcome");
+        this.#time = outcome.time;
+        if (!outcome.at)
+            return outcome;
+        this.#at = outcome.at;
+        this.#next = (this.#ahead.get(outcome.at) ?? this.#next - 1) + 1;
+        this.#ahead.delete(outcome.at);
+        return outcome;
     }
-    do(type, step) {
-        return this.#come(type, () => this.#step(type, false, step));
+    now() {
+        return new Date(this.#time);
     }
-    doOnce(type, step) {
-        return this.#come(type, () => this.#step(type, true, step));
+    do(type, effect) {
+        return this.#come(type, () => this.#step({ type }, effect));
     }
-    onFailure(type, step) {
-        this.#undo.push(() => this.do(type, step));
+    doOnce(type, effect) {
+        return this.#come(type, () => this.#step({ type, once: true }, effect));
     }
-    async #step(type, once, step) {
-        const id = await this.#id(type);
-        const outcome = this.#past.outcomes.get(id) ?? (await this.#do(id, type, once, step));
-        if (outcome.type === this.#worker.type("Failed"))
-            throw new Failure(outcome.data.failure);
-        return outcome.data;
+    onFailure(type, effect) {
+        if (!this.#left)
+            this.#undo.unshift({ type, effect });
     }
-    /** Does a step, and returns its event. */
-    async #do(id, type, once, run) {
-        this.#goOn(id);
-        if (type.startsWith(this.#worker.type("")))
-            throw new Park(`a step can't have the type ${type}: those that begin with ${this.#worker.type("")} belong to the client`);
+    async #step(kind, effect) {
+        const which = { ...kind, n: this.#count(`step ${kind.type}`) };
+        const known = this.#past[this.#steps.get(`${which.n} ${which.type}`) ?? -1];
+        const { data = null, failure } = this.#take(known ?? (await this.#do(which, effect)).outcome);
+        if (failure !== undefined)
+            throw new Failure(failure);
+        return data;
+    }
+    /** Does a step that has no outcome, and reports what came of it. */
+    async #do(which, effect) {
+        const { name } = this.#worker;
+        const { type, n, once } = which;
         const { attempt, signal } = this.#delivery;
+        const step = { key: await reactionId(this.begun, `${name}/${type}`, n), attempt, also: [], signal };
+        // The node refuses the types of its own events, and has to do so before the effect.
+        if (once || !this.#reply.ahead || type.startsWith(`${name}.`))
+            await this.#report({ starts: which });
+        if (this.#left)
+            throw this.#left.why;
         signal.throwIfAborted(); // no effect may happen beside those of another worker
-        if (once)
-            await this.#start(id, type);
-        const step = { key: id, attempt, also: [], signal };
-        let result;
+        let data;
         try {
-            result = await run(step);
+            data = (await effect(step)) ?? null;
         }
         catch (error) {
             if (error instanceof Failure)
-                return this.#fail(id, type, error);
+                return this.#report({ did: { ...which, failure: textOf(error) } });
             if (once)
-                return this.#unsure(id, type, error);
+                await this.#report({ did: { ...which, error: reasonOf(error), again: error instanceof RetryIn } });
             if (error instanceof Park || error instanceof RetryIn)
                 throw error;
             throw new Error(`${type}: ${reasonOf(error)}`, { cause: error });
         }
-        let event;
-        let refusal;
-        try {
-            event = this.#event(type, json("it", result), id);
-        }
-        catch (error) {
-            refusal = error;
-        }
-        if (event)
-            refusal = await this.#store(event, step.also);
-        if (refusal instanceof errors.GuardFailed)
-            return this.#fail(id, type, refusal);
-        if (event && !refusal)
-            return event;
-        const then = once
-            ? "with a --result that can be stored: the step isn't done again"
-            : "to have the step done again with the same key";
-        throw new Park(`${type} was done, and its result can't be stored: ${reasonOf(refusal)}. Correct the program, and type ${this.#retry()} ${then}`);
-    }
-    /** Stores that a step has failed for good. */
-    async #fail(id, type, why) {
-        if (this.#undoing)
-            throw new Park(`${type} was to undo a step, and failed: ${reasonOf(why)}. Do it by hand, and append '${type}' to ${this.#past.stream} with the id ${id} and its result as data; then type ${this.#retry()}`);
-        const event = this.#own("Failed", { step: type, failure: textOf(why) }, id);
-        stored(await this.#store(event, []));
-        return event;
-    }
-    /**
-     * Appends the outcome of a step. If it took several attempts, the process wakes anew: the next step has all attempts
-     * again.
-     */
-    async #store(event, also) {
-        if (this.#delivery.attempt <= 1)
-            return this.#append([event, ...also]);
-        const refusal = await this.#append([event, ...also, this.#wake()], true);
-        if (refusal)
-            return refusal;
-        throw asleep;
-    }
-    /** Notes that a step begins that can't be repeated. */
-    async #start(id, type) {
-        const before = this.#past.open.get(id);
-        if (before?.type === this.#worker.type("Started"))
-            return this.#unsure(id, type, `it began at ${before.time}, and its worker ended`);
-        await this.#must(this.#own("Started", { id, step: type }));
-    }
-    /** Ends an attempt of a step that can't be repeated, and of which nobody knows whether it has happened. */
-    async #unsure(id, type, why) {
-        if (why instanceof RetryIn) {
-            await this.#must(this.#own("NotDone", { id }));
-            throw why;
-        }
-        throw new Park(`nobody knows whether ${type} has happened: ${reasonOf(why)}. Find out, and type ${this.#retry()} with its --result, or with --not-done`);
-    }
-    /** Returns the command with which a person has the process go on. */
-    #retry() {
-        return `cairn process retry ${this.#worker.name} ${quote(this.#tag)}`;
-    }
-    // biome-ignore lint/suspicious/noExplicitAny: the interface has the types of the events
-    wait(types, time) {
-        const list = [types].flat();
-        return this.#come(`the wait for [${list}]`, () => this.#wait(list, time));
-    }
-    async sleep(time) {
-        await this.wait([], time);
-    }
-    async #wait(types, time) {
-        const id = await this.#id(`wait/${types[0] ?? ""}`);
-        const outcome = this.#past.outcomes.get(id);
-        if (outcome)
-            return this.#waited(outcome, types, time !== undefined);
-        const last = this.#past.last;
-        this.#goOn(id);
-        const deaf = types.find((type) => !this.#worker.types.includes(type));
-        if (deaf !== undefined)
-            throw new Park(`the function waits for ${deaf}, which ${this.#worker.name} doesn't hear`);
-        const left = time instanceof Date ? time.getTime() - (await this.#worker.now()) : milliseconds(time ?? "1s");
-        if (Number.isNaN(left))
-            throw new Park(`wait takes a duration such as "15m" or a date, not ${time}`);
-        const waits = this.#past.open.get(id)?.data;
-        const atOnce = !waits && time !== undefined && left <= 0;
-        // No event wakes a wait that is over at once, so it has to see those that came during earlier steps.
-        for (const event of await this.#past.events(atOnce)) {
-            const isUp = time !== undefined && event.type === this.#worker.type("Woken") && event.id === id;
-            if (!isUp && (this.#past.taken.has(event.position) || !types.includes(event.type)))
-                continue;
-            const heard = isUp ? undefined : checkData(event);
-            await this.#note(id, heard);
-            // If the timer fires all the same, the process wakes once more than it has to.
-            if (waits?.until)
-                await this.#worker.cairn.cancelTimer(`${id}/0`).catch(() => undefined);
-            return heard;
-        }
-        if (atOnce)
-            return this.#note(id);
-        // An earlier version of the program may have had no limit, or one.
-        if (last?.id !== id || (last.until === undefined) !== (time === undefined))
-            await this.#sleep(id, types, time, waits?.until);
-        throw asleep;
-    }
-    /**
-     * Notes that the process waits. The stream of a process that sleeps ends with this event, so it is appended again if
-     * others have come after it. `until` is when the time is up if there is a timer.
-     */
-    async #sleep(id, types, time, until) {
-        const data = { id, for: [...types], worker: this.#worker.id };
-        if (time !== undefined && until !== undefined)
-            data.until = until;
-        else if (time !== undefined) {
-            // A repetition has to set the same timer, whatever the process woke from.
-            const woken = this.#follow([{ ...this.#wake(id), causation_id: this.begun.id }]);
-            const { signal } = this.#delivery;
-            data.until = (await this.#worker.cairn.appendAt(time, woken, { key: id, signal })).at;
-        }
-        await this.#must(this.#own("Waiting", data));
-    }
-    /** Notes what a wait returns; undefined = its time was up. */
-    async #note(id, event) {
-        if (event)
-            this.#past.taken.add(event.position);
-        await this.#must(this.#own("Waited", event ? { heard: event.position } : {}, id));
-    }
-    /** Returns what a wait has returned before. */
-    async #waited(outcome, types, limited) {
-        const { heard } = outcome.data;
-        if (!heard && !limited)
-            throw new Park(`the time of the wait for [${types}] was up, and now the program waits without a limit: give the wait one again, or end the process`);
-        if (!heard)
-            return undefined;
-        const event = (await this.#past.events()).find(({ position, type }) => position === heard && types.includes(type));
-        if (event)
-            return checkData(event);
-        const why = `the event at position ${heard}, which a wait for [${types}] has returned, was deleted, or the wait or hears lacks its type`;
-        // A newer version of the program may have heard it, during a deploy.
-        const isNew = (await this.#worker.now()) - Date.parse(outcome.time) < 3_600_000;
-        throw isNew ? await later(this.#worker, outcome, why) : new Park(why);
-    }
-    restart(state) {
-        return this.#come("a restart", async () => {
-            this.#goOn("");
-            const events = await this.#past.events();
-            const after = Math.max(this.#past.after, ...events.map(({ position }) => position));
-            const early = [...events, ...(await this.#past.unheard())]
-                .filter(({ type, position }) => position <= after && type !== this.#worker.type("Woken"))
-                .map(({ position }) => position)
-                .filter((position) => !this.#past.taken.has(position))
-                .sort((a, b) => a - b);
-            const data = { after, ...(early.length > 0 && { early }), state: json("the state", state) };
-            stored(await this.#append([this.#own("Begun", data), this.#wake()], true));
-            this.#worker.ways.forget(this.#place);
-            throw asleep;
+        const unstorable = whyNoJson(data) ?? whyNoJson(step.also);
+        if (unstorable)
+            return this.#report({ did: { ...which, unstorable } });
+        return this.#report({ did: { ...which, data, also: step.also } }).catch((error) => {
+            if (![TypeError, InvalidRequest, InvalidEvent, TooLarge].some((kind) => error instanceof kind))
+                throw error;
+            return this.#report({ did: { ...which, unstorable: reasonOf(error) } }); // the effect must not be forgotten
         });
     }
-    #own(what, data, id) {
-        return this.#event(this.#worker.type(what), data, id);
+    wait(types, time) {
+        const list = [types].flat();
+        return this.#come(`the wait for [${list}]`, async () => (await this.#wait({ for: list }, time)).event);
     }
-    /** Returns an event of the process. It has the tags of the first one, so that an erasure by tag finds it. */
-    #event(type, data, id = newId()) {
-        return { stream: this.#past.stream, type, id, data, tags: this.begun.tags ?? [] };
+    sleep(time) {
+        return this.wait([], time);
     }
-    /** Returns an event that wakes the process. */
-    #wake(id = newId()) {
-        return { stream: this.#worker.name, type: this.#worker.type("Woken"), id, data: null, tags: [this.#tag] };
+    waitRow(projection, key, where, time) {
+        const row = { projection, key, where };
+        return this.#come(`the wait for row ${key} of ${projection}`, async () => (await this.#wait({ row }, time)).row);
     }
-    /** Gives events their ids, and says which matter they belong to and what caused them. */
-    #follow(events) {
-        const { id, correlation_id = id } = this.begun;
-        return events.map((event) => ({
-            id: newId(),
-            correlation_id,
-            causation_id: this.#cause.id,
-            ...event,
-        }));
+    async #wait(what, time) {
+        const waits = time === undefined ? what : { ...what, limit: limitOf(time) };
+        const next = this.#past[this.#next];
+        const known = next && this.#ahead.has(next.at ?? 0) && fits(next, waits);
+        return this.#take(known ? next : (await this.#report({ waits })).outcome);
     }
-    /** Appends an event that can't be refused for good. */
-    async #must(event) {
-        stored(await this.#append([event]));
+    fromNowOn(name) {
+        return this.#come(`the change ${name}`, async () => {
+            const n = this.#count(`change ${name}`);
+            if (!this.#changes.has(name))
+                await this.#report({ reaches: { name, n } });
+            return n >= (this.#changes.get(name) ?? Number.POSITIVE_INFINITY);
+        });
     }
-    /**
-     * Appends events if nobody else has gone on with the process. With `settles`, the event that woke it is done in the
-     * same step. Returns a refusal that the same events would always get.
-     *
-     * As long as the cluster can't decide, it tries again: the effect of a step would be repeated otherwise.
-     */
-    async #append(events, settles = false) {
-        const stream = this.#past.stream;
-        const first = this.#past.version === 0;
-        const all = this.#follow(first ? [this.#own("Begun", { after: this.#past.after }), ...events] : events);
-        const options = {
-            conditions: [first ? { stream, exists: false } : { stream, version: this.#past.version }],
-            settles: settles ? [this.#delivery] : [],
-            key: newId(),
-            signal: this.#delivery.signal,
-        };
-        for (let wait = 50;; wait = Math.min(2 * wait, 2_000)) {
-            if (this.#left)
-                throw asleep;
-            try {
-                this.#past.version = (await this.#worker.cairn.append(all, options)).versions[stream] ?? 0;
-                return undefined;
-            }
-            catch (error) {
-                if (error instanceof errors.ConditionFailed) {
-                    if (!first && error.document.actual === 0)
-                        throw asleep; // the stream was deleted, so the process has ended
-                    throw new RetryIn("0s", "somebody else has gone on with the process");
-                }
-                if (wrong.some((kind) => error instanceof kind))
-                    return error;
-                if (!mayStillSucceed(error))
-                    throw error;
-            }
-            await pause(wait, this.#delivery.signal);
-        }
+    restart(state) {
+        return this.#come("a restart", () => {
+            const why = whyNoJson(state ?? null);
+            if (why)
+                throw new Park(`the state of the restart can't be stored: ${why}`);
+            return this.#end({ restarts: { state: state ?? null } });
+        });
+    }
+    /** Undoes the steps, and ends the process. */
+    #fail(failure) {
+        const undo = this.#undo.map(({ type }) => type);
+        return this.#come(`a failure with [${undo}] to undo`, async () => {
+            await this.#report({ fails: { undo } });
+            for (const { type, effect } of this.#undo)
+                await this.#step({ type, undoes: true }, effect).catch((error) => {
+                    if (!(error instanceof Failure))
+                        throw error; // only a person can have stored that a step can't be undone
+                });
+            return this.#end({ ends: { failure } });
+        });
+    }
+    async #end(what) {
+        if (!this.#left)
+            this.#worker.ways.forget(this.#place);
+        await this.#report(what);
+        throw new Leave("done");
     }
 }
-/** The refusals that the same events would always get. Of a TypeError: they can't be written as JSON. */
-const wrong = [
-    ...[errors.GuardFailed, errors.InvalidRequest, errors.InvalidEvent, errors.TooLarge, errors.IdReused],
-    ...[errors.Forbidden, errors.FoldFailed, errors.SchemaUnknown, errors.SchemaViolation, TypeError],
-];
-/** Leaves the process to a person if its events were refused for good. */
-function stored(refusal) {
-    if (refusal)
-        throw new Park(`an event of the process can't be stored: ${reasonOf(refusal)}`);
+/** Reports whether an outcome is surely that of a wait. The node decides about all others. */
+function fits(outcome, { for: types = [], limit, row }) {
+    if (row || outcome.step || (types.length === 0 && !limit))
+        return false;
+    return outcome.limit === limit && JSON.stringify(outcome.for ?? []) === JSON.stringify(types);
 }
-/** Returns a value as it will be read. */
-function json(what, value) {
+function limitOf(time) {
+    const length = time instanceof Date ? time.getTime() : milliseconds(String(time).replace(/^-/, ""));
+    if (Number.isNaN(length))
+        throw new Park(`wait takes a duration such as "15m" or a date, not ${time}`);
+    return time instanceof Date ? time.toISOString() : String(time);
+}
+/** Returns why a value can't be written, or undefined. */
+function whyNoJson(value) {
     try {
-        return parse(stringify(value ?? null));
+        return stringify(value) === undefined ? `it has no JSON form: it is a ${typeof value}` : undefined;
     }
     catch (error) {
-        throw new Park(`${what} has no JSON form: ${reasonOf(error)}`);
+        return `it has no JSON form: ${reasonOf(error)}`;
     }
 }

@@ -1,4 +1,4 @@
-/** How many processes a worker remembers. Of the others it only knows where they wait. */
+/** How many processes a worker remembers. Of the others, nodes know where it has seen them wait. */
 const most = 1000;
 /**
  * What functions came to when they last ran here. When one runs again, it has to come to the same, in the same order:

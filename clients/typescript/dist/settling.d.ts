@@ -37,6 +37,9 @@ export declare function settling(deliveries: readonly Delivery[]): {
 export declare function deliver(delivery: Delivery, event: Recorded): Delivery;
 /** Notes that a worker is done with a delivery. */
 export declare function end(delivery: Delivery): void;
+/** Notes that a node has settled a delivery, so that its worker does not. */
+export declare function noteSettled(delivery: Delivery): void;
+export declare function isSettled(delivery: Delivery): boolean;
 /** Reports whether a worker still has a delivery, and may go on with it. */
 export declare function isUnderWay(delivery: Delivery): boolean;
 /**

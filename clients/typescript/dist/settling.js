@@ -19,6 +19,14 @@ export function deliver(delivery, event) {
 export function end(delivery) {
     delivered.delete(delivery);
 }
+const settled = new WeakSet();
+/** Notes that a node has settled a delivery, so that its worker does not. */
+export function noteSettled(delivery) {
+    settled.add(delivery);
+}
+export function isSettled(delivery) {
+    return settled.has(delivery);
+}
 /** Reports whether a worker still has a delivery, and may go on with it. */
 export function isUnderWay(delivery) {
     return delivered.has(delivery) && !delivery.signal.aborted;

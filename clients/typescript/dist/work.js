@@ -5,7 +5,7 @@ import { schemasOf } from "./events.js";
 import { complete, newId } from "./ids.js";
 import { parse, stringify } from "./json.js";
 import { withQuery } from "./reading.js";
-import { answering, deliver, end, milliseconds, reasonOf, resultOf, Settling, settling, } from "./settling.js";
+import { answering, deliver, end, isSettled, milliseconds, reasonOf, resultOf, Settling, settling, } from "./settling.js";
 import { inTraceOf } from "./trace.js";
 /** How often leases are checked, in milliseconds. */
 const checkEvery = 250;
@@ -236,6 +236,8 @@ export class Work {
             await this.#notDone(run, delivery, result);
             return false;
         }
+        if (isSettled(delivery))
+            return true;
         const inTime = Date.now() < run.until;
         const refusal = handled.length > 0
             ? await this.#append(event, delivery, handled)

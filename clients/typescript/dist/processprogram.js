@@ -1,0 +1,73 @@
+import { parse, stringify } from "./json.js";
+/** `cairn process test`, which answers each line with a line. It starts with the first request. */
+export class Program {
+    #child;
+    /** Requests without an answer, the oldest first. Only they keep Node.js from exiting. */
+    #open = [];
+    #held = true;
+    #ended;
+    async ask(request) {
+        const line = `${stringify(request)}\n`;
+        if (this.#ended)
+            throw this.#ended;
+        this.#child ??= this.#start();
+        const child = await this.#child;
+        if (this.#ended)
+            throw this.#ended;
+        const answer = new Promise((resolve, reject) => this.#open.push({ resolve, reject }));
+        this.#hold(child);
+        child.stdin.write(line);
+        return parse(await answer.finally(() => this.#hold(child)));
+    }
+    /** The program ends with its input. */
+    close() {
+        this.#ended ??= new Error("the ProcessTest is closed");
+        this.#child?.then(({ stdin }) => stdin.end()).catch(() => undefined); // `ask` has thrown why it did not start
+    }
+    #hold(child) {
+        const needed = this.#open.length > 0;
+        if (needed === this.#held)
+            return; // Bun counts the calls
+        this.#held = needed;
+        for (const handle of [child, child.stdin, child.stdout, child.stderr])
+            if (needed)
+                handle.ref?.();
+            else
+                handle.unref?.();
+    }
+    async #start() {
+        if (!globalThis.process?.versions)
+            throw new Error("ProcessTest starts a program: run it in Node.js, Deno or Bun");
+        const module = ["node", "child_process"].join(":"); // bundlers for browsers must not follow it
+        const { spawn } = await import(
+        /* webpackIgnore: true */ /* @vite-ignore */ module);
+        const program = process.env["CAIRN_BIN"] || "cairn";
+        const child = spawn(program, ["process", "test"]);
+        const end = (what) => {
+            const advice = "It needs cairn 0.4 or later: put that on the PATH, or set CAIRN_BIN to its path";
+            this.#ended ??= new Error(`ProcessTest runs '${program} process test', which ${what}. ${advice}`);
+            for (const { reject } of this.#open.splice(0))
+                reject(this.#ended);
+        };
+        let said = "";
+        child.on("close", (code, signal) => end(`has ended (${said.trim().slice(0, 1_000) || signal || `code ${code}`})`));
+        await new Promise((resolve) => {
+            child.on("spawn", resolve).on("error", (error) => resolve(end(`could not be started (${error.message})`)));
+        });
+        if (!child.pid)
+            throw this.#ended;
+        let begun = "";
+        child.stdout.setEncoding("utf8").on("data", (piece) => {
+            const lines = piece.split("\n");
+            lines[0] = begun + lines[0];
+            begun = lines.pop() ?? "";
+            for (const line of lines)
+                this.#open.shift()?.resolve(line);
+        });
+        child.stderr.setEncoding("utf8").on("data", (piece) => {
+            said += piece;
+        });
+        child.stdin.on("error", () => undefined); // the end of the program says more
+        return child;
+    }
+}
