@@ -18,6 +18,12 @@ type (
 
 	// DeletionPlan says what the deletion of a stream would do.
 	DeletionPlan = api.DeletionPlan
+
+	// NeedingProcesses are the processes that need what a deletion or an erasure would remove.
+	NeedingProcesses = api.NeedingProcesses
+
+	// NeedingProcess is one of NeedingProcesses.
+	NeedingProcess = api.NeedingProcess
 )
 
 // DeleteOptions say what to delete of a stream. The zero value deletes all of it.

@@ -104,5 +104,29 @@ func printDeletion(w io.Writer, p *client.DeletionPlan) bool {
 		fmt.Fprintf(w, "groups that still have some of them to do: %s\n", printable(strings.Join(p.Groups, ", ")))
 		fmt.Fprintln(w, "  no worker gets these events any more; to avoid that, let them finish first: see 'cairn group show'")
 	}
+	printNeeding(w, p.Processes)
 	return true
+}
+
+// printNeeding names the processes that need what a deletion or an erasure would remove.
+func printNeeding(w io.Writer, all *client.NeedingProcesses) {
+	if all == nil {
+		return
+	}
+	fmt.Fprintf(w, "%s not ended, and may not go on afterwards; to avoid that, let them end first, or see 'cairn process cancel' and 'cairn process end'\n",
+		plural(all.Count, "process that needs this has", "processes that need this have"))
+	for _, p := range all.First {
+		var loses []string
+		if p.Events {
+			loses = append(loses, "events")
+		}
+		if p.Timer {
+			loses = append(loses, "the timer of its wait, whose time is then never up")
+		}
+		fmt.Fprintf(w, "  %s %s loses %s\n", printable(p.Name), printable(p.Process), strings.Join(loses, ", and "))
+	}
+	if more := all.Count - len(all.First); more > 0 && len(all.First) > 0 {
+		fmt.Fprintf(w, "  and %s more\n", thousands(more))
+	}
+	fmt.Fprintln(w, "  a process whose whole stream is deleted has ended, and nothing is undone; 'cairn process list' shows the others that can't go on")
 }

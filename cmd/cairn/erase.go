@@ -201,6 +201,7 @@ func printPlan(w io.Writer, p *client.ErasurePlan) bool {
 	}
 	printEach(w, "these rows will stop, because their remaining events can't be applied without the erased data; a definition that does not need the data avoids that:",
 		p.Stops, stoppedText)
+	printNeeding(w, p.Processes)
 	printIdentifying(w, p.Identifying)
 	return true
 }

@@ -49,6 +49,9 @@ func (s *Service) deleteStream(x *request.Exchange, name string) error {
 		if err != nil {
 			return err
 		}
+		if plan.Processes != nil && !x.Caller.MayRead(name) { // their tags are those of the events
+			plan.Processes.First = nil
+		}
 		x.SetPosition(s.Applied())
 		return x.AnswerJSON(http.StatusOK, &plan)
 	}
@@ -128,9 +131,14 @@ func (s *Service) tryDeletion(ctx context.Context, r *deletion) (api.DeletionPla
 	if err != nil {
 		return api.DeletionPlan{}, err
 	}
+	needing, err := s.Machine.NeedingDeleted(ctx, r.target)
+	if err != nil {
+		return api.DeletionPlan{}, err
+	}
 	groups, err := dispatch.GroupsWith(ctx, s.Machine, positions)
 	return api.DeletionPlan{
 		Stream: r.target.Stream, Version: version, Events: p.Events, Bytes: p.Bytes, Keeping: p.Keeping, Ending: p.Ending, Groups: groups,
+		Processes: named(needing),
 	}, err
 }
 
@@ -150,7 +158,17 @@ func (s *Service) delete(ctx context.Context, r *deletion) (api.Deletion, error)
 		if err != nil {
 			return done, err
 		}
+		var needing []fsm.NeedingProcess
+		if plan.Events > 0 {
+			if needing, err = s.Machine.NeedingDeleted(ctx, r.target); err != nil {
+				return done, err
+			}
+		}
+		before := done.Events
 		err = s.commitDeletion(ctx, &plan, r, &done)
+		if done.Events > before {
+			s.wake(ctx, needing)
+		}
 		if refused, ok := errors.AsType[*fsm.RefusedError](err); ok && refused.Transient && tries < deletionTries {
 			r.begun = done.Events > 0
 			continue // something was appended to the stream

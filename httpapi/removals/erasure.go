@@ -230,6 +230,11 @@ func (s *Service) tryErasure(ctx context.Context, r api.ErasureRequest) (api.Era
 	if plan.Groups, err = dispatch.GroupsWith(ctx, s.Machine, p.Positions); err != nil {
 		return plan, err
 	}
+	needing, err := s.Machine.NeedingErased(ctx, p.Positions)
+	if err != nil {
+		return plan, err
+	}
+	plan.Processes = named(needing)
 	tried, err := s.Machine.TryErasure(ctx, &p)
 	plan.Mixed, plan.Related = tried.Mixed, tried.Related
 	if row := tried.Changed; row != nil {
@@ -257,10 +262,15 @@ func (s *Service) erasePayloads(ctx context.Context, r api.ErasureRequest, id st
 		e, err = s.erasureAt(p.Last)
 		return e, false, err
 	}
+	needing, err := s.Machine.NeedingErased(ctx, p.Positions)
+	if err != nil {
+		return api.Erasure{}, false, err
+	}
 	at, err := s.eraseAll(ctx, &r, &p, id)
 	if err != nil {
 		return api.Erasure{}, false, err
 	}
+	defer s.wake(ctx, needing)
 	// While the events were looked for, others may have been appended, such as by an agent that repeats what it knows.
 	target := targetOf(&r)
 	target.Positions, target.After, target.Before = nil, p.Through, at
