@@ -43,9 +43,10 @@ already-settled.`,
 		Args:    one,
 		RunE:    a.onTimer((*client.Client).Timer),
 	}, &cobra.Command{
-		Use:     "cancel ID",
-		Short:   "Cancel a timer",
-		Long:    "Cancel a timer. Its events are never appended.",
+		Use:   "cancel ID",
+		Short: "Cancel a timer",
+		Long: `Cancel a timer. Its events are never appended. The timer of a process that sleeps is an
+exception: the process wakes at once, and the time of its wait is up.`,
 		Example: `  cairn timer cancel 01a297f5-2334-7a84-8758-34465e88828f`,
 		Args:    one,
 		RunE:    a.onTimer((*client.Client).CancelTimer),

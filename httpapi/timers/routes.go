@@ -23,7 +23,8 @@ func (s *Service) Routes() []request.Route {
 		{
 			Method: "DELETE", Path: "/v1/timers/{id}", Handle: s.cancelTimer, May: request.MayAppendSomewhere, Traits: request.Writes,
 			ID: "cancelTimer", Summary: "Cancel a timer",
-			More:    "A timer that has ended already is refused with `already-settled`.",
+			More: "A timer that has ended already is refused with `already-settled`. " +
+				"If a process still sleeps until the timer fires, its event is appended at once: the time of the wait is up.",
 			Answers: []request.Given{{Status: 200, Form: "Timer", Text: "The cancelled timer."}},
 		},
 	}

@@ -237,6 +237,11 @@ func (s *Service) cancelTimer(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
+	if t.Append != nil && (t.Result == "" || t.Result == event.TimerCancelled) {
+		if err := s.endWait(ctx, x, *t.Append); err != nil {
+			return err
+		}
+	}
 	if t.Result == "" {
 		if err := s.Cancel(ctx, t.Position); err != nil {
 			return err
@@ -251,6 +256,23 @@ func (s *Service) cancelTimer(x *request.Exchange) error {
 	}
 	a := timerOf(&t, x.Caller)
 	return x.AnswerJSON(http.StatusOK, &a)
+}
+
+// endWait makes the append of a timer now if a process sleeps until it comes. The process would sleep for ever otherwise. This comes before the
+// timer is cancelled, so that a failure in between does no harm.
+func (s *Service) endWait(ctx context.Context, x *request.Exchange, a event.Append) error {
+	if ends, err := s.Machine.EndsWait(ctx, &a); err != nil || !ends {
+		return err
+	}
+	a.ByNumber = x.Caller.Number
+	o, err := s.Cluster.Propose(ctx, &a)
+	switch {
+	case err != nil:
+		return s.ChangeError(err)
+	case o.OK() || o.Code == event.IDReused: // or somebody else has woken it
+		return nil
+	}
+	return request.OutcomeProblem(&o, len(a.Events), http.StatusConflict)
 }
 
 // Cancel ends the timer that was set at a position, unless it has ended already. It checks no rights.
