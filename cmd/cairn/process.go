@@ -1,11 +1,8 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"iter"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/client"
+	"cairn/client/api"
 	"cairn/client/process"
 	"cairn/event"
 )
@@ -22,14 +20,14 @@ func (a *app) newProcess() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "process",
 		Short: "Look after processes, which are functions that survive crashes",
-		Long: `See what processes did and wait for, and wake, end or retry one. Processes are functions of
-programs that use package process of the Go client, or 'process' of the clients for
-TypeScript and Python.`,
+		Long: `See what processes did and wait for, and wake, cancel, end or retry one. Processes are
+functions of programs that use package process of the Go client, or 'process' of the
+clients for TypeScript and Python.`,
 		Example: `  cairn process list fulfil
   cairn process retry fulfil order:71`,
 	}
 	group(cmd)
-	cmd.AddCommand(a.newProcessList(), a.newProcessWake(), a.newProcessEnd(), a.newProcessRetry(), a.newProcessDefine(), newProcessTest())
+	cmd.AddCommand(a.newProcessList(), a.newProcessWake(), a.newProcessCancel(), a.newProcessEnd(), a.newProcessRetry(), a.newProcessDefine(), newProcessTest())
 	return cmd
 }
 
@@ -70,11 +68,16 @@ type processes struct {
 
 // processForm is a process as JSON. The members of its state are described in internal/flow/DESIGN.md.
 type processForm struct {
+	Name    string `json:"name"`             // of its definition
 	Process string `json:"process,omitzero"` // its tag; "" = the parked event belongs to none
 	Stream  string `json:"stream,omitzero"`
 	*processState
 	Parked  *client.ParkedEvent  `json:"parked,omitzero"`
 	Delayed *client.DelayedEvent `json:"delayed,omitzero"`
+
+	// Only lists have these.
+	Overdue   bool `json:"overdue,omitzero"`    // the time of its wait is past
+	LostTimer bool `json:"lost_timer,omitzero"` // the timer of its wait was erased
 }
 
 type processState struct {
@@ -91,7 +94,12 @@ type waitOf struct {
 	ID    string     `json:"id"`
 	For   []string   `json:"for"`
 	Until *time.Time `json:"until,omitzero"`
+
+	Row *api.ProcessRow `json:"row,omitzero"`
 }
+
+// timer returns the id of the timer of a wait with a limit.
+func (w *waitOf) timer() string { return w.ID + "/0" }
 
 type stepOf struct {
 	ID   string `json:"id"`
@@ -107,14 +115,31 @@ func processesOf(ctx context.Context, c *client.Client, name string) (*processes
 	if err != nil {
 		return nil, err
 	}
-	key, isTag := strings.CutPrefix(g.Key, "tag:")
-	if !isTag || !strings.Contains(string(g.Match), `"`+name+`.Woken"`) {
+	if !isOfProcesses(&g) {
 		return nil, fmt.Errorf("group %s hands out no processes", name)
 	}
 	if _, err := c.Projection(ctx, name); client.IsNotFound(err) {
-		return nil, fmt.Errorf("there is no projection %s, which lists these processes: 'cairn process define' defines it", name)
+		return nil, errNoList(name)
 	}
-	p := &processes{Client: c, name: name, key: key + ":", parked: map[string]client.ParkedEvent{}, delays: map[string]client.DelayedEvent{}, events: map[string][]uint64{}}
+	return readProcesses(ctx, c, &g)
+}
+
+func errNoList(name string) error {
+	return fmt.Errorf("there is no projection %s, which lists these processes: 'cairn process define' defines it", name)
+}
+
+// isOfProcesses reports whether a group hands out processes.
+func isOfProcesses(g *client.Group) bool {
+	var match struct {
+		Types []string `json:"types"`
+	}
+	return strings.HasPrefix(g.Key, "tag:") && json.Unmarshal(g.Match, &match) == nil && slices.Contains(match.Types, g.Name+".Woken")
+}
+
+// readProcesses reads which events of a group of processes wait for a person, or after a failure.
+func readProcesses(ctx context.Context, c *client.Client, g *client.Group) (*processes, error) {
+	name := g.Name
+	p := &processes{Client: c, name: name, key: strings.TrimPrefix(g.Key, "tag:") + ":", parked: map[string]client.ParkedEvent{}, delays: map[string]client.DelayedEvent{}, events: map[string][]uint64{}}
 	for d, err := range c.Delayed(ctx, name) {
 		if err != nil {
 			return nil, err
@@ -138,7 +163,7 @@ func (p *processes) stream(tag string) string { return p.name + "-" + strings.Tr
 
 // form returns a process with its row; nil = it has none.
 func (p *processes) form(tag string, row *client.Row) (*processForm, error) {
-	f := &processForm{Process: tag, Stream: p.stream(tag)}
+	f := &processForm{Name: p.name, Process: tag, Stream: p.stream(tag)}
 	if e, parked := p.parked[tag]; parked {
 		f.Parked = &e
 	}
@@ -169,16 +194,16 @@ func (p *processes) find(ctx context.Context, tag string) (*processForm, error) 
 	case len(p.events[tag]) > 0:
 		return p.form(tag, nil)
 	}
-	if last, err := p.last(ctx, p.stream(tag)); err != nil || last != nil && last.Type != p.name+".Ended" { // its data were erased
+	if last, err := lastOfStream(ctx, p.Client, p.stream(tag)); err != nil || last != nil && last.Type != p.name+".Ended" { // its data were erased
 		f, _ := p.form(tag, nil)
 		return f, err
 	}
 	return nil, fmt.Errorf("%s has no process that has not ended; 'cairn read %s' shows what it did", printable(tag), shellQuote(p.stream(tag)))
 }
 
-// last returns the last event of a stream, or nil.
-func (p *processes) last(ctx context.Context, stream string) (*event.Event, error) {
-	for e, err := range p.AllOfStream(ctx, stream, client.ReadOptions{Descending: true, Limit: 1}) {
+// lastOfStream returns the last event of a stream, or nil.
+func lastOfStream(ctx context.Context, c *client.Client, stream string) (*event.Event, error) {
+	for e, err := range c.AllOfStream(ctx, stream, client.ReadOptions{Descending: true, Limit: 1}) {
 		if err == nil {
 			return &e, nil
 		}
@@ -187,114 +212,4 @@ func (p *processes) last(ctx context.Context, stream string) (*event.Event, erro
 		}
 	}
 	return nil, nil
-}
-
-func (a *app) newProcessList() *cobra.Command {
-	onlyParked := false
-	cmd := &cobra.Command{
-		Use:   "list NAME",
-		Short: "List the processes that have not ended, and what they wait for",
-		Long: `List the processes that have not ended: since when each is so, its last steps, and what it
-waits for. Those that need a person come first, with the reason. 'cairn read' shows all
-that one did, also after its end: cairn read fulfil-71 for the process of order:71.`,
-		Example: `  cairn process list fulfil
-  cairn process list fulfil --parked
-  cairn process list fulfil --output json | jq -r 'select(.waiting.until < "2026-02") | .process'`,
-		Args: exactArgs(1, "the name of the processes; 'cairn group list' lists groups, and some are of processes"),
-	}
-	cmd.Flags().BoolVar(&onlyParked, "parked", false, "only processes that need a person")
-	a.fullFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, _, err := a.connect(cmd.Context()) // there may be very many
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		p, err := processesOf(cmd.Context(), c, args[0])
-		if err != nil {
-			return err
-		}
-		t := a.newTable("PROCESS", "SINCE", "STEPS", "LAST STEPS", "NOW")
-		return addAll(t, p.all(cmd.Context(), onlyParked), t.addProcess)
-	}
-	return cmd
-}
-
-// all iterates over the processes that have not ended. Those that need a person come first.
-func (p *processes) all(ctx context.Context, onlyParked bool) iter.Seq2[*processForm, error] {
-	return func(yield func(*processForm, error) bool) {
-		for _, tag := range slices.Sorted(maps.Keys(p.parked)) {
-			f, err := &processForm{Parked: new(p.parked[tag])}, error(nil)
-			if tag != "" { // otherwise the event belongs to no process
-				f, err = p.find(ctx, tag)
-			}
-			if !yield(f, err) {
-				return
-			}
-			delete(p.delays, tag)
-		}
-		if onlyParked {
-			return
-		}
-		for row, err := range p.Rows(ctx, p.name, client.RowsOptions{}) {
-			if err != nil {
-				yield(nil, explainProjection(p.name, err))
-				return
-			}
-			tag := p.key + strings.TrimPrefix(row.Key, p.name+"-")
-			if _, listed := p.parked[tag]; listed {
-				continue
-			}
-			if !yield(p.form(tag, &row)) {
-				return
-			}
-			delete(p.delays, tag)
-		}
-		delete(p.delays, "") // the event belongs to no process
-		for _, tag := range slices.Sorted(maps.Keys(p.delays)) {
-			last, err := p.last(ctx, p.stream(tag))
-			if last != nil && last.Type == p.name+".Ended" {
-				continue
-			}
-			f, _ := p.form(tag, nil) // its first step has failed, so it has no row yet
-			if !yield(f, err) {
-				return
-			}
-		}
-	}
-}
-
-// shownSteps is how many of the last steps people see.
-const shownSteps = 3
-
-func (t *table) addProcess(f *processForm) {
-	since, steps, did := "-", 0, "-"
-	if s := f.processState; s != nil {
-		since, steps = s.Since.UTC().Format(time.RFC3339), s.Steps
-		if len(s.Did) > 0 {
-			did = strings.Join(s.Did[max(0, len(s.Did)-shownSteps):], ", ")
-		}
-	}
-	t.add(f, cell{cmp.Or(f.Process, "-"), cyan}, cell{since, dim}, steps, did, f.now())
-}
-
-// now says what a process does.
-func (f *processForm) now() cell {
-	s := f.processState
-	switch {
-	case f.Parked != nil:
-		return cell{"needs a person: " + oneLine(cmp.Or(f.Parked.Reason, "-")), red}
-	case f.Delayed != nil:
-		return cell{fmt.Sprintf("tried again at %s: %s", f.Delayed.Until.UTC().Format(time.RFC3339), oneLine(cmp.Or(f.Delayed.Reason, "-"))), yellow}
-	case s == nil || s.Waiting == nil:
-		return cell{"under way", green}
-	}
-	text := "waits"
-	if len(s.Waiting.For) > 0 {
-		text += " for " + strings.Join(s.Waiting.For, " or ")
-	}
-	if s.Waiting.Until != nil {
-		text += " until " + s.Waiting.Until.UTC().Format(time.RFC3339)
-	}
-	return cell{text, plain}
 }

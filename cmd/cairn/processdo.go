@@ -1,9 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -11,6 +14,7 @@ import (
 
 	"cairn/client"
 	"cairn/event"
+	"cairn/internal/flow"
 )
 
 // onProcess completes a command that does something with one process.
@@ -36,13 +40,18 @@ func (a *app) onProcess(cmd *cobra.Command, do func(ctx context.Context, p *proc
 
 // append appends an event to the stream of a process. It has the tags of the others, so that an erasure by tag finds it.
 func (p *processes) append(ctx context.Context, f *processForm, e event.Event) error {
-	last, err := p.last(ctx, f.Stream)
+	last, err := lastOfStream(ctx, p.Client, f.Stream)
 	if err != nil || last == nil {
 		return err
 	}
-	e.Tags = last.Tags
+	e.Tags = tagsOfProcess(last)
 	_, err = p.Append(ctx, f.Stream, []event.Event{e})
 	return err
+}
+
+// tagsOfProcess returns the tags that an event of a process has in common with the others.
+func tagsOfProcess(e *event.Event) []string {
+	return slices.DeleteFunc(slices.Clone(e.Tags), func(tag string) bool { return tag == flow.RowTag })
 }
 
 func (a *app) newProcessWake() *cobra.Command {
@@ -69,6 +78,54 @@ program may do something else.`,
 	})
 }
 
+func (a *app) newProcessCancel() *cobra.Command {
+	reason := ""
+	cmd := a.onProcess(&cobra.Command{
+		Use:   "cancel NAME PROCESS",
+		Short: "Have a process fail at its next wait, so that its steps are undone",
+		Long: `Have a process fail for a reason, so that its steps are undone. One that sleeps fails at
+once. One that is under way fails at its next wait; if it has no other wait, it ends as
+usual. Workers of earlier releases take no notice of a cancellation.
+
+A process that is parked stays so, and nothing is undone yet. It fails at its next wait
+after 'cairn process retry'. 'cairn process end' ends it at once, and undoes nothing.`,
+		Example: `  cairn process cancel fulfil order:71 --reason 'the customer has called'`,
+		PreRunE: func(cmd *cobra.Command, _ []string) error {
+			if reason == "" {
+				return usagef(cmd, "give a reason with --reason; the process fails with it")
+			}
+			return nil
+		},
+	}, func(ctx context.Context, p *processes, f *processForm) (string, error) {
+		data, err := json.Marshal(map[string]string{"cancel": reason})
+		if err != nil {
+			return "", err
+		}
+		woken := event.Event{Type: p.name + ".Woken", Data: data, Tags: []string{f.Process}}
+		last, err := lastOfStream(ctx, p.Client, f.Stream)
+		if err != nil {
+			return "", err
+		}
+		if last != nil && slices.Contains(last.Tags, f.Process) {
+			woken.Tags = tagsOfProcess(last) // so that an erasure by any of them finds the reason
+		}
+		_, err = p.Append(ctx, p.name, []event.Event{woken})
+		retry := fmt.Sprintf("cairn process retry %s %s", p.name, printable(shellQuote(f.Process)))
+		switch {
+		case f.Parked != nil:
+			return fmt.Sprintf("is cancelled, but nothing is undone yet, because it needs a person: %s\nit fails at its next wait after: %s",
+				oneLine(cmp.Or(f.Parked.Reason, "-")), retry), err
+		case f.Delayed != nil:
+			return fmt.Sprintf("is cancelled, and fails at its next wait; it goes on at %s, or after: %s", f.Delayed.Until.UTC().Format(time.RFC3339), retry), err
+		case f.processState == nil || f.Waiting == nil:
+			return "is cancelled, and fails at its next wait; if it has no other wait, it ends as usual", err
+		}
+		return "is cancelled: it fails, and its steps are undone", err
+	})
+	cmd.Flags().StringVar(&reason, "reason", "", "why; the process fails with this text")
+	return cmd
+}
+
 func (a *app) newProcessEnd() *cobra.Command {
 	reason := ""
 	cmd := a.onProcess(&cobra.Command{
@@ -89,7 +146,7 @@ a worker is doing comes to its end, and its result is not stored.`,
 			return "", err
 		}
 		if f.processState != nil && f.Waiting != nil && f.Waiting.Until != nil {
-			if _, err := p.CancelTimer(ctx, f.Waiting.ID+"/0"); err != nil && !client.IsNotFound(err) {
+			if _, err := p.CancelTimer(ctx, f.Waiting.timer()); err != nil && !client.IsNotFound(err) {
 				return "", fmt.Errorf("%s has ended, but its timer goes on, which does no harm: %w", printable(f.Process), err)
 			}
 		}
@@ -114,6 +171,23 @@ func (p *processes) retry(ctx context.Context, f *processForm) error {
 	return err
 }
 
+// isRepeatable reports whether the step that a process has begun may be done again with the same key.
+func (p *processes) isRepeatable(ctx context.Context, f *processForm) (bool, error) {
+	for e, err := range p.AllOfStream(ctx, f.Stream, client.ReadOptions{Descending: true}) {
+		if err != nil {
+			return false, err
+		}
+		var step stepOf
+		if e.Type == p.name+".Started" && json.Unmarshal(e.Data, &step) == nil && step.ID == f.Doing.ID {
+			var meta struct {
+				Repeatable bool `json:"repeatable"`
+			}
+			return json.Unmarshal(e.Meta, &meta) == nil && meta.Repeatable, nil
+		}
+	}
+	return false, nil
+}
+
 func (a *app) newProcessRetry() *cobra.Command {
 	result, notDone := "", false
 	cmd := a.onProcess(&cobra.Command{
@@ -122,7 +196,11 @@ func (a *app) newProcessRetry() *cobra.Command {
 		Long: `Have a process go on at once that needs a person, or waits after a failure. If nobody knows
 whether a step has happened that can't be repeated, find out, and say so: with its result
 (--result), or with --not-done, so that it is done again. A --result
-leaves out the events that the step adds to other streams.`,
+leaves out the events that the step adds to other streams.
+
+A step that may be repeated needs neither, for example if its event was refused and you have
+corrected the program. If a deploy has added a step that looks like a mistake, --not-done
+has it done, and a --result leaves it out.`,
 		Example: `  cairn process retry fulfil order:71
   cairn process retry book flight:7 --result '"14A"'
   cairn process retry book flight:7 --not-done`,
@@ -139,7 +217,9 @@ leaves out the events that the step adds to other streams.`,
 		case decided && unsure == nil:
 			return "", fmt.Errorf("%s has no step of which nobody knows whether it has happened", printable(f.Process))
 		case !decided && unsure != nil:
-			return "", fmt.Errorf("nobody knows whether %s has happened: find out, and give its --result, or --not-done", printable(unsure.Step))
+			if repeatable, err := p.isRepeatable(ctx, f); err != nil || !repeatable {
+				return "", cmp.Or(err, fmt.Errorf("nobody knows whether %s has happened: find out, and give its --result, or --not-done", printable(unsure.Step)))
+			}
 		}
 		if result != "" && !jsontext.Value(result).IsValid() {
 			return "", fmt.Errorf("--result must be JSON, such as '\"14A\"' for a text, not %s", printable(result))

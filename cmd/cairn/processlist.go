@@ -1,0 +1,293 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/spf13/cobra"
+
+	"cairn/client"
+	"cairn/client/api"
+	"cairn/event"
+	"cairn/internal/flow"
+)
+
+func (a *app) newProcessList() *cobra.Command {
+	onlyParked := false
+	cmd := &cobra.Command{
+		Use:   "list [NAME]",
+		Short: "List the processes that have not ended, and what they wait for",
+		Long: `List the processes that have not ended: since when each is so, its last steps, and what it
+waits for. Those that are parked come first, with the reason. 'cairn read' shows all
+that one did, also after its end: cairn read fulfil-71 for the process of order:71.
+
+Without a name, list the processes of all definitions that need a person.`,
+		Example: `  cairn process list
+  cairn process list fulfil
+  cairn process list fulfil --parked
+  cairn process list fulfil --output json | jq -r 'select(.waiting.until < "2026-02") | .process'`,
+		Args: rangeArgs(0, 1, "the name of the processes, or none"),
+	}
+	cmd.Flags().BoolVar(&onlyParked, "parked", false, "only processes that need a person")
+	a.fullFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		ctx := cmd.Context()
+		c, _, err := a.connect(ctx) // there may be very many
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		l, err := newProcessLister(ctx, c)
+		if err != nil {
+			return err
+		}
+		l.onlyStuck = onlyParked || len(args) == 0
+		if len(args) == 0 {
+			t := a.newTable(namedProcessTitles()...)
+			return addAll(t, l.everywhere(ctx, func(*client.Group) bool { return true }), t.addNamedProcess)
+		}
+		p, err := processesOf(ctx, c, args[0])
+		if err != nil {
+			return err
+		}
+		t := a.newTable(namedProcessTitles()[1:]...)
+		return addAll(t, l.all(ctx, p), func(f *processForm) { t.add(f, f.cells()...) })
+	}
+	return cmd
+}
+
+// processLister lists processes, with what their rows don't say.
+type processLister struct {
+	client    *client.Client
+	onlyStuck bool            // only processes that need a person
+	now       time.Time       // by the cluster's clock
+	erasure   time.Time       // of the newest one; zero = there is none, or the token may not know
+	timers    map[string]bool // ids of those that wait and have their events; nil = they were not read yet
+}
+
+func newProcessLister(ctx context.Context, c *client.Client) (*processLister, error) {
+	s, err := c.Cluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	l := &processLister{client: c, now: cmp.Or(s.Time, time.Now())} // an older node doesn't tell its time
+	e, err := lastOfStream(ctx, c, event.StreamErasures)
+	if e != nil {
+		l.erasure = time.Unix(0, e.Time)
+	}
+	return l, unlessForbidden(err)
+}
+
+func unlessForbidden(err error) error {
+	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeForbidden {
+		return nil
+	}
+	return err
+}
+
+// everywhere iterates over the processes of all definitions whose groups are wanted. An error about one definition comes at the end,
+// so that it hides no other process.
+func (l *processLister) everywhere(ctx context.Context, wanted func(*client.Group) bool) iter.Seq2[*processForm, error] {
+	return func(yield func(*processForm, error) bool) {
+		var faults []error
+		for g, err := range l.client.Groups(ctx) {
+			if err == nil && (!isOfProcesses(&g) || !wanted(&g)) {
+				continue
+			}
+			var p *processes
+			if err == nil {
+				p, err = readProcesses(ctx, l.client, &g)
+			}
+			if err != nil {
+				faults = append(faults, err)
+				continue
+			}
+			for f, err := range l.all(ctx, p) {
+				if err != nil {
+					faults = append(faults, err)
+					break
+				}
+				if !yield(f, nil) {
+					return
+				}
+			}
+		}
+		if len(faults) > 0 {
+			yield(nil, errors.Join(faults...))
+		}
+	}
+}
+
+// all iterates over the processes of a definition that have not ended. Those that are parked come first.
+func (l *processLister) all(ctx context.Context, p *processes) iter.Seq2[*processForm, error] {
+	return func(yield func(*processForm, error) bool) {
+		for _, tag := range slices.Sorted(maps.Keys(p.parked)) {
+			f, err := &processForm{Name: p.name, Parked: new(p.parked[tag])}, error(nil)
+			if tag != "" { // otherwise the event belongs to no process
+				f, err = p.find(ctx, tag)
+			}
+			if !yield(f, err) {
+				return
+			}
+			delete(p.delays, tag)
+		}
+		if l.onlyStuck && l.erasure.IsZero() { // no timer is lost
+			return
+		}
+		forRows := !l.onlyStuck && p.mayWaitForRows(ctx)
+		for row, err := range p.Rows(ctx, p.name, client.RowsOptions{}) {
+			switch {
+			case client.IsNotFound(err) && l.onlyStuck: // processes run without their list
+				return
+			case client.IsNotFound(err):
+				yield(nil, errNoList(p.name))
+				return
+			case err != nil:
+				yield(nil, explainProjection(p.name, err))
+				return
+			}
+			tag := p.key + strings.TrimPrefix(row.Key, p.name+"-")
+			if _, listed := p.parked[tag]; listed {
+				continue
+			}
+			f, err := p.form(tag, &row)
+			if err == nil && f.Waiting != nil {
+				err = l.addTime(ctx, f)
+			}
+			if err == nil && forRows && f.Waiting != nil && len(f.Waiting.For) == 0 {
+				err = p.addRow(ctx, f)
+			}
+			if (err != nil || !l.onlyStuck || f.LostTimer) && !yield(f, err) {
+				return
+			}
+			delete(p.delays, tag)
+		}
+		if l.onlyStuck {
+			return
+		}
+		delete(p.delays, "") // the event belongs to no process
+		for _, tag := range slices.Sorted(maps.Keys(p.delays)) {
+			last, err := lastOfStream(ctx, p.Client, p.stream(tag))
+			if last != nil && last.Type == p.name+".Ended" {
+				continue
+			}
+			f, _ := p.form(tag, nil) // its first step has failed, so it has no row yet
+			if !yield(f, err) {
+				return
+			}
+		}
+	}
+}
+
+// addTime adds whether the time of a wait is past, and whether it will never be up.
+func (l *processLister) addTime(ctx context.Context, f *processForm) (err error) {
+	if until := f.Waiting.Until; until != nil {
+		f.Overdue = until.Before(l.now)
+		if !f.Since.After(l.erasure) {
+			f.LostTimer, err = l.isErased(ctx, f.Waiting.timer())
+		}
+	}
+	return unlessForbidden(err)
+}
+
+// mayWaitForRows returns false if none of the processes has ever waited for a row. That saves a request for each one that sleeps.
+func (p *processes) mayWaitForRows(ctx context.Context) bool {
+	q := event.Query{Items: []event.QueryItem{{Types: []string{p.name + ".Waiting"}, Tags: []string{flow.RowTag}}}}
+	for range p.AllOfQuery(ctx, q, client.ReadOptions{Limit: 1}) {
+		return true // also after an error: a token may be allowed to read only their streams
+	}
+	return false
+}
+
+// addRow adds the row that a process waits for, if there is one. Only its last event says so.
+func (p *processes) addRow(ctx context.Context, f *processForm) error {
+	last, err := lastOfStream(ctx, p.Client, f.Stream)
+	var meta struct {
+		Row *api.ProcessRow `json:"row"`
+	}
+	if last != nil && last.Type == p.name+".Waiting" && json.Unmarshal(last.Meta, &meta) == nil {
+		f.Waiting.Row = meta.Row
+	}
+	return unlessForbidden(err)
+}
+
+// isErased reports whether a timer was erased before it fired. It reads the list of timers once, so that it has to ask for few.
+func (l *processLister) isErased(ctx context.Context, id string) (bool, error) {
+	if l.timers == nil {
+		l.timers = map[string]bool{}
+		for t, err := range l.client.Timers(ctx) {
+			if err != nil {
+				l.erasure = time.Time{} // a token that may not list them sees no erased timer either
+				return false, err
+			}
+			l.timers[t.ID] = len(t.Events) > 0
+		}
+	}
+	if whole, waits := l.timers[id]; waits {
+		return !whole, nil
+	}
+	t, err := l.client.Timer(ctx, id)
+	if client.IsNotFound(err) {
+		return false, nil
+	}
+	return t.State == api.TimerErased, err
+}
+
+// shownSteps is how many of the last steps people see.
+const shownSteps = 3
+
+func namedProcessTitles() []string {
+	return []string{"NAME", "PROCESS", "SINCE", "STEPS", "LAST STEPS", "NOW"}
+}
+
+// addNamedProcess adds a process to a table of several definitions.
+func (t *table) addNamedProcess(f *processForm) { t.add(f, append([]any{f.Name}, f.cells()...)...) }
+
+// cells returns what a table shows of a process, but for the name of its definition.
+func (f *processForm) cells() []any {
+	since, steps, did := "-", 0, "-"
+	if s := f.processState; s != nil {
+		since, steps = s.Since.UTC().Format(time.RFC3339), s.Steps
+		if len(s.Did) > 0 {
+			did = strings.Join(s.Did[max(0, len(s.Did)-shownSteps):], ", ")
+		}
+	}
+	return []any{cell{cmp.Or(f.Process, "-"), cyan}, cell{since, dim}, steps, did, f.now()}
+}
+
+// now says what a process does.
+func (f *processForm) now() cell {
+	s := f.processState
+	switch {
+	case f.Parked != nil:
+		return cell{"needs a person: " + oneLine(cmp.Or(f.Parked.Reason, "-")), red}
+	case f.Delayed != nil:
+		return cell{fmt.Sprintf("tried again at %s: %s", f.Delayed.Until.UTC().Format(time.RFC3339), oneLine(cmp.Or(f.Delayed.Reason, "-"))), yellow}
+	case s == nil || s.Waiting == nil:
+		return cell{"under way", green}
+	}
+	text := "waits"
+	if row := s.Waiting.Row; row != nil {
+		text += fmt.Sprintf(" for %s of %s to have %s", row.Key, row.Projection, oneLine(row.Where))
+	} else if len(s.Waiting.For) > 0 {
+		text += " for " + strings.Join(s.Waiting.For, " or ")
+	}
+	if s.Waiting.Until != nil {
+		text += " until " + s.Waiting.Until.UTC().Format(time.RFC3339)
+	}
+	switch {
+	case f.LostTimer:
+		return cell{"needs a person: it " + text + ", and its timer was erased. 'cairn process wake' says that the time is up", red}
+	case f.Overdue:
+		return cell{text + ", which is past", yellow}
+	}
+	return cell{text, plain}
+}
