@@ -20,7 +20,7 @@ allowed() {
     log) echo event internal ;;
     client/api | snapshot) echo event ;;
     client) echo event client/api ;;
-    internal/flow) echo event client/api ;;
+    internal/flow) echo event internal client/api ;; # internal: the mistakes that failure tests build in
     client/process) echo event client client/api internal/flow ;; # its tests run the rules of the nodes
     proof) echo event log client/api ;; # client/api: the forms of what a node proves
     fsm/index | fsm/projection) echo event internal ;;

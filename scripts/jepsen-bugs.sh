@@ -53,6 +53,8 @@ late-workers -nodes 3 -workload work,follow -nemesis none -time 15s
 forgotten-work -nodes 3 -workload work,follow -nemesis none -time 15s
 early-timers -nodes 3 -workload work,follow -nemesis none -time 10s
 early-timers -nodes 3 -workload process,follow -nemesis none -time 10s
+first-type -nodes 3 -workload process,follow -nemesis none -time 10s
+chance-keys -nodes 3 -workload process,follow -nemesis none -time 10s
 kept-streams -nodes 3 -workload deletion,follow -nemesis none -time 10s
 old-streams -nodes 3 -workload deletion,follow -nemesis none -time 10s
 kept-bytes -nodes 3 -workload deletion,follow -nemesis none -time 10s

@@ -38,6 +38,8 @@ const (
 	KeptStreams   Name = "kept-streams"
 	OldStreams    Name = "old-streams"
 	KeptBytes     Name = "kept-bytes"
+	FirstType     Name = "first-type"
+	ChanceKeys    Name = "chance-keys"
 )
 
 // Description describes a mistake.
@@ -75,6 +77,8 @@ func All() []Description {
 		{KeptStreams, "reads return the events of deleted streams"},
 		{OldStreams, "conditions of appends count deleted events"},
 		{KeptBytes, "the data of deleted events stay in the log's files"},
+		{FirstType, "what a wait of a process has returned is found only by the first of its types"},
+		{ChanceKeys, "the restart of a process has a random id, so later steps have other keys after a restore"},
 		{NoReadRound, "a leader answers linearizable reads without asking whether it still leads"},
 		{EarlyCommit, "a leader takes entries for committed that its own disk may still lose"},
 	}

@@ -9,6 +9,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/internal/bug"
 )
 
 // mayFail returns an error if the steps of a function that has failed must not be undone.
@@ -79,8 +80,11 @@ func (t *turn) restart(r *api.ProcessRestart) error {
 			b.Early = append(b.Early, e.Position)
 		}
 	}
-	// All later keys derive from this id, so it has to be the same after a restore.
-	return t.finish(t.event(TypeBegun, t.id(t.Own(TypeBegun), 0), b, notes{}), t.wake(""))
+	id := t.id(t.Own(TypeBegun), 0) // all later keys derive from it, so it has to be the same after a restore
+	if bug.Is(bug.ChanceKeys) {
+		id = event.NewID()
+	}
+	return t.finish(t.event(TypeBegun, id, b, notes{}), t.wake(""))
 }
 
 // finish stores the events that end a run of the function for good. A wait to which it has not come needs its timer no more.

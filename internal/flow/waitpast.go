@@ -5,6 +5,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/internal/bug"
 )
 
 // past returns what a wait has returned in an earlier run, or nil if it has no outcome.
@@ -13,7 +14,7 @@ func (t *turn) past(q *question) (*api.ProcessOutcome, error) {
 		return t.pastSleep(q), nil
 	}
 	o := t.pastWait(q)
-	if o == nil {
+	if o == nil || bug.Is(bug.FirstType) && len(o.For) > 0 && o.For[0] != q.For[0] {
 		return nil, nil
 	}
 	f := t.form(o)

@@ -1,32 +1,38 @@
 package check
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"cairn/client"
 	"cairn/event"
 	"cairn/jepsen-lite/history"
 )
 
 var orders = checker{
 	"orders",
-	"Each process does each step once, hears the first event that it waits for, and ends, whichever workers crash, and whichever version of the program runs. None needs a person.",
+	"Each process does each step once, with a key that no restore changes, hears the first event that it waits for, and ends, whichever workers crash, and whichever version of the program runs. None needs a person.",
 	checkOrders,
 }
 
 // orderGroup is the name of the processes of the workload.
 const orderGroup = "fulfil"
 
-// wholeOrder is what an order does. The newer version of the program has checked it, too, wherever it took over.
-var wholeOrder = regexp.MustCompile(`^Begun Charged( Waiting)* Waited (Shipped|Refunded) Ended $`)
+// wholeOrder is what an order does. Sleeping is a Waiting for no event. Newer versions of the program have done the addedSteps, too, wherever
+// they took over.
+var wholeOrder = regexp.MustCompile(`^Begun Charged( Waiting)* Waited (Refunded|(Sleeping )*Waited Shipped Begun Charged) Ended $`)
+
+var addedSteps = []string{"Checked", "Thanked"}
 
 // order is the process of one.
 type order struct {
-	placed uint64
+	placed *history.Event
 	events []*history.Event // of its stream
 	heard  []*history.Event // that it could wait for, and that woke it
 }
@@ -52,7 +58,7 @@ func checkOrders(v *evidence, _ Options, verdict *Verdict) {
 			}
 		case own(e.Stream) || len(e.Tags) != 1:
 		case e.Type == "OrderPlaced" && defined && all[e.Tags[0]] == nil:
-			all[e.Tags[0]] = &order{placed: e.Position}
+			all[e.Tags[0]] = &order{placed: e}
 		case all[e.Tags[0]] == nil:
 		case strings.HasPrefix(e.Stream, orderGroup+"-"):
 			all[e.Tags[0]].events = append(all[e.Tags[0]].events, e)
@@ -66,29 +72,38 @@ func checkOrders(v *evidence, _ Options, verdict *Verdict) {
 	verdict.Detail = fmt.Sprintf("%s came to an end, %d of them shipped", count(int(verdict.Counts["ended"]), "order"), verdict.Counts["shipped"])
 }
 
+// wait is one that is over.
+type wait struct {
+	waiting *history.Event // the first one; nil = it didn't sleep, or its worker crashed when it had set the timer
+	waited  *history.Event
+}
+
 func (o *order) check(v *evidence, tag string, verdict *Verdict) {
-	story, checked := "", 0
-	var waiting, waited *history.Event
+	story, added := "", map[string]int{}
+	var waits []wait
+	var waiting *history.Event
 	for _, e := range o.events {
 		what := strings.TrimPrefix(e.Type, orderGroup+".")
-		switch what {
-		case "Checked":
-			checked++
+		switch {
+		case slices.Contains(addedSteps, what):
+			added[what]++
 			continue
-		case "Waiting":
-			if waiting == nil {
-				waiting = e
-			}
-		case "Waited":
-			waited = e
+		case what == "Waiting" && waiting == nil:
+			waiting = e
+		case what == "Waited":
+			waits, waiting = append(waits, wait{waiting, e}), nil
+		}
+		if what == "Waiting" && bytes.Contains(e.Data, []byte(`"for":[]`)) {
+			what = "Sleeping"
 		}
 		story += what + " "
 	}
-	ended := strings.HasSuffix(story, "Ended ")
-	if (ended || v.h.WorkDone) && !wholeOrder.MatchString(story) || checked > 1 {
-		verdict.problem("the process of %s, placed at position %d, did this, and checked it %d times: %s", tag, o.placed, checked, story)
+	ended, checked := strings.HasSuffix(story, "Ended "), added["Checked"]
+	if (ended || v.h.WorkDone) && !wholeOrder.MatchString(story) || checked > 1 || added["Thanked"] > 1 {
+		verdict.problem("the process of %s, placed at position %d, did this, and checked it %d times, and thanked %d times: %s", tag, o.placed.Position, checked, added["Thanked"], story)
 		return
 	}
+	o.checkKeys(tag, verdict)
 	if !ended {
 		return
 	}
@@ -96,6 +111,35 @@ func (o *order) check(v *evidence, tag string, verdict *Verdict) {
 	if strings.Contains(story, "Shipped") {
 		verdict.Counts["shipped"]++
 	}
+	o.checkWait(tag, story, waits[0], verdict)
+	for _, sleep := range waits[1:] {
+		sleep.checkTime(tag, sleep.waited, verdict)
+	}
+}
+
+// checkKeys checks that the key of each step follows from the stream and the id of the event with which the process began. Positions
+// and chance would give other keys after a restore. A step of the workload returns the key that it was given.
+func (o *order) checkKeys(tag string, verdict *Verdict) {
+	begun := o.placed
+	for i, e := range o.events {
+		restarts := i > 0 && e.Type == orderGroup+".Begun"
+		if strings.HasPrefix(e.Type, orderGroup+".") && !restarts {
+			continue
+		}
+		key := client.ReactionID(&event.Event{Stream: begun.Stream, ID: begun.ID}, orderGroup+"/"+e.Type, 0)
+		if e.ID != key || !restarts && string(e.Data) != strconv.Quote(key) {
+			verdict.problem("%s of %s, at position %d, has the id %s and the data %s, and its key must be %s", e.Type, tag, e.Position, e.ID, e.Data, key)
+			return
+		}
+		if restarts {
+			begun = e
+		}
+	}
+}
+
+// checkWait checks what the wait for the payment has returned.
+func (o *order) checkWait(tag, story string, w wait, verdict *Verdict) {
+	waited := w.waited
 	var is struct{ Heard uint64 }
 	if err := json.Unmarshal(waited.Data, &is); err != nil {
 		verdict.problem("the data of the event at position %d can't be read: %v", waited.Position, err)
@@ -116,10 +160,18 @@ func (o *order) check(v *evidence, tag string, verdict *Verdict) {
 		verdict.problem("%s heard position %d, and the event at position %d came first", tag, is.Heard, decides.Position)
 	case strings.Contains(story, "Shipped") != (decides.Type == "Paid"):
 		verdict.problem("%s heard %s, and did this: %s", tag, decides.Type, story)
-	case isUp && waiting != nil: // otherwise its worker crashed when it had set the timer
-		var until struct{ Until time.Time }
-		if err := json.Unmarshal(waiting.Data, &until); err != nil || decides.Time < until.Until.UnixNano() {
-			verdict.problem("%s had time until %v, and it was up at %v %v", tag, until.Until, time.Unix(0, decides.Time).UTC(), err)
-		}
+	case isUp:
+		w.checkTime(tag, decides, verdict)
+	}
+}
+
+// checkTime checks that the time of a wait had come when an event said that it was up.
+func (w wait) checkTime(tag string, up *history.Event, verdict *Verdict) {
+	if w.waiting == nil {
+		return
+	}
+	var until struct{ Until time.Time }
+	if err := json.Unmarshal(w.waiting.Data, &until); err != nil || up.Time < until.Until.UnixNano() {
+		verdict.problem("%s had time until %v, and it was up at %v %v", tag, until.Until, time.Unix(0, up.Time).UTC(), err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/client"
 	"cairn/event"
 	"cairn/jepsen-lite/history"
 )
@@ -17,16 +18,24 @@ func TestOrders(t *testing.T) {
 		story      string
 		data       string // of Waited
 	}{
-		{"paid", "", []history.Event{paid, up}, "Begun Charged Waiting Waited Shipped Ended", `{"heard":3}`},
-		{"two versions of the program", "", []history.Event{paid, up}, "Begun Charged Waiting Checked Waiting Waited Shipped Ended", `{"heard":3}`},
+		{"paid", "", []history.Event{paid, up}, "Begun Charged Waiting Waited Sleeping Waited Shipped Begun Charged Ended", `{"heard":3}`},
+		{"three versions of the program", "", []history.Event{paid, up}, "Begun Charged Waiting Checked Waiting Waited Sleeping Waited Shipped Begun Charged Thanked Ended", `{"heard":3}`},
 		{"not paid in time", "", []history.Event{up, paid}, "Begun Charged Waiting Waited Refunded Ended", `{}`},
 		{"not paid, although it was in time", "the event at position 3 came first", []history.Event{paid, up}, "Begun Charged Waiting Waited Refunded Ended", `{}`},
 		{"paid and not shipped", "heard Paid, and did this", []history.Event{paid}, "Begun Charged Waiting Waited Refunded Ended", `{"heard":3}`},
-		{"a step twice", "did this, and checked it 0 times", []history.Event{paid}, "Begun Charged Charged Waiting Waited Shipped Ended", `{"heard":3}`},
-		{"a new step twice", "checked it 2 times", []history.Event{paid}, "Begun Charged Checked Checked Waited Shipped Ended", `{"heard":3}`},
+		{"a step twice", "did this, and checked it 0 times", []history.Event{paid}, "Begun Charged Charged Waiting Waited Sleeping Waited Shipped Begun Charged Ended", `{"heard":3}`},
+		{"a new step twice", "checked it 2 times", []history.Event{paid}, "Begun Charged Checked Checked Waited Sleeping Waited Shipped Begun Charged Ended", `{"heard":3}`},
+		{"another new step twice", "thanked 2 times", []history.Event{paid}, "Begun Charged Waited Waited Shipped Begun Thanked Charged Thanked Ended", `{"heard":3}`},
+		{"no sleep", "did this", []history.Event{paid}, "Begun Charged Waited Shipped Begun Charged Ended", `{"heard":3}`},
+		{"a wait twice", "did this", []history.Event{paid}, "Begun Charged Waited Waited Waited Shipped Begun Charged Ended", `{"heard":3}`},
+		{"a wait for the payment again", "did this", []history.Event{paid}, "Begun Charged Waited Sleeping Waiting Waited Shipped Begun Charged Ended", `{"heard":3}`},
+		{"a sleep that ends early", "had time until 1970-01-01 00:01:00", []history.Event{paid}, "Begun Charged Waited Sleeping:long Waited Shipped Begun Charged Ended", `{"heard":3}`},
+		{"a restart with an id by chance", "fulfil.Begun of order:7, at position 9, has the id chance", []history.Event{paid}, "Begun Charged Waited Waited Shipped Begun:id Charged Ended", `{"heard":3}`},
+		{"a step with an id by chance", "Charged of order:7, at position 10, has the id chance", []history.Event{paid}, "Begun Charged Waited Waited Shipped Begun Charged:id Ended", `{"heard":3}`},
+		{"a step that got another key", `the data "chance"`, []history.Event{paid}, "Begun Charged:key Waited Waited Shipped Begun Charged Ended", `{"heard":3}`},
 		{"asleep for ever", "did this", nil, "Begun Charged Waiting", ``},
 		{"never begun", "did this", nil, "", ``},
-		{"heard nothing", "where there is no event", nil, "Begun Charged Waited Shipped Ended", `{"heard":9}`},
+		{"heard nothing", "where there is no event", nil, "Begun Charged Waited Sleeping Waited Shipped Begun Charged Ended", `{"heard":9}`},
 		{"too early", "had time until 1970-01-01 00:00:04", []history.Event{paid, up}[1:], "Begun Charged Waiting Waited Refunded Ended", `{}`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -37,22 +46,40 @@ func TestOrders(t *testing.T) {
 				last := &l.events[len(l.events)-1]
 				last.ID, last.Data, last.Tags = e.ID, []byte(data), []string{"order:7"}
 			}
-			add(history.Event{Stream: "order-7", Type: "OrderPlaced"}, `{}`)
+			begun := event.Event{Stream: "order-7", ID: "placed"}
+			add(history.Event{Stream: begun.Stream, Type: "OrderPlaced", ID: begun.ID}, `{}`)
 			for _, e := range test.heard {
 				add(e, `{}`)
 			}
-			for _, what := range strings.Fields(test.story) {
+			for i, word := range strings.Fields(test.story) {
+				what, wrong, _ := strings.Cut(word, ":")
 				e, data := history.Event{Stream: "fulfil-7", Type: "fulfil." + what}, `{}`
 				switch what {
-				case "Charged", "Checked", "Shipped", "Refunded":
-					e.Type = what
+				case "Charged", "Checked", "Shipped", "Refunded", "Thanked":
+					e.Type, e.ID = what, client.ReactionID(&begun, "fulfil/"+what, 0)
+					data = `"` + e.ID + `"`
+				case "Begun":
+					if i > 0 {
+						e.ID = client.ReactionID(&begun, "fulfil/fulfil.Begun", 0)
+						begun = event.Event{Stream: e.Stream, ID: e.ID}
+					}
 				case "Waiting":
 					data = `{"until":"1970-01-01T00:00:03Z"}`
 					if test.name == "too early" {
 						data = `{"until":"1970-01-01T00:00:04Z"}`
 					}
+				case "Sleeping":
+					e.Type, data = "fulfil.Waiting", `{"for":[],"until":"1970-01-01T00:00:03Z"}`
 				case "Waited":
 					e.ID, data = "w", test.data
+				}
+				switch wrong {
+				case "id":
+					e.ID = "chance"
+				case "key":
+					data = `"chance"`
+				case "long":
+					data = `{"for":[],"until":"1970-01-01T00:01:00Z"}`
 				}
 				add(e, data)
 			}

@@ -16,36 +16,48 @@ import (
 const (
 	orderGroup = "fulfil"
 	orderWait  = 2 * time.Second // until it must be paid
+	// orderPause is how long a paid order sleeps. Any version may go on with it then, and has to find what the wait has returned.
+	orderPause    = time.Second
+	orderVersions = 3
 )
 
-// orders returns the processes of orders, in one of two versions of the program. The newer one has another step, and hears another
-// type.
+// orders returns the processes of orders, in one of the versions of the program. Each deploy adds a step. The first one also adds a
+// type to the wait, and the second one reorders its types.
 func orders(version int) process.Definition {
-	d := process.Definition{Name: orderGroup, Key: "order", Begins: "OrderPlaced", Hears: []string{"Paid"}}
-	if version > 0 {
-		d.Hears = append(d.Hears, "Cancelled")
-	}
-	step := func(context.Context, *process.Step) (int, error) { return version, nil }
-	d.Run = func(p *process.Process) error {
-		if _, err := process.Do(p, "Charged", step); err != nil {
+	hears := [orderVersions][]string{{"Paid"}, {"Paid", "Cancelled"}, {"Cancelled", "Paid"}}[version]
+	d := process.Definition{Name: orderGroup, Key: "order", Begins: "OrderPlaced", Hears: hears}
+	step := func(_ context.Context, s *process.Step) (string, error) { return s.Key, nil }
+	d.Run = func(p *process.Process) (err error) {
+		do := func(typ string, since int) {
+			if err == nil && version >= since {
+				_, err = process.Do(p, typ, step)
+			}
+		}
+		if p.Begun.Type != d.Begins { // the second instalment, after the restart
+			do("Thanked", 2)
+			do("Charged", 0)
+			return err
+		}
+		if do("Charged", 0); err != nil {
 			return err
 		}
 		process.OnFailure(p, "Refunded", step)
-		if version > 0 {
-			if _, err := process.Do(p, "Checked", step); err != nil {
-				return err
-			}
+		if do("Checked", 1); err != nil {
+			return err
 		}
-		if paid := p.WaitFor(orderWait, d.Hears...); paid == nil || paid.Type != "Paid" {
+		if paid := p.WaitFor(orderWait, hears...); paid == nil || paid.Type != "Paid" {
 			return process.Failure("not paid")
 		}
-		_, err := process.Do(p, "Shipped", step)
+		p.Sleep(orderPause)
+		if do("Shipped", 0); err == nil {
+			p.Restart("shipped")
+		}
 		return err
 	}
 	return d
 }
 
-// stepProcess places an order, pays or cancels one, or works on orders for a while, with one of two versions of the program.
+// stepProcess places an order, pays or cancels one, or works on orders for a while, with one of the versions of the program.
 func (a *actor) stepProcess(ctx context.Context) {
 	node := a.anyNode()
 	if !a.shares {
@@ -64,19 +76,19 @@ func (a *actor) stepProcess(ctx context.Context) {
 	case n < 4:
 		about("OrderPlaced", a.group.next())
 	case n < 7:
-		about([]string{"Paid", "Paid", "Cancelled"}[a.rng.IntN(3)], max(a.group.last()-a.rng.IntN(10), 1))
+		about([]string{"Paid", "Paid", "Cancelled"}[a.rng.IntN(3)], max(a.group.last()-a.rng.IntN(5), 1))
 	default:
 		ctx, crash := context.WithTimeout(ctx, time.Duration(a.rng.IntN(4000))*time.Millisecond)
 		defer crash()
 		// It ends with an error: that of ctx, or because the node can't be reached.
-		_ = orders(a.rng.IntN(2)).Work(ctx, a.of.clients[node], client.WorkOptions{Parallel: 1 + a.rng.IntN(5), Grace: -1})
+		_ = orders(a.rng.IntN(orderVersions)).Work(ctx, a.of.clients[node], client.WorkOptions{Parallel: 1 + a.rng.IntN(5), Grace: -1})
 	}
 }
 
 // finishOrders works on orders until ctx ends.
 func finishOrders(ctx context.Context, c *client.Client) {
 	for ctx.Err() == nil {
-		if err := orders(1).Work(ctx, c, client.WorkOptions{Parallel: 20, Grace: -1}); !errors.Is(err, context.Canceled) {
+		if err := orders(orderVersions-1).Work(ctx, c, client.WorkOptions{Parallel: 20, Grace: -1}); !errors.Is(err, context.Canceled) {
 			_ = sleep.For(ctx, 100*time.Millisecond)
 		}
 	}
