@@ -47,6 +47,7 @@ const list = `{
 	"NAME.Waited": "{'since': event.time, 'waiting': null}",
 	"NAME.Started": "{'since': event.time, 'waiting': null, 'doing': {'id': event.data.id, 'step': event.data.step}}",
 	"NAME.NotDone": "{'since': event.time, 'doing': null}",
+	"NAME.Reached": "{'since': event.time}",
 	"NAME.Failed": "{'since': event.time, 'waiting': null, 'doing': null, 'steps': state.steps + 1, 'did': (state.did + [event.data.step]).slice(state.did.size() < 10 ? 0 : 1, state.did.size() + 1), 'failure': event.data.failure.substring(0, math.least(event.data.failure.size(), 200))}",
 	"*": "{'since': event.time, 'waiting': null, 'doing': null, 'steps': state.steps + 1, 'did': (state.did + [event.type]).slice(state.did.size() < 10 ? 0 : 1, state.did.size() + 1), 'failure': null}"
 },
