@@ -1,4 +1,4 @@
-// What a person can do with a process. These are the events and requests of ‘cairn process’: see client/process/DESIGN.md.
+// What a person can do with a process. These are the events and requests of ‘cairn process’: see internal/flow/DESIGN.md.
 import { act } from "./act.js";
 import { ask, Problem, path } from "./api.js";
 import { h } from "./dom.js";

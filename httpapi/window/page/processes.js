@@ -1,4 +1,4 @@
-// The processes of a group that runs some: what each has done, and what it waits for. client/process/DESIGN.md describes them.
+// The processes of a group that runs some: what each has done, and what it waits for. internal/flow/DESIGN.md describes them.
 
 import { links } from "./address.js";
 import { ask, Problem, path } from "./api.js";
