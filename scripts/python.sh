@@ -8,6 +8,8 @@ test=$PWD/bin/test
 mkdir -p "$test"
 go build -o "$test/cases-proxy" ./clients/cases/proxy
 export CASES_PROXY=$test/cases-proxy
+export CAIRN_BIN=$test/python/cairn # ProcessTest starts it
+go build -buildvcs=false -ldflags=-s -o "$CAIRN_BIN" ./cmd/cairn
 
 python=/usr/bin/python3 # Debian's
 cd clients/python

@@ -5,8 +5,8 @@ from ._client import AsyncCairn, Cairn
 from ._decide import Decision
 from ._event import Delivery, Event, reaction_id
 from ._process import AsyncProcess, Process
-from ._process_memory import ProcessTest
 from ._process_run import Failure, Step
+from ._process_test import ProcessTest
 from ._verdicts import Park, RetryIn
 from .errors import CairnError, Closed, Conflict, OutcomeUnknown, Problem, Unavailable
 

@@ -38,6 +38,8 @@ class Held:
     """Tells whether the worker ends."""
     lost: bool = False
     """Another worker may have it."""
+    settled: bool = False
+    """A node has settled it, while the handler ran."""
     refused: Exception | None = None
     """The last error of an append that would have answered it."""
     settle_earlier: Callable[[], Awaitable[None]] | None = None
@@ -176,19 +178,24 @@ class Appends(Reads):
         return encode(form)[1:-1].encode()
 
     def _form(self, event: Event, stream: str) -> dict[str, Any]:
-        if stream in ("", ".", ".."):
-            raise ValueError(f"the event {event.type!r} has no stream" if not stream else f"{stream!r} can't be the name of a stream")
-        form: dict[str, Any] = {"stream": stream, "type": event.type}
-        if event.content_type:
-            form["content_type"], form["data_base64"] = event.content_type, base64.b64encode(event.data).decode()
-        elif event.data is not None:
-            form["data"] = event.data
-        form.update({name: value for name in _OPTIONAL if (value := getattr(event, name))})
-        if event.tags:
-            form["tags"] = texts(event.tags)
-        if not event.schema and event.type in self._caller.options.schemas:
-            form["schema"] = self._caller.options.schemas[event.type]
-        return form
+        return form_of(event, stream, self._caller.options.schemas)
+
+
+def form_of(event: Event, stream: str, schemas: Mapping[str, int]) -> dict[str, Any]:
+    """Return an event as an append has it."""
+    if stream in ("", ".", ".."):
+        raise ValueError(f"the event {event.type!r} has no stream" if not stream else f"{stream!r} can't be the name of a stream")
+    form: dict[str, Any] = {"stream": stream, "type": event.type}
+    if event.content_type:
+        form["content_type"], form["data_base64"] = event.content_type, base64.b64encode(event.data).decode()
+    elif event.data is not None:
+        form["data"] = event.data
+    form.update({name: value for name in _OPTIONAL if (value := getattr(event, name))})
+    if event.tags:
+        form["tags"] = texts(event.tags)
+    if not event.schema and event.type in schemas:
+        form["schema"] = schemas[event.type]
+    return form
 
 
 def as_list(events: Event | Iterable[Event]) -> list[Event]:

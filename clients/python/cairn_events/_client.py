@@ -22,6 +22,7 @@ from ._io import IO
 from ._process import AsyncProcess, Process, Processes
 from ._requests import Options
 from ._shared import Sharing
+from ._timers import Timers
 from ._work import Answer, Stop
 from .types import Query, QueryItem
 
@@ -29,7 +30,7 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 
-class Client(Decides, Deletions, Follows, Processes):
+class Client(Decides, Deletions, Follows, Processes, Timers):
     def __init__(self, io: IO, options: Options) -> None:
         super().__init__(Caller(io, options))
         self._sharing = Sharing(self._caller)
@@ -170,7 +171,7 @@ class Cairn:
         The outcome of each step and wait is an event of the stream name-7. When an event comes for which the process may wait,
         of a type in hears, function runs from its beginning, and what has an outcome returns it at once. So it survives
         crashes, and all that it does outside of steps must depend only on what steps and waits have returned: not on the
-        time, on chance or on settings that change.
+        machine's clock, on chance or on settings that change. Process.now has a time that it may use.
 
         If function raises a Failure, the steps are done that on_failure names, and the process has ended. After any other
         error it runs again, later each time, and at last waits for a person.

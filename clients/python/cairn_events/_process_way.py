@@ -7,7 +7,7 @@ import threading
 from ._event import Event
 
 MOST = 1000
-"""How many processes a worker remembers. Of the others it only knows where they wait."""
+"""How many processes a worker remembers."""
 
 
 class Ways:

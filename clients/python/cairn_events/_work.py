@@ -230,6 +230,7 @@ class _Work:
                 events = await self._call(event, held)
                 if events:
                     await self._answer(event, events)
+                if events or held.settled:
                     self._held.pop(lease_of(event), None)
                 else:
                     done.append(event)

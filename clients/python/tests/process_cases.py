@@ -6,6 +6,7 @@ from datetime import timedelta
 from typing import Any
 
 from cairn_events import Event, Failure, RetryIn, Step
+from cairn_events._event import datetime_of
 
 UNITS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600, "d": 86400}
 
@@ -46,6 +47,13 @@ class Function:
             self._crash("after", p.begun.id, number)
 
     async def _act(self, p: Any, act: dict[str, Any], last: Any) -> Any:
+        if "from_now_on" in act and not await awaited(p.from_now_on(act["from_now_on"])):
+            return last
+        within = {"within": timedelta(seconds=seconds(act["within"]))} if "within" in act else {}
+        if "now" in act:
+            return int(p.now().timestamp())
+        if "row" in act:
+            return await awaited(p.wait_row(**act["row"], **within))
         if "do" in act:
             do = p.do_once if act.get("once") else p.do
             try:
@@ -57,8 +65,7 @@ class Function:
         if "undo" in act:
             p.on_failure(act["undo"], self._step(act["undo"], act, last))
         elif "wait" in act:
-            within = {"within": timedelta(seconds=seconds(act["within"]))} if "within" in act else {}
-            event = await awaited(p.wait(*act["wait"], **within))
+            event = await awaited(p.wait_until(datetime_of(act["until"]), *act["wait"]) if "until" in act else p.wait(*act["wait"], **within))
             if not event and "else" in act:
                 raise Failure(act["else"])
             return event.data if event else None

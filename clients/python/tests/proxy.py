@@ -5,11 +5,20 @@ import subprocess
 import urllib.request
 from pathlib import Path
 from typing import Any
+from urllib.error import HTTPError
 
 from cairn_events._json import decoder, encode
 
 CASES = Path(__file__).parents[2] / "cases"
 decode = decoder(decimals=False)
+
+
+def need_cairn() -> None:
+    """Build the program that ProcessTest starts, unless CAIRN_BIN names one."""
+    if not os.environ.get("CAIRN_BIN"):
+        program = CASES.parents[1] / "bin/test/python/cairn"
+        subprocess.run(["go", "build", "-o", program, "./cmd/cairn"], cwd=CASES.parents[1], check=True)
+        os.environ["CAIRN_BIN"] = str(program)
 
 
 class Proxy:
@@ -26,8 +35,12 @@ class Proxy:
         return options
 
     def ask(self, path: str, body: Any) -> Any:
-        with urllib.request.urlopen(urllib.request.Request(self.url + path, encode(body).encode(errors="surrogatepass")), timeout=30) as response:
-            return decode(response.read())
+        try:
+            with urllib.request.urlopen(self.url + path, encode(body).encode(errors="surrogatepass"), timeout=30) as response:
+                return decode(response.read())
+        except HTTPError as refused:
+            refused.close()
+            raise
 
     def close(self) -> None:
         assert self.process.stdin and self.process.stdout

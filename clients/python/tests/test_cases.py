@@ -8,10 +8,11 @@ import threading
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import aclosing
+from contextlib import AbstractContextManager, aclosing
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
+from unittest import mock
 from urllib.error import HTTPError
 
 from cairn_events import AsyncCairn, Cairn, CairnError, Delivery, Event, Park, RetryIn, reaction_id
@@ -82,6 +83,11 @@ def reaction(stream: str, id: str, name: str, n: int = 0) -> str:
 
 def processes(a: dict[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in a.items() if name in ("key", "begins", "hears")}
+
+
+def ends_soon() -> AbstractContextManager[object]:
+    """A worker ends when its request for events does. Each case of processes would wait two seconds for that."""
+    return mock.patch("cairn_events._work._WAIT", 0.2)
 
 
 class Runner:
@@ -222,7 +228,7 @@ class Blocking(Runner):
             finally:
                 stop.set()
 
-        with ThreadPoolExecutor(1) as pool:
+        with ThreadPoolExecutor(1) as pool, ends_soon():
             steps = pool.submit(beside)
             self.client.process(a["name"], lambda p: run(function.run(p)), **processes(a), stop=stop)
             steps.result()
@@ -318,7 +324,8 @@ class Awaiting(Runner):
                 stop.set()
 
         steps = asyncio.create_task(beside())
-        await self.client.process(a["name"], function.run, **processes(a), stop=stop)
+        with ends_soon():
+            await self.client.process(a["name"], function.run, **processes(a), stop=stop)
         await steps
         return function.steps
 

@@ -2,18 +2,33 @@
 
 import asyncio
 import contextlib
+import gc
 import logging
+import os
 import random
+import subprocess
+import sys
 import tempfile
 import threading
+import time
 import unittest
 from collections.abc import Callable
-from datetime import timedelta
+from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime, timedelta
+from pathlib import Path
 from typing import Any
+from unittest import mock
 
-from cairn_events import AsyncProcess, Cairn, Event, Failure, Park, Process, ProcessTest, Step
+from cairn_events import AsyncCairn, AsyncProcess, Cairn, Event, Failure, Park, Process, ProcessTest, Step
 from cairn_events.errors import Forbidden
-from tests.proxy import Proxy
+from tests import telemetry
+from tests.proxy import Proxy, need_cairn
+
+DAY = timedelta(days=1)
+
+
+def setUpModule() -> None:
+    need_cairn()
 
 
 def about(type: str, data: Any = None) -> Event:
@@ -139,12 +154,16 @@ class Tests(unittest.TestCase):
         mistakes: list[tuple[str, Callable[[Process], Any]]] = [
             ("on chance", lambda p: p.do(f"Asked {random.random()}", lambda step: None)),
             ("has a yield", generator),
-            ("not supported between", waits_for_text),
+            ("bad operand type", waits_for_text),
+            ("has no time zone", lambda p: p.sleep_until(datetime(2030, 1, 1))),
+            ("waits for no event, and without a limit", lambda p: p.wait()),
+            ("Sent was done, and its result can't be stored: .* has no stream", lambda p: p.do("Sent", lambda step: step.also.append(Event("A")))),
+            ("can't be stored: .* is not JSON", lambda p: p.restart({1})),
             ("one thing after the other", lambda p: p.do("Asked", lambda step: p.sleep(timedelta(0)))),
             ("Read was done, and its result can't be stored: .* is not JSON", lambda p: p.do("Read", lambda step: step)),
             ("type cairn process retry fulfil order:7 with a --result that can be stored", lambda p: p.do_once("Read", lambda step: step)),
-            ("PaymentRecieved, which is not in hears", lambda p: p.wait("PaymentRecieved")),
-            ("belong to cairn_events", lambda p: p.do("fulfil.Ended", lambda step: None)),
+            ("PaymentRecieved, which is not among the types", lambda p: p.wait("PaymentRecieved")),
+            ("belong to processes", lambda p: p.do("fulfil.Ended", lambda step: None)),
             ("Released was to undo a step, and failed: blocked", undo),
         ]
         for mistake, function in mistakes:
@@ -223,6 +242,204 @@ class Tests(unittest.TestCase):
             with self.subTest(mistake), self.assertRaisesRegex(Exception, mistake):
                 orders.append(about("OrderPlaced"))
             self.assertEqual([], orders.read("fulfil-7"))
+
+    def test_the_time(self) -> None:
+        def function(p: Process) -> None:
+            p.sleep(timedelta(seconds=1.5))
+            p.do("Slept", lambda step: p.now().isoformat())
+            p.sleep_until(p.begun.appended_at + DAY)
+            p.do("Slept", lambda step: p.now().isoformat())
+            paid = p.wait_until(p.now() - timedelta(hours=1), "PaymentReceived")
+            p.do("Told", lambda step: bool(paid))
+
+        for hours, in_time in ((22, True), (23.5, False)):
+            with self.subTest(hours):
+                orders = new_test(function)
+                start = orders.now()
+                orders.append(about("OrderPlaced"))
+                orders.advance(timedelta(hours=hours))
+                self.assertEqual(start + timedelta(hours=hours), orders.now())
+                orders.append(about("PaymentReceived"))
+                orders.advance(DAY)
+                slept = [datetime.fromisoformat(text) - start for text in results(orders, "Slept")]
+                self.assertEqual([timedelta(seconds=1.5), DAY], slept)
+                self.assertEqual([in_time], results(orders, "Told"))
+
+    def test_a_wait_for_a_row(self) -> None:
+        def function(p: Process) -> None:
+            for within in (DAY, None):
+                stock: object = p.wait_row("stock", "stock-1", "state.left > 0", within=within)
+                p.do("Seen", lambda step: stock)
+
+        orders = new_test(function)
+        orders.append(about("OrderPlaced"))
+        orders.advance(9 * DAY)
+        orders.set_row("stock", "stock-2", {"left": 1})
+        self.assertEqual([None], results(orders, "Seen"))
+        orders.set_row("stock", "stock-1", {"left": 3})
+        self.assertEqual([None, {"left": 3}], results(orders, "Seen"))
+
+    def test_a_deploy_sorts_the_types_of_a_wait_and_hears_another(self) -> None:
+        def version(types: list[str], last: list[str]) -> Callable[[Process], None]:
+            def function(p: Process) -> None:
+                if not p.wait(*types, within=DAY):
+                    raise Failure("not paid")
+                p.do("Shipped", lambda step: None)
+                end = p.wait(*last)
+                p.do("Closed", lambda step: end.type)
+
+            return function
+
+        types = ["PaymentReceived", "OrderCancelled"]
+        orders = new_test(version(types, ["OrderCancelled"]))
+        orders.append(about("OrderPlaced"), about("PaymentReceived"))
+        orders.deploy(version(sorted(types), ["Delivered", "OrderCancelled"]), hears=[*types, "Delivered"])
+        orders.advance(2 * DAY)
+        orders.append(about("Delivered"))
+        self.assertEqual([None], results(orders, "Shipped"))
+        self.assertEqual(["Delivered"], results(orders, "Closed"))
+        self.assertEqual([{}], results(orders, "fulfil.Ended"))
+
+    def test_a_deploy_adds_a_step_to_a_loop(self) -> None:
+        def version(bonus: Callable[[Process], bool]) -> Callable[[Process], None]:
+            def function(p: Process) -> None:
+                for month in range(5):
+                    p.do("Charged", lambda step: month)
+                    if bonus(p):
+                        p.do("BonusPaid", lambda step: month)
+                    p.sleep(30 * DAY)
+
+            return function
+
+        orders = new_test(version(lambda p: False))
+        orders.append(about("OrderPlaced"))
+        orders.advance(75 * DAY)
+        orders.deploy(version(lambda p: True))
+        with self.assertRaisesRegex(Park, "BonusPaid for rounds of a loop that are past"):
+            orders.advance(15 * DAY)
+        orders.deploy(version(lambda p: p.from_now_on("bonus")))
+        orders.retry()
+        self.assertEqual([0, 1, 2, 3], results(orders, "Charged"))
+        orders.advance(90 * DAY)
+        self.assertEqual([3, 4], results(orders, "BonusPaid"))
+        self.assertEqual([{}], results(orders, "fulfil.Ended"))
+
+    def test_half_a_year_of_80_subscriptions(self) -> None:
+        charges: dict[str, datetime] = {}
+        runs = 0
+
+        def subscription(p: Process) -> None:
+            nonlocal runs
+            runs += 1
+            due = p.now()
+            while not p.wait_until(due := due + 30 * DAY, "Cancelled"):
+                p.do("Charged", lambda step: charges.update({step.key: test.now()}))
+
+        before = time.process_time()  # a busy machine doesn't add to it
+        test = ProcessTest("plan", subscription, key="customer", begins="Subscribed", hears="Cancelled")
+        start = test.now()
+        test.append(*(Event("Subscribed", tags=[f"customer:{n}"]) for n in range(80)))
+        test.advance(182 * DAY)
+        self.assertEqual([30 * month for month in range(1, 7) for _ in range(80)], [(at - start) / DAY for at in charges.values()])
+        self.assertLessEqual(runs, 80 * (1 + 6 * 3))  # each month it wakes, and crashes twice
+        self.assertLess(time.process_time() - before, 5)
+
+    def test_a_cancelled_process_is_undone(self) -> None:
+        bank = Bank()
+        orders = new_test(bank.fulfil)
+        orders.append(about("OrderPlaced"))
+        orders.append(Event("fulfil.Woken", {"cancel": "the customer has called"}, stream="fulfil", tags=["order:7"]))
+        self.assertEqual(["charge", "refund charge!", "release"], list(bank.done.values()))
+        self.assertEqual([{"failure": "the customer has called"}], results(orders, "fulfil.Ended"))
+
+    def test_finally_runs_and_catching_changes_nothing(self) -> None:
+        def raises(p: Process) -> None:
+            raise Failure("caught")
+
+        reactions: dict[str, Callable[[Process], object]] = {
+            "returns": lambda p: None, "fails": raises, "breaks": lambda p: 1 / 0, "does a step": lambda p: p.do("Dropped", lambda step: None),
+            "names a step": lambda p: p.on_failure("Dropped", lambda step: None), "restarts": lambda p: p.restart(0),
+        }
+        connections: list[None] = []
+
+        def function(p: Process) -> None:
+            connections.append(None)
+            try:
+                p.wait("PaymentReceived")
+            except BaseException:
+                react(p)
+            finally:
+                connections.pop()
+
+        for name, react in reactions.items():
+            with self.subTest(name):
+                orders = new_test(function)
+                orders.append(about("OrderPlaced"))
+                self.assertEqual("Begun Waiting", story(orders.read("fulfil-7")))
+                orders.append(Event("fulfil.Woken", {"cancel": "too late"}, stream="fulfil", tags=["order:7"]))
+                self.assertEqual("Begun Waiting Ended", story(orders.read("fulfil-7")))
+                self.assertEqual([{"failure": "too late"}], results(orders, "fulfil.Ended"))
+                self.assertEqual([], connections)
+
+    def test_two_tasks_park_before_a_step_is_done(self) -> None:
+        done: list[str] = []
+
+        async def function(p: AsyncProcess) -> None:
+            async def task(type: str) -> None:
+                async def do(step: Step) -> None:
+                    done.append(type)
+
+                await p.do(type, do)
+
+            await asyncio.gather(task("A"), task("B"), return_exceptions=True)
+
+        with self.assertRaisesRegex(Park, "comes to B before A is done"):
+            new_test(function).append(about("OrderPlaced"))
+        self.assertEqual([], done)
+
+    def test_a_second_thread_parks(self) -> None:
+        def function(p: Process) -> None:
+            with ThreadPoolExecutor(1) as pool:
+                p.do("A", lambda step: str(pool.submit(lambda: p.do("B", lambda step: 1)).exception()))
+
+        with self.assertRaisesRegex(Park, "comes to B before A is done"):
+            new_test(function).append(about("OrderPlaced"))
+
+
+class Program(unittest.TestCase):
+    """The program that ProcessTest starts."""
+
+    def test_it_is_found_in_the_path(self) -> None:
+        with tempfile.TemporaryDirectory() as folder, mock.patch.dict(os.environ, PATH=folder):
+            program = os.path.abspath(os.environ.pop("CAIRN_BIN"))
+            with self.assertRaisesRegex(RuntimeError, "needs the program cairn, and can't start 'cairn': .* PATH, or set CAIRN_BIN"):
+                new_test(undo)
+            os.symlink(program, Path(folder) / "cairn")
+            new_test(lambda p: None).append(about("OrderPlaced"))
+
+    def test_it_is_too_old(self) -> None:
+        with mock.patch.dict(os.environ, CAIRN_BIN="false"), self.assertRaisesRegex(RuntimeError, "gives no answer. If that program is older"):
+            new_test(undo)
+
+    def test_it_ends_with_its_test(self) -> None:
+        orders = new_test(undo)
+        child = orders._rules._child
+        with self.assertRaises(Park):
+            orders.append(about("OrderPlaced"))
+        self.assertIsNone(child.poll())
+        del orders
+        gc.collect()
+        self.assertIsNotNone(child.returncode)
+
+    def test_it_ends_at_exit_without_a_warning(self) -> None:
+        program = ("from cairn_events import ProcessTest\n"
+                   "for _ in range(2): test = ProcessTest('fulfil', print, key='order', begins='OrderPlaced')")
+        ran = subprocess.run([sys.executable, "-X", "dev", "-c", program], capture_output=True, text=True, cwd=Path(__file__).parents[1], timeout=60)
+        self.assertEqual((0, ""), (ran.returncode, ran.stderr))
+
+
+def results(test: ProcessTest, type: str) -> list[Any]:
+    return [event.data for event in test.read("fulfil-7") if event.type == type]
 
 
 def waits_for_text(p: Any) -> None:
@@ -337,6 +554,53 @@ class Workers(unittest.TestCase):
             client.process("fulfil", function, key="order", begins="OrderPlaced", stop=stop)
         self.assertTrue(lost.is_set())
         self.assertEqual(["A", "A", "B"], steps)
+
+    @unittest.skipIf(sys.version_info < (3, 11), "TaskGroup is new in Python 3.11")
+    def test_a_wait_in_a_task_group(self) -> None:
+        async def blocked(step: Step) -> None:
+            raise Failure("blocked")
+
+        async def function(p: AsyncProcess) -> None:
+            async with getattr(asyncio, "TaskGroup")() as group:
+                group.create_task(p.wait("PaymentReceived"))
+            async with getattr(asyncio, "TaskGroup")() as group:
+                group.create_task(p.do("Charged", blocked))
+
+        async def main() -> None:
+            stop = asyncio.Event()
+            async with AsyncCairn(**self.proxy.begin()) as client:
+                await client.define_group("fulfil", {"match": {"types": ["OrderPlaced", "fulfil.Woken"]}, "key": "tag:order", "start": "beginning"})
+                await client.append("order-7", about("OrderPlaced"))
+                worker = asyncio.create_task(client.process("fulfil", function, key="order", begins="OrderPlaced", hears="PaymentReceived", stop=stop))
+                async with contextlib.aclosing(client.follow("fulfil-7")) as events:
+                    async for event in events:
+                        if event.type == "fulfil.Waiting":
+                            await client.append("order-7", about("PaymentReceived"))
+                        elif event.type == "fulfil.Ended":
+                            break
+                stop.set()
+                await worker
+                self.assertEqual({"failure": "blocked"}, event.data)
+                self.assertEqual("Begun Waiting Waited Failed Ended", story([event async for event in client.read("fulfil-7")]))
+
+        with self.assertNoLogs("cairn_events"):
+            asyncio.run(asyncio.wait_for(main(), 60))
+
+    def test_a_trace_goes_on_in_the_events_of_a_process(self) -> None:
+        trace = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
+        with Cairn(**self.proxy.begin()) as client, mock.patch.dict(sys.modules, telemetry.modules()):
+            client.define_group("fulfil", {"match": {"types": ["OrderPlaced", "fulfil.Woken"]}, "key": "tag:order", "start": "beginning"})
+            client.append("order-7", Event("OrderPlaced", tags=["order:7"], traceparent=trace))
+            self.work(client, lambda p: p.do("Reserved", lambda step: step.also.append(Event("ItemTaken", stream="stock"))))
+            self.assertEqual([trace] * 4, [event.traceparent for event in [*client.read("fulfil-7"), *client.read("stock")]])
+
+    def test_a_result_that_no_node_reads_is_not_forgotten(self) -> None:
+        with Cairn(**self.proxy.begin()) as client:
+            client.define_group("fulfil", {"match": {"types": ["OrderPlaced", "fulfil.Woken"]}, "key": "tag:order", "start": "beginning"})
+            client.append("order-7", about("OrderPlaced"))
+            self.work(client, lambda p: p.do("Charged", lambda step: {1: "a", "1": "b"}))  # JSON with the same name twice
+            self.assertEqual("Begun Started", story([*client.read("fulfil-7")]))
+            self.assertIn("Charged was done, and its result can't be stored", client.request("GET", "/v1/groups/fulfil/parked")["parked"][0]["reason"])
 
     def test_a_worker_adds_types_to_its_group(self) -> None:
         with Cairn(**self.proxy.begin()) as client:

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from cairn_events import Cairn, Event, Step
-from tests.proxy import CASES, Proxy
+from tests.proxy import CASES, Proxy, need_cairn
 
 
 class Enough(BaseException):
@@ -25,6 +25,7 @@ def ship(step: Step) -> None:
 
 class Readme(unittest.TestCase):
     def test_code(self) -> None:
+        need_cairn()
         proxy = Proxy()
         self.addCleanup(proxy.close)
         node = proxy.begin()["nodes"][0]
