@@ -116,7 +116,7 @@ func (r *restore) fetchSegments(ctx context.Context, segments []Segment, dir str
 		if to := r.FS.PathJoin(dir, s.Name); s.Hash == "" || s.Last > r.last { // it will be changed
 			err = snapshot.CopyPrefix(r.FS, path, to, s.Size)
 		} else {
-			err = vfs.LinkOrCopy(r.FS, path, to)
+			err = snapshot.LinkOrCopy(r.FS, path, to)
 		}
 		mu.Lock()
 		defer mu.Unlock()

@@ -8,8 +8,6 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"cairn/fsm"
 	"cairn/fsm/index"
 	"cairn/internal/archive"
@@ -132,7 +130,7 @@ func (r *restore) fetchStateFile(f archive.StateFile, to string) error {
 	if index.IsTable(f.Name) {
 		path = r.FS.PathJoin(r.copied, keptName(f))
 		if f.Verify(r.FS, path) == nil {
-			return vfs.LinkOrCopy(r.FS, path, to)
+			return snapshot.LinkOrCopy(r.FS, path, to)
 		}
 	}
 	err := r.fetch(r.FromFS.(*archive.Dir).ReadState(r.state, f), path)
@@ -142,5 +140,5 @@ func (r *restore) fetchStateFile(f archive.StateFile, to string) error {
 	if err != nil || path == to {
 		return err
 	}
-	return vfs.LinkOrCopy(r.FS, path, to)
+	return snapshot.LinkOrCopy(r.FS, path, to)
 }
