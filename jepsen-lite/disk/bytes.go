@@ -39,7 +39,9 @@ func (v *volume) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fus
 		return fuse.ToStatus(err)
 	}
 	n.handles++
-	out.OpenFlags = fuse.FOPEN_KEEP_CACHE
+	if !n.torn.Swap(false) {
+		out.OpenFlags = fuse.FOPEN_KEEP_CACHE
+	}
 	return fuse.OK
 }
 
@@ -87,6 +89,7 @@ func (v *volume) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32
 	off := int64(in.Offset)
 	if torn {
 		v.faults.torn.Add(1)
+		n.torn.Store(true)
 		half := (off + int64(len(data))/2) &^ (sectorSize - 1)
 		data = data[:max(0, half-off)]
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -25,7 +26,8 @@ func runJob(job, dir string) int {
 		return 1
 	}
 	fmt.Println("ready")
-	select {}
+	time.Sleep(time.Hour) // until it is killed
+	return 1
 }
 
 // start starts a job in a separate process and waits until it is ready. kill ends it with SIGKILL.

@@ -43,6 +43,7 @@ type node struct {
 	undo    int          // names that it gets back if unsynced steps are undone
 	handles int          // open files
 	gone    bool         // its content was freed; only handles and references of the kernel are left
+	torn    atomic.Bool  // since it was last opened; newer kernels keep all of a failed write in their cache
 	revived uint64       // removals of this directory that power losses undid
 
 	// One of its names.
