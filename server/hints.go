@@ -119,6 +119,7 @@ var hints = map[string]string{
 	"not in force, although it is ready on this node":                                               "a projection or schema waits for the node that the line names, so check that node",
 	"not put in force: its guards would refuse every append, because of one event":                  badDefinition,
 	"a blocked definition is withdrawn, because an erasure waits for the old one to be built again": badDefinition,
+	"processes that lack removed events were not woken":                                             "they sleep on until another event comes; 'cairn process wake' or 'cairn process end' ends that",
 	"timers are late: their appends could not be proposed, and are tried again":                     triedAgain,
 	"a timer's append was refused":                                                                  "the stream $timers says why",
 

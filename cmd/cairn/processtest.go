@@ -13,7 +13,7 @@ func newProcessTest() *cobra.Command {
 		Long: `Decide about processes as a node does, with a log in memory and a clock that a test moves.
 The clients for Python and TypeScript start this command by themselves. It answers each
 line of its input with one line; internal/flow/DESIGN.md describes both.`,
-		Example: `  echo '{"define":{"name":"fulfil","key":"order","begins":"OrderPlaced"}}' | cairn process test`,
+		Example: `  cairn process test < requests.ndjson`,
 		Args:    exactArgs(0, "no arguments"),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return memory.Serve(cmd.InOrStdin(), cmd.OutOrStdout()) },
 	}
