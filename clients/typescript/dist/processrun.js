@@ -41,6 +41,8 @@ export class Run {
     #doing;
     /** Why the function was left. From then on nothing is done or reported for it. */
     #left;
+    /** The worker has gone on without the function, and may be undoing its steps. */
+    #over = false;
     #refusals = 0;
     #timer;
     /** Has the worker go on without waiting for the function. */
@@ -57,6 +59,7 @@ export class Run {
             await this.#worker.run(this);
             await this.#come("its end", () => this.#end({ ends: {} }));
         });
+        this.#over = true;
         const cancelled = why instanceof Leave && why.how === "undo";
         if (cancelled)
             this.#way.length = this.#came; // an earlier run may have come further
@@ -118,6 +121,10 @@ export class Run {
         if (leave.how !== "retry")
             throw new Leave(leave.how, leave.reason);
         throw leave.in ? new RetryIn(leave.in, leave.reason) : new Error(leave.reason);
+    }
+    /** Answers a call of the function. One that comes after the worker has gone on never returns. */
+    #call(what, run) {
+        return this.#over ? new Promise(() => undefined) : this.#come(what, run);
     }
     /** Does what the function has come to. Any exception but a failure ends its run. */
     #come(what, run) {
@@ -184,13 +191,13 @@ export class Run {
         return new Date(this.#time);
     }
     do(type, effect) {
-        return this.#come(type, () => this.#step({ type }, effect));
+        return this.#call(type, () => this.#step({ type }, effect));
     }
     doOnce(type, effect) {
-        return this.#come(type, () => this.#step({ type, once: true }, effect));
+        return this.#call(type, () => this.#step({ type, once: true }, effect));
     }
     onFailure(type, effect) {
-        if (!this.#left)
+        if (!this.#left && !this.#over)
             this.#undo.unshift({ type, effect });
     }
     async #step(kind, effect) {
@@ -237,14 +244,14 @@ export class Run {
     }
     wait(types, time) {
         const list = [types].flat();
-        return this.#come(`the wait for [${list}]`, async () => (await this.#wait({ for: list }, time)).event);
+        return this.#call(`the wait for [${list}]`, async () => (await this.#wait({ for: list }, time)).event);
     }
     sleep(time) {
         return this.wait([], time);
     }
     waitRow(projection, key, where, time) {
         const row = { projection, key, where };
-        return this.#come(`the wait for row ${key} of ${projection}`, async () => (await this.#wait({ row }, time)).row);
+        return this.#call(`the wait for row ${key} of ${projection}`, async () => (await this.#wait({ row }, time)).row);
     }
     async #wait(what, time) {
         const waits = time === undefined ? what : { ...what, limit: limitOf(time) };
@@ -253,7 +260,7 @@ export class Run {
         return this.#take(known ? next : (await this.#report({ waits })).outcome);
     }
     fromNowOn(name) {
-        return this.#come(`the change ${name}`, async () => {
+        return this.#call(`the change ${name}`, async () => {
             const n = this.#count(`change ${name}`);
             if (!this.#changes.has(name))
                 await this.#report({ reaches: { name, n } });
@@ -261,7 +268,7 @@ export class Run {
         });
     }
     restart(state) {
-        return this.#come("a restart", () => {
+        return this.#call("a restart", () => {
             const why = whyNoJson(state ?? null);
             if (why)
                 throw new Park(`the state of the restart can't be stored: ${why}`);

@@ -67,6 +67,8 @@ export class Run implements Process {
   #doing: string | undefined;
   /** Why the function was left. From then on nothing is done or reported for it. */
   #left: { why: unknown } | undefined;
+  /** The worker has gone on without the function, and may be undoing its steps. */
+  #over = false;
   #refusals = 0;
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** Has the worker go on without waiting for the function. */
@@ -85,6 +87,7 @@ export class Run implements Process {
       await this.#worker.run(this);
       await this.#come("its end", () => this.#end({ ends: {} }));
     });
+    this.#over = true;
     const cancelled = why instanceof Leave && why.how === "undo";
     if (cancelled) this.#way.length = this.#came; // an earlier run may have come further
     if (cancelled || why instanceof Failure) why = await this.#untilLeft(() => this.#fail(textOf(why)));
@@ -141,6 +144,11 @@ export class Run implements Process {
     if (leave.how === "park") throw new Park(leave.reason);
     if (leave.how !== "retry") throw new Leave(leave.how, leave.reason);
     throw leave.in ? new RetryIn(leave.in, leave.reason) : new Error(leave.reason);
+  }
+
+  /** Answers a call of the function. One that comes after the worker has gone on never returns. */
+  #call<T>(what: string, run: () => Promise<T>): Promise<T> {
+    return this.#over ? new Promise(() => undefined) : this.#come(what, run);
   }
 
   /** Does what the function has come to. Any exception but a failure ends its run. */
@@ -210,15 +218,15 @@ export class Run implements Process {
   }
 
   do(type: string, effect: Effect): Result {
-    return this.#come(type, () => this.#step({ type }, effect));
+    return this.#call(type, () => this.#step({ type }, effect));
   }
 
   doOnce(type: string, effect: Effect): Result {
-    return this.#come(type, () => this.#step({ type, once: true }, effect));
+    return this.#call(type, () => this.#step({ type, once: true }, effect));
   }
 
   onFailure(type: string, effect: Effect): void {
-    if (!this.#left) this.#undo.unshift({ type, effect });
+    if (!this.#left && !this.#over) this.#undo.unshift({ type, effect });
   }
 
   async #step(kind: Omit<api.ProcessStep, "n">, effect: Effect): Promise<unknown> {
@@ -258,7 +266,7 @@ export class Run implements Process {
 
   wait(types: string | readonly string[], time?: string | Date): Result {
     const list = [types].flat();
-    return this.#come(`the wait for [${list}]`, async () => (await this.#wait({ for: list }, time)).event);
+    return this.#call(`the wait for [${list}]`, async () => (await this.#wait({ for: list }, time)).event);
   }
 
   sleep(time: string | Date): Promise<void> {
@@ -267,7 +275,7 @@ export class Run implements Process {
 
   waitRow(projection: string, key: string, where: string, time?: string | Date): Result {
     const row = { projection, key, where };
-    return this.#come(`the wait for row ${key} of ${projection}`, async () => (await this.#wait({ row }, time)).row);
+    return this.#call(`the wait for row ${key} of ${projection}`, async () => (await this.#wait({ row }, time)).row);
   }
 
   async #wait(what: api.ProcessWait, time: string | Date | undefined): Promise<api.ProcessOutcome> {
@@ -278,7 +286,7 @@ export class Run implements Process {
   }
 
   fromNowOn(name: string): Promise<boolean> {
-    return this.#come(`the change ${name}`, async () => {
+    return this.#call(`the change ${name}`, async () => {
       const n = this.#count(`change ${name}`);
       if (!this.#changes.has(name)) await this.#report({ reaches: { name, n } });
       return n >= (this.#changes.get(name) ?? Number.POSITIVE_INFINITY);
@@ -286,7 +294,7 @@ export class Run implements Process {
   }
 
   restart(state: unknown): Promise<never> {
-    return this.#come("a restart", () => {
+    return this.#call("a restart", () => {
       const why = whyNoJson(state ?? null);
       if (why) throw new Park(`the state of the restart can't be stored: ${why}`);
       return this.#end({ restarts: { state: state ?? null } });

@@ -309,6 +309,28 @@ test("a process that is cancelled undoes its steps, whatever it catches", async 
   assert.match(orders.events("fulfil-7").at(-1)?.data.failure, /the customer has called/);
 });
 
+test("a function that goes on while its steps are undone changes nothing", async () => {
+  const keys = new Set<string>();
+  const run = async (p: Process) => {
+    let undoing = () => {};
+    const undone = new Promise<void>((resolve) => {
+      undoing = resolve;
+    });
+    p.onFailure("Refunded", async (step) => {
+      keys.add(step.key);
+      undoing();
+      await new Promise((resolve) => setImmediate(resolve));
+    });
+    await p.wait("PaymentReceived").catch(() => undone);
+    p.onFailure("Caught", () => null);
+    await p.do("Shipped", () => null);
+  };
+  const orders = new ProcessTest("fulfil", run, order);
+  const cancel = { ...about("fulfil.Woken", { cancel: "no" }), stream: "fulfil" };
+  await orders.append(about("OrderPlaced"), cancel);
+  assert.deepEqual([stepsOf(orders), keys.size], [["Refunded"], 1]);
+});
+
 /** Compiles only if both types are the same. */
 function same<A, B>(..._: (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? [] : [never]): void {}
 
