@@ -83,6 +83,7 @@ type processNeeds struct {
 	*neededEvents
 	deleting bool                       // the events go as a whole, and not only their data
 	runs     map[string]*processRun     // by the stream of a process; nil = it has ended, or never began
+	sleeps   map[string]string          // results of sleepsAt, by the stream of a process
 	found    map[string]*NeedingProcess // by the same
 }
 
@@ -95,7 +96,7 @@ type processRun struct {
 
 // newNeeds opens a view, which the caller closes.
 func (m *Machine) newNeeds() *processNeeds {
-	return &processNeeds{neededEvents: newNeededEvents(m.View(0), m.Groups()), runs: map[string]*processRun{}, found: map[string]*NeedingProcess{}}
+	return &processNeeds{neededEvents: newNeededEvents(m.View(0), m.Groups()), sleeps: map[string]string{}, runs: map[string]*processRun{}, found: map[string]*NeedingProcess{}}
 }
 
 func (n *processNeeds) sorted() (all []NeedingProcess) {
@@ -161,16 +162,29 @@ func (n *processNeeds) addTimer(ctx context.Context, g *group.Group, a *event.Ap
 		return nil
 	}
 	for _, id := range processIDs(g, &a.Events[0]) {
-		last, err := n.newest(ctx, g, id, "Begun", "Waiting", "Waited", "Ended")
+		wait, err := n.sleepsAt(ctx, g, id)
 		if err != nil {
 			return err
 		}
-		var wait struct{ ID string }
-		if last.Type == g.Name+".Waiting" && json.Unmarshal(last.Data, &wait) == nil && wait.ID == a.Events[0].ID {
+		if wait != "" && wait == a.Events[0].ID {
 			n.note(g, id).Timer = true
 		}
 	}
 	return nil
+}
+
+// sleepsAt returns the id of the wait at which a process sleeps, or "". It looks once, because a process may have thousands of events that woke it.
+func (n *processNeeds) sleepsAt(ctx context.Context, g *group.Group, id string) (string, error) {
+	if wait, known := n.sleeps[g.Name+"-"+id]; known {
+		return wait, nil
+	}
+	last, err := n.newest(ctx, g, id, "Begun", "Waiting", "Waited", "Ended")
+	var wait struct{ ID string }
+	if last.Type != g.Name+".Waiting" || json.Unmarshal(last.Data, &wait) != nil {
+		wait.ID = ""
+	}
+	n.sleeps[g.Name+"-"+id] = wait.ID
+	return wait.ID, err
 }
 
 // processIDs returns what follows the ':' in the tags of an event that name a process of a group.

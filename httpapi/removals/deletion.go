@@ -166,7 +166,7 @@ func (s *Service) delete(ctx context.Context, r *deletion) (api.Deletion, error)
 		}
 		before := done.Events
 		err = s.commitDeletion(ctx, &plan, r, &done)
-		if done.Events > before {
+		if done.Events > before || err != nil && !errors.As(err, new(*fsm.RefusedError)) { // the next attempt may find nothing to delete
 			s.wake(ctx, needing)
 		}
 		if refused, ok := errors.AsType[*fsm.RefusedError](err); ok && refused.Transient && tries < deletionTries {

@@ -266,11 +266,11 @@ func (s *Service) erasePayloads(ctx context.Context, r api.ErasureRequest, id st
 	if err != nil {
 		return api.Erasure{}, false, err
 	}
+	defer s.wake(ctx, needing) // also after an error: a part may be erased, which the next attempt doesn't find any more
 	at, err := s.eraseAll(ctx, &r, &p, id)
 	if err != nil {
 		return api.Erasure{}, false, err
 	}
-	defer s.wake(ctx, needing)
 	// While the events were looked for, others may have been appended, such as by an agent that repeats what it knows.
 	target := targetOf(&r)
 	target.Positions, target.After, target.Before = nil, p.Through, at

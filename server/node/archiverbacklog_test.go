@@ -309,7 +309,7 @@ func TestArchive_OldSegmentFails(t *testing.T) {
 		})
 	}
 	await("an error in the status", func(s api.Cluster) bool { return s.Members[0].ArchiveError != "" })
-	w.append(1)
+	w.append(10)
 	if s := w.awaitArchive(); s.Members[0].ArchiveError == "" {
 		t.Error("a new event has ended the failure")
 	}
