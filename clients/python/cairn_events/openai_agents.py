@@ -175,6 +175,7 @@ class CairnSession(SessionABC):
                 self._learn(event)
         appended = await self._cairn.append(self._stream, Event(_CLEARED, tags=self._tags, correlation_id=self._case))
         self._note(appended["last_position"])
+        self._earlier = self._earlier and []
 
     @property
     def _hidden(self) -> int:

@@ -231,6 +231,15 @@ class Sessions(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(len(await self.session().get_items()), before + 3)
         self.assertEqual((await self.said()).count("user: A train?"), 3)
 
+    async def test_a_step_that_is_done_again_keeps_what_it_adds_after_clearing(self) -> None:
+        await self.session().add_items([user("Hello")])
+        for _ in range(2):
+            session = self.session(key="sum up")
+            await session.get_items()
+            await session.clear_session()
+            await session.add_items([user("A summary")])
+            self.assertEqual(await self.session().get_items(), [user("A summary")])
+
     async def test_a_call_that_is_approved_twice_has_one_result(self) -> None:
         for id in ("in turn", "at once"):
             asked = (await Runner.run(careful(), "A train?", session=self.session(id))).to_state().to_string()
