@@ -11,7 +11,7 @@ from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.store.base import BaseStore
 from langgraph.store.memory import InMemoryStore
 
-from cairn_events import Cairn, CairnError
+from cairn_events import Cairn, CairnError, Event
 from cairn_events._erasures import SinceRead
 from cairn_events.langgraph import CairnSaver, CairnStore, thread
 from tests.proxy import Proxy
@@ -117,6 +117,15 @@ class Store(unittest.TestCase):
         self.assertEqual(self.store.search(ANN), [])
         graph.invoke({"messages": [("user", "I am back")]}, thread("2", tags="customer:1"), durability="sync")
         self.assertEqual(contents(self.store.search(ANN)), [(ANN, "said", {"text": "I am back"})])
+
+    def test_an_erased_thread_stops_nobody_who_only_shares_a_tag(self) -> None:
+        store = CairnStore(self.cairn, tags=lambda namespace: [f"customer:{namespace[-1]}", "shop:eu"])
+        self.cairn.append("langgraph-1", Event("CheckpointSaved", {}, tags=["customer:1", "shop:eu"]))
+        self.erase()
+        with self.assertRaisesRegex(CairnError, "customer:1 and shop:eu was erased"):
+            store.put(ANN, "name", {"name": "Ann"})
+        store.put(BOB, "name", {"name": "Bob"})
+        self.assertEqual(contents(store.search(())), [(BOB, "name", {"name": "Bob"})])
 
     def test_an_erasure_between_the_look_and_the_append(self) -> None:
         self.store.put(ANN, "name", {"name": "Ann"})
