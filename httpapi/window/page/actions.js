@@ -115,6 +115,11 @@ class Deeds {
  */
 export function actionList(who, signal, { stream, kind, few: isShort }) {
   const deeds = new Deeds(stream, signal);
+  let queue = Promise.resolve();
+  /** @param {() => Promise<void>} load */
+  const inTurn = (load) => {
+    queue = queue.then(load).catch(() => {}); // it is asked for again when it comes into sight
+  };
   const body = h("tbody");
   const names = [`Time, ${zone()}`, "What", "Outcome", "Who"];
   const table = h(
@@ -183,7 +188,7 @@ export function actionList(who, signal, { stream, kind, few: isShort }) {
       body,
       isShort ? found.slice(0, few) : found,
       ({ key }) => key,
-      (deed) => deedRow(deed, signal),
+      (deed) => deedRow(deed, signal, isShort ? undefined : inTurn),
     );
     const { since, refusals, missing = [] } = nodes;
     const isWhole = deeds.from === 0 && missing.length === 0;
@@ -209,9 +214,23 @@ export function actionList(who, signal, { stream, kind, few: isShort }) {
   }
 }
 
-/** The outcome is asked for until it is final. One that takes many requests waits until its line comes into sight. @param {Deed} deed @param {AbortSignal} signal */
-function deedRow({ time, kind, what, outcome, who }, signal) {
+/**
+ * The outcome is asked for until it is final. In a long list, one that takes many requests is followed only after its line has come
+ * into sight. Before that it is asked for once, because printing can't wait for answers.
+ * @param {Deed} deed
+ * @param {AbortSignal} signal
+ * @param {(load: () => Promise<void>) => void} [inTurn] loads the outcomes of a long list one after the other
+ */
+function deedRow({ time, kind, what, outcome, who }, signal, inTurn) {
   const result = h("span", null, "…");
+  const waits = inTurn && ["Retries", "Drops", "Erasures"].includes(kind);
+  if (waits) inTurn(loadOnce);
+  async function loadOnce() {
+    const isMissing = () => result.isConnected && result.textContent === "…";
+    if (!isMissing()) return;
+    const { text } = await outcome(signal);
+    if (isMissing()) show(result, text);
+  }
   async function follow() {
     const end = new AbortController();
     every(turn, AbortSignal.any([signal, end.signal]), async () => {
@@ -226,7 +245,7 @@ function deedRow({ time, kind, what, outcome, who }, signal) {
     null,
     h("td", null, h("time", { datetime: time, title: exactly(time) }, when(time))),
     h("th", { scope: "row" }, what()),
-    h("td", null, ["Retries", "Drops", "Erasures"].includes(kind) ? onSight(result, follow) : afterwards(follow())),
+    h("td", null, waits ? onSight(result, follow) : afterwards(follow())),
     h("td", { "data-name": "who:" }, who ? h("bdi", null, who) : h("span", { class: "note" }, "not recorded")),
   );
 }

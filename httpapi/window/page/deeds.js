@@ -127,7 +127,7 @@ function erasure({ erasure: id, reason, positions, stream, streams = [], tag, ta
     /** @param {AbortSignal} signal */
     outcome: async (signal) => {
       const { gone } = await ask(path`/v1/erasures/${id}`, { query: { nodes: "all" }, signal });
-      return { text: gone ? "gone from all files" : "hidden, and not yet gone from all files", isOpen: !gone };
+      return { text: `${gone ? "" : "hidden, and not yet "}gone from all files of the cluster`, isOpen: !gone };
     },
   };
 }

@@ -4,6 +4,7 @@ import { ask, Problem, path } from "./api.js";
 import { h } from "./dom.js";
 import { parse, write } from "./json.js";
 import { decide } from "./parked.js";
+import { subjectsOf } from "./related.js";
 
 /** @typedef {import("./processes.js").Process} Process */
 
@@ -13,7 +14,7 @@ const append = (event) => ask("/v1/append", { method: "POST", body: write({ even
 /** Appends to the stream of a process, with the tags of its other events, so that an erasure by tag finds it. @param {Process} process @param {Record<string, any>} event */
 async function appendTo({ key: stream }, event) {
   const { events } = await ask(path`/v1/streams/${stream}/events`, { query: { order: "desc", limit: 1, preview: 1 } });
-  await append({ ...event, stream, tags: events[0]?.tags ?? [] });
+  await append({ ...event, stream, tags: events[0] ? subjectsOf(events[0]) : [] });
 }
 
 /** @param {Process} process */
@@ -28,6 +29,7 @@ async function end(process, reason) {
   await appendTo(process, { type: `${group}.Ended`, data: reason ? { failure: reason } : {} });
   if (open.length > 0) await decide(group, "drop", open);
   if (!state.waiting?.until) return;
+  // Only after Ended: cancelling the timer of a process that still waits would wake it.
   try {
     await ask(path`/v1/timers/${`${state.waiting.id}/0`}`, { method: "DELETE" });
   } catch (error) {

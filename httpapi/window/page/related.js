@@ -13,6 +13,13 @@ const tagsShown = 4;
 const streamsShown = 5; // of each category
 const looked = 500; // the newest events of a tag
 
+/** The tags by which the adapters for LangGraph find the parts of a thread. */
+const ofThread = { types: /^(Checkpoint|Writes|Part)Saved$/, tags: /^(namespace|checkpoint|writes|once):/ };
+
+/** The tags that say what an event is about, without those that Cairn adds for its own use. @param {{ type: string, tags?: string[] }} event */
+export const subjectsOf = ({ type, tags = [] }) =>
+  tags.filter((tag) => tag !== "waits-for:row" && !(ofThread.types.test(type) && ofThread.tags.test(tag)));
+
 /** @param {string} stream */
 export const categoryOf = (stream) => stream.split("-", 1)[0] ?? stream;
 

@@ -30,7 +30,8 @@ export function sql({ root, place, signal, who, title }) {
   const stop = h("button", { type: "button", hidden: true, click: end }, "Stop");
   const label = h("label", { for: "query" }, "Query");
   const about =
-    "The SQL is that of SQLite. Each projection is a table, with _ for - in its name, and the table events has all events.";
+    "The SQL is that of SQLite. Each projection is a table, with _ for - in its name, and the table events has all events. " +
+    "The tables are copies on this machine, and keep erased data until your next question.";
   const buttons = h("p", { class: "buttons" }, h("button", { type: "button", click: run }, "Ask"), stop);
   show(
     root,

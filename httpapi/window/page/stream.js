@@ -5,7 +5,7 @@ import { Problem, path, send } from "./api.js";
 import { h, show } from "./dom.js";
 import { complaint } from "./later.js";
 import { isProcess, processPanel } from "./processes.js";
-import { categoryOf, rowsNamed, sharing } from "./related.js";
+import { categoryOf, rowsNamed, sharing, subjectsOf } from "./related.js";
 import { mayAdminister } from "./rights.js";
 import { newestOfRow, ofRow, ofStream, stepsWanted, withRow } from "./steps.js";
 import { rowsChanged } from "./streamrows.js";
@@ -67,7 +67,7 @@ function begin(frame, name, rows) {
       (changes) => show(others, changes),
       () => show(others), // the event beside it says why
     );
-    const all = [...new Set(steps.toReversed().flatMap(({ event }) => event?.tags ?? []))];
+    const all = [...new Set(steps.toReversed().flatMap(({ event }) => (event ? subjectsOf(event) : [])))];
     if (all.toSorted().join() === tags) return;
     tags = all.toSorted().join();
     sharing(name, all, who, signal).then(

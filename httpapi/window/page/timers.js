@@ -6,12 +6,22 @@ import { ask, path } from "./api.js";
 import { h } from "./dom.js";
 import { distance, exactly } from "./words.js";
 
-/** @typedef {{ id: string, at: string, by?: string, events?: { stream: string, type: string, tags?: string[] }[] }} Timer */
+/** @typedef {{ id: string, at: string, by?: string, events?: { id?: string, stream: string, type: string, tags?: string[] }[] }} Timer */
+
+/** The stream of the process whose wait a timer ends, if it is such a timer. It has the id of the wait as its key. @param {Timer} timer */
+function sleeperOf({ id, events = [] }) {
+  const [woken] = events;
+  if (events.length !== 1 || !woken || woken.type !== `${woken.stream}.Woken` || id !== `${woken.id}/0`) return;
+  const [tag] = woken.tags ?? [];
+  return tag && `${woken.stream}-${tag.slice(tag.indexOf(":") + 1)}`;
+}
 
 /** @param {Timer} timer @param {() => void} changed */
-export function timerRow({ id, at, by, events }, changed) {
+export function timerRow(timer, changed) {
+  const { id, at, by, events } = timer;
   const [first, ...others] = events ?? [];
   const tags = first?.tags?.length ? ` for ${first.tags.join(", ")}` : "";
+  const sleeper = sleeperOf(timer);
   const cancel = () => ask(path`/v1/timers/${id}`, { method: "DELETE" }).then(changed);
   return h(
     "tr",
@@ -37,11 +47,16 @@ export function timerRow({ id, at, by, events }, changed) {
     h(
       "td",
       null,
-      act("Cancel", cancel, {
-        sure: "Cancel it for good",
-        about: first && `${first.type} of ${first.stream}${tags}`,
-        done: "The timer is cancelled.",
-      }),
+      sleeper
+        ? act(`Cancel and wake ${sleeper}`, cancel, {
+            sure: `Wake ${sleeper}, as if its time were up`,
+            done: `The timer is cancelled, and ${sleeper} no longer waits for it.`,
+          })
+        : act("Cancel", cancel, {
+            sure: "Cancel it for good",
+            about: first && `${first.type} of ${first.stream}${tags}`,
+            done: "The timer is cancelled.",
+          }),
     ),
   );
 }

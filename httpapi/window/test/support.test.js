@@ -106,7 +106,7 @@ test("6: who erased this, and who deleted that?", async () => {
   await row(page, /\d session-7 deleted 1 event deleted for good Nora$/).waitFor();
   await page.keyboard.press("/");
   await page.keyboard.type("letter-9\n");
-  await row(page, /Data of 1 event erased: request 2026-17 .*gone from all files Nora$/).waitFor();
+  await row(page, /Data of 1 event erased: request 2026-17 .*gone from all files of the cluster Nora$/).waitFor();
   await window.needs(page, 0);
   await page.getByRole("link", { name: "Actions" }).click();
   await page.getByLabel("Kind").selectOption("Definitions");
@@ -136,6 +136,7 @@ test("8: what is the turnover, with and without SQL?", async (t) => {
   await page.getByRole("link", { name: "Ask in SQL" }).click();
   await page.getByRole("button", { name: "Ask" }).click();
   await row(page, "Sum of all 150 1,132.5").waitFor();
+  await page.getByText("keep erased data until your next question").waitFor();
   await window.needs(page, 2);
   await page.getByLabel("Query").fill("select nothing_here from open_orders");
   await page.keyboard.press("Control+Enter");
@@ -198,6 +199,53 @@ test("processes are woken, retried and ended", async () => {
   assert.deepEqual((await lastOf("fulfil-4")).data, { failure: "the customer has called" });
   assert.equal((await window.ask("/v1/groups/fulfil")).parked, 0);
   assert.doesNotMatch(await window.cairn("process", "list", "fulfil"), /trip:4/);
+});
+
+test("cancelling the timer of a wait wakes its process, and ending the process does not", async () => {
+  for (const n of [5, 6]) {
+    const [id, tags] = [`wait-${n}`, [`trip:${n}`]];
+    const events = [{ stream: "fulfil", type: "fulfil.Woken", id, tags }];
+    const headers = { "content-type": "application/json", "idempotency-key": id };
+    await fetch(`${window.node}/v1/append`, { method: "POST", headers, body: JSON.stringify({ in: "24h", events }) });
+    const { at: until } = await window.ask(`/v1/timers/${id}%2F0`);
+    await window.append(`fulfil-${n}`, "fulfil.Begun", { after: 1 }, { tags });
+    await window.append(`fulfil-${n}`, "fulfil.Waiting", { id, for: [], until }, { tags: [...tags, "waits-for:row"] });
+  }
+  await window.ask("/v1/projections/fulfil/rows/fulfil-6"); // the list is up to date from here on
+  const page = await window.open("#/work/fulfil");
+  const press = (/** @type {string} */ name) => page.getByRole("button", { name, exact: true }).click();
+  await press("Cancel and wake fulfil-5");
+  await press("Wake fulfil-5, as if its time were up");
+  await page.getByText("fulfil-5 no longer waits for it.").waitFor();
+  assert.equal((await lastOf("fulfil")).id, "wait-5");
+
+  await press("End fulfil-6");
+  await press("End it, and undo nothing fulfil-6");
+  await page.getByText("fulfil-6 has ended.").waitFor();
+  assert.equal((await window.ask("/v1/timers/wait-6%2F0")).state, "cancelled");
+  assert.equal((await lastOf("fulfil")).id, "wait-5");
+  const { type, tags } = await lastOf("fulfil-6");
+  assert.deepEqual({ type, tags }, { type: "fulfil.Ended", tags: ["trip:6"] });
+});
+
+test("tags that Cairn adds for its own use relate no streams", async () => {
+  const own = ["namespace:", "checkpoint:1", "writes:1", "once:1", "waits-for:row"];
+  await window.append("langgraph-1", "Noted", {}, { tags: ["namespace:shop"] });
+  await window.append("langgraph-1", "WritesSaved", {}, { tags: [...own, "guest:1"] });
+  const page = await window.open("#/stream/langgraph-1");
+  await page.getByRole("heading", { name: "With the same tag" }).waitFor();
+  assert.deepEqual(await page.locator(".sharing dt").allInnerTexts(), ["guest:1", "namespace:shop"]);
+});
+
+test("outcomes are there for printing, also if their lines never come into sight", async () => {
+  for (const address of ["#/stream/letter-9", "#/actions"]) {
+    const page = await window.browser.newPage();
+    await page.addInitScript(() => {
+      IntersectionObserver.prototype.observe = () => {};
+    });
+    await page.goto(`${window.node}/ui/${address}`);
+    await row(page, /request 2026-17 .*gone from all files of the cluster/).waitFor();
+  }
 });
 
 test("paper has all rows, and a faulty condition has none", async () => {
