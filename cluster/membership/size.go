@@ -45,8 +45,12 @@ func (m *Membership) size(list []raft.Server) int {
 }
 
 // noteSize writes the size to the log if the cluster was founded under an earlier version and has
-// more voters than usual.
+// more voters than usual. It holds the changer, so that it can't overwrite a size that somebody sets meanwhile.
 func (m *Membership) noteSize(ctx context.Context) error {
+	if m.deps.Log.Size() != 0 || !m.changer.TryAcquire(1) { // the leader comes here again
+		return nil
+	}
+	defer m.changer.Release(1)
 	list := Servers(m.deps.Raft())
 	if m.deps.Log.ClusterVersion() < event.ClusterVersionSize || m.deps.Log.Size() != 0 || m.size(list) == usualSize {
 		return nil
@@ -85,6 +89,10 @@ func (m *Membership) resizeHere(ctx context.Context, call resizeCall) error {
 	if v := m.deps.Log.ClusterVersion(); v != 0 && v < event.ClusterVersionSize {
 		return wire.NotPossible("the size can be set from cluster version %d on, and this cluster is at %d: see 'cairn cluster upgrade'", event.ClusterVersionSize, v)
 	}
+	if err := m.changer.Acquire(ctx, 1); err != nil {
+		return fmt.Errorf("%w: another change is in progress: %w", wire.ErrNotLeader, err)
+	}
+	defer m.changer.Release(1)
 	if err := m.proposeSize(ctx, call.Size); err != nil {
 		return err
 	}

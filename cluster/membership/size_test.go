@@ -1,11 +1,14 @@
 package membership
 
 import (
+	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
+	"cairn/event"
 	"cairn/internal/eventually"
 )
 
@@ -68,4 +71,38 @@ func TestSize_NotedByAnUpgrade(t *testing.T) {
 		}
 		return oneCluster(nodes)
 	})
+}
+
+// Somebody sets the size while the leader notes the one that the cluster has had so far.
+func TestSize_SetWhileNoted(t *testing.T) {
+	state := &memberSM{version: newestClusterVersion}
+	m := bareMembership(t, state, &Config{NodeID: "a"})
+	var five raft.Configuration
+	for _, id := range []string{"a", "b", "c", "d", "e"} {
+		five.Servers = append(five.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress("r" + id)})
+	}
+	r := startedRaft(t, 0)
+	if err := r.BootstrapCluster(five).Error(); err != nil {
+		t.Fatal(err)
+	}
+	m.deps.Raft = func() *Raft { return r }
+	resized, written := make(chan error, 1), make(chan string, 2)
+	m.deps.ProposeAsLeader = func(_ context.Context, c event.Command) (event.Outcome, error) {
+		size := string(c.Append.Events[0].Data)
+		if size == `{"size":5}` {
+			go func() { resized <- m.resizeHere(t.Context(), resizeCall{Size: 4}) }()
+			time.Sleep(100 * time.Millisecond) // in which the other one would overtake it
+		}
+		written <- size
+		return event.Outcome{Code: event.Accepted}, nil
+	}
+	if err := m.noteSize(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := <-resized; err != nil {
+		t.Fatal(err)
+	}
+	if first, last := <-written, <-written; last != `{"size":4}` {
+		t.Errorf("the log has %s, and then %s", first, last)
+	}
 }
