@@ -41,7 +41,7 @@ export class Run {
     #doing;
     /** Why the function was left. From then on nothing is done or reported for it. */
     #left;
-    /** The worker has gone on without the function, and may be undoing its steps. */
+    /** The function still runs, but the worker has gone on without it, and may be undoing its steps. */
     #over = false;
     #refusals = 0;
     #timer;
@@ -54,12 +54,19 @@ export class Run {
     }
     /** Runs the function until it ends or sleeps. It throws as a handler does, or says who settles the delivery. */
     async run() {
+        let running = false;
         let why = await this.#untilLeft(async () => {
             await this.#open();
-            await this.#worker.run(this);
+            try {
+                running = true;
+                await this.#worker.run(this);
+            }
+            finally {
+                running = false;
+            }
             await this.#come("its end", () => this.#end({ ends: {} }));
         });
-        this.#over = true;
+        this.#over = running;
         const cancelled = why instanceof Leave && why.how === "undo";
         if (cancelled)
             this.#way.length = this.#came; // an earlier run may have come further
