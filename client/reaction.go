@@ -17,5 +17,5 @@ import (
 // restore from a backup. It is the base64url form of the SHA-256 over e.Stream, e.ID and name, each
 // after its length as 8 bytes in big endian, and then n as 8 bytes.
 func ReactionID(e *event.Event, name string, n int) string {
-	return api.ReactionID(e.Stream, e.ID, name, uint64(n))
+	return api.DerivedID(e.Stream, e.ID, name, uint64(n))
 }

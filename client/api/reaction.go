@@ -6,8 +6,8 @@ import (
 	"encoding/binary"
 )
 
-// ReactionID is client.ReactionID for the event with this stream and id. Nodes make the same ids for the steps of processes.
-func ReactionID(stream, id, name string, n uint64) string {
+// DerivedID is client.ReactionID for the event with this stream and id. Nodes make the same ids for the steps of processes.
+func DerivedID(stream, id, name string, n uint64) string {
 	var b []byte
 	for _, s := range []string{stream, id, name} {
 		b = binary.BigEndian.AppendUint64(b, uint64(len(s)))

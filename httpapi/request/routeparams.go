@@ -20,6 +20,7 @@ var PathParams = map[string]Param{
 	"tokens/{name}":       {"name", "/string", ""},
 	"clients/{file}":      {"file", "/string", "`cairn-events.tgz` is for npm, `cairn_events-0.3.0-py3-none-any.whl` for pip."},
 	"groups/{name}":       paramPathGroup,
+	"processes/{name}":    paramPathGroup,
 	"timers/{id}":         {"id", "/string", "The timer's id."},
 	"expiry/{category}":   {"category", "/string", "The part of the streams' names before the first `-`."},
 }

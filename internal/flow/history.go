@@ -293,7 +293,7 @@ func (h *history) firstType(id string) []string {
 
 // id returns the id of the outcome of a step or a wait.
 func (h *history) id(what string, n uint32) string {
-	return api.ReactionID(h.begun.Stream, h.begun.ID, h.Name+"/"+what, uint64(n))
+	return api.DerivedID(h.begun.Stream, h.begun.ID, h.Name+"/"+what, uint64(n))
 }
 
 func (h *history) stepID(s *api.ProcessStep) string { return h.id(s.Type, s.N) }

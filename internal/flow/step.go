@@ -135,7 +135,7 @@ func (t *turn) did(s *api.ProcessStep) (none api.ProcessReply, err error) {
 		if err != nil {
 			return none, t.unstorable(s, fmt.Sprintf("also[%d]: %v", i, err))
 		}
-		e.ID = cmp.Or(e.ID, api.ReactionID(t.stream, id, "also", uint64(i)))
+		e.ID = cmp.Or(e.ID, api.DerivedID(t.stream, id, "also", uint64(i)))
 		events = append(events, e)
 	}
 	reply, err := t.storeStep(events, api.ProcessOutcome{Step: s.Type, N: s.N, Data: data})
