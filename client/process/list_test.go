@@ -61,6 +61,10 @@ func TestDefine_List(t *testing.T) {
 	counted := strings.Repeat("Counted ", 12)
 	add(t, c, 7, "OrderPlaced")
 	comes(t, c, 7, "Begun "+counted+"Failed Waiting")
+	eventually.True(t, "the list is live", func() bool { // a definition waits only a second for that
+		_, err := c.Row(t.Context(), "fulfil", "fulfil-7", client.StateOptions{})
+		return err == nil
+	})
 	r := list(7)
 	if r.Steps != 13 || len(r.Did) != 10 || r.Did[8] != "Counted" || r.Did[9] != "DepositCharged" || r.Failure != "the card is blocked" || r.Doing != nil {
 		t.Errorf("what it did: %+v", r)

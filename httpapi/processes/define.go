@@ -42,6 +42,9 @@ func (s *Service) define(x *request.Exchange, name string) error {
 			return s.ChangeError(err)
 		}
 	}
+	if live, next := s.Machine.Catalog().Find(name); live == nil && next != nil { // so that its rows can be read at once
+		s.projections.AwaitLive(ctx, name, next.ID)
+	}
 	x.SetPosition(s.Applied())
 	return x.AnswerNothing()
 }

@@ -47,7 +47,7 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 		status = http.StatusAccepted
 	}
 	x.Header()["Location"] = []string{x.Prefixed("/v1/projections/" + name)}
-	state := s.awaitLive(ctx, name, o.First)
+	state := s.AwaitLive(ctx, name, o.First)
 	x.SetPosition(max(s.Applied(), o.First))
 	return x.AnswerJSON(status, struct {
 		Name       string     `json:"name"`
@@ -84,8 +84,8 @@ func (s *Service) Define(ctx context.Context, name string, body []byte) (event.O
 // response, and tests longer.
 var LiveWait = time.Second
 
-// awaitLive returns the state of a generation when it is live, or after LiveWait.
-func (s *Service) awaitLive(ctx context.Context, name string, generation uint64) string {
+// AwaitLive returns the state of a generation when it is live, or after LiveWait.
+func (s *Service) AwaitLive(ctx context.Context, name string, generation uint64) string {
 	ctx, cancel := context.WithTimeout(ctx, LiveWait)
 	defer cancel()
 	state := api.StateBuilding
