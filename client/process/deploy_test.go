@@ -267,6 +267,20 @@ func TestCancel(t *testing.T) {
 	d.want(t, "Charged@0 Refunded@0")
 }
 
+// After a deploy has removed a step, nobody knows whether that has to be undone. A cancellation then goes to a person, and is not ignored.
+func TestCancel_RemovedStep(t *testing.T) {
+	for _, typ := range []string{"PaymentReceived", "OrderCancelled"} { // the wait at which it sleeps, and a new one
+		d := newDiary(t, func(d *diary, p *Process) error { d.do(p, "Old"); p.Wait("PaymentReceived"); return nil })
+		ok(t, d.test.Advance(day))
+		d.deploy(func(d *diary, p *Process) error { p.Wait(typ); d.do(p, "Shipped"); return nil })
+		cancel := about("fulfil.Woken")
+		cancel.Stream, cancel.Data = "fulfil", []byte(`{"cancel":"she has called"}`)
+		names(t, d.test.Append(cancel), "fails before Old")
+		names(t, d.test.Append(about(typ)), "fails before Old")
+		d.want(t, "Old@0")
+	}
+}
+
 func TestWaitRow(t *testing.T) {
 	test := newTest(t, func(p *Process) error {
 		_, err := Do(p, "Seen", note(string(p.WaitRow("stock", "tea", "state.left > 0"))+string(p.WaitRowFor(time.Hour, "stock", "rum", "true"))))

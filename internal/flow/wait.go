@@ -114,7 +114,7 @@ func (t *turn) isOver(c *current) (data waitedData, over bool, err error) {
 	for i := range t.heard {
 		e := &t.heard[i]
 		switch reason := t.cancels(e); {
-		case reason != nil && len(t.ahead()) == 0: // the function has named all that is to be undone
+		case reason != nil && !t.catchesUp(c):
 			return data, false, &leave{api.ProcessLeave{How: api.LeaveUndo, Reason: *reason}}
 		case e.Type == t.Own(TypeWoken) && e.ID == c.id && c.given:
 			return data, true, nil
@@ -138,8 +138,17 @@ func (t *turn) isOver(c *current) (data waitedData, over bool, err error) {
 	if c.given && c.slept == nil && c.date.IsZero() && c.in <= 0 {
 		return data, true, nil
 	}
-	// The log may be ahead of the clocks, and a node's clock may be ahead of the log.
-	return data, c.isDate && !c.until.After(t.now) && !c.until.After(t.clock), nil
+	return data, c.hasPassed(t), nil
+}
+
+// catchesUp reports whether a wait is a sleep that the process is past. A cancellation waits for a later one, where the function has named more to undo.
+func (t *turn) catchesUp(c *current) bool {
+	return c.isSleep() && c.slept == nil && len(t.ahead()) > 0 && (c.hasPassed(t) || c.date.IsZero() && c.in <= 0)
+}
+
+// hasPassed reports whether the date of a wait has come. The log may be ahead of the clocks, and a node's clock may be ahead of the log.
+func (c *current) hasPassed(t *turn) bool {
+	return c.isDate && !c.until.After(t.now) && !c.until.After(t.clock)
 }
 
 // cancels returns why a person has cancelled the process with an event, or nil.
