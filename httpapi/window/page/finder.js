@@ -21,6 +21,8 @@ export function finder(form) {
   let found = [];
   let chosen = 0;
   let typing = 0;
+  /** How often something outside of the form was clicked. */
+  let clicks = 0;
   /** Resolves when the list fits what was typed. */
   let ready = Promise.resolve();
   /** @type {(next: Promise<void>) => void} */
@@ -31,6 +33,9 @@ export function finder(form) {
   field.addEventListener("input", typed);
   field.addEventListener("keydown", keys);
   field.addEventListener("blur", close);
+  document.addEventListener("click", ({ target }) => {
+    if (!(target instanceof Node && form.contains(target))) clicks++;
+  });
 
   function typed() {
     clearTimeout(typing);
@@ -114,7 +119,9 @@ export function finder(form) {
     if (field.value.trim() === "") return;
     form.classList.add("looking");
     announce("Looking …");
+    const before = clicks;
     await ready.finally(() => form.classList.remove("looking"));
+    if (clicks !== before) return close(); // the person has gone on meanwhile
     const place = found[chosen];
     if (place) open(place.address);
   }

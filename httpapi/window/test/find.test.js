@@ -97,3 +97,24 @@ test("cairn find leaves out the store's own streams, unless it is asked for them
   assert.equal(await window.cairn("find", "mailer"), "");
   assert.match(await window.cairn("find", "mailer", "--prefix", "$"), /group-defined/);
 });
+
+test("an Enter that waits for the node doesn't take away a person who has gone on", async () => {
+  const page = await window.open("#/log");
+  /** @type {(value?: unknown) => void} */
+  let answer = () => {};
+  const answered = new Promise((resolve) => {
+    answer = resolve;
+  });
+  await page.route(/slowly/, async (route) => {
+    await answered;
+    await route.continue();
+  });
+  const field = page.getByRole("combobox", { name: "Find anything" });
+  await field.fill("slowly");
+  await field.press("Enter");
+  await page.locator("form.looking").waitFor();
+  await page.getByRole("link", { name: "Cluster", exact: true }).click();
+  answer();
+  await page.locator("form.looking").waitFor({ state: "detached" });
+  assert.equal(await page.evaluate(() => location.hash), "#/cluster");
+});
