@@ -23,15 +23,20 @@ func strict(b []byte) bool {
 
 // ofForm reports whether err is one that a client gets a 4xx for.
 func ofForm(err error) bool {
-	var invalid *event.InvalidError
-	var large *event.TooLargeError
-	return errors.As(err, &invalid) || errors.As(err, &large)
+	p, ok := errors.AsType[*request.Problem](err)
+	if !ok {
+		p = request.InvalidProblem(err)
+	}
+	return p != nil && p.StatusCode()/100 == 4
 }
+
+// tooDeep is nested deeper than any body may be.
+var tooDeep = strings.Repeat("[", event.MaxDepth+1) + strings.Repeat("]", event.MaxDepth+1)
 
 // What is accepted is strict JSON, though the scanner only looks for ends; and
 // nothing panics.
 func FuzzDecodeEvents(f *testing.F) {
-	for _, seed := range []string{`{"type":"T"}`, `[{"type":"T","data":[1,2,{"a":"]}\"\\"}]},{"type":"U"}]`, "{\"type\":\"T\"}\n{\"type\":\"U\"}", `[]`, `[{},]`, `[1`, `[{"type":"T"}]]`, `["\\"`, `[{"type":"\"}`} {
+	for _, seed := range []string{`{"type":"T"}`, `[{"type":"T","data":[1,2,{"a":"]}\"\\"}]},{"type":"U"}]`, "{\"type\":\"T\"}\n{\"type\":\"U\"}", `[]`, `[{},]`, `[1`, `[{"type":"T"}]]`, `["\\"`, `[{"type":"\"}`, tooDeep} {
 		f.Add([]byte(seed), false)
 		f.Add([]byte(seed), true)
 	}
@@ -67,7 +72,7 @@ func FuzzDecodeEvents(f *testing.F) {
 func FuzzDecodeAppend(f *testing.F) {
 	for _, seed := range []string{
 		`{"events":[{"stream":"a","type":"T"}]}`, `{"events":[{"stream":"a","type":"T","data":{"x":1}}],"conditions":[{"stream":"a","version":7},{"stream":"b","exists":false},{"query":{"items":[{"types":["T"],"tags":["x:1"]}]},"after":123}]}`,
-		`{}`, `{"events":[]}`, `{"events":[],"events":[]}`, `{"a`, `{"events" : [ ] , "conditions":[]} `, `{"\u0065vents":[]}`, `{"events":{}}`, `{"events":[{"stream":"a","type":"T"}],}`,
+		`{}`, `{"events":[]}`, `{"events":[],"events":[]}`, `{"a`, `{"events" : [ ] , "conditions":[]} `, `{"\u0065vents":[]}`, `{"events":{}}`, `{"events":[{"stream":"a","type":"T"}],}`, tooDeep,
 	} {
 		f.Add([]byte(seed))
 	}
