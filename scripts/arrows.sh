@@ -48,7 +48,7 @@ allowed() {
     cmd) echo bench event internal internal/agents internal/archive internal/datadir internal/flow client client/api client/process proof log fsm fsm/index fsm/projection snapshot cluster offline server ;;
     jepsen-lite/sim) echo event internal log client snapshot fsm cluster server/node jepsen-lite ;;
     jepsen-lite) echo event internal internal/archive log client client/process proof fsm/projection offline ;; # the checkers fold the log themselves; offline restores the archive
-    bench) echo client event ;;
+    bench) echo client event internal ;; # internal: how nodes are started
     clients) ;;
     clients/cases) echo event httpapi ;; # it serves a node in memory
     examples) echo event client client/process internal ;; # internal: addresses for the node that their tests start

@@ -7,34 +7,38 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"cairn/internal/launch"
 	"cairn/internal/sleep"
 	"cairn/server/node"
 )
 
-// devNodes is the number of nodes of Dev. Node i serves HTTP on port 70i0 of loopback, Raft on 70i1
+// devNodes returns the three nodes of Dev. Node i serves HTTP on port 70i0 of loopback, Raft on 70i1
 // and gossip on 70i2, like those of scripts/cluster.sh.
-const devNodes = 3
-
-func devAddress(i, what int) string { return fmt.Sprintf("127.0.0.1:70%d%d", i, what) }
+func devNodes(dir string) (all []launch.Node) {
+	for i := 1; i <= 3; i++ {
+		id, at := fmt.Sprint("node-", i), fmt.Sprint("127.0.0.1:70", i)
+		all = append(all, launch.Node{ID: id, Data: filepath.Join(dir, id), HTTP: at + "0", Raft: at + "1", Gossip: at + "2"})
+	}
+	return all
+}
 
 // Dev runs a cluster of three nodes in this process, with data in subdirectories of dir, until ctx
 // ends. When all are ready it calls up with their URLs. Each logs into a file beside its data
 // directory. Environment variables apply as in Main.
 func Dev(ctx context.Context, version, dir string, stderr io.Writer, up func(urls []string)) error {
-	return dev(ctx, version, dir, devNodes, devAddress, stderr, up)
+	return dev(ctx, version, devNodes(dir), stderr, up)
 }
 
-func dev(ctx context.Context, version, dir string, count int, address func(i, what int) string, stderr io.Writer, up func(urls []string)) error {
-	tuneRuntime(os.Getenv, int64(count)*memoryLimit)
+func dev(ctx context.Context, version string, all []launch.Node, stderr io.Writer, up func(urls []string)) error {
+	tuneRuntime(os.Getenv, int64(len(all))*memoryLimit)
 	var configs []*Config
-	for i := 1; i <= count; i++ {
-		c, err := devConfig(dir, i, count, address)
+	for _, n := range all {
+		c, err := devConfig(n, all)
 		if err != nil {
 			return err
 		}
@@ -43,11 +47,11 @@ func dev(ctx context.Context, version, dir string, count int, address func(i, wh
 	}
 	var nodes []*node.Node
 	stop := func() error {
-		var all errgroup.Group
+		var stopping errgroup.Group
 		for _, n := range nodes {
-			all.Go(n.Stop)
+			stopping.Go(n.Stop)
 		}
-		return all.Wait()
+		return stopping.Wait()
 	}
 	var urls []string
 	for _, c := range configs {
@@ -69,27 +73,21 @@ func dev(ctx context.Context, version, dir string, count int, address func(i, wh
 	return stop()
 }
 
-// devConfig returns the configuration of node i of count. It is made of flags, which take precedence
+// devConfig returns the configuration of one of all nodes. It is made of flags, which take precedence
 // over variables.
-func devConfig(dir string, i, count int, address func(i, what int) string) (*Config, error) {
-	for what, udp := range []bool{false, false, true} {
-		if err := probe(address(i, what), udp); errors.Is(err, syscall.EADDRINUSE) {
-			return nil, fmt.Errorf("%s is in use: is a cluster of 'cairn dev' or 'make run' running already?", address(i, what))
+func devConfig(n launch.Node, all []launch.Node) (*Config, error) {
+	for _, address := range []string{n.HTTP, n.Raft, n.Gossip} {
+		if err := launch.Probe(address, address == n.Gossip); errors.Is(err, syscall.EADDRINUSE) {
+			return nil, fmt.Errorf("%s is in use: is a cluster of 'cairn dev' or 'make run' running already?", address)
 		} else if err != nil {
 			return nil, err
 		}
 	}
-	var others []string
-	for j := 1; j <= count; j++ {
-		if j != i {
-			others = append(others, address(j, 2))
-		}
+	var join []string
+	for _, other := range all {
+		join = append(join, other.Gossip)
 	}
-	id := fmt.Sprint("node-", i)
-	cmd, err := parseCommand([]string{
-		"-data", filepath.Join(dir, id), "-id", id, "-http", address(i, 0), "-raft", address(i, 1), "-gossip", address(i, 2),
-		"-expect", fmt.Sprint(count), "-join", strings.Join(others, ","),
-	}, os.Getenv)
+	cmd, err := parseCommand(n.Args(len(all), join), os.Getenv)
 	return &cmd.config, err
 }
 

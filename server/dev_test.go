@@ -14,20 +14,17 @@ import (
 
 // Three nodes in one process are one cluster, and go on with their data the next time.
 func TestDev(t *testing.T) {
-	addresses := map[[2]int]string{}
-	for i := 1; i <= devNodes; i++ {
-		for what := range 3 {
-			addresses[[2]int{i, what}] = freeport.Loopback(t)
-		}
-	}
-	address := func(i, what int) string { return addresses[[2]int{i, what}] }
 	dir := t.TempDir()
+	nodes := devNodes(dir)
+	for i := range nodes {
+		nodes[i].HTTP, nodes[i].Raft, nodes[i].Gossip = freeport.Loopback(t), freeport.Loopback(t), freeport.Loopback(t)
+	}
 	for round := range 2 {
 		ctx, cancel := context.WithCancel(t.Context())
 		var seen string
-		err := dev(ctx, "v0", dir, devNodes, address, os.Stderr, func(urls []string) {
+		err := dev(ctx, "v0", nodes, os.Stderr, func(urls []string) {
 			defer cancel()
-			if again := dev(ctx, "v0", dir, devNodes, address, io.Discard, nil); again == nil || !strings.Contains(again.Error(), "is in use") {
+			if again := dev(ctx, "v0", nodes, io.Discard, nil); again == nil || !strings.Contains(again.Error(), "is in use") {
 				t.Errorf("a second one beside it: %v", again)
 			}
 			if round == 0 {

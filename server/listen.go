@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"syscall"
+
+	"cairn/internal/launch"
 )
 
 // listen opens the address for clients, and checks that the two addresses for other nodes are free.
@@ -19,7 +21,7 @@ func listen(c *Config) (net.Listener, error) {
 		name, address string
 		udp           bool
 	}{{"raft", c.Cluster.Raft.Bind, false}, {"gossip", c.Cluster.Gossip.Bind, true}} {
-		if err := probe(a.address, a.udp); err != nil {
+		if err := launch.Probe(a.address, a.udp); err != nil {
 			_ = l.Close()
 			return nil, listenError(c, a.name, a.address, err)
 		}
@@ -32,22 +34,6 @@ func listenHTTP(address string) (net.Listener, error) {
 		return listenSocket(path)
 	}
 	return net.Listen("tcp", address)
-}
-
-// probe opens and closes an address.
-func probe(address string, udp bool) error {
-	l, err := net.Listen("tcp", address)
-	if err != nil {
-		return err
-	}
-	if err := l.Close(); err != nil || !udp {
-		return err
-	}
-	p, err := net.ListenPacket("udp", address)
-	if err != nil {
-		return err
-	}
-	return p.Close()
 }
 
 func listenError(c *Config, name, address string, err error) error {

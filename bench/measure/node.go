@@ -4,19 +4,20 @@ package measure
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"cairn/internal/launch"
 )
 
 // Node is a server process on this machine. Its addresses and its data directory stay the same
@@ -27,44 +28,37 @@ type Node struct {
 	Log                  string // the file with what it prints
 	Client, Peer, Gossip string // its addresses on loopback
 
-	pid     atomic.Int64  // 0 while it does not run
-	process *os.Process   // the last one that was started; nil before
-	ended   chan struct{} // closed when that has ended
+	process atomic.Pointer[launch.Process] // the last one that was started; nil before
 }
 
-// NewNode chooses free ports. Another program may take one before the node does; then the node
-// ends, and says so in its log.
+// ports stay claimed as long as the benchmark runs.
+var ports = launch.ManyPorts()
+
+// NewNode chooses free ports, and makes the data directory and an empty log.
 func NewNode(name, data, logs string) (*Node, error) {
-	n := &Node{Name: name, Dir: filepath.Join(data, name), Log: filepath.Join(logs, name+".log")}
+	at, err := ports.Node(name, filepath.Join(data, name))
+	if err != nil {
+		return nil, err
+	}
+	n := &Node{Name: name, Dir: at.Data, Log: filepath.Join(logs, name+".log"), Client: at.HTTP, Peer: at.Raft, Gossip: at.Gossip}
 	if err := errors.Join(os.MkdirAll(n.Dir, 0o755), os.MkdirAll(logs, 0o755)); err != nil {
 		return nil, err
 	}
-	if err := os.WriteFile(n.Log, nil, 0o644); err != nil {
-		return nil, err
-	}
-	for _, address := range []*string{&n.Client, &n.Peer, &n.Gossip} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
-		}
-		defer l.Close() // only now, so that all three differ
-		*address = l.Addr().String()
-	}
-	return n, nil
+	return n, os.WriteFile(n.Log, nil, 0o644)
 }
 
-// Arguments are those of cairn-node, for a cluster of these nodes. They stop at once, because no load balancer has to notice.
-func (n *Node) Arguments(all []*Node) []string {
+// Arguments are those of cairn-node, for a new cluster of these nodes.
+func (n *Node) Arguments(all []*Node) []string { return n.Joining(len(all), all...) }
+
+// Joining returns the arguments of cairn-node that joins some nodes; expect is as for [launch.Node.Args].
+// The node stops at once, because no load balancer has to notice.
+func (n *Node) Joining(expect int, nodes ...*Node) []string {
 	var join []string
-	for _, other := range all {
-		if other != n {
-			join = append(join, other.Gossip)
-		}
+	for _, other := range nodes {
+		join = append(join, other.Gossip)
 	}
-	return []string{
-		"-id", n.Name, "-data", n.Dir, "-http", n.Client, "-raft", n.Peer, "-gossip", n.Gossip,
-		"-expect", fmt.Sprint(len(all)), "-join", strings.Join(join, ","), "-drain", "0",
-	}
+	at := launch.Node{ID: n.Name, Data: n.Dir, HTTP: n.Client, Raft: n.Peer, Gossip: n.Gossip}
+	return append(at.Args(expect, join), "-drain", "0")
 }
 
 // Start starts a process, which End must end.
@@ -79,37 +73,32 @@ func (n *Node) Start(binary string, arguments ...string) error {
 	// In a process group of its own it doesn't get Ctrl-C, which is for this program: that ends
 	// the nodes.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := cmd.Start(); err != nil {
+	p, err := launch.Start(cmd)
+	if err != nil {
 		return fmt.Errorf("start %s: %w", n.Name, err)
 	}
-	ended := make(chan struct{})
-	n.process, n.ended = cmd.Process, ended
-	n.pid.Store(int64(cmd.Process.Pid))
-	go func() { // ends with the process, for which End waits
-		_ = cmd.Wait()
-		n.pid.Store(0)
-		close(ended)
-	}()
+	n.process.Store(p)
 	return nil
 }
 
 // PID returns 0 while the node does not run. Any goroutine may call it.
-func (n *Node) PID() int { return int(n.pid.Load()) }
+func (n *Node) PID() int {
+	if p := n.process.Load(); p.Running() {
+		return p.PID()
+	}
+	return 0
+}
+
+func processes(nodes []*Node) (all []*launch.Process) {
+	for _, n := range nodes {
+		all = append(all, n.process.Load())
+	}
+	return all
+}
 
 // End sends all nodes that run a signal and waits until they have ended.
 func End(signal syscall.Signal, nodes ...*Node) {
-	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return n.process == nil })
-	for _, n := range nodes {
-		_ = n.process.Signal(signal) // it may have ended already
-	}
-	for _, n := range nodes {
-		select {
-		case <-n.ended:
-		case <-time.After(20 * time.Second):
-			_ = n.process.Kill()
-			<-n.ended
-		}
-	}
+	launch.Stop(signal, 20*time.Second, processes(nodes)...)
 }
 
 // Check returns an error if one of the nodes has ended.
@@ -122,24 +111,24 @@ func Check(nodes ...*Node) error {
 	return nil
 }
 
-// Await tries something until it works, one of the nodes has ended or the time is over.
+// Await tries something until it works, one of the nodes has ended or the time is over. It tries
+// often, because benchmarks measure how long that takes.
 func Await(ctx context.Context, limit time.Duration, nodes []*Node, try func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	for {
-		attempt, done := context.WithTimeout(ctx, 5*time.Second)
-		err := try(attempt)
-		done()
-		if err == nil {
-			return nil
-		}
-		if err := Check(nodes...); err != nil {
+	err := launch.Await(ctx, limit, 10*time.Millisecond, try, processes(nodes)...)
+	if errors.Is(err, launch.ErrEnded) {
+		return cmp.Or(Check(nodes...), err)
+	}
+	return err
+}
+
+// Ready returns an error unless all nodes, which run cairn-node, are ready.
+func Ready(ctx context.Context, nodes []*Node) error {
+	for _, n := range nodes {
+		if err := launch.Ready(ctx, "tcp", n.Client, false); err != nil {
 			return err
 		}
-		if ended := Sleep(ctx, 10*time.Millisecond); ended != nil {
-			return fmt.Errorf("not ready after %s: %w", limit, errors.Join(ended, err))
-		}
 	}
+	return nil
 }
 
 // CPUTime returns the CPU time that a process has used so far. Only Linux tells.

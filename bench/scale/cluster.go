@@ -43,10 +43,8 @@ func (c *cluster) start(ctx context.Context) error {
 		}
 	}
 	return measure.Await(ctx, readyLimit, c.nodes, func(ctx context.Context) error {
-		for _, n := range c.nodes {
-			if _, err := request(ctx, n, "GET", "/readyz", nil, 200); err != nil {
-				return err
-			}
+		if err := measure.Ready(ctx, c.nodes); err != nil {
+			return err
 		}
 		var status struct{ Leader string }
 		if err := getJSON(ctx, c.nodes[0], "/v1/cluster", &status); err != nil {

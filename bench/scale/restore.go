@@ -199,25 +199,18 @@ func measureRestore(ctx context.Context, s *restoreSettings, c *cluster, store *
 
 // startJoining starts those of some nodes that don't run, and waits until all are ready. The first one has the data.
 func startJoining(ctx context.Context, s *restoreSettings, c *cluster, nodes []*measure.Node) error {
-	for i, n := range nodes {
+	for _, n := range nodes {
 		if n.PID() != 0 {
 			continue
 		}
-		arguments := []string{"-id", n.Name, "-data", n.Dir, "-http", n.Client, "-raft", n.Peer, "-gossip", n.Gossip, "-drain", "0"}
-		if i > 0 {
-			arguments = append(arguments, "-join", nodes[0].Gossip)
-		}
-		if err := n.Start(c.binary, arguments...); err != nil {
+		if err := n.Start(c.binary, n.Joining(0, nodes[0])...); err != nil {
 			return err
 		}
 	}
 	return measure.Await(ctx, s.limit, nodes, func(ctx context.Context) error {
-		err := measure.Sleep(ctx, buildPoll)
-		for _, n := range nodes {
-			if err == nil {
-				_, err = request(ctx, n, "GET", "/readyz", nil, 200)
-			}
+		if err := measure.Sleep(ctx, buildPoll); err != nil {
+			return err
 		}
-		return err
+		return measure.Ready(ctx, nodes)
 	})
 }

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cairn/internal/launch"
 )
 
 // disk is a file system in namespaces of its own, so that nothing of it is left behind. It
@@ -15,7 +17,7 @@ import (
 type disk struct {
 	t      *testing.T
 	dir    string
-	holder *exec.Cmd
+	holder *launch.Process
 }
 
 // newSmallDisk mounts a disk in memory of a bounded size.
@@ -37,26 +39,21 @@ func newDisk(t *testing.T, mount string, needs ...string) *disk {
 		}
 	}
 	d := &disk{t: t, dir: t.TempDir()}
-	d.holder = exec.Command("unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-ec", "{ mount -t tmpfs tmpfs ${IMAGE%/*}\n"+mount+"\n} >&2\necho mounted; exec sleep 600")
-	d.holder.Env = append(os.Environ(), "DIR="+d.dir, "IMAGE="+filepath.Join(t.TempDir(), "image"))
-	d.holder.SysProcAttr = dieWithParent()
+	cmd := exec.Command("unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-ec", "{ mount -t tmpfs tmpfs ${IMAGE%/*}\n"+mount+"\n} >&2\necho mounted; exec sleep 600")
+	cmd.Env = append(os.Environ(), "DIR="+d.dir, "IMAGE="+filepath.Join(t.TempDir(), "image"))
 	var trouble bytes.Buffer
-	d.holder.Stderr = &trouble
-	out, err := d.holder.StdoutPipe()
+	cmd.Stderr = &trouble
+	out, err := cmd.StdoutPipe()
 	if err == nil {
-		err = d.holder.Start()
+		d.holder, err = launch.Start(cmd)
 	}
 	if err != nil {
 		t.Skipf("SKIPPED: no namespaces: %v", err)
 	}
-	t.Cleanup(func() {
-		_ = d.holder.Process.Kill()
-		_ = d.holder.Wait()
-	})
+	t.Cleanup(func() { launch.Stop(os.Kill, hang, d.holder) })
 	said := make([]byte, 7)
 	if n, err := out.Read(said); err != nil || !bytes.Equal(said[:n], []byte("mounted")) {
-		_ = d.holder.Process.Kill()
-		_ = d.holder.Wait()
+		launch.Stop(os.Kill, hang, d.holder)
 		t.Skipf("SKIPPED: can't mount a disk here: %q, %v, %s", said[:n], err, &trouble)
 	}
 	return d
@@ -64,7 +61,7 @@ func newDisk(t *testing.T, mount string, needs ...string) *disk {
 
 // enter is the command that runs another one where the disk is mounted.
 func (d *disk) enter() []string {
-	return []string{"nsenter", "-m", "-t", fmt.Sprint(d.holder.Process.Pid)}
+	return []string{"nsenter", "-m", "-t", fmt.Sprint(d.holder.PID())}
 }
 
 func (d *disk) run(line ...string) {

@@ -226,7 +226,7 @@ func (p *page) run(t *testing.T, c *group) {
 	cmd := exec.CommandContext(t.Context(), "bash", "-c", typing+script)
 	cmd.Dir = dir
 	cmd.Env = append(plainEnvironment(), "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"), "HOME="+dir, "XDG_CONFIG_HOME="+dir,
-		"CAIRN_HTTP="+usual, "PORTS="+strings.Join(between, " "), fmt.Sprint("FIRST=", first.pid))
+		"CAIRN_HTTP="+usual, "PORTS="+strings.Join(between, " "), fmt.Sprint("FIRST=", first.pid()))
 	if p.name != "security.md" { // its nodes are its own
 		cmd.Env = append(cmd.Env, "CAIRN_NODE="+first.http+","+c.nodes[1].http+","+c.nodes[2].http)
 	}

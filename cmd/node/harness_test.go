@@ -7,9 +7,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"cairn/internal/built"
 	"cairn/internal/eventually"
 	"cairn/internal/freeport"
+	"cairn/internal/launch"
 )
 
 // nodeBinary is the cairn-node that the process tests start.
@@ -50,16 +52,17 @@ var small = []string{"-segment-size", "16KiB", "-savepoint-bytes", "64KiB", "-sn
 
 // group is some nodes on free ports of loopback, each a real process.
 type group struct {
-	t     *testing.T
-	nodes []*process
-	flags []string
+	t      *testing.T
+	nodes  []*process
+	expect int
+	flags  []string
 }
 
 // newCluster makes n nodes with empty data that expect each other, and starts
 // none. They are killed when the test ends.
 func newCluster(t *testing.T, n int, flags ...string) *group {
 	t.Helper()
-	c := &group{t: t, flags: append([]string{"-expect", fmt.Sprint(n)}, flags...)}
+	c := &group{t: t, expect: n, flags: flags}
 	for range n {
 		c.add()
 	}
@@ -75,6 +78,7 @@ func (c *group) add() *process {
 		t: c.t, name: fmt.Sprintf("node-%d", n), cluster: c, dir: filepath.Join(c.t.TempDir(), "data"),
 		http: freeport.Loopback(c.t), raft: freeport.Loopback(c.t), gossip: freeport.Loopback(c.t),
 	}
+	p.last.Store(new(nodeRun))
 	c.nodes = append(c.nodes, p)
 	c.t.Cleanup(p.cleanup)
 	return p
@@ -105,83 +109,51 @@ type process struct {
 	http, raft, gossip string
 	wrap               []string // command that runs cairn-node, such as nsenter
 
-	mu     sync.Mutex // guards all below
-	pid    int        // 0 = not running
-	exited chan struct{}
-	code   int          // exit code of the last run; -1 = by a signal
-	output *lockedBytes // of the last run
+	last atomic.Pointer[nodeRun]
+}
+
+// nodeRun is one start of a node. Before the first one it has no process and no output.
+type nodeRun struct {
+	*launch.Process
+	output lockedBytes
 }
 
 // start runs the node with its own flags and more.
 func (p *process) start(more ...string) {
 	p.t.Helper()
-	var others []string
+	var join []string
 	for _, o := range p.cluster.nodes {
-		if o != p {
-			others = append(others, o.gossip)
-		}
+		join = append(join, o.gossip)
 	}
-	args := append([]string{"-data", p.dir, "-http", p.http, "-raft", p.raft, "-gossip", p.gossip}, p.cluster.flags...)
+	n := launch.Node{Data: p.dir, HTTP: p.http, Raft: p.raft, Gossip: p.gossip}
 	if _, err := os.Stat(filepath.Join(p.dir, "node.json")); err != nil { // else it knows its name
-		args = append(args, "-id", p.name)
+		n.ID = p.name
 	}
-	if len(others) > 0 {
-		args = append(args, "-join", strings.Join(others, ","))
-	}
-	p.exec(append(args, more...)...)
+	p.exec(slices.Concat(n.Args(p.cluster.expect, join), p.cluster.flags, more)...)
 }
 
 // exec runs cairn-node with exactly these arguments.
 func (p *process) exec(args ...string) {
 	p.t.Helper()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.pid != 0 {
+	if p.running() {
 		p.t.Fatalf("%s runs already", p.name)
 	}
-	line := append(append([]string{}, p.wrap...), nodeBinary)
-	cmd := exec.Command(line[0], append(line[1:], args...)...)
-	out := &lockedBytes{}
-	cmd.Stdout, cmd.Stderr = out, out
-	cmd.Env = plainEnvironment()
-	cmd.SysProcAttr = dieWithParent()
-	started, exited := make(chan error), make(chan struct{})
-	// A process that is to die with its parent dies with the *thread* that
-	// started it, so that thread is kept until the process has ended.
-	go func() {
-		runtime.LockOSThread()
-		defer runtime.UnlockOSThread()
-		err := cmd.Start()
-		started <- err
-		if err != nil {
-			return
-		}
-		_ = cmd.Wait()
-		p.mu.Lock()
-		p.pid, p.code = 0, cmd.ProcessState.ExitCode()
-		p.mu.Unlock()
-		close(exited)
-	}()
-	if err := <-started; err != nil {
+	line := slices.Concat(p.wrap, []string{nodeBinary}, args)
+	cmd, r := exec.Command(line[0], line[1:]...), new(nodeRun)
+	cmd.Stdout, cmd.Stderr, cmd.Env = &r.output, &r.output, plainEnvironment()
+	var err error
+	if r.Process, err = launch.Start(cmd); err != nil {
 		p.t.Fatalf("start %s: %v", p.name, err)
 	}
-	p.pid, p.exited, p.output = cmd.Process.Pid, exited, out
+	p.last.Store(r)
 }
 
 // signal sends a signal to the process, if it runs.
-func (p *process) signal(s syscall.Signal) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.pid != 0 {
-		_ = syscall.Kill(p.pid, s)
-	}
-}
+func (p *process) signal(s syscall.Signal) { p.last.Load().Signal(s) }
 
-func (p *process) running() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.pid != 0
-}
+func (p *process) running() bool { return p.last.Load().Running() }
+
+func (p *process) pid() int { return p.last.Load().PID() }
 
 // kill is SIGKILL; it returns when the process is gone.
 func (p *process) kill() {
@@ -199,54 +171,31 @@ func (p *process) stop() {
 	}
 }
 
-// waitExit waits for the end of the process and returns its exit code.
+// waitExit waits for the end of the process and returns its exit code; -1 = by a signal.
 func (p *process) waitExit() int {
 	p.t.Helper()
-	p.mu.Lock()
-	exited := p.exited
-	p.mu.Unlock()
+	r := p.last.Load()
 	select {
-	case <-exited:
+	case <-r.Ended():
 	case <-time.After(hang):
 		p.t.Fatalf("%s has not ended within %s:\n%s", p.name, hang, tail(p.out()))
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.code
+	return r.Wait().ExitCode()
 }
 
 // out is what the last run printed.
-func (p *process) out() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.output == nil {
-		return ""
-	}
-	return p.output.String()
-}
+func (p *process) out() string { return p.last.Load().output.String() }
 
 // waitReady waits for a green /readyz.
 func (p *process) waitReady() {
 	p.t.Helper()
-	last := ""
-	eventually.TrueOr(p.t, func() bool {
-		if !p.running() {
-			p.t.Fatalf("%s has ended instead of becoming ready:\n%s", p.name, tail(p.out()))
-		}
-		a, err := p.get("/readyz")
-		last = fmt.Sprintf("%d %s %v", a.status, a.body, err)
-		return err == nil && a.status == 200
-	}, func() string { return fmt.Sprintf("%s is not ready: %s\n%s", p.name, last, tail(p.out())) })
+	if err := p.last.Load().AwaitReady(p.t.Context(), eventually.Limit, p.http); err != nil {
+		p.t.Fatalf("%s: %v\n%s", p.name, err, tail(p.out()))
+	}
 }
 
 func (p *process) cleanup() {
-	p.signal(syscall.SIGKILL)
-	p.mu.Lock()
-	exited := p.exited
-	p.mu.Unlock()
-	if exited != nil {
-		<-exited
-	}
+	launch.Stop(os.Kill, hang, p.last.Load().Process)
 	if p.t.Failed() {
 		p.t.Logf("the end of the log of %s:\n%s", p.name, tail(p.out()))
 	}
@@ -272,17 +221,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// plainEnvironment is the environment without anything that sets up a node. But nodes end at once:
-// no load balancer has to notice.
-func plainEnvironment() []string {
-	env := []string{"CAIRN_DRAIN=0"}
-	for _, v := range os.Environ() {
-		if !strings.HasPrefix(v, "CAIRN_") {
-			env = append(env, v)
-		}
-	}
-	return env
-}
+// plainEnvironment is the environment without anything that sets up a node.
+func plainEnvironment() []string { return launch.Environment() }
 
 // tail is the end of a log, for a failure message.
 func tail(log string) string {

@@ -15,7 +15,7 @@ func TestProcess_CoarseTimers(t *testing.T) {
 	c := newCluster(t, 1)
 	c.up()
 	p := c.nodes[0]
-	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", p.pid))
+	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", p.pid()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,8 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"cairn/internal/built"
+	"cairn/internal/launch"
 )
 
 // Start runs `cairn dev --single`, and returns the URL of its node, which is ready. The variables of
@@ -25,16 +27,17 @@ func Start(t *testing.T) string {
 	node := exec.Command(program, "dev", "--single")
 	node.Stderr = &messages
 	output, err := node.StdoutPipe()
-	if err == nil {
-		err = node.Start()
+	if err != nil {
+		t.Fatal(err)
 	}
+	p, err := launch.Start(node)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		_ = node.Process.Signal(os.Interrupt) // it may have ended
-		if err := node.Wait(); err != nil || t.Failed() {
-			t.Logf("the node ended with %v and wrote: %s", err, &messages)
+		launch.Stop(os.Interrupt, time.Minute, p)
+		if end := p.Wait(); !end.Success() || t.Failed() {
+			t.Logf("the node ended with %v and wrote: %s", end, &messages)
 		}
 	})
 	address, err := bufio.NewReader(output).ReadString('\n')

@@ -206,7 +206,7 @@ func kill(nodes []*Node) error {
 		select {
 		case <-p.ended:
 		case <-patience:
-			return fmt.Errorf("process %d is still there %v after it was killed: does its disk answer?", p.cmd.Process.Pid, killPatience)
+			return fmt.Errorf("process %d is still there %v after it was killed: does its disk answer?", p.run.PID(), killPatience)
 		}
 	}
 	return nil

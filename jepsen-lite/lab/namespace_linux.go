@@ -3,7 +3,6 @@ package lab
 import (
 	"errors"
 	"fmt"
-	"os/exec"
 	"runtime"
 
 	"golang.org/x/sys/unix"
@@ -69,14 +68,12 @@ func (n *namespace) close() error {
 	return errors.Join(unix.Close(n.control), unix.Close(n.ns))
 }
 
-// start starts a process in the namespace.
-func (n *namespace) start(cmd *exec.Cmd) error {
-	return onOwnThread(func() error {
-		if err := unix.Setns(n.ns, unix.CLONE_NEWNET); err != nil {
-			return fmt.Errorf("enter the network namespace: %w", err)
-		}
-		return cmd.Start()
-	})
+// enter moves the calling thread into the namespace.
+func (n *namespace) enter() error {
+	if err := unix.Setns(n.ns, unix.CLONE_NEWNET); err != nil {
+		return fmt.Errorf("enter the network namespace: %w", err)
+	}
+	return nil
 }
 
 // up activates a device, with additional flags.

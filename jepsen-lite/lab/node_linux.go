@@ -14,6 +14,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"cairn/internal/launch"
 )
 
 // Ports of each node.
@@ -109,7 +111,7 @@ func (n *Node) Start() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.process != nil && n.process.alive() {
-		return fmt.Errorf("node %d runs already, as process %d", n.number, n.process.cmd.Process.Pid)
+		return fmt.Errorf("node %d runs already, as process %d", n.number, n.process.run.PID())
 	}
 	if err := n.lab.starting(); err != nil {
 		return err
@@ -133,36 +135,24 @@ func (n *Node) startLocked() (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	args := []string{
-		"-id", c.ID, "-data", c.Data, "-expect", strconv.Itoa(c.Expect),
-		"-http", address(n.number, httpPort), "-raft", address(n.number, raftPort), "-gossip", address(n.number, gossipPort),
-		"-secret-file", n.lab.secretFile(),
-	}
-	if len(c.Join) > 0 {
-		args = append(args, "-join", strings.Join(c.Join, ","))
-	}
-	cmd := exec.Command(c.Binary, slices.Concat(args, n.guards(), c.Args)...)
+	at := launch.Node{ID: c.ID, Data: c.Data, HTTP: address(n.number, httpPort), Raft: address(n.number, raftPort), Gossip: n.Gossip()}
+	secret := []string{"-secret-file", n.lab.secretFile()}
+	cmd := exec.Command(c.Binary, slices.Concat(at.Args(c.Expect, c.Join), secret, n.guards(), c.Args)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = append(nodeEnv(), c.Env...)
 	note(log, "start %s", cmd)
-	if err := n.ns.start(cmd); err != nil {
+	run, err := launch.StartAfter(cmd, n.ns.enter)
+	if err != nil {
 		note(log, "%v", err)
 		return nil, errors.Join(err, log.Close())
 	}
-	n.lab.opts.Logger.Info("node started", "node", n.number, "id", c.ID, "pid", cmd.Process.Pid, "binary", c.Binary)
-	return &process{cmd: cmd, log: log, started: time.Now(), ended: make(chan struct{})}, nil
+	n.lab.opts.Logger.Info("node started", "node", n.number, "id", c.ID, "pid", run.PID(), "binary", c.Binary)
+	return &process{run: run, log: log, started: time.Now(), ended: make(chan struct{})}, nil
 }
 
-// nodeEnv returns the harness's environment without settings for nodes. They stop at once, because no
-// load balancer has to notice.
+// nodeEnv returns the environment of a node, which must not take itself for the harness.
 func nodeEnv() []string {
-	env := []string{"CAIRN_DRAIN=0"}
-	for _, v := range os.Environ() {
-		if !strings.HasPrefix(v, "CAIRN_") && !strings.HasPrefix(v, insideVariable+"=") {
-			env = append(env, v)
-		}
-	}
-	return env
+	return slices.DeleteFunc(launch.Environment(), func(v string) bool { return strings.HasPrefix(v, insideVariable+"=") })
 }
 
 // await waits for the end of a process and records it.
@@ -196,7 +186,7 @@ func (n *Node) current(ask bool) *process {
 func (n *Node) kill() *process {
 	p := n.current(true)
 	if p != nil {
-		p.signal(syscall.SIGKILL)
+		p.run.Signal(syscall.SIGKILL)
 	}
 	return p
 }
@@ -219,7 +209,7 @@ func (n *Node) stop(how syscall.Signal, timeout time.Duration) error {
 	n.mu.Lock()
 	p.stopped = true
 	n.mu.Unlock()
-	p.signal(how)
+	p.run.Signal(how)
 	n.Resume()
 	select {
 	case <-p.ended:
@@ -244,7 +234,7 @@ func (n *Node) Pause() error {
 		return nil
 	}
 	p.paused = true
-	p.signal(syscall.SIGSTOP)
+	p.run.Signal(syscall.SIGSTOP)
 	n.mu.Unlock()
 	if err := p.awaitStop(time.Second); err != nil {
 		return fmt.Errorf("pause node %d: %w", n.number, err)
@@ -257,7 +247,7 @@ func (n *Node) Resume() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if p := n.process; p != nil && p.paused {
-		p.signal(syscall.SIGCONT)
+		p.run.Signal(syscall.SIGCONT)
 		p.paused = false
 	}
 }
@@ -285,7 +275,7 @@ func (n *Node) Alive() bool { return n.current(false) != nil }
 // PID returns the number of the node's process, or 0.
 func (n *Node) PID() int {
 	if p := n.current(false); p != nil {
-		return p.cmd.Process.Pid
+		return p.run.PID()
 	}
 	return 0
 }

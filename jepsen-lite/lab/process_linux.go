@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"strings"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"cairn/internal/launch"
 )
 
 // Exit is the end of a process.
@@ -37,7 +38,7 @@ func (e Exit) String() string {
 
 // process is one start of a node.
 type process struct {
-	cmd     *exec.Cmd
+	run     *launch.Process
 	log     *os.File
 	started time.Time
 	asked   bool // Node.mu
@@ -57,15 +58,12 @@ func (p *process) alive() bool {
 	}
 }
 
-// signal sends a signal. If the process has ended, it does nothing.
-func (p *process) signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) }
-
 // awaitStop waits until a process has stopped after SIGSTOP.
 func (p *process) awaitStop(timeout time.Duration) error {
 	for deadline := time.Now().Add(timeout); ; time.Sleep(time.Millisecond) {
 		// With WSTOPPED alone, the end of the process is still reported to await.
 		var state unix.Siginfo
-		err := unix.Waitid(unix.P_PID, p.cmd.Process.Pid, &state, unix.WSTOPPED|unix.WNOHANG, nil)
+		err := unix.Waitid(unix.P_PID, p.run.PID(), &state, unix.WSTOPPED|unix.WNOHANG, nil)
 		switch {
 		case err == nil && state.Signo != 0:
 			return nil
@@ -79,16 +77,15 @@ func (p *process) awaitStop(timeout time.Duration) error {
 
 // wait waits for the process's end and closes its log.
 func (p *process) wait(node int) Exit {
-	// Other errors concern pipes, which this process does not have.
-	_ = p.cmd.Wait()
+	state := p.run.Wait()
 	exit := Exit{
 		Node:     node,
-		PID:      p.cmd.Process.Pid,
-		Code:     p.cmd.ProcessState.ExitCode(),
+		PID:      p.run.PID(),
+		Code:     state.ExitCode(),
 		Ran:      time.Since(p.started),
 		LastLine: lastLine(p.log),
 	}
-	if status, ok := p.cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+	if status, ok := state.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		exit.Signal = status.Signal()
 	}
 	note(p.log, "end: %v", exit)

@@ -21,6 +21,7 @@ import (
 	"cairn/event"
 	"cairn/internal/eventually"
 	"cairn/internal/freeport"
+	"cairn/internal/launch"
 	"cairn/offline/backup"
 )
 
@@ -28,12 +29,12 @@ import (
 type cluster struct {
 	*client.Client
 	t     *testing.T
-	nodes map[string]*exec.Cmd // by id
+	nodes map[string]*launch.Process // by id
 }
 
 func startCluster(t *testing.T, size int, place string) *cluster {
 	t.Helper()
-	c := &cluster{t: t, nodes: map[string]*exec.Cmd{}}
+	c := &cluster{t: t, nodes: map[string]*launch.Process{}}
 	var gossip, addresses []string
 	for range size {
 		gossip = append(gossip, freeport.Loopback(t))
@@ -42,13 +43,13 @@ func startCluster(t *testing.T, size int, place string) *cluster {
 		id, address := fmt.Sprintf("n%d", i+1), freeport.Loopback(t)
 		addresses = append(addresses, address)
 		output := new(bytes.Buffer)
-		node := exec.Command(program, "-id", id, "-data", filepath.Join(t.TempDir(), "data"), "-http", address, "-raft", freeport.Loopback(t),
-			"-gossip", gossip[i], "-expect", fmt.Sprint(size), "-join", strings.Join(gossip, ","), "-segment-size", "16KiB", "-archive", place)
-		node.Stdout, node.Stderr = output, output
-		must(t, node.Start())
+		at := launch.Node{ID: id, Data: filepath.Join(t.TempDir(), "data"), HTTP: address, Raft: freeport.Loopback(t), Gossip: gossip[i]}
+		cmd := exec.Command(program, append(at.Args(size, gossip), "-segment-size", "16KiB", "-archive", place)...)
+		cmd.Stdout, cmd.Stderr = output, output
+		node, err := launch.Start(cmd)
+		must(t, err)
 		t.Cleanup(func() {
-			_ = node.Process.Kill()
-			_ = node.Wait()
+			launch.Stop(os.Kill, time.Minute, node)
 			if t.Failed() {
 				t.Logf("%s wrote: %s", id, output)
 			}
@@ -105,7 +106,10 @@ func loseAll(t *testing.T, bucket string) (restored, due, last uint64) {
 		all = append(all, acknowledged{c.append(strings.Repeat("x", 200)), time.Now()})
 	}
 	for _, node := range c.nodes {
-		must(t, node.Process.Kill())
+		if !node.Running() {
+			t.Fatal("a node has ended by itself")
+		}
+		node.Signal(os.Kill)
 	}
 	end := time.Now()
 	files, dir, err := backup.Open(t.Context(), place)
@@ -160,9 +164,9 @@ func TestNodes_PausedUpload(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Fatal("nobody stores the event")
 	}
-	paused := c.nodes[keeper].Process
-	must(t, paused.Signal(syscall.SIGSTOP))
-	resume := sync.OnceFunc(func() { close(release); _ = paused.Signal(syscall.SIGCONT) })
+	paused := c.nodes[keeper]
+	paused.Signal(syscall.SIGSTOP)
+	resume := sync.OnceFunc(func() { close(release); paused.Signal(syscall.SIGCONT) })
 	defer resume()
 	erasure, err := c.Erase(t.Context(), client.ErasureRequest{Positions: []uint64{position}, Reason: "test"})
 	must(t, err)
