@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io/fs"
 	"log/slog"
@@ -41,7 +42,7 @@ func (w *whole) awaitState(dir string) (s *archive.State) {
 func restoreChecked(t *testing.T, from string, o backup.RestoreOptions) (data string, made *backup.Restored) {
 	t.Helper()
 	var err error
-	o.FS, o.Data, o.NodeID, o.Raft, o.Now = vfs.Default, filepath.Join(t.TempDir(), "data"), "r1", "127.0.0.1:7071", time.Now
+	o.FS, o.Data, o.NodeID, o.Raft, o.Now = vfs.Default, filepath.Join(t.TempDir(), "data"), cmp.Or(o.NodeID, "r1"), "127.0.0.1:7071", time.Now
 	if o.FromFS, o.From, err = backup.Open(t.Context(), from); err == nil {
 		made, err = backup.Restore(t.Context(), o)
 	}

@@ -39,8 +39,8 @@ import (
 // A fixture is the data folder of a node as a released version has left it, in
 // testdata/NAME.tar.gz, the events in it as they were read, in NAME.ndjson, the
 // rows of its projections, if it has any, in NAME.rows, and a backup of it, from
-// the third on, in NAME.backup. Fixtures are made once and never again: every later
-// version must open them.
+// the third on, in NAME.backup. From the 14th on NAME.archive is its archive, with a
+// state. Fixtures are made once and never again: every later version must open them.
 var newFixture = flag.String("new-fixture", "", "write a fixture of this name")
 
 // TestFixture_New makes a fixture with this version, when it is asked for. The
@@ -101,6 +101,28 @@ func TestFixture_New(t *testing.T) {
 	name := strings.TrimSuffix(archive, ".tar.gz")
 	if err := errors.Join(os.MkdirAll("testdata", 0o755), pack(dir, archive), pack(saved, name+".backup"), os.WriteFile(name+".ndjson", golden, 0o644),
 		os.WriteFile(name+".rows", readRows(t, n), 0o644), n.Stop()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestFixture_NewArchive starts the node of a new fixture, and keeps the archive that it makes.
+func TestFixture_NewArchive(t *testing.T) {
+	if *newFixture == "" {
+		t.Skip("no -new-fixture")
+	}
+	name := filepath.Join("testdata", *newFixture)
+	if _, err := os.Stat(name + ".archive"); err == nil {
+		t.Fatalf("%s.archive is there already; a fixture never changes", name)
+	}
+	data, dir := filepath.Join(t.TempDir(), "data"), t.TempDir()
+	if err := unpack(name+".tar.gz", data); err != nil {
+		t.Fatal(err)
+	}
+	w := newWhole(t, "n1", func(o *Options) { o.Dir, o.Stores = data, nil; archiving(dir)(o) })
+	w.awaitState(dir)
+	w.awaitArchive()
+	w.stop()
+	if err := pack(dir, name+".archive"); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -429,6 +451,31 @@ func TestFixture_Restores(t *testing.T) {
 		if err = errors.Join(err, log.Close()); err != nil || s.EventsBefore == 0 || s.Kept == 0 {
 			t.Errorf("%s: the next run: %+v, %v", saved, s, err)
 		}
+	}
+}
+
+// TestFixture_RestoresArchive makes a node of each archive. The restore begins with the state that is there, and adds the later events.
+func TestFixture_RestoresArchive(t *testing.T) {
+	t.Parallel()
+	archives, err := filepath.Glob("testdata/*.archive")
+	if err != nil || len(archives) == 0 {
+		t.Fatalf("no fixtures: %v", err)
+	}
+	for _, saved := range archives {
+		name, from := strings.TrimSuffix(saved, ".archive"), t.TempDir()
+		golden, err := os.ReadFile(name + ".ndjson")
+		rows, rerr := os.ReadFile(name + ".rows")
+		if err := errors.Join(err, rerr, unpack(saved, from)); err != nil {
+			t.Fatal(err)
+		}
+		dir, made := restoreChecked(t, from, backup.RestoreOptions{NodeID: "n1"})
+		if made.State == 0 || made.State >= made.Position || made.StateUnused != "" || len(made.Damaged) > 0 {
+			t.Errorf("%s: restored %+v, want a state and later events", saved, made)
+		}
+		if storedRows(t, dir, "sum") == 0 { // a computed state has only the rows of guards
+			t.Errorf("%s: the state lacks the rows of projection orders", saved)
+		}
+		openFixture(t, dir, golden, rows)
 	}
 }
 
