@@ -44,7 +44,8 @@ type Log interface {
 	Header(position uint64) ([]byte, error)
 }
 
-// Archiver stores a log. Its methods wait for each other.
+// Archiver stores a log. Its methods wait for each other, with one exception. StoreOld, StoreState, Erase, RemoveDeleted and EraseEarlier
+// move large files that can wait, and the other methods may run meanwhile. So new events don't wait for these files.
 type Archiver struct {
 	Log   Log
 	Store Store
@@ -52,25 +53,54 @@ type Archiver struct {
 	// which S3 accepts no signature any more.
 	Late time.Duration
 	// Sync returns nil when the log has all events that were acknowledged before the call.
-	Sync   func(context.Context) error
-	Logger *slog.Logger
+	Sync func(context.Context) error
+	// Inherited returns the last position before the log's restore or recovery; nil = the last one that it has in common with an ancestor.
+	// A recovery may keep later events, too, of which nobody knows whether they were committed.
+	Inherited func() (uint64, error)
+	Logger    *slog.Logger
 
 	// otherDir is the directory of this log if another cluster has taken over the one with its id; nil = that
 	// one. It is set under mu.
-	otherDir atomic.Pointer[string]
+	otherDir   atomic.Pointer[string]
+	unanswered atomic.Pointer[time.Time] // when an upload last got no answer, so that it may still arrive; nil = never
 
-	mu         sync.Mutex
-	log        string          // of which the files are known; "" = nothing is known yet
-	matched    string          // log that the store had when this process looked first; "" = it had another history
-	writer     string          // what BACKUP says while no other node has begun to store
-	stored     map[part]int64  // sizes of files in the store; 0 = it is damaged, not needed, or it may have arrived although Put returned an error
-	last       uint64          // last position in the store
-	head       []byte          // the signed tree head in the store; nil = this node has stored none
-	loan       *loan           // what the store says of old segments that it lacks; nil = this node has not looked
-	repaid     bool            // this node has deleted that note, because the store has all old segments
-	noDelete   bool            // the store allows no deletion
-	unanswered time.Time       // when an upload last got no answer, so that it may still arrive
-	sums       map[File]string // MD5 of the contents of files, while an erasure is under way
+	slow sync.Mutex      // held by the methods that move large files; it is locked before mu
+	sums map[File]string // MD5 of the contents of files, while an erasure is under way
+
+	mu       sync.Mutex
+	reads    int            // how often this process has begun to read what the store has
+	log      string         // of which the files are known; "" = nothing is known yet
+	matched  string         // log that the store had when this process looked first; "" = it had another history
+	writer   string         // what BACKUP says while no other node has begun to store
+	stored   map[part]int64 // sizes of files in the store; 0 = it is damaged, not needed, or it may have arrived although Put returned an error
+	last     uint64         // last position in the store
+	head     []byte         // the signed tree head in the store; nil = this node has stored none
+	loan     *loan          // what the store says of old segments that it lacks; nil = this node has not looked
+	repaid   bool           // this node has deleted that note, because the store has all old segments
+	noDelete bool           // the store allows no deletion
+}
+
+// lockSlow begins a method that moves large files.
+func (a *Archiver) lockSlow() (unlock func()) {
+	a.slow.Lock()
+	a.mu.Lock()
+	return func() {
+		a.mu.Unlock()
+		a.slow.Unlock()
+	}
+}
+
+// aside lets Upload run while move does, which must not use what mu guards. If Upload has read the store again meanwhile, the error
+// is ErrNotRead: files may be gone, or the log may have another directory.
+func (a *Archiver) aside(move func() error) error {
+	reads := a.reads
+	a.mu.Unlock()
+	err := move()
+	a.mu.Lock()
+	if a.reads != reads {
+		return ErrNotRead
+	}
+	return err
 }
 
 // Probe returns nil if Upload would succeed. It stores no events.
@@ -127,14 +157,17 @@ func (a *Archiver) Upload(ctx context.Context) (position uint64, err error) {
 	if n := len(segments); n > 0 {
 		sealed = segments[n-1].Last
 	}
-	old, segments := a.splitOld(segments)
+	old, segments, err := a.splitOld(segments)
+	if err != nil {
+		return 0, err
+	}
 	if a.last == 0 { // readers choose this log as soon as it has an event
 		if err := a.borrow(ctx, old); err != nil { // new events don't wait for it; StoreOld tries again, and reports the error
 			a.Logger.Debug("old segments are not borrowed yet", "error", err)
 		}
 	}
 	for _, s := range segments {
-		if err := a.put(ctx, finishedPart(s)); err != nil {
+		if err := a.put(ctx, finishedPart(s), a.send); err != nil {
 			return 0, err
 		}
 	}
@@ -162,7 +195,7 @@ func (a *Archiver) putRecent(ctx context.Context, recent []part, next part) ([]p
 			needed, next.first = from, recent[from].first
 		}
 	}
-	return append(recent[:needed], next), a.put(ctx, next)
+	return append(recent[:needed], next), a.put(ctx, next, a.send)
 }
 
 // StoreHead stores the signed tree head of events that Upload has stored.
@@ -190,7 +223,7 @@ func (a *Archiver) storedAfter(position uint64) []part {
 
 // put stores a file that the store lacks. Nodes pack segments some time after they are finished, and remove deleted data from
 // them. If that has made the node's file much smaller, it replaces the one in the store.
-func (a *Archiver) put(ctx context.Context, p part) error {
+func (a *Archiver) put(ctx context.Context, p part, send sender) error {
 	has := a.stored[p]
 	if has > 0 && !p.finished {
 		return nil
@@ -200,9 +233,9 @@ func (a *Archiver) put(ctx context.Context, p part) error {
 		return err
 	}
 	a.stored[p] = has
-	size, err := e.Size(), a.send(ctx, p.name(), e, has == 0)
+	size, err := e.Size(), send(ctx, p.name(), e, has == 0)
 	if errors.Is(err, fs.ErrExist) { // it was stored, and the answer was lost; or it is damaged; or another cluster has the same log
-		size, err = a.replaceDamaged(ctx, p, e)
+		size, err = a.replaceDamaged(ctx, p, e, send)
 	}
 	if err == nil {
 		a.stored[p] = size
@@ -211,7 +244,7 @@ func (a *Archiver) put(ctx context.Context, p part) error {
 }
 
 // replaceDamaged stores a file again if the one in the store is damaged. It returns the size of the one that is there then.
-func (a *Archiver) replaceDamaged(ctx context.Context, p part, e *eventlog.Excerpt) (size int64, err error) {
+func (a *Archiver) replaceDamaged(ctx context.Context, p part, e *eventlog.Excerpt, send sender) (size int64, err error) {
 	has, err := list(ctx, a.Store, a.dir())
 	if err != nil {
 		return 0, err
@@ -221,15 +254,28 @@ func (a *Archiver) replaceDamaged(ctx context.Context, p part, e *eventlog.Excer
 	if same || err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return f.Size, err
 	}
-	return e.Size(), a.send(ctx, p.name(), e, false)
+	return e.Size(), send(ctx, p.name(), e, false)
 }
+
+// sender is send or sendAside.
+type sender func(ctx context.Context, name string, data Contents, fresh bool) error
 
 // send stores a file in the directory of this log.
 func (a *Archiver) send(ctx context.Context, name string, data Contents, fresh bool) error {
+	return a.sendTo(ctx, a.dir()+"/"+name, data, fresh)
+}
+
+// sendAside is send for a file that new events must not wait for.
+func (a *Archiver) sendAside(ctx context.Context, name string, data Contents, fresh bool) error {
 	name = a.dir() + "/" + name
+	return a.aside(func() error { return a.sendTo(ctx, name, data, fresh) })
+}
+
+// sendTo stores a file under its whole name. It needs no lock.
+func (a *Archiver) sendTo(ctx context.Context, name string, data Contents, fresh bool) error {
 	err := a.Store.Put(ctx, name, data, fresh)
 	if errors.Is(err, ErrUnknown) {
-		a.unanswered = time.Now()
+		a.unanswered.Store(new(time.Now()))
 	}
 	if err != nil {
 		return fmt.Errorf("store %s: %w", a.Store.String(name), err)
@@ -261,6 +307,7 @@ func (a *Archiver) discard(ctx context.Context, name string) {
 
 // read reads what the store has of the log, perhaps from another node.
 func (a *Archiver) read(ctx context.Context) error {
+	a.reads++
 	log := a.Log.LogID()
 	m, err := readMark(ctx, a.Store, a.dir())
 	if err == nil && m.Format != Format {

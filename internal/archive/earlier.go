@@ -33,8 +33,11 @@ var ErrInUse = errors.New("another cluster goes on with that log: erase there, t
 // noted there. restoredAt is when this log began to continue another one. A log with later events has a cluster of
 // its own.
 func (a *Archiver) EraseEarlier(ctx context.Context, positions []uint64, through uint64, restoredAt time.Time) ([]Earlier, error) {
+	a.slow.Lock()
+	defer a.slow.Unlock()
 	a.mu.Lock()
-	defer a.mu.Unlock()
+	dir := a.dir()
+	a.mu.Unlock() // Upload changes nothing in the other directories
 	all, err := archives(ctx, a.Store)
 	if err != nil {
 		return nil, err
@@ -45,7 +48,7 @@ func (a *Archiver) EraseEarlier(ctx context.Context, positions []uint64, through
 	var found []Earlier
 	for _, other := range all {
 		i := slices.IndexFunc(ancestors, func(a event.Ancestor) bool { return a.Log == other.Log })
-		if i < 0 || other.dir == a.dir() {
+		if i < 0 || other.dir == dir {
 			continue
 		}
 		e := Earlier{Place: a.Store.String(other.dir), Log: other.Log, Common: ancestors[i].Position}

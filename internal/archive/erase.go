@@ -23,8 +23,7 @@ const late = 15 * time.Minute
 // Every node with an archive must call it. A node that was paused in the middle of an upload stores
 // the payloads again, and then removes them itself, because its methods wait for each other.
 func (a *Archiver) Erase(ctx context.Context, positions []uint64, through uint64) error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	defer a.lockSlow()()
 	if len(positions) == 0 {
 		return nil
 	}
@@ -36,7 +35,7 @@ func (a *Archiver) Erase(ctx context.Context, positions []uint64, through uint64
 	}
 	e, err := a.newErasure(setOf(positions), through)
 	if err == nil {
-		err = e.replace(ctx, func(f File, p part) error { return a.replaceErased(ctx, f, p) })
+		err = a.aside(func() error { return e.replace(ctx, func(f File, p part) error { return a.replaceErased(ctx, f, p) }) })
 	}
 	if err == nil {
 		err = e.purge(ctx)
@@ -44,8 +43,10 @@ func (a *Archiver) Erase(ctx context.Context, positions []uint64, through uint64
 	if err != nil {
 		return err
 	}
-	if wait := cmp.Or(a.Late, late) - time.Since(a.unanswered); wait > 0 && !a.unanswered.IsZero() {
-		return fmt.Errorf("an upload that was cut off may still arrive within %s", wait.Round(time.Second))
+	if at := a.unanswered.Load(); at != nil {
+		if wait := cmp.Or(a.Late, late) - time.Since(*at); wait > 0 {
+			return fmt.Errorf("an upload that was cut off may still arrive within %s", wait.Round(time.Second))
+		}
 	}
 	a.sums = nil
 	return nil
@@ -79,8 +80,7 @@ var ErrNotRead = errors.New("the archive was not read yet")
 // through. The log must not have these payloads any more.
 // Older versions of the files stay until the store removes them.
 func (a *Archiver) RemoveDeleted(ctx context.Context, deleted *positions.Set, through uint64) error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	defer a.lockSlow()()
 	if a.log == "" || a.log != a.Log.LogID() {
 		return ErrNotRead
 	}
@@ -88,7 +88,7 @@ func (a *Archiver) RemoveDeleted(ctx context.Context, deleted *positions.Set, th
 	if err != nil {
 		return err
 	}
-	return e.replace(ctx, func(f File, p part) error {
+	replace := func(f File, p part) error {
 		if p.finished {
 			// A payload begins with random bytes, so each one that is gone makes a packed file smaller.
 			now, err := a.Log.Excerpt(p.first, p.last, true)
@@ -97,7 +97,8 @@ func (a *Archiver) RemoveDeleted(ctx context.Context, deleted *positions.Set, th
 			}
 		}
 		return a.replaceErased(ctx, f, p)
-	})
+	}
+	return a.aside(func() error { return e.replace(ctx, replace) })
 }
 
 // affected returns the events of a file, and whether one of them is erased. The file may be deleted, and have
@@ -147,7 +148,7 @@ func (e *erasure) purge(ctx context.Context) error {
 	return kept
 }
 
-// replaceErased stores a file again as it is now, unless the store has it like that.
+// replaceErased stores a file again as it is now, unless the store has it like that. The caller does not hold mu.
 func (a *Archiver) replaceErased(ctx context.Context, f File, p part) error {
 	now, err := a.Log.Excerpt(p.first, p.last, p.finished)
 	if err != nil {
@@ -160,7 +161,9 @@ func (a *Archiver) replaceErased(ctx context.Context, f File, p part) error {
 	if want := hex.EncodeToString(sum.Sum(nil)); f.MD5 == want || a.contents(ctx, f) == want {
 		return nil
 	}
-	err = a.send(ctx, p.name(), now, false)
+	err = a.sendTo(ctx, f.Name, now, false)
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	if err == nil && a.stored[p] > 0 {
 		a.stored[p] = now.Size()
 	}

@@ -19,7 +19,7 @@ import (
 
 // After a restore or a recovery the log has a new directory, and storing all of it again may take hours. New events must not
 // wait for that. So Upload leaves out the old segments, which have only events of an earlier log, and StoreOld stores them
-// between two uploads. Until then readers take them from the directory of the earlier log, if the store has one.
+// while uploads go on. Until then readers take them from the directory of the earlier log, if the store has one.
 
 // loanFile says which old segments are in another directory. It is deleted when they are in the log's own.
 const loanFile = "borrowed"
@@ -39,47 +39,72 @@ type Backlog struct {
 }
 
 // splitOld separates the old segments from the others.
-func (a *Archiver) splitOld(segments []snapshot.Segment) (old, own []snapshot.Segment) {
+func (a *Archiver) splitOld(segments []snapshot.Segment) (old, own []snapshot.Segment, err error) {
 	inherited := uint64(0)
 	for _, ancestor := range a.Log.Ancestors() {
 		inherited = max(inherited, ancestor.Position)
+	}
+	if inherited > 0 && a.Inherited != nil {
+		inherited, err = a.Inherited()
 	}
 	n := slices.IndexFunc(segments, func(s snapshot.Segment) bool { return s.Last > inherited })
 	if n < 0 {
 		n = len(segments)
 	}
-	return segments[:n], segments[n:]
+	return segments[:n], segments[n:], err
+}
+
+// oldSegments returns the old segments. The error is ErrNotRead if it is not known what the store has.
+func (a *Archiver) oldSegments() (old []snapshot.Segment, err error) {
+	if a.log == "" || a.log != a.Log.LogID() {
+		return nil, ErrNotRead
+	}
+	segments, _, err := a.Log.Sealed()
+	if err == nil {
+		old, _, err = a.splitOld(segments)
+	}
+	return old, err
+}
+
+// lent returns how many of the old segments are in the directory of an earlier log.
+func (a *Archiver) lent(old []snapshot.Segment) (n int) {
+	for a.loan != nil && n < len(old) && old[n].Last <= a.loan.Through {
+		n++
+	}
+	return n
+}
+
+// Restorable is Backlog.Restorable, as far as that is known. It asks the store nothing, and does not wait for StoreOld.
+func (a *Archiver) Restorable() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	old, err := a.oldSegments()
+	return err == nil && a.restorable(old)
+}
+
+func (a *Archiver) restorable(old []snapshot.Segment) bool {
+	return !slices.ContainsFunc(old[a.lent(old):], a.lacks)
 }
 
 // StoreOld stores old segments that the store lacks, first those that no other directory has. It stores at least one, and begins
 // no other after a deadline. Upload must have succeeded before: otherwise the error is ErrNotRead. The Backlog is valid after an error, too.
 func (a *Archiver) StoreOld(ctx context.Context, deadline time.Time) (Backlog, error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.log == "" || a.log != a.Log.LogID() {
-		return Backlog{}, ErrNotRead
-	}
-	segments, _, err := a.Log.Sealed()
-	old, _ := a.splitOld(segments)
+	defer a.lockSlow()()
+	old, err := a.oldSegments()
 	if err != nil || len(old) == 0 {
 		return Backlog{err == nil, err == nil}, err
 	}
 	if err := a.borrow(ctx, old); err != nil {
 		return Backlog{}, err
 	}
-	lent := 0
-	for a.loan != nil && lent < len(old) && old[lent].Last <= a.loan.Through {
-		lent++
-	}
-	unfinished := func() Backlog { return Backlog{Restorable: !slices.ContainsFunc(old[lent:], a.lacks)} }
-	sent := false
+	lent, sent := a.lent(old), false
 	for _, s := range slices.Concat(old[lent:], old[:lent]) {
 		if sent && time.Now().After(deadline) {
-			return unfinished(), nil
+			return Backlog{Restorable: a.restorable(old)}, nil
 		}
 		before := a.stored[finishedPart(s)]
-		if err := a.put(ctx, finishedPart(s)); err != nil {
-			return unfinished(), err
+		if err := a.put(ctx, finishedPart(s), a.sendAside); err != nil {
+			return Backlog{Restorable: a.restorable(old)}, err
 		}
 		sent = sent || a.stored[finishedPart(s)] != before
 	}

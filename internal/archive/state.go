@@ -160,8 +160,7 @@ func (a *Archiver) StoredState(ctx context.Context) (*State, error) {
 // again until it is done. That needs an Upload of the event at s.Reach. Then the state has replaced the one before. StoreState sets
 // Format and Time. The caller must not go on with a state after an Erase of what it may have.
 func (a *Archiver) StoreState(ctx context.Context, s *State, open func(name string) (vfs.File, error), deadline time.Time) (done bool, err error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	defer a.lockSlow()()
 	if a.log != s.Log {
 		return false, ErrNotRead
 	}
@@ -182,7 +181,7 @@ func (a *Archiver) StoreState(ctx context.Context, s *State, open func(name stri
 		if err != nil {
 			return false, err
 		}
-		err = a.send(ctx, name, hashedFile{io.NewSectionReader(file, 0, f.Size), f.File}, false)
+		err = a.sendAside(ctx, name, hashedFile{io.NewSectionReader(file, 0, f.Size), f.File}, false)
 		if err = errors.Join(err, file.Close()); err != nil {
 			return false, err
 		}

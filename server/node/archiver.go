@@ -103,8 +103,12 @@ func newArchiver(n *Node, place string) (*archiver, error) {
 	a := &archiver{machine: n.machine, snapshots: n.store, cluster: n.started.Load, id: n.dir.Server(), head: n.heads.Head, logger: n.options.Logger, every: cmp.Or(n.options.ArchiveEvery, archiveEvery)}
 	a.archive = &archive.Archiver{
 		Log: n.machine, Logger: a.logger,
-		Store: archive.Watch(store, func() { a.begun.Store(time.Now().UnixNano()) }),
+		Store: archive.Watch(cmp.Or(n.options.archiveStore, store), func() { a.begun.Store(time.Now().UnixNano()) }),
 		Sync:  func(ctx context.Context) error { return a.cluster().ReadIndex(ctx) },
+		Inherited: func() (uint64, error) {
+			position, _, err := a.restored()
+			return max(position, 1) - 1, err
+		},
 	}
 	a.note = func(at time.Time) {
 		if s := n.answers.Load(); s != nil {
@@ -184,8 +188,7 @@ func (a *archiver) failing() float64 {
 
 // step does what is due.
 func (a *archiver) step(ctx context.Context) {
-	members := a.cluster()
-	if !a.ready && (members.Ready() != nil || a.machine.LogID() == "") {
+	if !a.ready && (a.cluster().Ready() != nil || a.machine.LogID() == "") {
 		return
 	}
 	a.ready = true
@@ -196,9 +199,9 @@ func (a *archiver) step(ctx context.Context) {
 	if a.own.Reached { // it is known which directory has this log
 		a.eraseEarlier(ctx)
 	}
-	if archivist(members.Status(ctx).Members) == a.id {
-		a.own.Active = true
-		if err := a.update(ctx, members); err != nil {
+	if a.takeTurn(ctx) {
+		if err := a.update(ctx); err != nil {
+			a.dropState()
 			a.failed(ctx, err)
 		}
 		return
@@ -223,10 +226,16 @@ func (a *archiver) step(ctx context.Context) {
 	}
 }
 
+// takeTurn reports whether it is this node's turn.
+func (a *archiver) takeTurn(ctx context.Context) bool {
+	turn := archivist(a.cluster().Status(ctx).Members) == a.id
+	a.own.Active = a.own.Active || turn // step ends it
+	return turn
+}
+
 // update brings the archive up to date.
-func (a *archiver) update(ctx context.Context, members *cluster.Node) error {
-	at, moment := time.Now(), members.Clock() // what others read is in the cluster's time
-	if a.through > 0 && at.After(a.nextCheck) && a.storing.due() {
+func (a *archiver) update(ctx context.Context) error {
+	if at := time.Now(); a.through > 0 && at.After(a.nextCheck) && a.storing.due() {
 		complete, err := a.archive.Complete(ctx)
 		if err != nil {
 			return err
@@ -239,41 +248,93 @@ func (a *archiver) update(ctx context.Context, members *cluster.Node) error {
 			a.publish()
 		}
 	}
-	synced, cancel := context.WithTimeout(ctx, archivePoll)
-	behind := members.ReadIndex(synced)
-	cancel()
-	saved, _ := a.machine.Packed() // packed segments replace those in the archive
-	if _, position := a.machine.Applied(); position > a.through || a.through == 0 || saved != a.saved {
-		if !a.storing.due() {
-			return nil
-		}
-		if at.Before(a.uploaded.Add(a.every)) {
-			a.storeOld(ctx)
-			a.storeState(ctx, behind == nil)
-			return nil
-		}
-		a.uploaded = at
-		through, err := a.archive.Upload(ctx)
-		if err != nil {
+	moment, upToDate := a.catchUp(ctx)
+	current, err := a.upload(ctx)
+	if err != nil {
+		return err
+	}
+	told := a.own.Moment
+	a.storeOld(ctx) // if it takes long, a later moment is announced meanwhile
+	if current {
+		if err := a.announce(ctx, moment, upToDate && a.backlog.Restorable && a.own.Moment == told); err != nil {
 			return err
 		}
-		a.through, a.saved, a.backlog.Done = through, saved, false
-		a.reached()
+		a.removeDeleted(ctx)
 	}
-	a.storeOld(ctx)
+	if a.storing.due() {
+		a.storeState(ctx, upToDate)
+	}
+	return nil
+}
+
+// catchUp returns the cluster's time, and whether the node has all events that were acknowledged before it.
+func (a *archiver) catchUp(ctx context.Context) (moment int64, upToDate bool) {
+	moment = a.cluster().Clock()
+	ctx, cancel := context.WithTimeout(ctx, archivePoll)
+	defer cancel()
+	return moment, a.cluster().ReadIndex(ctx) == nil
+}
+
+// upload stores the new events, if that is due. It reports whether the archive has all events that the node had at the call.
+func (a *archiver) upload(ctx context.Context) (current bool, err error) {
+	saved, _ := a.machine.Packed() // packed segments replace those in the archive
+	if _, position := a.machine.Applied(); position <= a.through && a.through > 0 && saved == a.saved {
+		return true, nil
+	}
+	if !a.storing.due() || time.Since(a.uploaded) < a.every {
+		return false, nil
+	}
+	a.uploaded = time.Now()
+	through, err := a.archive.Upload(ctx)
+	if err != nil {
+		return false, err
+	}
+	a.through, a.saved, a.backlog.Done = through, saved, false
+	a.reached()
+	return true, nil
+}
+
+// announce stores a signed tree head, if one is due. If all that was acknowledged before a moment can be restored, it tells the others.
+func (a *archiver) announce(ctx context.Context, moment int64, restorable bool) error {
 	if a.through > a.headed && time.Now().After(a.nextHead) {
 		if err := a.storeHead(ctx); err != nil {
 			return err
 		}
 	}
-	if behind == nil && moment > 0 && a.backlog.Restorable && a.through > 0 { // all that was acknowledged before is in the archive
+	if restorable && moment > 0 && a.through > 0 {
 		a.own.Moment, a.own.Position = moment, a.through
 		a.publish()
 		a.note(time.Unix(0, moment))
 	}
-	a.removeDeleted(ctx)
-	a.storeState(ctx, behind == nil)
 	return nil
+}
+
+// beside runs work that may take long on another goroutine, and goes on storing new events until it has ended. The work may use
+// only a.archive. Nothing else is begun meanwhile. So an erasure still comes after every upload that may have its payloads.
+func (a *archiver) beside(ctx context.Context, work func()) {
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		work()
+	}()
+	for {
+		select {
+		case <-ended:
+			return
+		case <-time.After(min(archivePoll, a.every)):
+		}
+		if ctx.Err() != nil || !a.takeTurn(ctx) {
+			continue
+		}
+		moment, upToDate := a.catchUp(ctx)
+		current, err := a.upload(ctx)
+		if current {
+			err = a.announce(ctx, moment, upToDate && a.archive.Restorable())
+		}
+		if err != nil {
+			a.failed(ctx, err)
+		}
+	}
 }
 
 // storeHead has the nodes sign what is in the archive, so that `cairn verify` can check it. If they can't,
@@ -309,7 +370,6 @@ func (a *archiver) failed(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
-	a.dropState()
 	a.storing.failed()
 	a.uploaded, a.nextCheck, a.headed = time.Time{}, time.Time{}, 0 // another disk may be there afterwards
 	if a.storing.failures >= archiveTries || errors.Is(err, archive.ErrHistory) {

@@ -13,7 +13,7 @@ import (
 	"cairn/snapshot"
 )
 
-// Between two uploads of new events the archiver stores what can wait: the old segments of a restored or recovered log, and the state.
+// Beside the uploads of new events the archiver stores what can wait: the old segments of a restored or recovered log, and the state.
 
 const (
 	// backlogShare is which part of the time between two uploads is spent on that before the node looks for other work.
@@ -23,14 +23,7 @@ const (
 )
 
 // deadline returns after when no other file of the backlog is begun.
-func (a *archiver) deadline() time.Time {
-	now := time.Now()
-	deadline := now.Add(a.every / backlogShare)
-	if next := a.uploaded.Add(a.every - archivePoll); next.Before(deadline) && now.Before(a.uploaded.Add(a.every)) {
-		return next
-	}
-	return deadline
-}
+func (a *archiver) deadline() time.Time { return time.Now().Add(a.every / backlogShare) }
 
 // storeOld stores some old segments. As soon as they can be restored from elsewhere, the state comes first.
 // Its failures are counted apart, because uploads of new events may succeed between them.
@@ -38,7 +31,10 @@ func (a *archiver) storeOld(ctx context.Context) {
 	if a.backlog.Done || a.backlog.Restorable && a.sending != nil || a.through == 0 || !a.storing.due() || !a.storingOld.due() {
 		return
 	}
-	backlog, err := a.archive.StoreOld(ctx, a.deadline())
+	var backlog archive.Backlog
+	var err error
+	uploaded := a.uploaded
+	a.beside(ctx, func() { backlog, err = a.archive.StoreOld(ctx, a.deadline()) })
 	if errors.Is(err, archive.ErrNotRead) {
 		a.through = 0 // the next upload reads it
 		return
@@ -56,6 +52,7 @@ func (a *archiver) storeOld(ctx context.Context) {
 		a.own.Moment, a.own.Position = 0, 0
 	}
 	a.backlog, a.unfinished = backlog, !backlog.Done
+	a.backlog.Done = backlog.Done && a.uploaded.Equal(uploaded) // otherwise segments may have been packed meanwhile
 	if err != nil {
 		if a.storingOld.failed(); a.storingOld.failures >= archiveTries {
 			a.report(err)
@@ -97,7 +94,7 @@ func (a *archiver) storeState(ctx context.Context, upToDate bool) {
 	a.storingState.failed()
 }
 
-func (a *archiver) sendState(ctx context.Context) error {
+func (a *archiver) sendState(ctx context.Context) (err error) {
 	if a.stateOutdated() {
 		a.dropState()
 	}
@@ -109,8 +106,8 @@ func (a *archiver) sendState(ctx context.Context) error {
 			return err
 		}
 	}
-	s := a.sending
-	done, err := a.archive.StoreState(ctx, &s.State, s.snapshot.OpenState, a.deadline())
+	s, done := a.sending, false
+	a.beside(ctx, func() { done, err = a.archive.StoreState(ctx, &s.State, s.snapshot.OpenState, a.deadline()) })
 	if done {
 		a.dropState()
 		a.stored, a.storedKnown, a.storingState = &s.State, true, retries{}

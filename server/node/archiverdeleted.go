@@ -26,7 +26,7 @@ func (a *archiver) removeDeleted(ctx context.Context) {
 	deleted, err := a.machine.Removals(ctx, event.StreamDeletions, a.removed, through)
 	if err == nil && deleted.Len() > 0 {
 		a.storedKnown = false
-		err = a.archive.RemoveDeleted(ctx, deleted, through)
+		a.beside(ctx, func() { err = a.archive.RemoveDeleted(ctx, deleted, through) })
 	}
 	switch {
 	case ctx.Err() != nil, errors.Is(err, archive.ErrNotRead):

@@ -48,9 +48,9 @@ func (a *archiver) erase(ctx context.Context) {
 			a.dropState()
 		}
 		a.storedKnown = false
-		err = a.archive.Erase(ctx, erased.Members(), wanted)
+		a.beside(ctx, func() { err = a.archive.Erase(ctx, erased.Members(), wanted) })
 	}
-	if ctx.Err() != nil {
+	if ctx.Err() != nil || errors.Is(err, archive.ErrNotRead) {
 		return
 	}
 	if err != nil {
@@ -95,9 +95,10 @@ func (a *archiver) eraseEarlier(ctx context.Context) {
 		return
 	}
 	next := earlierLogs{through: released}
-	restoredAt, err := a.restoredAt()
+	_, restoredAt, err := a.restored()
 	if err == nil {
-		next.found, err = a.archive.EraseEarlier(ctx, a.machine.Erasures().Through(released), released, restoredAt)
+		erased := a.machine.Erasures().Through(released)
+		a.beside(ctx, func() { next.found, err = a.archive.EraseEarlier(ctx, erased, released, restoredAt) })
 	}
 	if next.err = err; ctx.Err() != nil {
 		return
@@ -124,21 +125,21 @@ func (a *archiver) continues() bool {
 	return len(a.machine.Ancestors()) > 0 || a.archive.Notice() != ""
 }
 
-// restoredAt returns when the log began to continue another one, zero if it never did.
-func (a *archiver) restoredAt() (time.Time, error) {
+// restored returns where and when the log began to continue another one, zero if it never did.
+func (a *archiver) restored() (position uint64, at time.Time, err error) {
 	v := a.machine.View(0)
 	defer v.Close()
 	events, err := v.Select(fsm.Selection{Filter: event.Filter{Stream: event.StreamLog}, Backward: true})
 	if err != nil {
-		return time.Time{}, err
+		return 0, at, err
 	}
 	defer events.Close()
 	for events.Next() {
 		if e := events.Event(); e.Type == event.TypeLogRestored {
-			return time.Unix(0, e.Time), nil
+			return e.Position, time.Unix(0, e.Time), nil
 		}
 	}
-	return time.Time{}, events.Err()
+	return 0, at, events.Err()
 }
 
 // erasure describes how far the archive is with the erasures up to a position. noted says that this

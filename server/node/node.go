@@ -28,6 +28,7 @@ import (
 	"cairn/cluster"
 	"cairn/fsm"
 	"cairn/httpapi"
+	"cairn/internal/archive"
 	"cairn/internal/datadir"
 	"cairn/internal/nodeid"
 	"cairn/internal/space"
@@ -72,6 +73,8 @@ type Options struct {
 	// OnFatal is called when the node must not continue, by any goroutine and perhaps more than
 	// once. It must not wait for the node. Required.
 	OnFatal func(error)
+
+	archiveStore archive.Store // replaces the one at Archive in tests
 }
 
 // Node is a running node. Its parts start in the order of the fields.

@@ -1,0 +1,131 @@
+package node
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"cairn/cluster/storage"
+	"cairn/internal/archive"
+	"cairn/internal/eventually"
+	eventlog "cairn/log"
+	"cairn/offline"
+	"cairn/offline/backup"
+)
+
+// stalling is a store in which the upload of some files does not end.
+type stalling struct {
+	archive.Store
+	stalls atomic.Pointer[func(name string) bool]
+	held   atomic.Pointer[string] // the file whose upload waited last
+}
+
+func (s *stalling) Put(ctx context.Context, name string, data archive.Contents, fresh bool) error {
+	for (*s.stalls.Load())(name) && ctx.Err() == nil {
+		s.held.Store(&name)
+		time.Sleep(time.Millisecond)
+	}
+	return s.Store.Put(ctx, name, data, fresh)
+}
+
+// stall has the uploads of some files wait, and lets all others go on.
+func (s *stalling) stall(files func(name string) bool) { s.stalls.Store(&files) }
+
+// awaitStalled waits until the upload of a file with a text in its name waits.
+func (s *stalling) awaitStalled(t *testing.T, text string) {
+	t.Helper()
+	s.held.Store(nil)
+	eventually.True(t, "an upload of "+text, func() bool {
+		name := s.held.Load()
+		return name != nil && strings.Contains(*name, text)
+	})
+}
+
+// afterRestore returns the data directory and the id of a log that continues one in an archive, and its last old position.
+func afterRestore(t *testing.T, dir string) (data, log string, position uint64) {
+	old := newWhole(t, "n1", archiving(dir))
+	old.append(400)
+	old.awaitArchive()
+	old.stop()
+	data, made := restoreChecked(t, dir, backup.RestoreOptions{NodeID: "n1"})
+	return data, made.Log, made.Position
+}
+
+// afterRecovery is afterRestore for a recovery. Nobody knows whether the last old events were committed.
+func afterRecovery(t *testing.T, dir string) (data, log string, position uint64) {
+	old := newWhole(t, "n1", func(o *Options) { onFiles(o); archiving(dir)(o) })
+	lost := newWhole(t, "n2", nil, old.gossip)
+	old.append(400)
+	lost.await(old)
+	old.awaitArchive()
+	old.stop()
+	lost.stop()
+	r, err := offline.BeginRecovery(t.Context(), offline.RecoverOptions{
+		FS: eventlog.Disk, Dir: old.options.Dir, Now: time.Now, VerifyEntry: storage.VerifyEntry,
+		Ask: func(context.Context, string, raft.Server) *offline.Survivor { return nil },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	r.Applied -= 10 // as if the last append had been only in Raft's log
+	made, err := r.Finish(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return old.options.Dir, made.LogID, made.Position
+}
+
+// After a restore or a recovery new events reach the archive while the upload of an old segment, or of the state, does not end. As soon as
+// the old segments are there or can be borrowed, the status calls the new events restorable, and they are.
+func TestArchive_NewEventsDontWait(t *testing.T) {
+	t.Parallel()
+	for name, after := range map[string]func(*testing.T, string) (string, string, uint64){"restore": afterRestore, "recovery": afterRecovery} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			data, log, old := after(t, dir)
+			store := &stalling{Store: archive.NewFolder(nil, dir)}
+			store.stall(func(name string) bool {
+				_, segment, finished := strings.Cut(name, "/log/")
+				return finished && segment <= eventlog.SegmentName(old)
+			})
+			w := newWhole(t, "n1", func(o *Options) { o.Dir, o.Stores, o.archiveStore = data, nil, store; archiving(dir)(o) })
+			appendOne := func() uint64 {
+				w.name("Newcomer", "customer:1", 1)
+				_, position := w.Machine().Applied()
+				return position
+			}
+			store.awaitStalled(t, "/log/")
+			position := appendOne()
+			eventually.True(t, "the new event to be in the archive", func() bool {
+				d, err := archive.Open(t.Context(), store, log)
+				return err == nil && d.Last >= position
+			})
+			if told := w.archiver.tell(); told.Moment != 0 {
+				t.Errorf("the last old segment is missing, but the node tells %+v", told)
+			}
+			expectRestorable := func(stalled string) {
+				t.Helper()
+				store.awaitStalled(t, stalled)
+				position := appendOne()
+				w.awaitArchive()
+				if _, made := restoreChecked(t, dir, backup.RestoreOptions{}); made.From != log || made.Position < position {
+					t.Errorf("while %s waits: restored %+v, want position %d of log %s", stalled, made, position, log)
+				}
+			}
+			first := "/log/" + eventlog.SegmentName(1) // the earlier log has it
+			store.stall(func(name string) bool { return strings.HasSuffix(name, first) })
+			expectRestorable(first)
+
+			store.stall(func(name string) bool { return strings.HasSuffix(name, ".sst") })
+			w.append(200) // so that a new state is due
+			w.compact()
+			expectRestorable("/state/")
+		})
+	}
+}
