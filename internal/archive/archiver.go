@@ -31,6 +31,9 @@ const (
 var ErrHistory = errors.New("the archive has another history under the same log id. Is this a copy of a machine, and the other one still runs? " +
 	"Then start the copy with another -archive. Were disks rolled back? Then the archive has the lost events: restore it, or start the nodes with another -archive")
 
+// ErrNotRead means that it is not known what the store has. Upload finds out.
+var ErrNotRead = errors.New("the archive was not read yet")
+
 // Log is the log of a running node; *fsm.Machine implements it.
 type Log interface {
 	LogID() string
@@ -44,7 +47,7 @@ type Log interface {
 	Header(position uint64) ([]byte, error)
 }
 
-// Archiver stores a log. Its methods wait for each other, with one exception. StoreOld, StoreState, Erase, RemoveDeleted and EraseEarlier
+// Archiver stores a log. Its methods wait for each other, with one exception. StoreOld, StoreState, Remove and EraseEarlier
 // move large files that can wait, and the other methods may run meanwhile. So new events don't wait for these files.
 type Archiver struct {
 	Log   Log

@@ -318,7 +318,7 @@ func TestArchiver_Erase(t *testing.T) {
 	n.Hide(func(p uint64) bool { return slices.Contains(erased, p) })
 	must(t, n.Sync(n.Last()))
 	must(t, n.Wipe(erased))
-	must(t, a.Erase(t.Context(), erased, 100))
+	must(t, a.Remove(t.Context(), archivetest.Erasure(erased, 100)))
 	if hasText(t, store, "secret") {
 		t.Error("the store still has it")
 	}
@@ -328,7 +328,7 @@ func TestArchiver_Erase(t *testing.T) {
 	if !hasText(t, store, "secret") {
 		t.Error("nothing came late")
 	}
-	must(t, b.Erase(t.Context(), erased, 100))
+	must(t, b.Remove(t.Context(), archivetest.Erasure(erased, 100)))
 	if hasText(t, store, "secret") {
 		t.Error("what came late is still there")
 	}
@@ -336,7 +336,7 @@ func TestArchiver_Erase(t *testing.T) {
 		t.Errorf("it ends at %d", last)
 	}
 	before := len(store.calls)
-	must(t, b.Erase(t.Context(), erased, 100))
+	must(t, b.Remove(t.Context(), archivetest.Erasure(erased, 100)))
 	for _, call := range store.calls[before:] {
 		if strings.HasPrefix(call, "put") {
 			t.Errorf("%s, though it was clean", call)

@@ -10,6 +10,6 @@
 //	LOG/state/                       the state of a snapshot, which makes a restore faster: state.go
 //
 // Which events a file has follows from its name and the log. So it does not matter how often, how late
-// or by which node a file is stored, except for payloads that are gone: Archiver.Erase and RemoveDeleted replace files that
+// or by which node a file is stored, except for payloads that are gone: Archiver.Remove replaces files that
 // still have them. A finished segment is stored as the node has it, and again when the node has packed it. An Archiver writes, Open reads. Both may run at the same time.
 package archive

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cairn/event"
+	"cairn/internal/positions"
 	eventlog "cairn/log"
 )
 
@@ -28,11 +29,11 @@ type Earlier struct {
 // ErrInUse means that another cluster goes on with a log, so the events in its archive are not changed.
 var ErrInUse = errors.New("another cluster goes on with that log: erase there, too, or delete the directory if nobody needs it")
 
-// EraseEarlier removes payloads from the archives beside this one that have the same events. positions are
-// all events that this log has erased, sorted, and through names the newest erasure of them: what is done is
+// EraseEarlier removes payloads from the archives beside this one that have the same events. r has
+// all events that this log has erased, and names the newest erasure of them: what is done is
 // noted there. restoredAt is when this log began to continue another one. A log with later events has a cluster of
 // its own.
-func (a *Archiver) EraseEarlier(ctx context.Context, positions []uint64, through uint64, restoredAt time.Time) ([]Earlier, error) {
+func (a *Archiver) EraseEarlier(ctx context.Context, r Removal, restoredAt time.Time) ([]Earlier, error) {
 	a.slow.Lock()
 	defer a.slow.Unlock()
 	a.mu.Lock()
@@ -52,7 +53,7 @@ func (a *Archiver) EraseEarlier(ctx context.Context, positions []uint64, through
 			continue
 		}
 		e := Earlier{Place: a.Store.String(other.dir), Log: other.Log, Common: ancestors[i].Position}
-		e.Last, e.Err = a.eraseOther(ctx, other, e.Common, positions, through, restoredAt)
+		e.Last, e.Err = a.eraseOther(ctx, other, e.Common, r, restoredAt)
 		if other.Log == own {
 			e.Common, err = a.common(ctx, other.dir, e.Last)
 			e.Err = errors.Join(e.Err, err)
@@ -64,10 +65,10 @@ func (a *Archiver) EraseEarlier(ctx context.Context, positions []uint64, through
 
 // eraseOther removes payloads from another archive, unless that was done before. It returns the last position there.
 // Events after the position shared are not those of this log.
-func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64, positions []uint64, through uint64, restoredAt time.Time) (last uint64, err error) {
+func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64, r Removal, restoredAt time.Time) (last uint64, err error) {
 	own := a.Log.LogID()
 	has, err := list(ctx, a.Store, other.dir)
-	if err != nil || other.Erased[own] >= through {
+	if err != nil || other.Erased[own] >= r.Through {
 		return has.last, err
 	}
 	end, err := summarize(ctx, a.Store, other)
@@ -75,33 +76,33 @@ func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64
 		return has.last, err
 	}
 	inUse := other.Log == own || end.Time.After(restoredAt)
-	e := &erasure{a.Store, other.dir, setOf(positions), map[string]part{}, allRows}
+	s := &sweep{Removal{Events: r.Events, Through: allRows}, a.Store, other.dir, map[string]part{}}
 	if inUse { // its state stays as long as its segments have the payloads, which wipe reports
-		e.through = 0
+		s.Through = 0
 	}
 	for _, p := range slices.Concat(has.finished, has.damaged) { // damaged files may have payloads, too
-		e.finished[p.name()] = p
+		s.finished[p.name()] = p
 	}
-	err = e.replace(ctx, func(f File, p part) error { return a.wipe(ctx, f, p, positions, inUse) })
-	if err == nil && inUse && len(positions) > 0 && positions[0] <= shared {
+	err = s.replace(ctx, func(f File, p part) error { return a.wipe(ctx, f, p, r.Events, inUse) })
+	if first, some := r.Events.Next(0); err == nil && inUse && some && first <= shared {
 		// If that cluster has deleted the events, their rows may stay for long after the payloads. It stores its state again.
 		err = dropRows(ctx, a.Store, other.dir, allRows)
 	}
 	if err != nil || inUse {
 		return has.last, err
 	}
-	if err := e.purge(ctx); err != nil {
+	if err := s.purge(ctx); err != nil {
 		return has.last, err
 	}
 	if other.Erased == nil {
 		other.Erased = map[string]uint64{}
 	}
-	other.Erased[own] = through
+	other.Erased[own] = r.Through
 	return has.last, a.putMark(ctx, other.dir, other.mark)
 }
 
 // wipe replaces a file that still has payloads. If its log is in use, that is an error instead.
-func (a *Archiver) wipe(ctx context.Context, f File, p part, positions []uint64, inUse bool) error {
+func (a *Archiver) wipe(ctx context.Context, f File, p part, erased *positions.Set, inUse bool) error {
 	b, err := a.Store.Get(ctx, f.Name, 0, maxFile)
 	if err != nil {
 		return err
@@ -113,7 +114,7 @@ func (a *Archiver) wipe(ctx context.Context, f File, p part, positions []uint64,
 	}
 	var failed error
 	wiped, err := eventlog.WipeCopy(place, b, p.finished, func(position uint64, header []byte) bool {
-		if _, erased := slices.BinarySearch(positions, position); !erased {
+		if !erased.Has(position) {
 			return false
 		}
 		own, err := a.Log.Header(position)

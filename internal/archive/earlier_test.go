@@ -47,7 +47,7 @@ func TestArchiver_EraseEarlier(t *testing.T) {
 			}
 			for try := range 2 {
 				store.calls = nil
-				found, err := a.EraseEarlier(t.Context(), erased, 100, born)
+				found, err := a.EraseEarlier(t.Context(), archivetest.Erasure(erased, 100), born)
 				must(t, err)
 				if len(found) != 1 || found[0].Log != old.LogID() || found[0].Common != 80 || found[0].Last != old.Last() || errors.Is(found[0].Err, archive.ErrInUse) != inUse || !inUse && found[0].Err != nil {
 					t.Fatalf("got %+v", found)
@@ -90,7 +90,7 @@ func TestArchiver_EraseEarlierRowsInUse(t *testing.T) {
 		erased uint64
 		want   []string
 	}{{101, []string{"index", "row"}}, {6, []string{"index", "row"}}, {5, []string{"index"}}} {
-		found, err := a.EraseEarlier(t.Context(), []uint64{c.erased}, 200, time.Time{})
+		found, err := a.EraseEarlier(t.Context(), archivetest.Erasure([]uint64{c.erased}, 200), time.Time{})
 		must(t, err)
 		if got := stateTexts(t, store); len(found) != 1 || (found[0].Err != nil) != (c.erased == 6) || !slices.Equal(got, c.want) {
 			t.Errorf("position %d: got %+v and %q, want %q", c.erased, found, got, c.want)

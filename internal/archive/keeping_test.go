@@ -122,7 +122,7 @@ func TestArchiver_EraseWithoutMD5(t *testing.T) {
 	must(t, errors.Join(n.Sync(n.Last()), n.Wipe([]uint64{2, 60})))
 	work := func() int {
 		store.calls, store.read = nil, nil
-		if err := a.Erase(t.Context(), []uint64{2, 60}, 100); !errors.Is(err, archive.ErrReadOnly) {
+		if err := a.Remove(t.Context(), archivetest.Erasure([]uint64{2, 60}, 100)); !errors.Is(err, archive.ErrReadOnly) {
 			t.Fatalf("got %v", err)
 		}
 		return len(store.read) + len(slices.DeleteFunc(store.calls, func(call string) bool { return !strings.HasPrefix(call, "put ") }))

@@ -3,6 +3,7 @@ package archive_test
 import (
 	"bytes"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -163,13 +164,16 @@ func TestArchiver_RemoveDeleted(t *testing.T) {
 			upload(t, a)
 		}
 		deleted := (*positions.Set)(nil).With(gone)
-		if err := newArchiver(n, store).RemoveDeleted(t.Context(), deleted, 100); !errors.Is(err, archive.ErrNotRead) {
-			t.Errorf("before it has looked: %v", err)
+		other, before := archivetest.New(t), contents(t, store)
+		other.Add(70, 1, "other")
+		err := newArchiver(other, store).Remove(t.Context(), archive.Removal{Events: deleted, Through: 100})
+		if !errors.Is(err, archive.ErrHistory) || !maps.Equal(before, contents(t, store)) {
+			t.Errorf("a node with another history has changed the archive, or was not refused: %v", err)
 		}
 		remove(t, n, gone...)
 		upload(t, a)
 		store.calls = nil
-		must(t, a.RemoveDeleted(t.Context(), deleted, 100))
+		must(t, a.Remove(t.Context(), archive.Removal{Events: deleted, Through: 100}))
 		if _, text := finished(t, store); strings.Contains(text, "secret") || !strings.Contains(text, "living") || hasText(t, store, "secret") {
 			t.Errorf("packs = %t: the archive still has them", packs)
 		}
@@ -180,7 +184,7 @@ func TestArchiver_RemoveDeleted(t *testing.T) {
 			t.Errorf("packs = %t: %q", packs, store.calls)
 		}
 		store.calls = nil
-		must(t, a.RemoveDeleted(t.Context(), deleted, 100))
+		must(t, a.Remove(t.Context(), archive.Removal{Events: deleted, Through: 100}))
 		upload(t, a)
 		if puts() > 0 {
 			t.Errorf("packs = %t: again: %q", packs, store.calls)
@@ -209,7 +213,7 @@ func TestArchiver_EraseEarlierPacked(t *testing.T) {
 		erased = append(erased, p+1)
 	}
 	remove(t, own, erased...)
-	found, err := a.EraseEarlier(t.Context(), erased, 100, time.Unix(0, old.Time))
+	found, err := a.EraseEarlier(t.Context(), archivetest.Erasure(erased, 100), time.Unix(0, old.Time))
 	must(t, err)
 	if len(found) != 1 || found[0].Err != nil {
 		t.Fatalf("got %+v", found)

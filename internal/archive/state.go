@@ -158,7 +158,7 @@ func (a *Archiver) StoredState(ctx context.Context) (*State, error) {
 
 // StoreState stores those files of a state that the store lacks: at least one, and no other after a deadline. Call it
 // again until it is done. That needs an Upload of the event at s.Reach. Then the state has replaced the one before. StoreState sets
-// Format and Time. The caller must not go on with a state after an Erase of what it may have.
+// Format and Time. The caller must not go on with a state after a Remove of what it may have.
 func (a *Archiver) StoreState(ctx context.Context, s *State, open func(name string) (vfs.File, error), deadline time.Time) (done bool, err error) {
 	defer a.lockSlow()()
 	if a.log != s.Log {

@@ -141,21 +141,21 @@ func (undeletable) Delete(context.Context, string) error { return archive.ErrRea
 func TestArchiver_RemovesRows(t *testing.T) {
 	for name, remove := range map[string]func(*testing.T, *archivetest.Log, archive.Store) error{
 		"an erasure": func(t *testing.T, n *archivetest.Log, store archive.Store) error {
-			return newArchiver(n, store).Erase(t.Context(), []uint64{3}, 8)
+			return newArchiver(n, store).Remove(t.Context(), archivetest.Erasure([]uint64{3}, 8))
 		},
 		"an erasure, and files can't be deleted": func(t *testing.T, n *archivetest.Log, store archive.Store) error {
-			return newArchiver(n, undeletable{store}).Erase(t.Context(), []uint64{3}, 8)
+			return newArchiver(n, undeletable{store}).Remove(t.Context(), archivetest.Erasure([]uint64{3}, 8))
 		},
 		"a deletion": func(t *testing.T, n *archivetest.Log, store archive.Store) error {
 			a := newArchiver(n, store)
 			upload(t, a)
-			return a.RemoveDeleted(t.Context(), (*positions.Set)(nil).With([]uint64{3}), 8)
+			return a.Remove(t.Context(), archive.Removal{Events: (*positions.Set)(nil).With([]uint64{3}), Through: 8})
 		},
 		"an erasure in a later log": func(t *testing.T, _ *archivetest.Log, store archive.Store) error {
 			own := archivetest.New(t)
 			own.ID, own.Continues = restoredID, []event.Ancestor{{Log: archivetest.ID, Position: 10}}
 			own.Add(10, 1, "a")
-			found, err := newArchiver(own, store).EraseEarlier(t.Context(), []uint64{3}, 5, time.Now())
+			found, err := newArchiver(own, store).EraseEarlier(t.Context(), archivetest.Erasure([]uint64{3}, 5), time.Now())
 			must(t, err)
 			return found[0].Err
 		},

@@ -64,8 +64,8 @@ func TestArchiver_ACopyTakesOver(t *testing.T) {
 
 	real.Hide(func(p uint64) bool { return p == 7 })
 	must(t, errors.Join(real.Sync(real.Last()), real.Wipe([]uint64{7})))
-	must(t, own.Erase(t.Context(), []uint64{7}, 100))
-	found, err := own.EraseEarlier(t.Context(), []uint64{7}, 1000, time.Time{})
+	must(t, own.Remove(t.Context(), archivetest.Erasure([]uint64{7}, 100)))
+	found, err := own.EraseEarlier(t.Context(), archivetest.Erasure([]uint64{7}, 1000), time.Time{})
 	if must(t, err); len(found) != 1 || found[0].Place != other.Place() || found[0].Common != 90 || !errors.Is(found[0].Err, archive.ErrInUse) {
 		t.Errorf("an erasure finds %+v", found)
 	}

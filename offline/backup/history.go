@@ -31,6 +31,16 @@ func eachEvent(ctx context.Context, fs vfs.FS, dir string, m *Manifest, visit fu
 	return nil
 }
 
+// eachChange calls visit with the events of an intact segment that change what a copy of the log may have: those of '$log', '$erasures'
+// and '$deletions'. It decodes no others. visit must not keep the event.
+func eachChange(fs vfs.FS, path string, s Segment, visit func(*event.Event) error) error {
+	size := s.Size
+	if s.Hash != "" {
+		size = 0 // all before the footer
+	}
+	return eventlog.EachOf(fs, path, size, []string{event.StreamLog, event.StreamErasures, event.StreamDeletions}, visit)
+}
+
 // readOwn returns the events of some of the store's own streams in a backup, in order.
 func readOwn(ctx context.Context, fs vfs.FS, dir string, m *Manifest, streams ...string) (own []event.Event, err error) {
 	err = eachEvent(ctx, fs, dir, m, func(e *event.Event) error {

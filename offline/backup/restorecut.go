@@ -44,18 +44,14 @@ func (r *restore) findCut() error {
 func (r *restore) checkLater(ctx context.Context) error {
 	var mu sync.Mutex
 	var later []event.Event
-	done, streams := uint64(0), []string{event.StreamLog, event.StreamErasures, event.StreamDeletions}
+	done := uint64(0)
 	left := slices.DeleteFunc(slices.Clone(r.manifest.Segments), func(s Segment) bool { return s.Last <= r.last })
 	err := each(ctx, left, func(s Segment) error {
 		if _, err := verify(r.FromFS, r.path(s), s); err != nil {
 			return err
 		}
-		size := s.Size
-		if s.Hash != "" {
-			size = 0 // all before the footer
-		}
 		var own []event.Event
-		err := eventlog.EachOf(r.FromFS, r.path(s), size, streams, func(e *event.Event) error {
+		err := eachChange(r.FromFS, r.path(s), s, func(e *event.Event) error {
 			if e.Position > r.last {
 				own = append(own, ownCopy(e))
 			}

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -35,12 +34,7 @@ func (t *tidying) survey(ctx context.Context, r *run, m *Manifest, from uint64) 
 		if s.Last < from {
 			continue
 		}
-		size := s.Size
-		if s.Hash != "" {
-			size = 0
-		}
-		err := eventlog.EachOf(r.FS, r.path(s.Name), size, []string{event.StreamLog, event.StreamErasures, event.StreamDeletions}, t.add)
-		if err != nil {
+		if err := eachChange(r.FS, r.path(s.Name), s, t.add); err != nil {
 			return fmt.Errorf("look for erasures: %w", err)
 		}
 	}
@@ -54,9 +48,7 @@ func (t *tidying) add(e *event.Event) (err error) {
 		return err
 	}
 	if !event.IsDeletion(e) {
-		own := *e
-		own.Data = bytes.Clone(e.Data)
-		t.removals = append(t.removals, own)
+		t.removals = append(t.removals, ownCopy(e))
 	}
 	return nil
 }

@@ -195,7 +195,7 @@ func (a *archiver) step(ctx context.Context) {
 	if a.stateOutdated() {
 		a.dropState()
 	}
-	a.erase(ctx)
+	a.removeErased(ctx)
 	if a.own.Reached { // it is known which directory has this log
 		a.eraseEarlier(ctx)
 	}

@@ -9,6 +9,7 @@ import (
 	"cairn/event"
 	"cairn/fsm"
 	"cairn/internal/archive"
+	"cairn/internal/positions"
 )
 
 var errArchived = errors.New("the archive still has erased payloads")
@@ -33,40 +34,6 @@ func (a *archiver) erasedAgain() {
 		a.wanted.Store(0)
 		a.erasedTo.Store(0)
 	}
-}
-
-// erase removes payloads from the archive that this node does not have any more. Every node does
-// that, not only the one whose turn it is, because each may have been interrupted in an upload.
-func (a *archiver) erase(ctx context.Context) {
-	again, wanted := a.again.Load(), a.wanted.Load()
-	if wanted <= a.erasedTo.Load() || !a.erasing.due() {
-		return
-	}
-	erased, err := a.machine.Removals(ctx, event.StreamErasures, a.machine.Wiped(), wanted)
-	if err == nil {
-		if a.sending != nil && a.sending.Wiped < wanted {
-			a.dropState()
-		}
-		a.storedKnown = false
-		a.beside(ctx, func() { err = a.archive.Erase(ctx, erased.Members(), wanted) })
-	}
-	if ctx.Err() != nil || errors.Is(err, archive.ErrNotRead) {
-		return
-	}
-	if err != nil {
-		a.erasing.failed()
-		if a.eraseError.Swap(&err) == nil {
-			a.logger.Warn("the archive keeps erased payloads; removing them is tried again", "error", err)
-		}
-		return
-	}
-	a.erasing = retries{}
-	a.eraseError.Store(nil)
-	if a.again.Load() != again { // the node had payloads again meanwhile, and may have stored them
-		return
-	}
-	a.erasedTo.Store(wanted)
-	a.logger.Info("erased payloads are gone from the archive", "through", wanted)
 }
 
 // earlierLogs is what a search has found in the archives of the logs that this one continues.
@@ -97,8 +64,8 @@ func (a *archiver) eraseEarlier(ctx context.Context) {
 	next := earlierLogs{through: released}
 	_, restoredAt, err := a.restored()
 	if err == nil {
-		erased := a.machine.Erasures().Through(released)
-		a.beside(ctx, func() { next.found, err = a.archive.EraseEarlier(ctx, erased, released, restoredAt) })
+		r := archive.Removal{Events: (*positions.Set)(nil).With(a.machine.Erasures().Through(released)), Through: released}
+		a.beside(ctx, func() { next.found, err = a.archive.EraseEarlier(ctx, r, restoredAt) })
 	}
 	if next.err = err; ctx.Err() != nil {
 		return

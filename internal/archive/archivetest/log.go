@@ -12,6 +12,7 @@ import (
 
 	"cairn/event"
 	"cairn/internal/archive"
+	"cairn/internal/positions"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 )
@@ -79,6 +80,11 @@ func (n *Log) Sealed() (segments []snapshot.Segment, position uint64, err error)
 		segments = append(segments, snapshot.Segment{Name: s.Name, Base: s.Base, Last: s.Last, Size: s.Size, Hash: hex.EncodeToString(s.Hash[:])})
 	}
 	return segments, n.Last(), nil
+}
+
+// Erasure returns the removal of some events by an erasure at a position.
+func Erasure(events []uint64, through uint64) archive.Removal {
+	return archive.Removal{Events: (*positions.Set)(nil).With(events), Through: through, Erased: true}
 }
 
 // Read returns the last position of an archive, after comparing all its events with a node's.

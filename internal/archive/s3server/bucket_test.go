@@ -123,7 +123,7 @@ func TestBucket_Erase(t *testing.T) {
 	}
 	n.Hide(func(p uint64) bool { return slices.Contains(erased, p) })
 	must(t, errors.Join(n.Sync(n.Last()), n.Wipe(erased)))
-	must(t, a.Erase(t.Context(), erased, 100))
+	must(t, a.Remove(t.Context(), archivetest.Erasure(erased, 100)))
 	if path := hasText(t, "confidential"); path != "" {
 		t.Errorf("%s has it", path)
 	}
@@ -196,7 +196,7 @@ func TestBucket_EraseEarlier(t *testing.T) {
 	}
 	own.Hide(func(uint64) bool { return true })
 	must(t, errors.Join(own.Sync(own.Last()), own.Wipe(erased)))
-	found, err := newArchiver(own, store).EraseEarlier(t.Context(), erased, 41, time.Unix(0, old.Time))
+	found, err := newArchiver(own, store).EraseEarlier(t.Context(), archivetest.Erasure(erased, 41), time.Unix(0, old.Time))
 	if err != nil || len(found) != 1 || found[0].Err != nil {
 		t.Fatalf("%+v, %v", found, err)
 	}
@@ -222,7 +222,7 @@ func TestBucket_EraseLocked(t *testing.T) {
 	must(t, c.PutObjectRetention(t.Context(), "locked", name, minio.PutObjectRetentionOptions{Mode: &mode, RetainUntilDate: &until}))
 	n.Hide(func(p uint64) bool { return p == 2 })
 	must(t, errors.Join(n.Sync(n.Last()), n.Wipe([]uint64{2})))
-	err = a.Erase(t.Context(), []uint64{2}, 100)
+	err = a.Remove(t.Context(), archivetest.Erasure([]uint64{2}, 100))
 	if kept := archive.KeptUntil(err); !kept.Equal(until) {
 		t.Errorf("kept until %s, want %s: %v", kept, until, err)
 	}

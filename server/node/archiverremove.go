@@ -1,0 +1,81 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"cairn/event"
+	"cairn/internal/archive"
+)
+
+// archiveSweeps is how many uploads there could be between two removals of deleted data: those of a day. Whole files are stored
+// again for that, and the rows of the state. If much of a file is deleted, it is replaced earlier, by the next upload.
+const archiveSweeps = 8640
+
+// remove removes payloads from the archive that this node does not have any more: those that events of a stream have taken away after one
+// position and up to another. It returns how many they are. If it is not done, there may be no failure: then it is simply tried again.
+func (a *archiver) remove(ctx context.Context, stream string, after, through uint64, tries *retries) (events uint64, done bool, failure error) {
+	gone, err := a.machine.Removals(ctx, stream, after, through)
+	if err == nil && gone.Len() > 0 {
+		if a.sending != nil && a.sending.Wiped < through {
+			a.dropState()
+		}
+		a.storedKnown = false
+		r := archive.Removal{Events: gone, Through: through, Erased: stream == event.StreamErasures}
+		a.beside(ctx, func() { err = a.archive.Remove(ctx, r) })
+	}
+	switch {
+	case ctx.Err() != nil, errors.Is(err, archive.ErrNotRead):
+		return 0, false, nil
+	case err != nil:
+		tries.failed()
+		return 0, false, err
+	}
+	*tries = retries{}
+	return gone.Len(), true, nil
+}
+
+// removeErased removes erased payloads as soon as the eraser asks. Every node does that, not only the one whose turn it is, because
+// each may have been interrupted in an upload.
+func (a *archiver) removeErased(ctx context.Context) {
+	again, wanted := a.again.Load(), a.wanted.Load()
+	if wanted <= a.erasedTo.Load() || !a.erasing.due() {
+		return
+	}
+	_, done, err := a.remove(ctx, event.StreamErasures, a.machine.Wiped(), wanted, &a.erasing)
+	if err != nil && a.eraseError.Swap(&err) == nil {
+		a.logger.Warn("the archive keeps erased payloads; removing them is tried again", "error", err)
+	}
+	if !done {
+		return
+	}
+	a.eraseError.Store(nil)
+	if a.again.Load() == again { // otherwise the node had payloads again meanwhile, and may have stored them
+		a.erasedTo.Store(wanted)
+		a.logger.Info("erased payloads are gone from the archive", "through", wanted)
+	}
+}
+
+// removeDeleted removes the payloads of deleted events, at most once a day. Only the node whose turn it is does that.
+func (a *archiver) removeDeleted(ctx context.Context) {
+	wiped := a.machine.Wiped()
+	if wiped < a.removed { // the node may have got some again, and stored them
+		a.removed, a.nextSweep = 0, time.Time{}
+	}
+	through, _ := a.machine.Removable()
+	if through <= a.removed || wiped < through || time.Now().Before(a.nextSweep) || !a.removing.due() {
+		return
+	}
+	events, done, err := a.remove(ctx, event.StreamDeletions, a.removed, through, &a.removing)
+	if err != nil && a.removing.failures == 1 {
+		a.logger.Warn("the archive keeps deleted data; removing it is tried again", "error", err)
+	}
+	if done {
+		a.removed = through
+	}
+	if events > 0 { // otherwise only erasures are new
+		a.nextSweep = time.Now().Add(archiveSweeps * a.every)
+		a.logger.Debug("deleted data is gone from the archive", "through", through, "events", events)
+	}
+}
