@@ -1,9 +1,12 @@
 package archive_test
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -94,5 +97,83 @@ func TestArchiver_NewEventsFirst(t *testing.T) {
 				t.Errorf("before an upload: %v", err)
 			}
 		})
+	}
+}
+
+// slowFirst is a store in which the first segment is on its way until arrive is closed.
+type slowFirst struct {
+	archive.Store
+	sent, arrive chan struct{}
+	begun        atomic.Bool
+}
+
+func (s *slowFirst) Put(ctx context.Context, name string, data archive.Contents, fresh bool) error {
+	if !strings.HasSuffix(name, "/log/00000000000000000001.seg") || s.begun.Swap(true) {
+		return s.Store.Put(ctx, name, data, fresh)
+	}
+	var b bytes.Buffer
+	_, err := data.WriteTo(&b)
+	close(s.sent)
+	<-s.arrive
+	return errors.Join(err, s.Store.Put(ctx, name, bytes.NewReader(b.Bytes()), fresh))
+}
+
+// storingOld returns an archiver whose first old segment is on its way. arrive lets it arrive, and returns what StoreOld says.
+func storingOld(t *testing.T, store *remote) (n *archivetest.Log, a *archive.Archiver, arrive func() (archive.Backlog, error)) {
+	n = archivetest.New(t)
+	n.Continues = []event.Ancestor{{Log: restoredID, Position: 100}}
+	n.Add(1, 1, "secret")
+	n.Add(100, 1, "a")
+	slow := &slowFirst{Store: store.Folder, sent: make(chan struct{}), arrive: make(chan struct{})}
+	a = newArchiver(n, slow)
+	upload(t, a)
+	var backlog archive.Backlog
+	ended := make(chan error, 1)
+	go func() {
+		var err error
+		backlog, err = a.StoreOld(t.Context(), time.Now().Add(time.Hour))
+		ended <- err
+	}()
+	<-slow.sent
+	return n, a, func() (archive.Backlog, error) {
+		close(slow.arrive)
+		err := <-ended
+		return backlog, err
+	}
+}
+
+// New events don't wait for an old segment that is on its way. An erasure does, because the segment may have its payloads.
+func TestArchiver_ErasureWaitsForOld(t *testing.T) {
+	store := newRemote(t)
+	n, a, arrive := storingOld(t, store)
+	remove(t, n, 1)
+	erased := make(chan error, 1)
+	go func() { erased <- a.Remove(t.Context(), archivetest.Erasure([]uint64{1}, 200)) }()
+	for range 20 {
+		n.Add(1, 1, "new")
+		upload(t, a)
+	}
+	if len(erased) > 0 || a.Restorable() {
+		t.Error("the erasure is done, or the log counts as restorable, before the segment has arrived")
+	}
+	_, err := arrive()
+	must(t, errors.Join(err, <-erased))
+	if last := archivetest.Read(t, store, n); last != n.Last() || hasText(t, store, "secret") || !a.Restorable() {
+		t.Errorf("the archive ends at %d of %d, or has the erased text, or does not count as restorable", last, n.Last())
+	}
+}
+
+// If an upload finds the archive deleted while an old segment is on its way, StoreOld does not go on with what it knew before.
+func TestArchiver_ReadAgainBesideOld(t *testing.T) {
+	store := newRemote(t)
+	n, a, arrive := storingOld(t, store)
+	must(t, store.mem.RemoveAll("/mnt/"+archivetest.ID))
+	upload(t, a)
+	if backlog, err := arrive(); !errors.Is(err, archive.ErrNotRead) || backlog.Restorable {
+		t.Fatalf("%+v, %v", backlog, err)
+	}
+	backlog, err := a.StoreOld(t.Context(), time.Now().Add(time.Hour))
+	if must(t, err); !backlog.Done || archivetest.Read(t, store, n) != n.Last() {
+		t.Errorf("the next call: %+v", backlog)
 	}
 }
