@@ -122,7 +122,7 @@ func (m *Machine) takeOverAll(c *projection.Catalog, all []*projection.Generatio
 // returned. They belong into the overlay.
 func (m *Machine) takeOver(c *projection.Catalog, g *projection.Generation) ([]index.Pair, error) {
 	m.folds.takeOver(g.ID)
-	s := batchFolder{catalog: c, g: g, store: m.image.index, large: &m.largeRows, ended: m.ended, erasures: m.state.erasures, deletions: m.state.deletions, log: m.image.log, extracts: m.image.index, missing: func(position uint64) error { return errMissingPayload(position, g) }}
+	s := batchFolder{catalog: c, g: g, store: m.image.index, large: &m.largeRows, ended: m.ended, Removals: m.state.Removals, log: m.image.log, extracts: m.image.index, missing: func(position uint64) error { return errMissingPayload(position, g) }}
 	if err := s.foldUpTo(m.image.log, m.state.position, m.takingOver(g)); err != nil {
 		return nil, err
 	}

@@ -301,9 +301,6 @@ func (v *View) First(stream string) (uint64, error) {
 // Deleted reports whether the view leaves an event out because it is deleted.
 func (v *View) Deleted(position uint64) bool { return v.index.Hidden().Has(position) }
 
-// Deletions returns the deletions as of the view's position or later, nil if there are none.
-func (v *View) Deletions() *Deletions { return v.deletions }
-
 // WithDeleted has the view show deleted events, too. It returns v.
 func (v *View) WithDeleted() *View {
 	v.index.Hide(nil)

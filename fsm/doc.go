@@ -21,7 +21,7 @@
 //	fold*.go                      projections that are folded beside Apply
 //	row*.go                       rows of projections, as they are and as they were
 //	erase*.go, erasures.go        erasure of payloads, with ERASURE.md; delet*.go delete streams;
-//	                              removals.go takes the payloads of both off the disks
+//	                              removals.go, release.go and wipe.go take the payloads of both away
 //	savepoint.go, snapshot*.go    how the state becomes durable, and gets to other nodes
 //	rebuild.go, state*.go         the state that a log gives, and whether a stored one is the same
 //	tree*.go                      the Merkle tree, and proofs from it

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"cairn/event"
-	"cairn/internal/bug"
 	"cairn/internal/positions"
 )
 
@@ -82,17 +81,6 @@ func (s *Erasures) Positions() []uint64 {
 		return nil
 	}
 	return s.events.Members()
-}
-
-// First returns the position of the first erased event, if there is one.
-func (s *Erasures) First() []uint64 {
-	if s == nil {
-		return nil
-	}
-	if first, ok := s.events.Next(0); ok {
-		return []uint64{first}
-	}
-	return nil
 }
 
 // Through returns the positions of all events that were erased up to a position, ascending.
@@ -231,8 +219,7 @@ func withPart(parts [][]ErasedPart, part ErasedPart) [][]ErasedPart {
 	return next
 }
 
-// decideErasure accepts an event of '$erasures'. From then on no read on this node returns the
-// erased payloads.
+// decideErasure accepts an event of '$erasures'.
 func (m *Machine) decideErasure(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position, e.Time = m.next(), now
@@ -245,19 +232,7 @@ func (m *Machine) decideErasure(c *event.Command, now int64) (event.Outcome, err
 	if err := m.state.withErasure(e); err != nil {
 		return event.Outcome{}, err
 	}
-	if !bug.Is(bug.LateErasure) {
-		m.image.log.Hide(m.state.hidden())
-	}
-	pairs, err := extracts{deletions: m.state.deletions}.changes(e, m.state.erasures)
-	if err != nil {
-		return event.Outcome{}, err
-	}
-	out, err := m.accept(c, now, pairs)
-	if err == nil && !event.IsErasure(e) { // with all other events known, a checksum of the rows would allow to guess an erased payload
-		m.state.rowSum = rowSum{At: e.Position, Known: true}
-		m.rowSums.begin(m.state.rowSum)
-	}
-	return out, err
+	return m.acceptRemoval(c, now)
 }
 
 // checkErasure returns why an erasure is not valid, or "".

@@ -492,3 +492,34 @@ func TestErasedCopy(t *testing.T) {
 		t.Errorf("an older cluster has %+v, %v", e, err)
 	}
 }
+
+// An erasure may be released when no generation is left that has folded its events, and only once.
+func TestUnneeded(t *testing.T) {
+	m, l := openMachine(t, vfs.NewMem(), nil), newLedger(t)
+	defer m.Close()
+	outcomes(t, m, l.logs)
+	expect := func(when string, erasure, settled uint64) {
+		t.Helper()
+		if last, got := m.Unneeded(); last.Position != erasure || got != settled {
+			t.Fatalf("%s: erasure %d, settled at %d; want %d, %d", when, last.Position, got, erasure, settled)
+		}
+	}
+	define(t, l, m, "ledger", ledgerProjection)
+	expect("without an erasure", 0, 0)
+	unfolded := decided(t, m, l.add(appended(paid("other-1", "ann")))).Last
+	folded := decided(t, m, l.add(appended(paid("account-1", "bob")))).Last
+	erasure := decided(t, m, l.add(erasing(t, m, folded))).Last
+	expect("while a projection needs the payload", 0, 0)
+	again, err := m.RedefineCommand(m.Catalog().Erasing()[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	decided(t, m, l.add(again))
+	expect("while it is built again", 0, 0)
+	live := decided(t, m, l.add(enforced(t, m, "ledger"))).Last
+	expect("after that", erasure, live)
+	erasure = decided(t, m, l.add(erasing(t, m, unfolded))).Last
+	expect("after an erasure that no projection notices", erasure, erasure)
+	outcomes(t, m, releaseErased(t, l, m, erasure))
+	expect("after the release", 0, 0)
+}

@@ -133,20 +133,17 @@ func (m *Machine) decideExtracts(c *event.Command, now int64) (event.Outcome, er
 	return m.accept(c, now, extractPairs(all))
 }
 
-// changes returns the records of extracts that an event of the log changes. Extracts of erased events go when their payloads may go.
-func (x extracts) changes(e *event.Event, s *Erasures) (pairs []index.Pair, err error) {
-	switch {
-	case event.IsExtraction(e):
-		all, err := event.DecodeExtraction(e)
-		return extractPairs(all), err
-	case e.Stream == event.StreamErasures && e.Type == event.TypeErasuresReleased && x.deletions != nil:
-		for _, position := range s.between(s.before, s.released) {
-			if x.deletions.Deleted(position) {
-				pairs = append(pairs, index.Pair{Key: extractKey(position)})
-			}
+// droppedExtracts returns the records of extracts that an event deletes, after it was applied. Those of erased events go with the release.
+func (r Removals) droppedExtracts(e *event.Event) (pairs []index.Pair) {
+	if e.Stream != event.StreamErasures || e.Type != event.TypeErasuresReleased || r.deletions == nil {
+		return nil
+	}
+	for _, position := range r.erasures.between(r.erasures.before, r.erasures.released) {
+		if r.deletions.Deleted(position) {
+			pairs = append(pairs, index.Pair{Key: extractKey(position)})
 		}
 	}
-	return pairs, nil
+	return pairs
 }
 
 // extraction looks for what projections read of deleted events.
@@ -274,9 +271,9 @@ func (x *extraction) add(e *event.Event, some []*projection.Generation) {
 	x.bytes += found.Bytes()
 }
 
-// WithoutErased returns the commands that write extracts again without those of erased events, and then erase what had them. There are
+// withoutErased returns the commands that write extracts again without those of erased events, and then erase what had them. There are
 // none if no extract in the log is of an event that was erased up to a position. id is that of the erasure.
-func (m *Machine) WithoutErased(ctx context.Context, through uint64, id string) (commands []event.Command, err error) {
+func (m *Machine) withoutErased(ctx context.Context, through uint64, id string) (commands []event.Command, err error) {
 	v := m.View(0)
 	defer v.Close()
 	if v.deletions == nil {
@@ -293,7 +290,7 @@ func (m *Machine) WithoutErased(ctx context.Context, through uint64, id string) 
 	if !there {
 		return nil, nil
 	}
-	var again Unreleased
+	var again []event.Extract
 	var erased []uint64
 	err = v.Each(ctx, Selection{Filter: event.Filter{Stream: event.StreamExtracts}}, func(e *event.Event) (bool, error) {
 		whole, err := v.image.log.Read(e.Position) // the view hides it
@@ -311,7 +308,7 @@ func (m *Machine) WithoutErased(ctx context.Context, through uint64, id string) 
 				return false, err
 			}
 			if !v.erasures.Erased(all[i].Position) && bytes.Equal(newest, p.Value) {
-				again.extracts = append(again.extracts, all[i])
+				again = append(again, all[i])
 			}
 		}
 		return len(erased) < rewrittenTogether, nil
@@ -319,7 +316,7 @@ func (m *Machine) WithoutErased(ctx context.Context, through uint64, id string) 
 	if err != nil || len(erased) == 0 {
 		return nil, err
 	}
-	if commands, err = again.Commands(); err != nil {
+	if commands, err = extractCommands(again); err != nil {
 		return nil, err
 	}
 	c, err := event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{

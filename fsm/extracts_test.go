@@ -53,12 +53,7 @@ func release(t failer, l *ledger, m *Machine, between func()) bool {
 // releaseErased returns the entries that release the erasures up to a position.
 func releaseErased(t failer, l *ledger, m *Machine, through uint64) (entries []*raft.Log) {
 	t.Helper()
-	commands, err := m.WithoutErased(context.Background(), through, event.NewID())
-	if err == nil && len(commands) == 0 {
-		var c event.Command
-		c, err = event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: through})
-		commands = append(commands, c)
-	}
+	commands, err := m.ReleaseErased(context.Background(), ErasedPart{ID: event.NewID(), Position: through})
 	if err != nil {
 		t.Fatalf("release erasures: %v", err)
 	}

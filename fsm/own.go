@@ -64,12 +64,12 @@ var ownEvents = map[[2]string]own{
 	{event.StreamErasures, event.TypeErasuresReleased}: {leader, false, event.ClusterVersionErasure, tooOldToErase, (*Machine).decideErasure, (*state).withErasure},
 
 	{event.StreamDeletions, event.TypeStreamsDeleted}:    {node, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideDeletion, (*state).withDeletion},
-	{event.StreamDeletions, event.TypeDeletionsReleased}: {leader, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideRelease, nil}, // it needs the log: release
+	{event.StreamDeletions, event.TypeDeletionsReleased}: {leader, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideRelease, nil}, // it needs the log: applyFrom
 	{event.StreamDeletions, event.TypeExpirySet}:         {caller, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideExpiry, (*state).withExpiry},
 	{event.StreamDeletions, event.TypeExpiryEnded}:       {caller, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideExpiry, (*state).withExpiry},
 	{event.StreamDeletions, event.TypeExpiryPassed}:      {node, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideExpiry, (*state).withExpiry},
 	{event.StreamDeletions, event.TypeExpiryClock}:       {node, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideExpiry, (*state).withExpiry},
-	{event.StreamExtracts, event.TypeEventsExtracted}:    {leader, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideExtracts, nil}, // it needs the index: extracts.changes
+	{event.StreamExtracts, event.TypeEventsExtracted}:    {leader, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideExtracts, nil}, // it needs the index: extractPairs
 
 	{event.StreamGroups, event.TypeGroupDefined}: {caller, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideGroups, (*state).withGroups},
 	{event.StreamGroups, event.TypeGroupPaused}:  {caller, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideGroups, (*state).withGroups},

@@ -21,17 +21,16 @@ type published struct {
 // progress is the state as of the last applied entry. What it points to is never changed, only
 // replaced.
 type progress struct {
-	index     uint64
-	position  uint64
-	time      int64 // of the last event
-	member    membership
-	catalog   *projection.Catalog
-	access    *access.Registry
-	groups    *group.Registry
-	erasures  *Erasures
-	deletions *Deletions
-	expiry    *Expiry
-	lineage   lineage
+	index    uint64
+	position uint64
+	time     int64 // of the last event
+	member   membership
+	catalog  *projection.Catalog
+	access   *access.Registry
+	groups   *group.Registry
+	expiry   *Expiry
+	lineage  lineage
+	Removals
 }
 
 // membership is what the '$' streams say about the cluster.
@@ -52,7 +51,7 @@ func (p *published) advance(s *state) {
 	defer p.mu.Unlock()
 	p.now = progress{
 		index: s.index, position: s.position, time: s.time, member: p.now.member,
-		catalog: s.catalog, access: s.access, groups: s.groups, erasures: s.erasures, deletions: s.deletions, expiry: s.expiry, lineage: lineage{s.logID, s.ancestors},
+		catalog: s.catalog, access: s.access, groups: s.groups, Removals: s.Removals, expiry: s.expiry, lineage: lineage{s.logID, s.ancestors},
 	}
 	if p.waited && !p.closed {
 		close(p.wake)

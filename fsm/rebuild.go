@@ -112,7 +112,7 @@ var ErrOverwritten = errors.New("it was erased and overwritten")
 // definition of one of its generations.
 func (f *stateFold) complete() error {
 	for p, ok := f.wiped.Next(1); ok; p, ok = f.wiped.Next(p + 1) {
-		if !f.state.erasures.Erased(p) && !f.state.deletions.Gone(p) {
+		if !f.state.Hidden(p) {
 			return fmt.Errorf("%s: nothing up to position %d says why position %d has no payload: %w", f.options.LogDir, f.state.position, p, ErrOverwritten)
 		}
 	}
@@ -160,12 +160,11 @@ func openStateFold(o *FoldOptions) (*stateFold, error) {
 func (f *stateFold) Row(key []byte) (value []byte, position uint64, err error) {
 	if !f.ahead {
 		f.ahead = true
-		err := f.log.EachOf(event.StreamExtracts, func(e *event.Event) error {
+		err := f.log.EachOf([]string{event.StreamExtracts}, func(e *event.Event) error {
 			if e.Position <= f.state.position {
 				return nil
 			}
-			all, err := event.DecodeExtraction(e)
-			return errors.Join(err, f.addRows(extractPairs(all)))
+			return f.addExtracts(e)
 		})
 		if err != nil {
 			return nil, 0, err
@@ -259,13 +258,11 @@ func (f *stateFold) rows(ctx context.Context) rowFold {
 		if event.IsDeletion(e) {
 			return f.endRows(&rows, st, e)
 		}
-		left := extracts{f, st.deletions}
+		if event.IsExtraction(e) && !f.ahead { // else a later one may have the same events in another form
+			return f.addExtracts(e)
+		}
 		if event.IsSystem(e.Stream) {
-			if event.IsExtraction(e) && f.ahead {
-				return nil // a later one may have the same events in another form
-			}
-			pairs, err := left.changes(e, st.erasures)
-			return errors.Join(err, f.addRows(pairs), f.takeOver(ctx, st, e))
+			return errors.Join(f.addRows(st.droppedExtracts(e)), f.takeOver(ctx, st, e))
 		}
 		if len(st.catalog.Guarding()) == 0 {
 			return nil
@@ -275,7 +272,7 @@ func (f *stateFold) rows(ctx context.Context) rowFold {
 			if !g.Matches(e) {
 				continue
 			}
-			folded, err := left.of(g, e)
+			folded, err := extracts{f, st.deletions}.of(g, e)
 			if err != nil {
 				return err
 			}
@@ -305,6 +302,11 @@ func (f *stateFold) endRows(rows *guarded, st *state, e *event.Event) error {
 	return f.addRows(rows.changes.Pairs)
 }
 
+func (f *stateFold) addExtracts(e *event.Event) error {
+	all, err := event.DecodeExtraction(e)
+	return errors.Join(err, f.addRows(extractPairs(all)))
+}
+
 func (f *stateFold) addRows(pairs []index.Pair) error {
 	f.index.AddAppend(nil, pairs)
 	return nil
@@ -312,7 +314,7 @@ func (f *stateFold) addRows(pairs []index.Pair) error {
 
 func (f *stateFold) takeOver(ctx context.Context, st *state, e *event.Event) error {
 	for _, g := range st.catalog.WentLive(e.Position) {
-		s := batchFolder{catalog: st.catalog, g: g, store: f.index, ended: ctx.Err, erasures: st.erasures, deletions: st.deletions, log: f.log, extracts: f, missing: f.noteMissing}
+		s := batchFolder{catalog: st.catalog, g: g, store: f.index, ended: ctx.Err, Removals: st.Removals, log: f.log, extracts: f, missing: f.noteMissing}
 		if err := s.foldUpTo(f.log, e.Position-1, func(uint64) {}); err != nil {
 			return err
 		}
@@ -330,20 +332,15 @@ func foldFrames(ctx context.Context, log *eventlog.Log, st *state, into sink, ro
 	st.rowSum = rowSum{}
 	for s.Next() {
 		e, frame := s.Event(), s.Frame()
-		err := st.fold(e, s.Header(), frame, into)
+		err := st.fold(log, e, s.Header(), frame, into)
 		if err == nil && rows != nil {
 			err = rows(st, e)
 		}
 		if err != nil {
 			return fmt.Errorf("fold position %d: %w", e.Position, err)
 		}
-		if isRelease(e) {
-			if err := st.release(e, log); err != nil {
-				return err
-			}
-		}
-		if e.Stream == event.StreamErasures || isRelease(e) {
-			log.Hide(st.hidden())
+		if isRemoval(e) {
+			log.Hide(st.Hidden)
 		}
 		if e.Stream == event.StreamLog { // a restored log had another id at first
 			named, st.logID = st.logID, id
@@ -371,11 +368,11 @@ func foldFrames(ctx context.Context, log *eventlog.Log, st *state, into sink, ro
 
 // fold adds the next event of the log to the index, the tree and the state, like Apply when it
 // accepted the event. s.index and s.time are those of the last complete frame.
-func (s *state) fold(e *event.Event, header []byte, frame eventlog.Frame, into sink) error {
+func (s *state) fold(log *eventlog.Log, e *event.Event, header []byte, frame eventlog.Frame, into sink) error {
 	if e.Position == frame.First && (frame.Index <= s.index || s.logID == "" && e.Stream != event.StreamLog) {
 		return fmt.Errorf("a frame of entry %d can't follow entry %d", frame.Index, s.index)
 	}
-	if err := s.apply(e); err != nil {
+	if err := s.applyFrom(log, e); err != nil {
 		return err
 	}
 	if err := s.tree.add(eventlog.Leaf(header), into.Put); err != nil {

@@ -1,10 +1,10 @@
 package fsm
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"math"
-	"slices"
 
 	"cairn/event"
 	"cairn/internal/bug"
@@ -12,8 +12,83 @@ import (
 	eventlog "cairn/log"
 )
 
-// Erasures and deletions take payloads away in the same way: an event of '$erasures' names them, or one of '$deletions' releases them.
-// Then they leave the files of all nodes, the archive and backups.
+// Removals is what erasures and deletions have taken away, as of a position. It is immutable, and its zero value has nothing.
+//
+// Both go the same way. An event hides payloads, the leader releases them (release.go), and each node wipes them (wipe.go).
+// They are two sets because projections treat them differently:
+//
+//   - An erased event leaves all rows. Its payload is hidden at once, and released when the projections are built again without it.
+//     They are built again as a whole, so erasures are released in their order.
+//   - A deleted event stays in the rows that have counted it. Its payload is only hidden by the release, which waits until the log
+//     has what these rows need of it (extracts.go). That may be never, so deletions are released one by one.
+type Removals struct {
+	erasures  *Erasures
+	deletions *Deletions
+}
+
+// Hidden reports whether the payload at a position counts as gone, also where a file still has it. It is for eventlog.Log.Hide.
+func (r Removals) Hidden(position uint64) bool {
+	return r.erasures.Erased(position) || r.deletions.Gone(position)
+}
+
+// Deletions returns the deletions, nil if there are none.
+func (r Removals) Deletions() *Deletions { return r.deletions }
+
+// isRemoval reports whether an event erases payloads, or releases erasures or deletions.
+func isRemoval(e *event.Event) bool { return e.Stream == event.StreamErasures || isRelease(e) }
+
+// applyFrom is apply for an event of a log. A release of deletions needs that, because it names them by their positions.
+func (s *state) applyFrom(log *eventlog.Log, e *event.Event) error {
+	if isRelease(e) {
+		return s.withRelease(log, e)
+	}
+	return s.apply(e)
+}
+
+func (s *state) withRelease(log *eventlog.Log, e *event.Event) error {
+	next, err := s.deletions.withRelease(log, e)
+	if err == nil {
+		s.deletions = next
+	}
+	return err
+}
+
+// acceptRemoval accepts an event for which isRemoval is true, after it was applied to the state. From then on no read on this node
+// returns the payloads.
+func (m *Machine) acceptRemoval(c *event.Command, now int64) (event.Outcome, error) {
+	e := &c.Append.Events[0]
+	if isRelease(e) || !bug.Is(bug.LateErasure) {
+		m.image.log.Hide(m.state.Hidden)
+	}
+	out, err := m.accept(c, now, m.state.droppedExtracts(e))
+	if err == nil && !event.IsErasure(e) { // with all other events known, a checksum of the rows would allow to guess a released payload
+		m.state.rowSum = rowSum{At: e.Position, Known: true}
+		m.rowSums.begin(m.state.rowSum)
+	}
+	return out, err
+}
+
+// ReadRemovals returns the removals in the log of a stopped node or of a copy. If the log is damaged, it returns all that can be
+// read, and an *eventlog.CorruptError.
+func ReadRemovals(log *eventlog.Log) (r Removals, err error) {
+	var failed error // it doesn't end the search: a release may name a deletion that is damaged
+	err = log.EachOf([]string{event.StreamErasures, event.StreamDeletions}, func(e *event.Event) (err error) {
+		next := r
+		switch {
+		case e.Stream == event.StreamErasures:
+			next.erasures, err = r.erasures.With(e)
+		case event.IsDeletion(e):
+			next.deletions, err = r.deletions.With(e)
+		case isRelease(e):
+			next.deletions, err = r.deletions.withRelease(log, e)
+		}
+		if failed = cmp.Or(failed, err); err == nil {
+			r = next
+		}
+		return nil
+	})
+	return r, errors.Join(err, failed)
+}
 
 // WithRemoved adds the events whose payloads an event of '$erasures' or '$deletions' takes away. Deletions are read from the log.
 func WithRemoved(events *positions.Set, log *eventlog.Log, e *event.Event) (*positions.Set, error) {
@@ -24,19 +99,61 @@ func WithRemoved(events *positions.Set, log *eventlog.Log, e *event.Event) (*pos
 		}
 		return events.With(body.Positions), nil
 	}
+	err := eachReleased(log, e, func(deletion *event.StreamsDeleted) error {
+		for i := range deletion.Streams {
+			all, err := deletion.Streams[i].Events()
+			if err != nil {
+				return err
+			}
+			events = events.With(all)
+		}
+		return nil
+	})
+	return events, err
+}
+
+// eachReleased calls visit with the deletions that an event releases. Other events release none.
+func eachReleased(log *eventlog.Log, e *event.Event, visit func(*event.StreamsDeleted) error) error {
 	if !isRelease(e) {
-		return events, nil
+		return nil
+	}
+	body, err := event.DecodeRelease(e)
+	if err != nil {
+		return err
+	}
+	for _, position := range body.Deletions {
+		deletion, err := readDeletion(log, position)
+		if err == nil {
+			err = visit(deletion)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func readDeletion(log *eventlog.Log, position uint64) (*event.StreamsDeleted, error) {
+	e, err := log.Read(position)
+	if err != nil {
+		return nil, err
+	}
+	return event.DecodeDeletion(&e)
+}
+
+// withRelease returns the deletions after an event that releases some of them.
+func (s *Deletions) withRelease(log *eventlog.Log, e *event.Event) (*Deletions, error) {
+	if s == nil {
+		return nil, fmt.Errorf("%s at position %d releases no deletion: %w", e.Type, e.Position, event.ErrMalformed)
 	}
 	body, err := event.DecodeRelease(e)
 	if err != nil {
 		return nil, err
 	}
-	for _, deletion := range body.Deletions {
-		if events, err = withDeleted(events, log, deletion); err != nil {
-			return nil, err
-		}
-	}
-	return events, nil
+	next := *s
+	next.free, next.since = s.free.With(body.Deletions), e.Position
+	next.gone, err = WithRemoved(s.gone, log, e)
+	return &next, err
 }
 
 // Removals returns the events whose payloads were taken away after one position and up to another, by the events of a stream:
@@ -55,119 +172,4 @@ func (m *Machine) Removals(ctx context.Context, stream string, after, through ui
 		return true, err
 	})
 	return events, err
-}
-
-// Wipe removes the payloads of erasures and of released deletions from the segments, up to the position through (Removable),
-// unless that was done before. Those of deletions can wait, so pace says how fast they go.
-func (m *Machine) Wipe(ctx context.Context, through uint64, pace eventlog.Pace) error {
-	img, err := m.acquireImage()
-	if err != nil {
-		return err
-	}
-	defer img.release()
-	erased, err := m.Removals(ctx, event.StreamErasures, img.log.Wiped(), through)
-	if err != nil {
-		return err
-	}
-	positions := erased.Members()
-	if bug.Is(bug.HalfWiped) && len(positions) > 0 {
-		positions = positions[1:]
-	}
-	for some := range slices.Chunk(positions, event.MaxErased) {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if err := m.wiped(img, img.log.Wipe(some)); err != nil {
-			return err
-		}
-	}
-	if bug.Is(bug.KeptBytes) {
-		return nil
-	}
-	deleted, err := m.Removals(ctx, event.StreamDeletions, img.log.Wiped(), through)
-	if err != nil {
-		return err
-	}
-	next := uint64(1)
-	for _, s := range img.log.Sealed(through) { // all together they may be very many
-		if err := m.wiped(img, img.log.WipeSlowly(ctx, deleted.Within(next, s.Last), pace)); err != nil {
-			return err
-		}
-		next = s.Last + 1
-	}
-	return m.wiped(img, img.log.WipeSlowly(ctx, deleted.Within(next, math.MaxUint64), pace))
-}
-
-// wiped returns the error of overwriting payloads. If the log can't be written any more, the machine has failed.
-func (m *Machine) wiped(img *image, err error) error {
-	if err == nil {
-		return nil
-	}
-	err = fmt.Errorf("overwrite erased payloads: %w", err)
-	if img.log.Poisoned() {
-		return m.fail(err)
-	}
-	return err // the scrubber repairs a segment that can't be read
-}
-
-// Wiped returns the position for which NoteWiped was called last. It is 0 again after a snapshot was installed or a segment
-// was replaced.
-func (m *Machine) Wiped() uint64 {
-	img, err := m.acquireImage()
-	if err != nil {
-		return 0
-	}
-	defer img.release()
-	return img.log.Wiped()
-}
-
-// NoteWiped notes durably that no payload is left in this node's files of all erasures, and of all deletions that were
-// released, up to the position through.
-func (m *Machine) NoteWiped(through uint64) error {
-	img, err := m.acquireImage()
-	if err != nil {
-		return err
-	}
-	defer img.release()
-	if err := img.log.NoteWiped(through); err != nil {
-		return m.fail(fmt.Errorf("note that erased payloads are overwritten: %w", err))
-	}
-	return nil
-}
-
-// Dropped reports whether the rows of all ended generations that were defined before a position are
-// deleted.
-func (m *Machine) Dropped(before uint64) (bool, error) {
-	img, err := m.acquireImage()
-	if err != nil {
-		return false, err
-	}
-	defer img.release()
-	catalog, groups := m.Catalog(), m.Groups()
-	for next := uint64(0); next < before; {
-		pairs, _, _, err := img.index.Rows(nil, rowKeys{gen: next}.all(), 1, nil)
-		if err != nil || len(pairs) == 0 {
-			return err == nil, err
-		}
-		id := generationOf(pairs[0].Key)
-		if id < before && !catalog.Has(id) && !groups.Has(id) {
-			return false, nil
-		}
-		next = id + 1
-	}
-	return true, nil
-}
-
-// PurgeRows removes the deleted rows of generations that were defined before a position from the
-// files of the state. A savepoint must have been taken since they were deleted.
-func (m *Machine) PurgeRows(ctx context.Context, before uint64) error {
-	img, err := m.acquireImage()
-	if err != nil {
-		return err
-	}
-	defer img.release()
-	if bug.Is(bug.KeptRows) {
-		return nil
-	}
-	return img.index.Purge(ctx, rowKeys{}.all(), rowKeys{gen: before}.all())
 }

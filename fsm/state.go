@@ -22,13 +22,12 @@ type state struct {
 	logID       string
 	segmentSize int64
 	membership
-	tree      tree
-	rowSum    rowSum
-	catalog   *projection.Catalog // not stored, but read from its events; likewise the next five
-	access    *access.Registry
-	groups    *group.Registry
-	erasures  *Erasures
-	deletions *Deletions
+	tree    tree
+	rowSum  rowSum
+	catalog *projection.Catalog // not stored, but read from its events; likewise the next four
+	access  *access.Registry
+	groups  *group.Registry
+	Removals
 	expiry    *Expiry
 	ancestors []event.Ancestor // not stored, but read when the image is opened; no entry changes it
 }
@@ -94,18 +93,14 @@ func (s *state) load(x *index.Index, log *eventlog.Log) error {
 		if e.Stream == event.StreamLog {
 			own = append(own, *e)
 		}
-		if isRelease(e) {
-			return replayed.release(e, log)
-		}
-		return replayed.apply(e)
+		return replayed.applyFrom(log, e)
 	}, event.StreamLog, event.StreamAccess, event.StreamProjections, event.StreamTypes, event.StreamErasures, event.StreamDeletions, event.StreamGroups)
 	if err != nil {
 		return err
 	}
-	log.Hide(replayed.hidden())
+	log.Hide(replayed.Hidden)
 	replayed.access.Forget(replayed.erasures.Positions())
-	s.catalog, s.access, s.groups, s.erasures = replayed.catalog, replayed.access, replayed.groups, replayed.erasures
-	s.deletions, s.expiry = replayed.deletions, replayed.expiry
+	s.catalog, s.access, s.groups, s.Removals, s.expiry = replayed.catalog, replayed.access, replayed.groups, replayed.Removals, replayed.expiry
 	s.ancestors, err = event.Ancestors(own)
 	return err
 }

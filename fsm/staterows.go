@@ -65,7 +65,7 @@ func (s *StateCheck) CompareRows(ctx context.Context, logDir, scratch string, pr
 			folded = min(cursor, through)
 		}
 		reached := func(position uint64) { progress("folding projection "+g.Name, position, folded) }
-		fold := batchFolder{catalog: catalog, g: g, store: anew, ended: ctx.Err, erasures: s.state.erasures, deletions: s.state.deletions, log: log, extracts: s.index}
+		fold := batchFolder{catalog: catalog, g: g, store: anew, ended: ctx.Err, Removals: s.state.Removals, log: log, extracts: s.index}
 		if err := fold.foldUpTo(log, folded, reached); err != nil {
 			return nil, err
 		}

@@ -57,9 +57,9 @@ func EachOf(fs vfs.FS, path string, size int64, streams []string, visit func(*ev
 	return nil
 }
 
-// EachOf calls visit with the events of one stream, in order. Nothing may be appended meanwhile.
+// EachOf calls visit with the events of some streams, in order. Nothing may be appended meanwhile.
 // After damage it continues with the next segment, and returns the first damage at the end.
-func (l *Log) EachOf(stream string, visit func(*event.Event) error) error {
+func (l *Log) EachOf(streams []string, visit func(*event.Event) error) error {
 	l.mu.RLock()
 	sizes := make(map[uint64]int64, len(l.segments))
 	bases := make([]uint64, 0, len(l.segments))
@@ -69,7 +69,7 @@ func (l *Log) EachOf(stream string, visit func(*event.Event) error) error {
 	l.mu.RUnlock()
 	var damage error
 	for _, base := range bases {
-		err := EachOf(l.dir.fs, l.path(base), sizes[base], []string{stream}, visit)
+		err := EachOf(l.dir.fs, l.path(base), sizes[base], streams, visit)
 		if isCorrupt(err) {
 			damage = cmp.Or(damage, err)
 		} else if err != nil {

@@ -67,17 +67,11 @@ func (l *Log) open() error {
 	return nil
 }
 
-// hide hides erased data that are not overwritten yet, and finds out which events are deleted.
+// hide hides the data that a node would hide, and finds out which events are deleted.
 func (l *Log) hide() error {
-	var erased *fsm.Erasures
-	err := l.log.EachOf(event.StreamErasures, func(e *event.Event) (err error) {
-		erased, err = erased.With(e)
-		return err
-	})
-	l.log.Hide(erased.Erased)
-	if err == nil {
-		l.deleted, err = fsm.ReadDeletions(l.log)
-	}
+	removals, err := fsm.ReadRemovals(l.log)
+	l.log.Hide(removals.Hidden)
+	l.deleted = removals.Deletions()
 	if damage := (*eventlog.CorruptError)(nil); errors.As(err, &damage) {
 		return nil // reading the log reports it
 	}

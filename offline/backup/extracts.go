@@ -40,13 +40,13 @@ func (c *copying) appendExtracts(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	deletions, err := fsm.ReadDeletions(c.to)
+	removals, err := fsm.ReadRemovals(c.to)
 	if err != nil {
 		return err
 	}
 	var all []event.Extract
 	for _, position := range slices.Sorted(maps.Keys(left)) {
-		if deletions.Gone(position) {
+		if removals.Deletions().Gone(position) {
 			all = append(all, left[position])
 		}
 	}

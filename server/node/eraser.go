@@ -38,6 +38,7 @@ type eraser struct {
 	machine *fsm.Machine
 	cluster *cluster.Node
 	store   *snapshot.Store
+	saves   *saves
 	id      string
 	peers   *peerClient
 	logger  *slog.Logger
@@ -78,19 +79,6 @@ func startEraser(r *eraser) *eraser {
 	return r
 }
 
-// unneeded returns the newest erasure whose payloads no generation of a projection needs any more, if it is not released.
-func (r *eraser) unneeded() (position uint64, id string) {
-	before := r.machine.Catalog().ErasedBefore()
-	released, _ := r.machine.Erasures().Released()
-	for part := range r.machine.Erasures().Parts(released) {
-		if part.Position >= before {
-			break
-		}
-		position, id = part.Position, part.ID
-	}
-	return position, id
-}
-
 // step does what is possible now.
 func (r *eraser) step(ctx context.Context) error {
 	// A node that is behind may get a snapshot with other files, and taking snapshots here would delay
@@ -101,9 +89,8 @@ func (r *eraser) step(ctx context.Context) error {
 		}
 		r.ready = true
 	}
-	released, _ := r.machine.Erasures().Released()
 	through, since := r.machine.Removable()
-	err := errors.Join(r.release(ctx, released), r.releaseDeleted(ctx, through))
+	err := r.release(ctx, through)
 	if r.machine.Wiped() < through {
 		return errors.Join(err, r.remove(ctx, through, since))
 	}
@@ -111,47 +98,6 @@ func (r *eraser) step(ctx context.Context) error {
 		r.pause = 0
 	}
 	return err
-}
-
-// release takes a snapshot that needs none of the payloads. When all other live nodes have one too,
-// the leader says in the log that the payloads may be removed.
-func (r *eraser) release(ctx context.Context, released uint64) error {
-	through, id := r.unneeded()
-	if through <= released {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, eraseTimeout)
-	defer cancel()
-	settled := max(through, r.machine.Catalog().Settled())
-	if err := r.saveFor(ctx, settled); err != nil {
-		return err
-	}
-	if leader, _ := r.cluster.Leader(); leader != r.id {
-		return nil
-	}
-	if err := r.awaitSnapshots(ctx, settled); err != nil {
-		return err
-	}
-	commands, err := r.machine.WithoutErased(ctx, through, id)
-	if err == nil && len(commands) == 0 {
-		var c event.Command
-		c, err = event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: through})
-		commands = append(commands, c)
-	}
-	for _, c := range commands {
-		if err == nil {
-			err = r.propose(ctx, c)
-		}
-	}
-	return err
-}
-
-// snapshot returns the position of the newest snapshot.
-func (r *eraser) snapshot() uint64 {
-	if _, m, err := r.store.Newest(); err == nil && m != nil {
-		return m.Position
-	}
-	return 0
 }
 
 // remove removes the payloads from this node's files and from the archive. released and since are those of
@@ -251,23 +197,6 @@ func (r *eraser) pass(ctx context.Context) error {
 	return r.save(ctx)
 }
 
-// save takes a savepoint and a snapshot of it. After a start Raft takes no snapshot before there is
-// another entry.
-func (r *eraser) save(ctx context.Context) error {
-	before, _, err := r.store.Newest()
-	if err != nil {
-		return err
-	}
-	if err := r.cluster.Snapshot(ctx); err != nil {
-		return err
-	}
-	after, _, err := r.store.Newest()
-	if err == nil && (after == nil || before != nil && before.ID == after.ID) {
-		return errors.Join(errors.New("there is nothing to take a snapshot of"), r.write(ctx))
-	}
-	return err
-}
-
 // write writes an entry without effect. Raft removes a file of its log when a later one has begun,
 // which would never happen in an idle cluster.
 func (r *eraser) write(ctx context.Context) error {
@@ -275,10 +204,7 @@ func (r *eraser) write(ctx context.Context) error {
 		return nil
 	}
 	r.wrote, r.pause = time.Now(), min(max(2*r.pause, eraseEvery), pauseMost)
-	known := r.machine.Erasures().First()
-	c, err := event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{ // without any position it is refused
-		Erasure: event.NewID(), Reason: "said before", Positions: known, Through: r.removing,
-	})
+	c, err := event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{}) // Apply refuses it
 	if err == nil {
 		_, err = r.cluster.ProposeDefinition(ctx, c)
 	}

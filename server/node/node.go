@@ -231,8 +231,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 	}, o.ScrubRate)
 	n.peerClient = newPeerClient(n.cluster.DialPeer)
 	n.eraser = startEraser(&eraser{
-		machine: n.machine, cluster: n.cluster, store: n.store, id: n.dir.Server(), peers: n.peerClient, archiver: n.archiver, logger: o.Logger,
-		releaser: releaser{saves: saves},
+		machine: n.machine, cluster: n.cluster, store: n.store, saves: saves, id: n.dir.Server(), peers: n.peerClient, archiver: n.archiver, logger: o.Logger,
 	})
 	n.leases = startLeaseQueue(&leaseQueue{machine: n.machine, cluster: n.cluster, dispatcher: n.dispatcher, id: n.dir.Server(), logger: o.Logger})
 	n.packer = startPacker(&packer{machine: n.machine, cluster: n.cluster, room: n.disk.Room, logger: o.Logger})

@@ -2,30 +2,21 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"sync/atomic"
 	"time"
 
 	"cairn/event"
 	"cairn/fsm"
 	"cairn/fsm/projection"
-	"cairn/snapshot"
 )
 
-const (
-	// callSave is the call with which the leader asks a node for a snapshot.
-	callSave = "save"
-	// releaseShare limits how much of the time nodes remove payloads of deleted events: one in so many. So streams that are
-	// deleted or expire all the time are removed together, and files are not written again for each of them.
-	releaseShare = 20
-)
+// releaseShare limits how much of the time nodes remove payloads of deleted events: one in so many. So streams that are
+// deleted or expire all the time are removed together, and files are not written again for each of them.
+const releaseShare = 20
 
-// releaser releases deletions on the leader: step 2 in fsm/DELETION.md. Only the eraser's loop uses it, except saves.
+// releaser is what the leader knows about deletions that are not released yet. Erasures need no such thing: they are found at
+// once, and must not wait. Only the eraser's loop uses it.
 type releaser struct {
-	saves *saves
-
 	free    *fsm.Unreleased // deletions that no projection needs; they are released as soon as all nodes have a snapshot. nil = none
 	settled uint64          // position that these snapshots must have
 	looked  uint64          // deletions up to here were looked at; 0 = none, or all
@@ -40,19 +31,41 @@ type releaser struct {
 // rest sets when to look again, after work that began at a time.
 func (s *releaser) rest(begun time.Time) { s.next = time.Now().Add(releaseShare * time.Since(begun)) }
 
-// releaseDeleted takes a snapshot if the leader needs one. On the leader it says in the log which deletions are free, when all
-// live nodes have such a snapshot. through is fsm.Machine.Removable.
-func (r *eraser) releaseDeleted(closing context.Context, through uint64) error {
-	ctx, cancel := context.WithTimeout(closing, eraseTimeout)
-	defer cancel()
-	s := &r.releaser
-	if s.saves == nil || r.machine.Deletions() == nil {
+// again has findFree look at all deletions again.
+func (s *releaser) again() { s.free, s.looked, s.deletions = nil, 0, nil }
+
+// release says in the log which payloads may be wiped, if this node is the leader. Other nodes take the snapshots that the leader
+// waits for. through is fsm.Machine.Removable.
+func (r *eraser) release(ctx context.Context, through uint64) error {
+	if leader, _ := r.cluster.Leader(); leader == r.id {
+		return errors.Join(r.releaseErased(ctx), r.releaseDeleted(ctx, through))
+	}
+	r.releaser = releaser{next: r.releaser.next}
+	_, settled := r.machine.Unneeded() // a leader with an older program doesn't ask for this one, but only waits for it
+	return errors.Join(r.saveFor(ctx, settled), r.saveFor(ctx, r.saves.wanted.Load()))
+}
+
+// releaseErased is step 5 in fsm/ERASURE.md.
+func (r *eraser) releaseErased(ctx context.Context) error {
+	last, settled := r.machine.Unneeded()
+	if settled == 0 {
 		return nil
 	}
-	if leader, _ := r.cluster.Leader(); leader != r.id {
-		s.again()
-		s.removes = time.Time{}
-		return r.saveFor(ctx, s.saves.wanted.Load())
+	if err := r.awaitSnapshots(ctx, settled); err != nil {
+		return err
+	}
+	commands, err := r.machine.ReleaseErased(ctx, last)
+	if err != nil {
+		return err
+	}
+	return r.propose(ctx, commands...)
+}
+
+// releaseDeleted is steps 2 and 3 in fsm/DELETION.md.
+func (r *eraser) releaseDeleted(ctx context.Context, through uint64) error {
+	s := &r.releaser
+	if r.machine.Deletions() == nil {
+		return nil
 	}
 	if r.machine.Wiped() < through && r.own.Load() < through { // the archive may take longer
 		if s.removes.IsZero() {
@@ -65,12 +78,9 @@ func (r *eraser) releaseDeleted(closing context.Context, through uint64) error {
 		s.removes = time.Time{}
 	}
 	if s.free == nil {
-		if err := r.findFree(closing); err != nil || s.free == nil { // a large deletion may take longer than ctx
+		if err := r.findFree(ctx); err != nil || s.free == nil {
 			return err
 		}
-	}
-	if err := r.saveFor(ctx, s.settled); err != nil {
-		return err
 	}
 	if err := r.awaitSnapshots(ctx, s.settled); err != nil {
 		return err
@@ -86,13 +96,16 @@ func (r *eraser) releaseDeleted(closing context.Context, through uint64) error {
 	return err
 }
 
-// again has findFree look at all deletions again.
-func (s *releaser) again() { s.free, s.looked, s.deletions = nil, 0, nil }
-
-// propose proposes a command. A refusal is an error.
-func (r *eraser) propose(ctx context.Context, c event.Command) error {
-	_, err := decide(ctx, r.cluster, c)
-	return err
+// propose proposes commands, one after the other. A refusal is an error.
+func (r *eraser) propose(ctx context.Context, commands ...event.Command) error {
+	ctx, cancel := context.WithTimeout(ctx, eraseTimeout)
+	defer cancel()
+	for _, c := range commands {
+		if _, err := decide(ctx, r.cluster, c); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // findFree looks for deletions that no projection needs, if something has changed. It writes into the log what projections read of
@@ -109,16 +122,12 @@ func (r *eraser) findFree(ctx context.Context) error {
 	_, applied := r.machine.Applied()
 	found, err := r.machine.Unreleased(ctx, s.looked, applied, eraseTimeout/2)
 	s.rest(begun) // what follows may only wait for a leader
-	ctx, cancel := context.WithTimeout(ctx, eraseTimeout)
-	defer cancel()
 	var commands []event.Command
 	if err == nil {
 		commands, err = found.Commands()
 	}
-	for _, c := range commands {
-		if err == nil {
-			err = r.propose(ctx, c)
-		}
+	if err == nil {
+		err = r.propose(ctx, commands...)
 	}
 	if err != nil {
 		s.again()
@@ -130,65 +139,4 @@ func (r *eraser) findFree(ctx context.Context) error {
 		s.free = &found
 	}
 	return nil
-}
-
-// saveFor takes a snapshot if there is none as of a position or later, and the node has applied that.
-func (r *eraser) saveFor(ctx context.Context, position uint64) error {
-	if _, applied := r.machine.Applied(); applied < position || r.snapshot() >= position {
-		return nil
-	}
-	return r.save(ctx)
-}
-
-// awaitSnapshots returns nil if this node and all other live ones have a snapshot as of a position or later. It asks the others
-// to take one.
-func (r *eraser) awaitSnapshots(ctx context.Context, position uint64) error {
-	if r.snapshot() < position {
-		return errors.New("this node has no snapshot from after it yet")
-	}
-	body, err := json.Marshal(saveCall{Position: position})
-	if err != nil {
-		return err
-	}
-	for _, m := range r.cluster.Status(ctx).Members {
-		if m.ID == r.id || !m.Alive { // when it comes back, it applies the rest from its own files or gets a new snapshot
-			continue
-		}
-		var answer saveCall
-		got, err := r.cluster.AskServer(ctx, m.ID, callSave, body)
-		if err == nil {
-			err = json.Unmarshal(got, &answer)
-		}
-		if err == nil && answer.Position < position {
-			err = errors.New("it has no snapshot from after it yet")
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", m.ID, err)
-		}
-	}
-	return nil
-}
-
-// saveCall asks a node for a snapshot as of a position or later. The answer has the position of its newest one.
-type saveCall struct {
-	Position uint64 `json:"position"`
-}
-
-// saves answers these calls. The eraser takes the snapshots, because that can take long.
-type saves struct {
-	store  *snapshot.Store
-	wanted atomic.Uint64 // position of the snapshot that was asked for last
-}
-
-func (s *saves) serve(_ context.Context, body []byte) ([]byte, error) {
-	var call saveCall
-	if err := json.Unmarshal(body, &call); err != nil {
-		return nil, err
-	}
-	s.wanted.Store(call.Position)
-	_, newest, err := s.store.Newest()
-	if err != nil || newest == nil {
-		return []byte("{}"), err
-	}
-	return json.Marshal(saveCall{Position: newest.Position})
 }

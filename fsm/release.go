@@ -11,13 +11,10 @@ import (
 
 	"cairn/event"
 	"cairn/fsm/projection"
-	"cairn/internal/positions"
-	eventlog "cairn/log"
 )
 
-// The payloads of deleted events stay on the disks until the log has what projections read of them (extracts.go), and no node can
-// return to a state from before that. Then the leader releases the deletion. From then on the payloads count as gone, also where a
-// file still has them, so that all nodes do the same.
+// Payloads stay on the disks until no projection needs them, and no node can return to a state that does. Then the leader releases
+// them. This file says which those are: Unneeded for erasures, and Unreleased for deletions. Removals says why there are two.
 
 // ErrDeletedPast says that a row existed at a Moment, but nobody gets it as of then any more, because its stream was deleted since.
 var ErrDeletedPast = errors.New("the stream of this row was deleted after that moment, so its earlier states are gone")
@@ -32,67 +29,6 @@ func (s *Deletions) Gone(position uint64) bool { return s != nil && s.gone.Has(p
 
 // released reports whether the deletion at a position is released.
 func (s *Deletions) released(position uint64) bool { return s != nil && s.free.Has(position) }
-
-// release applies an event that releases deletions. They are read from the log.
-func (s *state) release(e *event.Event, log *eventlog.Log) error {
-	body, err := event.DecodeRelease(e)
-	if err != nil || s.deletions == nil {
-		return errors.Join(err, s.deletions.mustHave(e))
-	}
-	next := *s.deletions
-	for _, position := range body.Deletions {
-		if next.free.Has(position) {
-			continue
-		}
-		if next.gone, err = withDeleted(next.gone, log, position); err != nil {
-			return err
-		}
-	}
-	next.free, next.since = next.free.With(body.Deletions), e.Position
-	s.deletions = &next
-	return nil
-}
-
-// withDeleted adds the events that the deletion at a position deletes.
-func withDeleted(events *positions.Set, log *eventlog.Log, position uint64) (*positions.Set, error) {
-	deletion, err := readDeletion(log, position)
-	if err != nil {
-		return nil, err
-	}
-	for i := range deletion.Streams {
-		all, err := deletion.Streams[i].Events()
-		if err != nil {
-			return nil, err
-		}
-		events = events.With(all)
-	}
-	return events, nil
-}
-
-func readDeletion(log *eventlog.Log, position uint64) (*event.StreamsDeleted, error) {
-	e, err := log.Read(position)
-	if err != nil {
-		return nil, err
-	}
-	return event.DecodeDeletion(&e)
-}
-
-// mustHave returns an error if there are no deletions that an event could release.
-func (s *Deletions) mustHave(e *event.Event) error {
-	if s != nil {
-		return nil
-	}
-	return fmt.Errorf("%s at position %d releases no deletion: %w", e.Type, e.Position, event.ErrMalformed)
-}
-
-// hidden returns which payloads the log hides: those that were erased, and those that are gone with their streams.
-func (s *state) hidden() eventlog.Erased {
-	erasures, deletions := s.erasures, s.deletions
-	if deletions == nil || deletions.gone == nil {
-		return erasures.Erased
-	}
-	return func(position uint64) bool { return erasures.Erased(position) || deletions.Gone(position) }
-}
 
 // decideRelease accepts an event that releases deletions.
 func (m *Machine) decideRelease(c *event.Command, now int64) (event.Outcome, error) {
@@ -110,7 +46,7 @@ func (m *Machine) decideRelease(c *event.Command, now int64) (event.Outcome, err
 	}
 	known := true
 	for _, position := range body.Deletions {
-		if position > m.state.position || m.state.deletions == nil || !m.state.deletions.said.Has(position) {
+		if position > m.state.position || !m.state.deletions.deletes(position) {
 			return refused(fmt.Sprintf("there is no deletion at position %d", position)), nil
 		}
 		known = known && m.state.deletions.released(position)
@@ -118,16 +54,35 @@ func (m *Machine) decideRelease(c *event.Command, now int64) (event.Outcome, err
 	if known {
 		return event.Outcome{Code: event.Duplicate, Time: now}, nil
 	}
-	if err := m.state.release(e, m.image.log); err != nil {
+	if err := m.state.withRelease(m.image.log, e); err != nil {
 		return event.Outcome{}, err
 	}
-	m.image.log.Hide(m.state.hidden())
-	out, err := m.accept(c, now, nil)
-	if err == nil { // as after an erasure
-		m.state.rowSum = rowSum{At: e.Position, Known: true}
-		m.rowSums.begin(m.state.rowSum)
+	return m.acceptRemoval(c, now)
+}
+
+// Unneeded returns the newest erasure that is not released although no projection needs its payloads any more. A state from before
+// the position settled may still need them. settled is 0 if there is no such erasure.
+func (m *Machine) Unneeded() (last ErasedPart, settled uint64) {
+	now := m.published.get() // once: an older catalog would not know that it needs the payloads of a newer erasure
+	before := now.catalog.ErasedBefore()
+	released, _ := now.erasures.Released()
+	for part := range now.erasures.Parts(released) {
+		if part.Position >= before {
+			break
+		}
+		last, settled = part, max(part.Position, now.catalog.Settled())
 	}
-	return out, err
+	return last, settled
+}
+
+// ReleaseErased returns the command that releases the erasures up to one. If the log has extracts of their events, it returns the
+// commands that erase these instead: that is one more erasure, after which the release follows.
+func (m *Machine) ReleaseErased(ctx context.Context, last ErasedPart) ([]event.Command, error) {
+	if commands, err := m.withoutErased(ctx, last.Position, last.ID); err != nil || len(commands) > 0 {
+		return commands, err
+	}
+	c, err := event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: last.Position})
+	return []event.Command{c}, err
 }
 
 // Unreleased says which deletions can be released, and why others can't.
@@ -141,8 +96,11 @@ type Unreleased struct {
 }
 
 // Commands returns the commands that write what projections read of the events. They come before the release.
-func (u *Unreleased) Commands() (all []event.Command, err error) {
-	for some := range event.SplitExtracts(u.extracts) {
+func (u *Unreleased) Commands() ([]event.Command, error) { return extractCommands(u.extracts) }
+
+// extractCommands returns the commands that write extracts.
+func extractCommands(found []event.Extract) (all []event.Command, err error) {
+	for some := range event.SplitExtracts(found) {
 		c, err := event.SystemCommand(event.StreamExtracts, event.TypeEventsExtracted, event.EventsExtracted{Extracts: some})
 		if err != nil {
 			return nil, err

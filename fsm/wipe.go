@@ -1,0 +1,220 @@
+package fsm
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"cairn/event"
+	"cairn/fsm/index"
+	"cairn/fsm/projection"
+	"cairn/internal/bug"
+	eventlog "cairn/log"
+)
+
+// The payloads of released erasures and deletions are removed from a node's files together, in these steps: Wipe, Dropped,
+// DropEnded, PurgeRows, NoteWiped.
+
+// Removable returns up to which erasure, or event that releases deletions, payloads may be removed from all files, and the
+// position that a savepoint must have before. Both are 0 if there is nothing to remove.
+//
+// NoteWiped notes one position for both. So a deletion waits for the erasures from before its release.
+func (m *Machine) Removable() (through, since uint64) {
+	now := m.published.get()
+	through, since = now.erasures.Released()
+	if now.deletions == nil || now.deletions.since == 0 {
+		return through, since
+	}
+	release := now.deletions.since
+	since = max(since, release)
+	for part := range now.erasures.Parts(through) {
+		if part.Position < release {
+			return through, since
+		}
+		break
+	}
+	return max(through, release), since
+}
+
+// Wipe removes the payloads of erasures and of released deletions from the segments, up to the position through (Removable),
+// unless that was done before. Those of deletions can wait, so pace says how fast they go.
+func (m *Machine) Wipe(ctx context.Context, through uint64, pace eventlog.Pace) error {
+	img, err := m.acquireImage()
+	if err != nil {
+		return err
+	}
+	defer img.release()
+	erased, err := m.Removals(ctx, event.StreamErasures, img.log.Wiped(), through)
+	if err != nil {
+		return err
+	}
+	positions := erased.Members()
+	if bug.Is(bug.HalfWiped) && len(positions) > 0 {
+		positions = positions[1:]
+	}
+	for some := range slices.Chunk(positions, event.MaxErased) {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := m.wiped(img, img.log.Wipe(some)); err != nil {
+			return err
+		}
+	}
+	if bug.Is(bug.KeptBytes) {
+		return nil
+	}
+	deleted, err := m.Removals(ctx, event.StreamDeletions, img.log.Wiped(), through)
+	if err != nil {
+		return err
+	}
+	next := uint64(1)
+	for _, s := range img.log.Sealed(through) { // all together they may be very many
+		if err := m.wiped(img, img.log.WipeSlowly(ctx, deleted.Within(next, s.Last), pace)); err != nil {
+			return err
+		}
+		next = s.Last + 1
+	}
+	return m.wiped(img, img.log.WipeSlowly(ctx, deleted.Within(next, math.MaxUint64), pace))
+}
+
+// wiped returns the error of overwriting payloads. If the log can't be written any more, the machine has failed.
+func (m *Machine) wiped(img *image, err error) error {
+	if err == nil {
+		return nil
+	}
+	err = fmt.Errorf("overwrite erased payloads: %w", err)
+	if img.log.Poisoned() {
+		return m.fail(err)
+	}
+	return err // the scrubber repairs a segment that can't be read
+}
+
+// Wiped returns the position for which NoteWiped was called last. It is 0 again after a snapshot was installed or a segment
+// was replaced.
+func (m *Machine) Wiped() uint64 {
+	img, err := m.acquireImage()
+	if err != nil {
+		return 0
+	}
+	defer img.release()
+	return img.log.Wiped()
+}
+
+// NoteWiped notes durably that no payload is left in this node's files of all erasures, and of all deletions that were
+// released, up to the position through.
+func (m *Machine) NoteWiped(through uint64) error {
+	img, err := m.acquireImage()
+	if err != nil {
+		return err
+	}
+	defer img.release()
+	if err := img.log.NoteWiped(through); err != nil {
+		return m.fail(fmt.Errorf("note that erased payloads are overwritten: %w", err))
+	}
+	return nil
+}
+
+// Dropped reports whether the rows of all ended generations that were defined before a position are
+// deleted.
+func (m *Machine) Dropped(before uint64) (bool, error) {
+	img, err := m.acquireImage()
+	if err != nil {
+		return false, err
+	}
+	defer img.release()
+	catalog, groups := m.Catalog(), m.Groups()
+	for next := uint64(0); next < before; {
+		pairs, _, _, err := img.index.Rows(nil, rowKeys{gen: next}.all(), 1, nil)
+		if err != nil || len(pairs) == 0 {
+			return err == nil, err
+		}
+		id := generationOf(pairs[0].Key)
+		if id < before && !catalog.Has(id) && !groups.Has(id) {
+			return false, nil
+		}
+		next = id + 1
+	}
+	return true, nil
+}
+
+// PurgeRows removes the deleted rows of generations that were defined before a position from the
+// files of the state. A savepoint must have been taken since they were deleted.
+func (m *Machine) PurgeRows(ctx context.Context, before uint64) error {
+	img, err := m.acquireImage()
+	if err != nil {
+		return err
+	}
+	defer img.release()
+	if bug.Is(bug.KeptRows) {
+		return nil
+	}
+	return img.index.Purge(ctx, rowKeys{}.all(), rowKeys{gen: before}.all())
+}
+
+// DropEnded deletes the earlier states that are kept of rows which have ended with their streams, if the deletions were released
+// up to a position. It returns false if a projection has not come that far yet.
+func (m *Machine) DropEnded(ctx context.Context, through uint64) (done bool, err error) {
+	img, err := m.acquireImage()
+	if err != nil {
+		return false, err
+	}
+	defer img.release()
+	v := m.View(0)
+	defer v.Close()
+	done = true
+	drop := func(deletion *event.StreamsDeleted) error {
+		for _, g := range m.Catalog().Generations() {
+			if !g.ByStream() {
+				continue
+			}
+			if (g.Live == 0 || !g.Guarding()) && m.Folded(g.ID).Position < through {
+				done = false
+			} else if err := dropKept(img.index, v.deletions, g, deletion); err != nil {
+				return err
+			}
+		}
+		return ctx.Err()
+	}
+	selected := Selection{Filter: event.Filter{Stream: event.StreamDeletions}, After: img.log.Wiped(), Before: through + 1}
+	err = v.Each(ctx, selected, func(e *event.Event) (bool, error) { return true, eachReleased(img.log, e, drop) })
+	return done && err == nil, err
+}
+
+// dropKept deletes the earlier states of the rows of some streams from before these were deleted whole. It keeps the records
+// that say when the rows have ended.
+func dropKept(x *index.Index, deletions *Deletions, g *projection.Generation, body *event.StreamsDeleted) error {
+	keys := keysOf(g)
+	for i := range body.Streams {
+		prefix := keys.ofRow(keptPrefix, body.Streams[i].Stream)
+		var from []byte
+		for ended := false; ; {
+			pairs, _, _, err := x.Rows(prefix, from, positionsPage, nil) // the newest comes first
+			if err != nil {
+				return err
+			}
+			var old []index.Pair
+			for _, p := range pairs {
+				row, err := projection.DecodeRow(p.Value)
+				if err != nil {
+					return err
+				}
+				if !exists(&row) {
+					ended = ended || deletions.said.Has(math.MaxUint64-positionOf(p.Key))
+				} else if ended {
+					old = append(old, index.Pair{Key: p.Key})
+				}
+			}
+			if len(old) > 0 {
+				if err := x.WriteRows(old); err != nil {
+					return err
+				}
+			}
+			if len(pairs) < positionsPage {
+				break
+			}
+			from = append(pairs[len(pairs)-1].Key, 0)
+		}
+	}
+	return nil
+}
