@@ -320,7 +320,8 @@ func (m *Machine) withoutErased(ctx context.Context, through uint64, id string) 
 		return nil, err
 	}
 	c, err := event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{
-		Erasure: id, Reason: "what projections have read of the events", Positions: erased, Through: v.position, History: event.History{Log: v.log},
+		Erasure: id, Reason: "what projections have read of the events", Positions: erased, Through: v.position,
+		History: event.History{Log: v.log, Ancestors: v.ancestors},
 	})
 	return append(commands, c), err
 }

@@ -356,6 +356,7 @@ func TestExtracts_Erased(t *testing.T) {
 		}
 	}
 	expect(false)
+	m.state.ancestors = []event.Ancestor{{Log: event.NewID(), Position: 1}} // as after a restore
 	plan, err := m.PlanErasure(t.Context(), EraseTarget{Positions: []uint64{first}})
 	if err != nil || !slices.Equal(plan.Positions, []uint64{first}) {
 		t.Fatalf("%+v, %v", plan, err)
@@ -367,5 +368,14 @@ func TestExtracts_Erased(t *testing.T) {
 	_, applied := m.Applied()
 	outcomes(t, m, releaseErased(t, l, m, applied))
 	expect(true, false)
+	v := m.View(0)
+	defer v.Close()
+	last, err := v.Event(m.Erasures().Newest())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if body, err := event.DecodeErasure(&last); err != nil || !slices.Equal(body.Ancestors, m.state.ancestors) {
+		t.Errorf("the erasure of the extracts doesn't say which logs this one continues: %s, %v", last.Data, err)
+	}
 	expectState(t, m, "total", "Deposited", Moment{}, `{"last":2,"n":1,"sum":2}`)
 }

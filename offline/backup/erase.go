@@ -51,6 +51,12 @@ func (r *restore) findRemoved(ctx context.Context) error {
 // in another log. So each erasure must say which log it is of, and only those positions count up to
 // which that log and the backup have the same events.
 func (r *restore) addErasures() error {
+	ancestors := map[string][]event.Ancestor{} // by log. Older programs left them out when they erased extracts
+	for _, e := range r.Erasures {
+		if body, err := event.DecodeErasure(&e); err == nil && len(body.Ancestors) > 0 { // an error is found again below
+			ancestors[body.Log] = body.Ancestors
+		}
+	}
 	of := event.History{Log: r.ErasuresLog}
 	before := uint64(math.MaxUint64) // erasures before this position are of the same log
 	for i, e := range slices.Backward(r.Erasures) {
@@ -62,7 +68,7 @@ func (r *restore) addErasures() error {
 			return err
 		}
 		if body.Log != "" {
-			of, before = body.History, e.Position
+			of, before = event.History{Log: body.Log, Ancestors: ancestors[body.Log]}, e.Position
 		} else if e.Position > before {
 			of, before = event.History{Log: r.ErasuresLog}, math.MaxUint64
 		}

@@ -152,6 +152,8 @@ func TestRestore_ErasuresOfAnotherLog(t *testing.T) {
 	must(t, b.close())
 	unnamed := inA
 	unnamed.Data = []byte(strings.Replace(string(inA.Data), `"log":`, `"was":`, 1))
+	orphan := inB // as older programs wrote the erasure of extracts
+	orphan.Position, orphan.Data = inB.Position+1, []byte(strings.Replace(string(inB.Data), `"ancestors":`, `"was":`, 1))
 	foreign := inA
 	foreign.Data = []byte(strings.Replace(string(inA.Data), testLogID, otherLog, 1))
 
@@ -165,6 +167,7 @@ func TestRestore_ErasuresOfAnotherLog(t *testing.T) {
 	}{
 		"a log in a backup of its child":    {"/mnt/b", []event.Event{inA}, "", []uint64{parted - 1}, 2, ""},
 		"a child in a backup of its parent": {testDir, []event.Event{inB}, "", []uint64{parted - 2}, 1, ""},
+		"one of them without ancestors":     {testDir, []event.Event{inB, orphan}, "", []uint64{parted - 2}, 2, ""},
 		"a log in a backup of its own":      {"/mnt/b", []event.Event{inB}, "", []uint64{parted - 2, parted + 2}, 0, ""},
 		"unnamed":                           {testDir, []event.Event{unnamed}, "", nil, 0, "does not say which log"},
 		"unnamed, before one with a name":   {testDir, []event.Event{before(unnamed), inA}, "", []uint64{parted - 1}, 0, ""},
