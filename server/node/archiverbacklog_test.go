@@ -33,7 +33,7 @@ func (w *whole) awaitState(dir string) (s *archive.State) {
 			s, err = d.State()
 		}
 		through, _ := w.Machine().Removable()
-		return err == nil && s != nil && s.Wiped >= through
+		return err == nil && s != nil && s.Wiped >= max(through, w.Machine().Erasures().Newest()) // an erasure may not be released yet
 	})
 	return s
 }
