@@ -57,7 +57,7 @@ func (c *Client) appendOnce(ctx context.Context, a *appendCall) (Result, error) 
 	var first *failedAttempt
 	if s := c.shared(); s != nil && s.log == log && a.mayShare() {
 		begun := time.Now()
-		result, err := s.append(ctx, a.line)
+		result, err := s.append(ctx, a.toStreams())
 		if err == nil {
 			c.history.noteSeen(log, result.Last)
 			result.IDs = a.ids
@@ -130,12 +130,6 @@ func (o *appendOptions) header() map[string]string {
 	return h
 }
 
-// line writes the members of the append as a line on a shared connection.
-func (a *appendCall) line(w *appendjson.Encoder) {
-	w.Members(a.toStreams())
-	w.Member("idempotency_key", a.Key) // older nodes refuse the line, and then it becomes a request of its own
-}
-
 // toStreams returns the append as one to several streams: its events name their stream.
 func (a *appendCall) toStreams() *event.Append {
 	if a.options == nil {
@@ -177,7 +171,7 @@ func (a *appendCall) requestError(err error, log string) error {
 	}
 	switch refused.Status {
 	case http.StatusBadRequest, http.StatusRequestEntityTooLarge:
-		return errNotShared // there, the detail names the fault and its place in another way
+		return errNotShared // there, the detail names the fault in another way, and older nodes know the key
 	case http.StatusConflict:
 		refused.Log = cmp.Or(refused.Log, log)
 		if refused.Code == CodeConditionFailed && a.options != nil && len(a.Settles) == 0 {

@@ -42,6 +42,7 @@ func benchmarkAppend(b *testing.B, callers int, alone bool) {
 	data := []byte(`"` + strings.Repeat("0123456789abcdef", 16)[:254] + `"`)
 	b.ReportAllocs()
 	b.ResetTimer()
+	first := c.sharing.conn.Load()
 	var running sync.WaitGroup
 	for i := range callers {
 		running.Go(func() {
@@ -54,30 +55,56 @@ func benchmarkAppend(b *testing.B, callers int, alone bool) {
 		})
 	}
 	running.Wait()
+	if c.sharing.conn.Load() != first || !alone && first.isOver() {
+		b.Error("the shared connection was lost")
+	}
+}
+
+// BenchmarkAppendStream measures the same for a line of AppendStream.
+func BenchmarkAppendStream(b *testing.B) {
+	c, err := New(Config{Nodes: []string{serve(b, answerAtOnce)}, Fixed: true})
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer c.Close()
+	data := []byte(`"` + strings.Repeat("0123456789abcdef", 16)[:254] + `"`)
+	lines := func(yield func(event.Append) bool) {
+		for i := 0; i < b.N && yield(event.Append{Events: []event.Event{{Stream: "measured-7", Type: "Measured", Data: data}}}); i++ {
+		}
+	}
+	b.ReportAllocs()
+	for out, err := range c.AppendStream(b.Context(), lines, PipelineOptions{Interrupted: func(err error) { b.Fatal(err) }}) {
+		if err != nil || out.Err != nil {
+			b.Fatal(err, out.Err)
+		}
+	}
 }
 
 // answerAtOnce is the handler of a node that keeps no log.
 func answerAtOnce(w http.ResponseWriter, r *http.Request) {
-	const outcome = `"first_position":4711,"last_position":4711,"version":12,"versions":{"measured-7":12},"time":"2026-01-02T03:04:05.000000006Z","duplicate":false}` + "\n"
+	const outcome = `"last_position":4711,"version":12,"versions":{"measured-7":12},"time":"2026-01-02T03:04:05.000000006Z","duplicate":false}` + "\n"
 	switch {
 	case r.URL.Path == "/v1/limits":
 		_, _ = io.WriteString(w, `{"request":64}`)
 		return
 	case r.Header.Get("Content-Type") != typeLines:
 		_, _ = io.Copy(io.Discard, r.Body)
-		_, _ = io.WriteString(w, "{"+outcome)
+		_, _ = io.WriteString(w, `{"first_position":4711,`+outcome)
 		return
 	}
 	control := http.NewResponseController(w)
 	_ = control.Flush()
 	lines := bufio.NewReaderSize(r.Body, 64<<10)
-	for {
+	for position := 1; ; position++ {
 		line, err := lines.ReadSlice('\n')
 		if err != nil {
 			return
 		}
-		request := line[bytes.LastIndexByte(line, ':')+1 : len(line)-2]
-		_, _ = fmt.Fprintf(w, `{"request":%s,"status":201,%s`, request, outcome)
+		request := []byte("{")
+		if bytes.HasPrefix(line, []byte(`{"request":`)) {
+			request = line[:bytes.IndexByte(line, ',')+1]
+		}
+		_, _ = fmt.Fprintf(w, `%s"status":201,"first_position":%d,%s`, request, position, outcome)
 		if lines.Buffered() == 0 {
 			_ = control.Flush()
 		}

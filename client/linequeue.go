@@ -1,10 +1,12 @@
 package client
 
 import (
+	"bytes"
 	"io"
-	"iter"
 	"net/http"
+	"runtime"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -12,47 +14,295 @@ import (
 	"cairn/event/appendjson"
 )
 
-// lineQueue holds the unanswered lines of an AppendStream, the oldest first. One goroutine adds
-// lines (feed), the current connection reads them (lineBody), and the receiver removes those that are
-// answered (pop).
+// lineQueue holds the appends that are to go over a lineConn, until they are answered. Any goroutine
+// may add lines, the transport reads them (lineBody), and the receiver of the answers removes them. A
+// queue may outlive its connection: the next one sends all its lines again. Lines are numbered from 0.
 type lineQueue struct {
 	maxLines, maxBytes int
-	keepErased         bool
-	complete           func(*event.Append) []event.Event // returns the events with what the client adds; nil = it adds nothing
 
 	mu      sync.Mutex
-	changed sync.Cond // of mu; any field below has changed
-	lines   []queuedLine
-	bytes   int       // of lines
-	next    int       // index of the line that the current connection reads next
-	offset  int       // how many bytes of that line it has read
-	touched int       // how many of lines any connection has read, at least in part
-	ended   bool      // no more lines will be added
-	stopped bool      // AppendStream ends
-	current *lineBody // the body of the current connection's request
-	oldest  time.Time // when the oldest line became the oldest
-	sent    time.Time // the same, or the start of the current connection if that is later
+	more    sync.Cond     // of mu; the body may have more to read, or has ended
+	room    sync.Cond     // of mu; a line was removed, or the queue is stopped
+	lines   []*queuedLine // the oldest first; nil = removed before an older one, so never the first
+	first   uint64        // number of lines[0]
+	bytes   int           // of lines
+	touched int           // how many of lines any connection has taken
+	ended   bool          // no more lines are added
+	stopped bool          // no more lines are added or sent
+	heard   time.Time     // when the last line got its outcome
+
+	current *lineBody    // the body of the current connection's request; nil = it is closed
+	begun   time.Time    // when that connection began
+	next    int          // index of the line that it takes next
+	out     bytes.Buffer // what the transport has not read yet of the last line that it has taken
 }
 
-// queuedLine is an encoded append, with its newline.
+// queuedLine is one append.
 type queuedLine struct {
-	b   []byte
-	ids []string
-	err error // it could not be encoded, or was refused before; it is not sent
+	b     []byte    // a JSON object and a newline
+	err   error     // its outcome; a line that has one is not sent
+	since time.Time // when it was added
 
+	// Only for AppendStream.
+	ids         []string
 	first       event.IDAt // stream and id of its first event
 	others      []string   // further streams that it appends to
 	conditional bool
 	settles     []event.Settlement
+
+	// Only for a shared connection. Whoever removes the line sets result or err, and sends to done.
+	result Result
+	done   chan struct{}
 }
 
-// streams yields the streams that the line appends to.
-func (l *queuedLine) streams() iter.Seq[string] {
-	return func(yield func(string) bool) {
-		if yield(l.first.Stream) {
-			slices.Values(l.others)(yield)
+// encode makes the line that of an append.
+func (l *queuedLine) encode(a *event.Append, keepErased bool) {
+	w := appendjson.Encoder{B: l.b[:0], MarksErased: keepErased}
+	w.Raw("{")
+	w.Members(a)
+	w.Member("idempotency_key", a.Key)
+	w.Raw("}\n")
+	l.b, l.err = w.B, w.Err
+}
+
+func newLineQueue(maxLines, maxBytes int) *lineQueue {
+	q := &lineQueue{maxLines: maxLines, maxBytes: maxBytes}
+	q.more.L, q.room.L = &q.mu, &q.mu
+	return q
+}
+
+// push adds a line. If the queue is full, it waits for room or returns false. It also returns false when
+// the queue has ended or is stopped.
+func (q *lineQueue) push(l *queuedLine, wait bool) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for !q.stopped && len(q.lines) > 0 && (len(q.lines) >= q.maxLines || q.bytes+len(l.b) > q.maxBytes) {
+		if !wait {
+			return false
+		}
+		q.room.Wait()
+	}
+	if q.ended || q.stopped {
+		return false
+	}
+	l.since = time.Now()
+	q.lines = append(q.lines, l)
+	q.bytes += len(l.b)
+	q.more.Broadcast()
+	return true
+}
+
+// end makes the queue take no more lines. Those that it has are still sent.
+func (q *lineQueue) end() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.ended = true
+	q.more.Broadcast()
+}
+
+// stop makes the queue take and send no more lines.
+func (q *lineQueue) stop() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.stopped = true
+	q.more.Broadcast()
+	q.room.Broadcast()
+}
+
+// wait returns true when there is a line, and false when there will be none.
+func (q *lineQueue) wait() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for !q.stopped && !q.ended && len(q.lines) == 0 {
+		q.more.Wait()
+	}
+	return !q.stopped && len(q.lines) > 0
+}
+
+// queueState is what a lineQueue is like at one moment.
+type queueState struct {
+	lines int       // from the oldest unanswered line to the newest
+	sent  int       // how many of them the current connection has read to their end
+	ended bool      // no more are added
+	first uint64    // number of the oldest line
+	size  int       // its bytes; 0 = there is none
+	added time.Time // when it was added
+	heard time.Time // when the last line got its outcome
+	begun time.Time // when the current connection began
+}
+
+func (q *lineQueue) state() queueState {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	s := queueState{lines: len(q.lines), sent: q.sentLocked(), ended: q.ended, first: q.first, heard: q.heard, begun: q.begun}
+	if len(q.lines) > 0 {
+		s.size, s.added = len(q.lines[0].b), q.lines[0].since
+	}
+	return s
+}
+
+func (q *lineQueue) sentLocked() int {
+	if q.out.Len() > 0 {
+		return max(q.next-1, 0)
+	}
+	return q.next
+}
+
+// taken returns the unanswered lines that may have been sent, on any connection.
+func (q *lineQueue) taken() []*queuedLine {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.Clone(q.lines[:q.touched])
+}
+
+// refuse sets the outcome of the i-th line, which is then not sent again. Only the receiver may call it.
+func (q *lineQueue) refuse(i int, err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.lines[i].err = err
+}
+
+// answer removes a line because its answer has come. It returns nil if the line is not in the queue, or
+// the current connection has not sent it.
+func (q *lineQueue) answer(number uint64) *queuedLine {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if number >= q.first+uint64(q.sentLocked()) {
+		return nil
+	}
+	if q.heard = time.Now(); number < q.first {
+		return nil
+	}
+	return q.removeLocked(int(number - q.first))
+}
+
+// popUnsendable removes the oldest line if it has its outcome without an answer. Otherwise it returns nil.
+func (q *lineQueue) popUnsendable() *queuedLine {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.lines) == 0 || q.lines[0].err == nil {
+		return nil
+	}
+	q.heard = time.Now()
+	return q.removeLocked(0)
+}
+
+// drop removes the oldest line without an answer, if that has this number. It reports whether the
+// line may have been sent.
+func (q *lineQueue) drop(number uint64) (l *queuedLine, touched bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.lines) == 0 || q.first != number {
+		return nil, false
+	}
+	touched = q.touched > 0
+	return q.removeLocked(0), touched
+}
+
+func (q *lineQueue) removeLocked(i int) *queuedLine {
+	l := q.lines[i]
+	if l == nil {
+		return nil
+	}
+	q.lines[i], q.bytes = nil, q.bytes-len(l.b)
+	gone := 0
+	for gone < len(q.lines) && q.lines[gone] == nil {
+		gone++
+	}
+	if gone == len(q.lines) {
+		q.lines = q.lines[:0] // its memory serves the next lines
+	} else {
+		q.lines = q.lines[gone:]
+	}
+	q.first, q.next, q.touched = q.first+uint64(gone), max(q.next-gone, 0), max(q.touched-gone, 0)
+	q.room.Signal()
+	if q.current != nil && q.current.inOrder {
+		q.more.Broadcast()
+	}
+	return l
+}
+
+// lineMode says how a connection sends lines.
+type lineMode struct {
+	named   bool // each line has a number, which its answer repeats; answers come in any order
+	inOrder bool // a line waits until the earlier ones to other streams are answered
+	short   int  // the body ends instead of waiting for more lines, and has so many bytes or one line; 0 = it is endless
+}
+
+// rewind begins a new connection, which sends all unanswered lines again. The body of the connection
+// before it reads no more.
+func (q *lineQueue) rewind(mode lineMode) *lineBody {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.current, q.begun, q.next = &lineBody{lineMode: mode, q: q}, time.Now(), 0
+	q.out.Reset()
+	q.more.Broadcast()
+	return q.current
+}
+
+// lineBody is the body of one connection's request. Its Read waits for lines.
+type lineBody struct {
+	lineMode
+	q    *lineQueue
+	size int // of the lines taken so far; under q.mu
+}
+
+// Read reads as many bytes of lines as fit. After it has waited, it yields the processor once: callers
+// that were answered together can then send their next lines together.
+func (b *lineBody) Read(to []byte) (int, error) {
+	q := b.q
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for !q.stopped && q.current == b {
+		for q.out.Len() < len(to) && b.takeLocked() {
+		}
+		if q.out.Len() > 0 {
+			return q.out.Read(to)
+		}
+		if b.short > 0 || q.ended && q.next == len(q.lines) {
+			return 0, io.EOF
+		}
+		q.more.Wait()
+		q.mu.Unlock()
+		runtime.Gosched()
+		q.mu.Lock()
+	}
+	return 0, http.ErrBodyReadAfterClose
+}
+
+// takeLocked copies the next line to q.out, or skips it. It returns false if there is none that may be
+// sent now.
+func (b *lineBody) takeLocked() bool {
+	q := b.q
+	if q.next == len(q.lines) {
+		return false
+	}
+	if l := q.lines[q.next]; l != nil && l.err == nil {
+		if b.short > 0 && b.size > 0 && b.size+len(l.b) > b.short || b.inOrder && !l.mayFollow(q.lines[:q.next]) {
+			return false
+		}
+		q.out.WriteByte('{')
+		if b.named { // the number comes first, so that the server finds it even if the rest of the line is wrong
+			q.out.WriteString(`"request":`)
+			q.out.Write(append(strconv.AppendUint(q.out.AvailableBuffer(), q.first+uint64(q.next), 10), ','))
+		}
+		q.out.Write(l.b[1:])
+		b.size += len(l.b)
+		q.touched = max(q.touched, q.next+1)
+	}
+	q.next++
+	return true
+}
+
+// mayFollow reports whether the line stays in order if it is sent before the lines before it are
+// answered. The server keeps the order within a stream.
+func (l *queuedLine) mayFollow(before []*queuedLine) bool {
+	for _, last := range slices.Backward(before) {
+		if last.err == nil {
+			return last.onlyStream() != "" && last.onlyStream() == l.onlyStream()
 		}
 	}
+	return true
 }
 
 // onlyStream returns the stream of a line that depends on no other stream, else "".
@@ -63,238 +313,6 @@ func (l *queuedLine) onlyStream() string {
 	return l.first.Stream
 }
 
-func newLineQueue(o *PipelineOptions) *lineQueue {
-	q := &lineQueue{maxLines: o.Window, maxBytes: o.WindowBytes, keepErased: o.KeepErased}
-	q.changed.L = &q.mu
-	return q
-}
-
-// feed adds lines until there are no more, or the queue is stopped.
-func (q *lineQueue) feed(lines iter.Seq[event.Append]) {
-	for a := range lines {
-		w := appendjson.Encoder{MarksErased: q.keepErased}
-		var line queuedLine
-		if q.complete != nil {
-			a.Events = q.complete(&a)
-		}
-		a.Events, line.ids = withIDs(a.Events)
-		line.settles, line.conditional = a.Settles, len(a.Conditions)+len(a.Settles) > 0
-		for i := range a.Events {
-			if stream := a.Events[i].Stream; i == 0 {
-				line.first = event.IDAt{Stream: stream, ID: line.ids[0]}
-			} else if stream != line.first.Stream && !slices.Contains(line.others, stream) {
-				line.others = append(line.others, stream)
-			}
-		}
-		w.Raw("{")
-		w.Members(&a)
-		w.Member("idempotency_key", a.Key)
-		w.Raw("}\n")
-		line.b, line.err = w.B, w.Err
-		if !q.push(line) {
-			break
-		}
-	}
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.ended = true
-	q.changed.Broadcast()
-}
-
-// push adds a line when the window allows it. It returns false when the queue is stopped.
-func (q *lineQueue) push(line queuedLine) bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for !q.stopped && len(q.lines) > 0 && (len(q.lines) >= q.maxLines || q.bytes+len(line.b) > q.maxBytes) {
-		q.changed.Wait()
-	}
-	if q.stopped {
-		return false
-	}
-	if len(q.lines) == 0 {
-		q.oldest = time.Now()
-		q.sent = q.oldest
-	}
-	q.lines = append(q.lines, line)
-	q.bytes += len(line.b)
-	q.changed.Broadcast()
-	return true
-}
-
-func (q *lineQueue) stop() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.stopped = true
-	q.changed.Broadcast()
-}
-
-// wait returns true when there is a line, and false when there will be none.
-func (q *lineQueue) wait() bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for !q.stopped && !q.ended && len(q.lines) == 0 {
-		q.changed.Wait()
-	}
-	return !q.stopped && len(q.lines) > 0
-}
-
-// done reports whether all lines are answered, and no more will be added.
-func (q *lineQueue) done() bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.ended && len(q.lines) == 0
-}
-
-// count returns how many lines are unanswered, and how many of them the current connection has read.
-func (q *lineQueue) count() (lines, sent int) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return len(q.lines), q.next
-}
-
-// waiting returns for how long the oldest line has waited for its answer on the current connection,
-// and its size in bytes.
-func (q *lineQueue) waiting() (time.Duration, int) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if len(q.lines) == 0 {
-		return 0, 0
-	}
-	return time.Since(q.sent), len(q.lines[0].b)
-}
-
-// since returns when the last answer came, or when the first line after it was added if that is
-// later.
-func (q *lineQueue) since() time.Time {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.oldest
-}
-
-// taken returns the unanswered lines that any connection has read, and that may have been sent. Only
-// the receiver removes lines, so the indexes stay valid until it does.
-func (q *lineQueue) taken() []queuedLine {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return slices.Clone(q.lines[:q.touched])
-}
-
-// refuse sets the outcome of the i-th line, which is then not sent again.
-func (q *lineQueue) refuse(i int, err error) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.lines[i].err = err
-}
-
-// pop removes the oldest line.
-func (q *lineQueue) pop() (queuedLine, bool) { return q.popIf(func() bool { return true }) }
-
-// popSent removes the oldest line if the current connection has read it to its end.
-func (q *lineQueue) popSent() (queuedLine, bool) { return q.popIf(func() bool { return q.next > 0 }) }
-
-// popUnsendable removes the oldest line if it must not be sent.
-func (q *lineQueue) popUnsendable() (queuedLine, bool) {
-	return q.popIf(func() bool { return q.lines[0].err != nil })
-}
-
-// popIf removes the oldest line if there is one and may, which is called under mu, returns true.
-func (q *lineQueue) popIf(may func() bool) (queuedLine, bool) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if len(q.lines) == 0 || !may() {
-		return queuedLine{}, false
-	}
-	line := q.lines[0]
-	q.lines[0] = queuedLine{}
-	q.lines = q.lines[1:]
-	q.next, q.touched = max(q.next-1, 0), max(q.touched-1, 0)
-	q.bytes -= len(line.b)
-	q.oldest = time.Now()
-	q.sent = q.oldest
-	q.changed.Broadcast()
-	return line, true
-}
-
-// rewind begins a new connection, which sends all unanswered lines again. The body of the connection
-// before it reads no more. If short is above 0, the body ends instead of waiting for more lines, and
-// before a line that would make it longer than short bytes.
-func (q *lineQueue) rewind(short int, inOrder bool) *lineBody {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.next, q.offset, q.sent = 0, 0, time.Now()
-	q.current = &lineBody{q: q, short: short, inOrder: inOrder}
-	q.changed.Broadcast()
-	return q.current
-}
-
-// lineBody is the body of one connection's request. Its Read waits for lines.
-type lineBody struct {
-	q       *lineQueue
-	short   int  // the body ends instead of waiting for more lines, and has so many bytes or one line; 0 = it is endless
-	size    int  // of the lines read so far
-	inOrder bool // a line waits until the earlier ones to other streams are answered
-}
-
-// Read reads as many bytes of lines as fit.
-func (b *lineBody) Read(to []byte) (int, error) {
-	q := b.q
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	n := 0
-	for n == 0 {
-		if q.stopped || q.current != b {
-			return 0, http.ErrBodyReadAfterClose
-		}
-		for q.next < len(q.lines) && n < len(to) {
-			line := &q.lines[q.next]
-			if q.offset == 0 && !b.mayStartLocked() {
-				break
-			}
-			if q.offset == 0 && line.err == nil {
-				if b.size += len(line.b); b.short > 0 && b.size > max(b.short, len(line.b)) {
-					b.short = 1 // the body ends here
-					if n == 0 {
-						return 0, io.EOF
-					}
-					return n, nil
-				}
-			}
-			if line.err == nil {
-				taken := copy(to[n:], line.b[q.offset:])
-				n += taken
-				q.offset += taken
-				q.touched = max(q.touched, q.next+1)
-				if q.offset < len(line.b) {
-					break
-				}
-			}
-			q.next, q.offset = q.next+1, 0
-		}
-		if n == 0 {
-			if b.short > 0 || q.ended && q.next == len(q.lines) {
-				return 0, io.EOF
-			}
-			q.changed.Wait()
-		}
-	}
-	return n, nil
-}
-
-// mayStartLocked reports whether the next line may be sent before the lines before it are answered.
-// The server keeps the order within a stream.
-func (b *lineBody) mayStartLocked() bool {
-	q := b.q
-	if !b.inOrder || q.lines[q.next].err != nil {
-		return true
-	}
-	for i := q.next - 1; i >= 0; i-- {
-		if before := &q.lines[i]; before.err == nil {
-			return before.onlyStream() != "" && before.onlyStream() == q.lines[q.next].onlyStream()
-		}
-	}
-	return true
-}
-
 // Close ends the reads of this connection.
 func (b *lineBody) Close() error {
 	b.q.mu.Lock()
@@ -302,6 +320,6 @@ func (b *lineBody) Close() error {
 	if b.q.current == b {
 		b.q.current = nil
 	}
-	b.q.changed.Broadcast()
+	b.q.more.Broadcast()
 	return nil
 }

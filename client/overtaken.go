@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"net/http"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -67,7 +69,7 @@ func (p *pipeline) settleOvertaken(ctx context.Context) error {
 	}
 	var due, refused []int
 	for i := range lines {
-		if l := &lines[i]; l.err == nil && (related[p.orderOf(l.first.Stream)] > 1 || len(l.others) > 0) {
+		if l := lines[i]; l.err == nil && (related[p.orderOf(l.first.Stream)] > 1 || len(l.others) > 0) {
 			due = append(due, i)
 		}
 	}
@@ -83,9 +85,18 @@ func (p *pipeline) settleOvertaken(ctx context.Context) error {
 		refused, due = p.compare(lines, found)
 	}
 	for _, i := range refused {
-		p.queue.refuse(i, overtaken(&lines[i]))
+		p.queue.refuse(i, overtaken(lines[i]))
 	}
 	return nil
+}
+
+// streams yields the streams that the line appends to.
+func (l *queuedLine) streams() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		if yield(l.first.Stream) {
+			slices.Values(l.others)(yield)
+		}
+	}
 }
 
 // orderOf returns the same text for streams whose lines are decided in their order.
@@ -97,7 +108,7 @@ func (p *pipeline) orderOf(stream string) string {
 }
 
 // lookUp looks up the lines with the indexes due, and notes in found what the log says.
-func (p *pipeline) lookUp(ctx context.Context, lines []queuedLine, due []int, found []lookup) error {
+func (p *pipeline) lookUp(ctx context.Context, lines []*queuedLine, due []int, found []lookup) error {
 	lookups, within := errgroup.WithContext(ctx)
 	lookups.SetLimit(lookupsAtOnce)
 	for _, i := range due {
@@ -120,17 +131,17 @@ func (p *pipeline) lookUp(ctx context.Context, lines []queuedLine, due []int, fo
 
 // compare returns which lines were refused, and which must be looked up again because a later line
 // came into the log after they were looked up.
-func (p *pipeline) compare(lines []queuedLine, found []lookup) (refused, again []int) {
-	later := make(map[string]uint64) // position of the next line in the log
+func (p *pipeline) compare(lines []*queuedLine, found []lookup) (refused, again []int) {
+	following := make(map[string]uint64) // position of the next line in the log
 	for i := len(lines) - 1; i >= 0; i-- {
 		next := uint64(0)
 		for stream := range lines[i].streams() {
 			order := p.orderOf(stream)
-			if at := later[order]; at > 0 && (next == 0 || at < next) {
+			if at := following[order]; at > 0 && (next == 0 || at < next) {
 				next = at
 			}
 			if found[i].position > p.begun { // else it was there before, which says nothing about earlier lines
-				later[order] = found[i].position
+				following[order] = found[i].position
 			}
 		}
 		switch {

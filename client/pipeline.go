@@ -1,8 +1,6 @@
 package client
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -10,8 +8,8 @@ import (
 	"io"
 	"iter"
 	"net/http"
+	"slices"
 	"sync"
-	"time"
 
 	"cairn/event"
 )
@@ -68,12 +66,9 @@ func (c *Client) AppendStream(ctx context.Context, lines iter.Seq[event.Append],
 			o.WindowBytes = 4 << 20
 		}
 		ctx, cancel := context.WithCancelCause(ctx)
-		p := &pipeline{c: c, o: o, yield: yield, queue: newLineQueue(&o), size: o.WindowBytes, asks: !o.OneByOne}
-		p.queue.complete = func(a *event.Append) []event.Event {
-			return answering(c.underWay.answered(a.Settles), c.cfg.numbered(a.Events))
-		}
+		p := &pipeline{c: c, o: o, yield: yield, queue: newLineQueue(o.Window, o.WindowBytes), size: o.WindowBytes, asks: !o.OneByOne}
 		var feeder sync.WaitGroup
-		feeder.Go(func() { p.queue.feed(lines) })
+		feeder.Go(func() { p.feed(lines) })
 		unhook := context.AfterFunc(ctx, p.queue.stop)
 		err := p.run(ctx)
 		unhook()
@@ -89,7 +84,8 @@ func (c *Client) AppendStream(ctx context.Context, lines iter.Seq[event.Append],
 // mostOfProxies is the size of requests that proxies take if they are not configured otherwise.
 const mostOfProxies = 1 << 20
 
-// pipeline is the receiving side of one AppendStream. The goroutine of its caller owns it.
+// pipeline is one AppendStream: it sends the lines of its queue over one lineConn after the other. The
+// goroutine of its caller owns it; feed uses only c, o and queue.
 type pipeline struct {
 	c        *Client
 	o        PipelineOptions
@@ -107,12 +103,31 @@ type pipeline struct {
 	stopped  bool   // yield returned false
 }
 
+// feed adds lines to the queue until there are no more, or it is stopped.
+func (p *pipeline) feed(lines iter.Seq[event.Append]) {
+	for a := range lines {
+		line := &queuedLine{settles: a.Settles, conditional: len(a.Conditions)+len(a.Settles) > 0}
+		a.Events, line.ids = withIDs(answering(p.c.underWay.answered(a.Settles), p.c.cfg.numbered(a.Events)))
+		for i := range a.Events {
+			if stream := a.Events[i].Stream; i == 0 {
+				line.first = event.IDAt{Stream: stream, ID: line.ids[0]}
+			} else if stream != line.first.Stream && !slices.Contains(line.others, stream) {
+				line.others = append(line.others, stream)
+			}
+		}
+		if line.encode(&a, p.o.KeepErased); !p.queue.push(line, true) {
+			return
+		}
+	}
+	p.queue.end()
+}
+
 func (p *pipeline) run(ctx context.Context) error {
 	p.c.learnIfDue(ctx)
 	t := p.c.newRetries(true)
 	for p.queue.wait() {
 		if p.refused {
-			line, _ := p.queue.pop()
+			line, _ := p.queue.drop(uint64(p.answered))
 			notAttempted := &Problem{Code: CodeNotAttempted, Status: http.StatusFailedDependency, Detail: "an earlier append was refused"}
 			if !p.deliver(LineOutcome{Err: cmp.Or(line.err, error(notAttempted)), Result: Result{IDs: line.ids}}) {
 				return nil
@@ -126,19 +141,18 @@ func (p *pipeline) run(ctx context.Context) error {
 			err = p.connect(ctx, t)
 		}
 		var refused *Problem
+		now := p.queue.state()
 		switch {
-		case p.stopped, err == nil && p.queue.done():
+		case p.stopped, err == nil && now.ended && now.lines == 0:
 			return nil
 		case errors.As(err, &refused) && !refused.transient() && !t.tryOtherLogs(err):
 			return t.refusal(err, false)
 		}
 		// Begin a new series of retries if the connection worked, or there was nothing to send.
-		if lines, _ := p.queue.count(); p.answered != before || lines == 0 {
+		if p.answered != before || now.lines == 0 {
 			t = p.c.newRetries(true)
 		}
-		if since := p.queue.since(); since.After(t.start) { // the time without anything to send does not count
-			t.start = since
-		}
+		t.start = later(t.start, later(now.heard, now.added)) // the time without anything to send does not count
 		if ctx.Err() != nil || t.over() {
 			return p.giveUp(ctx, t, err)
 		}
@@ -178,49 +192,37 @@ func (p *pipeline) connect(ctx context.Context, t *retries) error {
 	node := t.next()
 	switch {
 	case p.o.OneByOne:
-		return p.exchange(ctx, t, node, "/v1/append", false)
+		return p.exchange(ctx, t, node, "", false)
 	case p.o.InOrder:
-		err := p.exchange(ctx, t, node, "/v1/append?on_error=continue&ordered=true", false)
+		err := p.exchange(ctx, t, node, "?on_error=continue&ordered=true", false)
 		if refused, ok := errors.AsType[*Problem](err); !ok || refused.Code != CodeInvalidRequest {
 			return err
 		}
 		// The node does not know the parameter, so the client keeps the order.
-		return p.exchange(ctx, t, node, "/v1/append?on_error=continue", true)
+		return p.exchange(ctx, t, node, "?on_error=continue", true)
 	}
-	return p.exchange(ctx, t, node, "/v1/append?on_error=continue", false)
+	return p.exchange(ctx, t, node, "?on_error=continue", false)
 }
 
 // exchange sends the unanswered lines, and those that are added meanwhile, over one connection. It
 // returns when the last line is answered or the connection breaks.
-func (p *pipeline) exchange(ctx context.Context, t *retries, node, target string, inOrder bool) error {
-	var watching sync.WaitGroup
-	defer watching.Wait()
-	w := newWire(ctx, node, p.c.cfg.AttemptTimeout)
-	defer w.end()
-	w.rest() // watch limits the time of each line instead
-	log := p.c.history.newest()
-	p.short = p.c.needsShortRequests(node)
-	size := 0
-	if p.short {
-		size = p.size
+func (p *pipeline) exchange(ctx context.Context, t *retries, node, query string, inOrder bool) error {
+	log, mode := p.c.history.newest(), lineMode{inOrder: inOrder}
+	if p.short = p.c.needsShortRequests(node); p.short {
+		mode.short = p.size
 	}
-	body := p.queue.rewind(size, inOrder)
-	defer body.Close()
-	watching.Go(func() { p.watch(w) })
-	req, err := p.c.request(w, http.MethodPost, node, target, body)
+	conn := p.c.newLineConn(ctx, node, p.queue, mode)
+	defer conn.close()
+	conn.watch(nil)
+	req, err := conn.request(query, log)
 	if err != nil {
 		return err
-	}
-	req.Header.Set("Content-Type", typeLines)
-	req.Header.Set("Accept", typeLines)
-	if log != "" {
-		req.Header.Set(headerLog, log)
 	}
 	transport := p.c.streaming
 	if p.short {
 		transport = p.c.plain
 	}
-	resp, err := t.open(ctx, w, transport, req, log)
+	resp, err := t.open(ctx, conn.wire, transport, req, log)
 	if err != nil {
 		if resp == nil {
 			p.c.noteHTTP1Only(node, err)
@@ -238,12 +240,12 @@ func (p *pipeline) exchange(ctx context.Context, t *retries, node, target string
 	if p.endAt = 0; log != "" && log != p.c.history.newest() {
 		// The conditions of the lines in the queue were read in the log that this request names.
 		// Those of later lines may belong to the newer log, and need another request.
-		lines, _ := p.queue.count()
-		p.endAt = p.answered + lines
+		p.endAt = p.answered + p.queue.state().lines
 	}
-	err = p.receive(nodeName(resp, node), bufio.NewReaderSize(resp.Body, 64<<10))
+	conn.readFrom(resp.Body)
+	err = p.receive(nodeName(resp, node), conn)
 	if err != nil && !p.stopped && !errors.As(err, new(*refusedError)) {
-		err = causeOf(w, err)
+		err = causeOf(conn.wire, err)
 		p.c.nodes.failed(node)
 	}
 	return err
@@ -252,7 +254,7 @@ func (p *pipeline) exchange(ctx context.Context, t *retries, node, target string
 // shorten makes the next requests smaller, because a proxy refused one for its size. A line that is
 // refused alone gets that as its outcome. It returns false if the size was not the reason.
 func (p *pipeline) shorten(node string, err error) bool {
-	_, first := p.queue.waiting()
+	first := p.queue.state().size
 	switch {
 	case first == 0:
 		return false
@@ -268,36 +270,19 @@ func (p *pipeline) shorten(node string, err error) bool {
 	return true
 }
 
-// watch ends a connection on which a line is unanswered for longer than an attempt may take. It
-// returns when the connection ends.
-func (p *pipeline) watch(w *wire) {
-	limit := p.c.cfg.AttemptTimeout
-	for left := limit; sleep(w, left) == nil; {
-		waiting, size := p.queue.waiting()
-		if left = limit + time.Duration(size)*time.Second/uploadRate - waiting; left <= 0 {
-			w.fail(fmt.Errorf("%s left an append unanswered for %s", w.node, limit), time.Now().Add(-waiting))
-		}
-	}
-}
-
 // receive yields outcomes until the connection ends. That is an error unless all lines are answered.
-func (p *pipeline) receive(node string, r *bufio.Reader) error {
+func (p *pipeline) receive(node string, conn *lineConn) error {
 	for {
 		if !p.yieldUnsendable() {
 			return nil
 		}
-		raw, err := r.ReadBytes('\n')
-		raw = bytes.TrimSpace(raw)
-		if errors.Is(err, io.EOF) && len(raw) == 0 {
-			if lines, sent := p.queue.count(); lines == 0 || p.short && sent == 0 {
+		a, err := conn.next(node)
+		if errors.Is(err, io.EOF) {
+			if now := p.queue.state(); now.lines == 0 || p.short && now.sent == 0 {
 				return nil
 			}
 			return fmt.Errorf("%s ended the connection with appends unanswered: %w", node, io.ErrUnexpectedEOF)
 		}
-		if err != nil && !errors.Is(err, io.EOF) {
-			return err
-		}
-		a, err := decodeAnswer(node, raw)
 		if err != nil {
 			return err
 		}
@@ -316,8 +301,8 @@ func (p *pipeline) receive(node string, r *bufio.Reader) error {
 		if !p.yieldUnsendable() { // lines that were added while this answer was awaited
 			return nil
 		}
-		line, ok := p.queue.popSent()
-		if !ok {
+		line := p.queue.answer(uint64(p.answered))
+		if line == nil {
 			return fmt.Errorf("%s answered a line that was not sent", node)
 		}
 		out.Result.IDs = line.ids
@@ -337,8 +322,8 @@ func (p *pipeline) receive(node string, r *bufio.Reader) error {
 // encoded, or were refused before. It returns false if the caller wants no more outcomes.
 func (p *pipeline) yieldUnsendable() bool {
 	for {
-		line, ok := p.queue.popUnsendable()
-		if !ok {
+		line := p.queue.popUnsendable()
+		if line == nil {
 			return true
 		}
 		if !p.deliver(LineOutcome{Err: line.err, Result: Result{IDs: line.ids}}) {

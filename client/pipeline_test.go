@@ -151,23 +151,23 @@ func TestAppendStream_OneByOneEndsAtARefusal(t *testing.T) {
 
 // With InOrder, a line waits for earlier lines to other streams, and for no others.
 func TestLineQueue_InOrder(t *testing.T) {
-	q := newLineQueue(&PipelineOptions{Window: 10, WindowBytes: 1 << 10})
+	q := newLineQueue(10, 1<<10)
 	for i, stream := range []string{"a", "a", "", "", "b", "b"} { // "" = of several streams
-		line := queuedLine{b: []byte(fmt.Sprint(i)), first: event.IDAt{Stream: stream}}
+		line := &queuedLine{b: fmt.Append(nil, "{", i), first: event.IDAt{Stream: stream}}
 		if i == 1 {
-			q.push(queuedLine{err: errors.New("can't be sent"), first: event.IDAt{Stream: "c"}})
+			q.push(&queuedLine{err: errors.New("can't be sent"), first: event.IDAt{Stream: "c"}}, true)
 		}
-		q.push(line)
+		q.push(line, true)
 	}
-	body, b := q.rewind(0, true), make([]byte, 100)
-	for _, want := range []string{"01", "2", "3", "45"} {
+	body, b := q.rewind(lineMode{inOrder: true}), make([]byte, 100)
+	for _, want := range []string{"{0{1", "{2", "{3", "{4{5"} {
 		n, err := body.Read(b)
 		if got := string(b[:n]); got != want || err != nil {
 			t.Fatalf("got %q, %v, want %q", got, err, want)
 		}
-		for range n {
+		for range n / 2 {
 			q.popUnsendable()
-			if _, ok := q.pop(); !ok {
+			if q.answer(q.state().first) == nil {
 				t.Fatal("nothing was sent")
 			}
 		}
@@ -176,14 +176,14 @@ func TestLineQueue_InOrder(t *testing.T) {
 
 // A short request ends before a line that must wait for an answer.
 func TestLineQueue_InOrderShort(t *testing.T) {
-	q := newLineQueue(&PipelineOptions{Window: 10, WindowBytes: 1 << 10})
-	q.push(queuedLine{b: []byte("0"), first: event.IDAt{Stream: "a"}})
-	q.push(queuedLine{b: []byte("1"), first: event.IDAt{Stream: "b"}})
-	for _, want := range []string{"0", "1"} {
-		if got, err := io.ReadAll(q.rewind(1<<10, true)); string(got) != want || err != nil {
+	q := newLineQueue(10, 1<<10)
+	q.push(&queuedLine{b: []byte("{0"), first: event.IDAt{Stream: "a"}}, true)
+	q.push(&queuedLine{b: []byte("{1"), first: event.IDAt{Stream: "b"}}, true)
+	for _, want := range []string{"{0", "{1"} {
+		if got, err := io.ReadAll(q.rewind(lineMode{inOrder: true, short: 1 << 10})); string(got) != want || err != nil {
 			t.Fatalf("got %q, %v, want %q", got, err, want)
 		}
-		q.pop()
+		q.answer(q.state().first)
 	}
 }
 

@@ -18,9 +18,9 @@ const (
 	// sharedBytes is the largest append that uses a shared connection. A larger one gains nothing by
 	// it, and would delay the others.
 	sharedBytes = 64 << 10
-	// sharedWaiting is how many bytes may wait for a node that reads slowly. Lines of callers that
-	// gave up stay among them.
-	sharedWaiting = 4 << 20
+	// sharedWaiting is how many bytes of appends may be unanswered on a connection. Lines of callers
+	// that gave up stay among them. A node works on half as many at a time.
+	sharedWaiting = 8 << 20
 	// sharedKey is the longest idempotency key of such an append. The server decides whether a longer
 	// one is valid.
 	sharedKey = 128
@@ -36,7 +36,7 @@ type sharing struct {
 	appending atomic.Int32               // appends in progress
 	appended  atomic.Uint64              // appends that were requests of their own
 	conn      atomic.Pointer[sharedConn] // the newest, which may be opening or over; nil = there was none
-	lines     sync.Pool                  // of *sharedLine; not global, because a synctest bubble needs its own channels
+	lines     sync.Pool                  // of *queuedLine; not global, because a synctest bubble needs its own channels
 
 	mu       sync.Mutex
 	unshared map[string]time.Time // under mu; nodes not to share a connection to, and until when
@@ -48,7 +48,7 @@ type sharing struct {
 func (c *Client) shared() *sharedConn {
 	node := c.nodes.pick(!c.cfg.Fixed, nil)
 	s := c.sharing.conn.Load()
-	if s != nil && s.node == node && s.usable.Load() {
+	if s != nil && s.node == node && s.usable() {
 		return s
 	}
 	many := c.sharing.appending.Load() > 1 || c.sharing.appended.Add(1) > sharedAfter
@@ -72,8 +72,7 @@ func (h *sharing) open(c *Client, node string) {
 	if old != nil {
 		old.retire()
 	}
-	s := &sharedConn{c: c, node: node, over: make(chan struct{})}
-	s.more.L = &s.mu
+	s := c.newSharedConn(node)
 	h.conn.Store(s)
 	go s.run() // it ends when the connection is idle or breaks, at the latest after close
 }

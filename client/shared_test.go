@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"cairn/event"
-	"cairn/event/appendjson"
 	"cairn/httpapi/memserver"
 )
 
@@ -341,25 +340,96 @@ func TestShared_ContextDone(t *testing.T) {
 // number of lines that wait for a slow server is limited.
 func TestShared_UnsentLines(t *testing.T) {
 	c := newClient(t, nil, "node")
-	s := &sharedConn{c: c, timer: time.AfterFunc(time.Hour, func() {})}
-	defer s.timer.Stop()
-	s.more.L = &s.mu
-	s.usable.Store(true)
-	var last *sharedLine
-	for lines := 0; ; lines++ {
-		l := &sharedLine{done: make(chan struct{}, 1), encoder: appendjson.Encoder{B: make([]byte, sharedBytes)}}
-		if !s.send(l) {
+	s := c.newSharedConn("node")
+	defer s.close()
+	var lines []*queuedLine
+	for {
+		l := &queuedLine{done: make(chan struct{}, 1), b: make([]byte, sharedBytes)}
+		if !s.queue.push(l, false) {
 			break
 		}
-		if last != nil && !s.giveUp(last) || lines > 2*sharedWaiting/sharedBytes {
-			t.Fatalf("%d lines are waiting", lines)
+		if lines = append(lines, l); len(lines) > sharedWaiting/sharedBytes {
+			t.Fatalf("%d lines are waiting", len(lines))
 		}
-		last = l
 	}
-	s.end(io.ErrUnexpectedEOF)
-	<-last.done
-	if n, err := s.Read(make([]byte, 10)); !errors.As(last.err, new(*notSentError)) || n > 0 || !errors.Is(err, io.EOF) {
-		t.Errorf("%v; after it, %d bytes were sent, %v", last.err, n, err)
+	if _, err := s.body.Read(make([]byte, 10)); err != nil {
+		t.Fatal(err)
+	}
+	if s.queue.answer(0) != nil {
+		t.Error("an answer counts for a line of which only the beginning was sent")
+	}
+	s.failAll(io.ErrUnexpectedEOF)
+	for i, l := range lines {
+		if <-l.done; errors.As(l.err, new(*notSentError)) != (i > 0) {
+			t.Fatalf("line %d: %#v", i, l.err)
+		}
+	}
+	if n, err := s.body.Read(make([]byte, 10)); n > 0 || err == nil {
+		t.Errorf("after the end, %d bytes were sent, %v", n, err)
+	}
+}
+
+// An append without an answer is repeated alone. The connection goes on, because others are answered.
+func TestShared_OneUnanswered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := memserver.Open(t, nil)
+		meddle(f, func(id string, decide func() string) string {
+			if id == "lost" {
+				return silent
+			}
+			return decide()
+		})
+		c, _ := bubble(t, f.ServeHTTP)
+		share(t, c)
+		lost := make(chan error, 1)
+		go func() {
+			_, err := c.Append(t.Context(), "a", idOf("lost"))
+			lost <- err
+		}()
+		for i := range 4 {
+			time.Sleep(c.cfg.AttemptTimeout / 2)
+			if _, err := c.Append(t.Context(), "a", idOf(fmt.Sprint(i))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := <-lost; err != nil || alone(f) != 1 || connections(f) != 1 || len(idsOf(f, "a")) != 5 {
+			t.Errorf("%v, %d appends as requests of their own, %d connections, events %q", err, alone(f), connections(f), idsOf(f, "a"))
+		}
+	})
+}
+
+// Close lets an append that waits have its answer. It does not wait for one whose caller has given up.
+func TestShared_CloseMeanwhile(t *testing.T) {
+	for _, givesUp := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			f, release := memserver.Open(t, nil), make(chan struct{})
+			meddle(f, func(_ string, decide func() string) string {
+				<-release
+				return decide()
+			})
+			c, _ := bubble(t, f.ServeHTTP)
+			share(t, c)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			outcome := make(chan error, 1)
+			go func() {
+				_, err := c.Append(ctx, "a", idOf("one"))
+				outcome <- err
+			}()
+			if synctest.Wait(); givesUp {
+				cancel()
+				synctest.Wait()
+			}
+			begun, s := time.Now(), c.sharing.conn.Load()
+			if c.Close(); s.isOver() != givesUp {
+				t.Errorf("the caller gave up: %t, the connection is over: %t", givesUp, s.isOver())
+			}
+			close(release)
+			<-s.over
+			if err := <-outcome; IsUnknown(err) != givesUp || !givesUp && err != nil || alone(f) != 0 || time.Since(begun) > 0 || len(c.nodes.failing) > 0 {
+				t.Errorf("the caller gave up: %t: %v after %s, %d appends as requests of their own, failed nodes %v", givesUp, err, time.Since(begun), alone(f), c.nodes.failing)
+			}
+		})
 	}
 }
 

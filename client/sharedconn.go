@@ -1,31 +1,100 @@
 package client
 
 import (
-	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
-	"slices"
-	"time"
+	"sync/atomic"
+
+	"cairn/event"
 )
+
+// sharedConn is a lineConn for the appends of many callers. The goroutine of run opens it and reads the
+// answers.
+type sharedConn struct {
+	*lineConn
+	log     string       // of the request and the node; set before open is
+	open    atomic.Bool  // the response has begun
+	callers atomic.Int32 // how many wait for a line, or are about to add one
+	over    chan struct{}
+}
+
+func (c *Client) newSharedConn(node string) *sharedConn {
+	q := newLineQueue(math.MaxInt, sharedWaiting)
+	return &sharedConn{lineConn: c.newLineConn(context.Background(), node, q, lineMode{named: true}), over: make(chan struct{})}
+}
+
+// usable reports whether the connection is open and has not failed.
+func (s *sharedConn) usable() bool { return s.open.Load() && s.Err() == nil }
+
+func (s *sharedConn) isOver() bool {
+	select {
+	case <-s.over:
+		return true
+	default:
+		return false
+	}
+}
+
+// errNotShared says that a connection does not accept an append, which must be a request of its own.
+var errNotShared = errors.New("the connection accepts no more appends")
+
+// append sends an append and waits for the answer. If ctx ends first, the line stays in the queue. So
+// a silent node is noticed, even if no caller waits as long as an attempt may take.
+func (s *sharedConn) append(ctx context.Context, a *event.Append) (Result, error) {
+	if ctx.Err() != nil {
+		return Result{}, &notSentError{context.Cause(ctx)}
+	}
+	s.callers.Add(1)
+	defer s.callers.Add(-1)
+	l, again := s.c.sharing.lines.Get().(*queuedLine)
+	if !again {
+		l = &queuedLine{done: make(chan struct{}, 1)}
+	}
+	// An append that can't be encoded gets its error as a request of its own.
+	if l.encode(a, false); l.err != nil || len(l.b) > sharedBytes || !s.queue.push(l, false) {
+		return Result{}, errNotShared
+	}
+	select {
+	case <-l.done:
+	case <-ctx.Done():
+		if len(l.done) == 0 {
+			return Result{}, context.Cause(ctx)
+		}
+		<-l.done
+	}
+	result, err := l.result, l.err
+	l.result, l.err = Result{}, nil
+	s.c.sharing.lines.Put(l)
+	return result, err
+}
+
+// finish gives a line that was removed from the queue back to its caller.
+func (l *queuedLine) finish(r Result, err error) {
+	l.result, l.err = r, err
+	l.done <- struct{}{}
+}
+
+// retire makes the connection accept no more appends, and end when no caller waits for an answer. It
+// reports whether that is now.
+func (s *sharedConn) retire() bool {
+	s.queue.end()
+	if s.callers.Load() > 0 {
+		return false
+	}
+	s.cancel(errNotShared)
+	return true
+}
 
 // run opens the connection and reads answers until it ends.
 func (s *sharedConn) run() {
 	defer close(s.over)
-	w := newWire(context.Background(), s.node, s.c.cfg.AttemptTimeout)
-	defer w.end()
-	w.rest() // checkTime limits the time of each line instead
-	s.mu.Lock()
-	s.wire = w
-	if s.retired {
-		w.cancel(errNotShared)
-	}
-	s.timer = time.AfterFunc(s.c.cfg.AttemptTimeout, s.checkTime)
-	s.mu.Unlock()
-	defer s.timer.Stop()
-	body, err := s.connect(w)
+	defer s.close()
+	body, err := s.connect()
 	if err != nil {
 		again := s.c.cfg.MaxBackoff
 		if errors.Is(err, errUnsupported) {
@@ -35,16 +104,18 @@ func (s *sharedConn) run() {
 		return
 	}
 	defer body.Close()
-	err = s.receive(&messageReader{r: bufio.NewReaderSize(body, 64<<10)})
-	s.end(causeOf(w, err))
+	s.readFrom(body)
+	s.watch(func() { s.retire() })
+	s.open.Store(true)
+	s.failAll(causeOf(s.wire, s.receive()))
 }
 
 // errUnsupported says that a node, or a proxy before it, does not support shared connections.
 var errUnsupported = errors.New("no shared connection is possible")
 
 // checkSupport returns errUnsupported if the node does not support lines that name their request.
-func (s *sharedConn) checkSupport(ctx context.Context) error {
-	a, err := s.c.exchange(ctx, s.node, &call{target: "/v1/limits"})
+func (s *sharedConn) checkSupport() error {
+	a, err := s.c.exchange(s.wire, s.node, &call{target: "/v1/limits"})
 	if p, ok := errors.AsType[*Problem](err); ok && !p.transient() {
 		return errUnsupported
 	}
@@ -62,21 +133,17 @@ func (s *sharedConn) checkSupport(ctx context.Context) error {
 
 // connect opens the connection. It is usable once the response begins. A proxy that collects a whole
 // request before it forwards it never lets that happen.
-func (s *sharedConn) connect(w *wire) (io.ReadCloser, error) {
-	if err := s.checkSupport(w); err != nil {
+func (s *sharedConn) connect() (io.ReadCloser, error) {
+	if err := s.checkSupport(); err != nil {
 		return nil, err
 	}
 	log := s.c.history.newest()
-	req, err := s.c.request(w, http.MethodPost, s.node, "/v1/append?on_error=continue", s)
+	req, err := s.request("?on_error=continue", log)
 	if err != nil {
 		return nil, err
 	}
 	req.Close = true // close the connection with the request, also if CloseIdleConnections was called too early
-	req.Header.Set("Content-Type", typeLines)
-	if log != "" {
-		req.Header.Set(headerLog, log)
-	}
-	resp, err := w.send(s.c.streaming, req)
+	resp, err := s.send(s.c.streaming, req)
 	if err != nil {
 		s.c.noteHTTP1Only(s.node, err)
 		return nil, errors.Join(errUnsupported, err)
@@ -85,104 +152,51 @@ func (s *sharedConn) connect(w *wire) (io.ReadCloser, error) {
 		return nil, errors.Join(errUnsupported, resp.Body.Close())
 	}
 	is := resp.Header.Get(headerLog)
-	if err := s.c.checkLog(w, s.node, log, resp.Header, nil); err != nil || log != "" && is != log {
+	if err := s.c.checkLog(s.wire, s.node, log, resp.Header, nil); err != nil || log != "" && is != log {
 		return nil, errors.Join(fmt.Errorf("%s has log %s, not %s", s.node, is, log), err, resp.Body.Close())
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.log = is
-	s.usable.Store(!s.retired)
-	s.timer.Reset(sharedIdle)
 	return resp.Body, nil
 }
 
 // receive passes answers to the callers until the connection ends.
-func (s *sharedConn) receive(r *messageReader) error {
+func (s *sharedConn) receive() error {
 	var last error
 	for {
-		line, err := r.readLine()
+		a, err := s.next(s.node)
 		if errors.Is(err, io.EOF) && last != nil {
 			return last
 		}
 		if err != nil {
 			return err
 		}
-		answer, err := decodeAnswer(s.node, line)
-		if err != nil {
-			return err
+		if a.leader != "" {
+			s.c.nodes.answered(s.node, a.leader, s.c.cfg.Fixed)
 		}
-		if answer.leader != "" {
-			s.c.nodes.answered(s.node, answer.leader, s.c.cfg.Fixed)
+		if a.refused != nil {
+			err = a.refused
 		}
-		if !answer.named { // why the node ends the connection
-			if answer.refused != nil {
-				last = answer.refused
-			}
-			continue
-		}
-		s.mu.Lock()
-		l := s.removeLocked(answer.request)
-		s.heard = time.Now()
-		s.mu.Unlock()
-		if l != nil {
-			if l.result = answer.result; answer.refused != nil {
-				l.err = answer.refused
-			}
-			l.done <- struct{}{}
+		if !a.named { // why the node ends the connection
+			last = cmp.Or(err, last)
+		} else if l := s.queue.answer(a.request); l != nil {
+			l.finish(a.result, err)
 		}
 	}
 }
 
-// checkTime runs when the oldest append may have waited for too long, or the connection was idle for
-// long.
-func (s *sharedConn) checkTime() {
-	limit := s.c.cfg.AttemptTimeout
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.open == 0 {
-		if s.usable.CompareAndSwap(true, false) {
-			s.wire.cancel(errNotShared)
-		} else { // it did not open in time
-			s.failLocked(time.Now().Add(-limit))
-		}
-		return
-	}
-	now := time.Now()
-	if left := limit - now.Sub(s.inFlight[0].since); left > 0 {
-		s.timer.Reset(left)
-		return
-	}
-	if s.heard.Before(s.inFlight[0].since) { // no other append was answered either
-		s.failLocked(s.inFlight[0].since)
-		return
-	}
-	for s.open > 0 && now.Sub(s.inFlight[0].since) >= limit {
-		l := s.removeLocked(s.first)
-		l.err = s.silent()
-		l.done <- struct{}{}
-	}
-	if s.open > 0 {
-		s.timer.Reset(limit - now.Sub(s.inFlight[0].since))
-	}
-}
-
-// end fails all appends in flight.
-func (s *sharedConn) end(err error) {
-	s.mu.Lock()
-	s.usable.Store(false)
-	lines, taken := slices.DeleteFunc(s.inFlight, func(l *sharedLine) bool { return l == nil }), s.taken
-	s.inFlight, s.open = nil, 0
-	s.out, s.closed = nil, true // lines that the transport has not read are never sent
-	s.mu.Unlock()
-	if len(lines) > 0 {
+// failAll fails the unanswered appends of a connection that has ended.
+func (s *sharedConn) failAll(err error) {
+	s.open.Store(false)
+	s.queue.stop() // lines that the transport has not taken are never sent
+	if s.queue.state().lines > 0 && !errors.Is(err, errNotShared) {
 		s.c.nodes.failed(s.node)
 	}
-	for _, l := range lines {
-		l.err = &sharedError{err}
-		if l.begin >= taken {
-			l.err = &notSentError{l.err}
+	for now := s.queue.state(); now.lines > 0; now = s.queue.state() {
+		if l, touched := s.queue.drop(now.first); touched {
+			l.finish(Result{}, &sharedError{err})
+		} else if l != nil {
+			l.finish(Result{}, &notSentError{&sharedError{err}})
 		}
-		l.done <- struct{}{}
 	}
 }
 

@@ -2,6 +2,9 @@
 # Drives a Cairn cluster on this machine: N processes on loopback, with real
 # files and real fsync. Needs bash and Go (or built binaries), nothing else.
 #
+# 'cairn dev' can't do this: its nodes are one process, which ends with the command.
+# Here each node is a process that stays, and can be killed or paused alone.
+#
 # Written for bash 3.2 and later, on Linux and macOS.
 set -eu
 
