@@ -102,10 +102,12 @@ func (c changesConn) ExecContext(ctx context.Context, query string, args []drive
 	return c.Conn.(driver.ExecerContext).ExecContext(ctx, query, args)
 }
 
+// A driver can be registered only once, also if the tests run several times.
+func init() { sql.Register("counts changes", &countsChanges{}) }
+
 // A program may move its checkpoint to where it is, to keep others from moving it. Databases count the
 // rows of such an UPDATE in different ways.
 func TestSQLCheckpoint_MoveToTheSame(t *testing.T) {
-	sql.Register("counts changes", &countsChanges{})
 	for _, name := range []string{"sqlite", "counts changes"} {
 		db, err := sql.Open(name, filepath.Join(t.TempDir(), "db"))
 		if err != nil {
