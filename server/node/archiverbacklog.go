@@ -28,7 +28,8 @@ func (a *archiver) deadline() time.Time { return time.Now().Add(a.every / backlo
 // storeOld stores some old segments. As soon as they can be restored from elsewhere, the state comes first.
 // Its failures are counted apart, because uploads of new events may succeed between them.
 func (a *archiver) storeOld(ctx context.Context) {
-	if a.backlog.Done || a.backlog.Restorable && a.sending != nil || a.through == 0 || !a.storing.due() || !a.storingOld.due() {
+	stateFirst := a.backlog.Restorable && a.sending != nil && a.archive.Restorable() // a check forgets what is borrowed, until StoreOld
+	if a.backlog.Done || stateFirst || a.through == 0 || !a.storing.due() || !a.storingOld.due() {
 		return
 	}
 	var backlog archive.Backlog
