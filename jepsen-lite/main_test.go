@@ -5,11 +5,13 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"cairn/internal/bug"
 	"cairn/jepsen-lite/history"
 	"cairn/jepsen-lite/nemesis"
 	"cairn/jepsen-lite/workload"
@@ -64,6 +66,18 @@ func TestSettings_Command(t *testing.T) {
 	}
 	if got := s.command(); got != "go run ./jepsen-lite "+line {
 		t.Errorf("again: %s", got)
+	}
+}
+
+func TestBugs_AllAreTried(t *testing.T) {
+	script, err := os.ReadFile("../scripts/jepsen-bugs.sh")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, b := range bug.All() {
+		if !strings.Contains(string(script), "\n"+string(b.Name)+" -") {
+			t.Errorf("scripts/jepsen-bugs.sh has no line for the mistake %s", b.Name)
+		}
 	}
 }
 

@@ -7,18 +7,34 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 mkdir -p bin
 go build -o bin/jepsen-lite ./jepsen-lite
 out=$(mktemp -d)
+export JEPSEN_LITE_BINARY=$out/cairn-node # one program has all mistakes
+go build -tags faults -o "$JEPSEN_LITE_BINARY" ./cmd/node
 failed=0
+
+# real NAME FLAGS…: runs real nodes, and prints the checkers that found the mistake.
+real() {
+  local status=0
+  bin/jepsen-lite -bug "$1" -seed 1 -out "$out/$1" "${@:2}" >"$out/$1.txt" 2>&1 || status=$?
+  [ "$status" != 1 ] || sed -n 's/^INVALID  \(.*[^ ]\)  *[0-9,]* problem.*/\1/p' "$out/$1.txt"
+}
+
+# simulated NAME -seeds N: the same in the simulation, for a mistake that real nodes hardly ever show. It stops when a seed fails.
+simulated() {
+  local seed
+  go test -vet=off -tags faults -c -o "$out/sim.test" ./jepsen-lite/sim
+  for ((seed = 1; seed <= $3; seed += 4)); do
+    CAIRN_FAULT_BUG=$1 GOGC=400 "$out/sim.test" -test.run '^TestSim$' -seed "$seed" -seeds 4 >"$out/$1.txt" 2>&1 || break
+  done
+  sed -n 's/^ *sim_test.go:[0-9]*: \([a-z -]*\): [0-9,]* problem.*/\1/p' "$out/$1.txt" | sort -u
+}
 
 # try NAME FLAGS…: a run that must be invalid.
 try() {
-  local name=$1 status=0 begun=$SECONDS found
-  shift
-  bin/jepsen-lite -bug "$name" -seed 1 -out "$out/$name" "$@" >"$out/$name.txt" 2>&1 || status=$?
-  printf '%-16s %-42s %3d s  ' "$name" "$*" $((SECONDS - begun))
+  local run=real begun=$SECONDS found
+  [ "$2" != -seeds ] || run=simulated
   # What found it, but for "meaning": so short a run may not mean much.
-  found=$(sed -n 's/^INVALID  \(.*[^ ]\)  *[0-9,]* problem.*/\1/p' "$out/$name.txt" | sed /meaning/d | paste -sd, -)
-  [ "$status" = 1 ] || found=
-  echo "${found:-NOT FOUND (status $status), see $out/$name.txt}"
+  found=$($run "$@" | sed /meaning/d | paste -sd, -)
+  printf '%-16s %-42s %3d s  %s\n' "$1" "${*:2}" $((SECONDS - begun)) "${found:-NOT FOUND, see $out/$1.txt}"
   [ -n "$found" ] || failed=1
 }
 
@@ -38,6 +54,7 @@ skip-at-live -nodes 3 -nemesis none -time 10s
 apply-clock -nodes 3 -nemesis none -time 10s
 lost-tail -nodes 3 -nemesis kill -time 30s
 no-read-round -nodes 5 -nemesis usurp -time 30s
+early-commit -seeds 200
 skip-guards -nodes 3 -workload bank-guarded,projection,schema-change-under-load,follow -nemesis none -time 10s
 lost-rows -nodes 3 -workload bank-guarded,projection,schema-change-under-load,follow -nemesis none -time 10s
 stale-rows -nodes 3 -workload bank-guarded,projection,schema-change-under-load,follow -nemesis none -time 10s
@@ -54,7 +71,7 @@ forgotten-work -nodes 3 -workload work,follow -nemesis none -time 15s
 early-timers -nodes 3 -workload work,follow -nemesis none -time 10s
 early-timers -nodes 3 -workload process,follow -nemesis none -time 10s
 first-type -nodes 3 -workload process,follow -nemesis none -time 10s
-chance-keys -nodes 3 -workload process,follow -nemesis none -time 10s
+chance-keys -nodes 3 -workload process,streams,follow -nemesis archive -time 10s
 kept-streams -nodes 3 -workload deletion,follow -nemesis none -time 10s
 old-streams -nodes 3 -workload deletion,follow -nemesis none -time 10s
 kept-bytes -nodes 3 -workload deletion,follow -nemesis none -time 10s
