@@ -16,8 +16,6 @@ import (
 	"cairn/internal/sleep"
 	"cairn/jepsen-lite/history"
 	eventlog "cairn/log"
-	"cairn/offline"
-	"cairn/offline/backup"
 )
 
 // archiveTime is how long the nodes may take to store the rest after the last fault.
@@ -92,33 +90,6 @@ func (e *trial) archived(ctx context.Context, log string, node *history.Node) er
 	}
 	e.logger.Info("the archive has the segments of the nodes", "segments", len(d.Finished), "position", max(d.Sealed, d.Last))
 	return nil
-}
-
-// restoreArchive makes a node from the archive, as 'cairn restore' does. It must have the events up to a position, and the state and the
-// rows that they give.
-func (e *trial) restoreArchive(ctx context.Context, position uint64) (err error) {
-	data := filepath.Join(e.out, "lab", "restored")
-	// The nodes were stopped at any moment, perhaps between storing a segment without deleted data and storing the deletion.
-	o := backup.RestoreOptions{FS: eventlog.Disk, Data: data, Raft: "127.0.0.1:7071", Now: time.Now, WithoutLost: true}
-	if o.FromFS, o.From, err = backup.Open(ctx, e.archiveDir()); err != nil {
-		return err
-	}
-	made, err := backup.Restore(ctx, o)
-	if err != nil {
-		return err
-	}
-	if made.Position < position || len(made.Damaged) > 0 {
-		return fmt.Errorf("it must have position %d and no damage: %+v", position, made)
-	}
-	checked, err := offline.Check(ctx, offline.CheckOptions{FS: eventlog.Disk, Dir: data})
-	if err != nil {
-		return err
-	}
-	if len(checked.Findings) > 0 {
-		return fmt.Errorf("%s, made with the state as of position %d, differs from its log: %+v", data, made.State, checked.Findings)
-	}
-	e.logger.Info("the archive was restored", "position", made.Position, "state", made.State, "state_unused", made.StateUnused)
-	return os.RemoveAll(data)
 }
 
 // makeArchive creates the directory of the archive, and returns the flags for it.

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"cairn/client"
 	"cairn/internal/sleep"
 	"cairn/jepsen-lite/history"
@@ -47,6 +49,10 @@ func (e *trial) conclude(ctx context.Context, length, healed time.Duration) (*hi
 	if err != nil {
 		e.found(fmt.Errorf("after all was healed: %w", err))
 	}
+	var restoring errgroup.Group // while the nodes are read
+	if archived != "" {
+		restoring.Go(func() error { return e.restoreAll(ctx, archived, position) })
+	}
 	following, cancel := e.others.patience(ctx, followTime)
 	h := history.History{
 		WorkDone: workDone,
@@ -67,7 +73,7 @@ func (e *trial) conclude(ctx context.Context, length, healed time.Duration) (*hi
 		begun := time.Now()
 		looking, err := newLook(last.Events, released)
 		if err != nil {
-			return nil, err
+			return nil, errors.Join(err, restoring.Wait())
 		}
 		if err = looking.answers(ctx, n, projections); err != nil {
 			e.found(fmt.Errorf("look for what is erased in the answers of %s: %w", nodeName(n), err))
@@ -80,6 +86,9 @@ func (e *trial) conclude(ctx context.Context, length, healed time.Duration) (*hi
 		e.found(fmt.Errorf("sign the heads of the tree again: %w", err))
 	}
 	_ = sleep.For(ctx, 1500*time.Millisecond) // until the counters were read once more
+	if err := restoring.Wait(); err != nil {
+		e.found(fmt.Errorf("restore the archive: %w", err))
+	}
 	for i, n := range e.lab.Nodes() {
 		h.Nodes[i].Worked = e.counters.of(n.Number())
 		if err := stop[n](stopTime); err != nil {
@@ -98,8 +107,8 @@ func (e *trial) conclude(ctx context.Context, length, healed time.Duration) (*hi
 	}
 	if archived != "" {
 		e.checkArchive(ctx, archived, &h.Nodes[0], looks[0])
-		if err := e.restoreArchive(ctx, position); err != nil {
-			e.found(fmt.Errorf("restore the archive: %w", err))
+		if h.Restored, err = e.repeatProcesses(ctx, e.lab.Node(1), h.Nodes[0].Events); err != nil {
+			e.found(fmt.Errorf("let processes go on after a restore: %w", err))
 		}
 	}
 	if err := e.ends(&h); err != nil {

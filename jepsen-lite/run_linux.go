@@ -34,6 +34,9 @@ const (
 	trailingBytes  = "128KiB"
 )
 
+// startTime is how long new nodes may take until they are ready.
+const startTime = 30 * time.Second
+
 // quiet is how long clients continue after the last fault was healed, to show whether the cluster
 // recovers.
 const quiet = 6 * time.Second
@@ -216,21 +219,28 @@ func (e *trial) startNodes(ctx context.Context) error {
 			return err
 		}
 	}
-	ctx, cancel := e.others.patience(ctx, 30*time.Second)
+	ctx, cancel := e.others.patience(ctx, startTime)
 	defer cancel()
 	for _, n := range e.lab.Nodes() {
-		c, err := client.New(client.Config{Nodes: []string{n.URL()}, Fixed: true, AttemptTimeout: time.Second, RetryFor: -1})
-		if err != nil {
+		if err := awaitReady(ctx, n); err != nil {
 			return err
-		}
-		defer c.Close()
-		for err = c.Ready(ctx); err != nil; err = c.Ready(ctx) {
-			if sleep.For(ctx, 50*time.Millisecond) != nil || !n.Alive() {
-				return fmt.Errorf("%s is not ready, see %s: %w", nodeName(n), n.LogFile(), err)
-			}
 		}
 	}
 	return e.lab.Admit(ctx)
+}
+
+func awaitReady(ctx context.Context, n *lab.Node) error {
+	c, err := client.New(client.Config{Nodes: []string{n.URL()}, Fixed: true, AttemptTimeout: time.Second, RetryFor: -1})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for err = c.Ready(ctx); err != nil; err = c.Ready(ctx) {
+		if sleep.For(ctx, 50*time.Millisecond) != nil || !n.Alive() {
+			return fmt.Errorf("%s is not ready, see %s: %w", nodeName(n), n.LogFile(), err)
+		}
+	}
+	return nil
 }
 
 // breakThings runs the nemesis for the requested time and returns how long it took.

@@ -146,6 +146,7 @@ func TestMeaning(t *testing.T) {
 		{"a bank that refuses nothing", func(h *history.History) { h.Workloads = []string{bankWorkload} }, "of the workload bank-guarded only 0 appends were refused by its guard"},
 		{"rows that nobody reads", func(h *history.History) { h.Workloads = []string{rowsWorkload} }, "of the workload projection only 0 reads of rows succeeded"},
 		{"no schema", func(h *history.History) { h.Workloads = []string{schemaWorkload} }, "no schema of the workload schema-change-under-load came into force"},
+		{"no restore", func(h *history.History) { h.Workloads, h.Nemeses = []string{processWorkload}, []string{"archive"} }, "no process went through a restore"},
 		{"a workload without success", func(h *history.History) { h.Workloads = []string{"unheard-of"} }, "of the workload unheard-of only 0 operations succeeded"},
 		{"no installs", func(h *history.History) {
 			for i := range h.Nodes {

@@ -32,6 +32,7 @@ func TestAll_GoodHistory(t *testing.T) {
 		"deletions":       "0 deletions acknowledged, of 0 events; 0 late retries; 0 readers could not go on; the data of 0 streams gone from all files",
 		"work":            "0 events handed out, 0 settled, 0 timers fired",
 		"orders":          "0 orders came to an end, 0 of them shipped",
+		"restore":         "no process went through one",
 		"reads":           "1 linearizable read and 1 local read with 3 events",
 		"followers":       "10 deliveries in 4 connections of 2 followers",
 		"recovery":        "recovered from 1 fault, median 150ms, worst 150ms; not measured: 0 within another fault, 0 with too little time after",

@@ -124,6 +124,8 @@ func checkUsed(v *evidence, verdict *Verdict) {
 			verdict.problem("of the workload %s only %d erasures succeeded", w, erased)
 		case w == deletionWorkload && ended < v.leastDone(event.ClusterVersionDeletions, func(op *history.Op) bool { return op.Delete != nil }):
 			verdict.problem("of the workload %s only %d deletions succeeded", w, ended)
+		case w == processWorkload && slices.Contains(v.h.Nemeses, "archive") && len(v.h.Restored) == 0:
+			verdict.problem("of the workload %s no process went through a restore", w)
 		case w == schemaWorkload && !v.defined().last().Types().Any():
 			verdict.problem("no schema of the workload %s came into force", w)
 		}
@@ -183,9 +185,10 @@ func checkSearched(v *evidence, verdict *Verdict) {
 
 // Workloads that must do more than append.
 const (
-	follow         = "follow"
-	rowsWorkload   = "projection"
-	schemaWorkload = "schema-change-under-load"
+	follow          = "follow"
+	rowsWorkload    = "projection"
+	schemaWorkload  = "schema-change-under-load"
+	processWorkload = "process"
 	// erasureWorkload has texts in its events for which the nodes are searched.
 	erasureWorkload  = "erasure"
 	deletionWorkload = "deletion"

@@ -17,12 +17,16 @@ import (
 
 var orders = checker{
 	"orders",
-	"Each process does each step once, with a key that no restore changes, hears the first event that it waits for, and ends, whichever workers crash, and whichever version of the program runs. None needs a person.",
+	"Each process does each step once, with a key that no restore changes, hears the first event that it waits for, sleeps and waits as long as it should, and ends, whichever workers crash, and whichever version of the program runs. None needs a person.",
 	checkOrders,
 }
 
-// orderGroup is the name of the processes of the workload.
-const orderGroup = "fulfil"
+// These are as in the workload.
+const (
+	orderGroup = "fulfil"        // the name of its processes
+	orderWait  = 2 * time.Second // for the payment
+	orderPause = time.Second     // between the payment and the shipment
+)
 
 // wholeOrder is what an order does. Sleeping is a Waiting for no event. Newer versions of the program have done the addedSteps, too, wherever
 // they took over.
@@ -38,10 +42,18 @@ type order struct {
 }
 
 func checkOrders(v *evidence, _ Options, verdict *Verdict) {
-	all := map[string]*order{} // by tag
+	for tag, o := range findOrders(v.log, verdict) {
+		o.check(v.h, tag, v.h.WorkDone, verdict)
+	}
+	verdict.Detail = fmt.Sprintf("%s came to an end, %d of them shipped", count(int(verdict.Counts["ended"]), "order"), verdict.Counts["shipped"])
+}
+
+// findOrders returns the processes in a log, by tag. It reports those that need a person.
+func findOrders(log []history.Event, verdict *Verdict) map[string]*order {
+	all := map[string]*order{}
 	defined := false
-	for i := range v.log {
-		e := &v.log[i]
+	for i := range log {
+		e := &log[i]
 		switch {
 		case e.Stream == event.StreamGroups && e.Type == event.TypeGroupDefined:
 			var body event.GroupDefined
@@ -66,10 +78,12 @@ func checkOrders(v *evidence, _ Options, verdict *Verdict) {
 			all[e.Tags[0]].heard = append(all[e.Tags[0]].heard, e)
 		}
 	}
-	for tag, o := range all {
-		o.check(v, tag, verdict)
-	}
-	verdict.Detail = fmt.Sprintf("%s came to an end, %d of them shipped", count(int(verdict.Counts["ended"]), "order"), verdict.Counts["shipped"])
+	return all
+}
+
+// steps returns the events of the steps of a type.
+func (o *order) steps(typ string) []*history.Event {
+	return slices.DeleteFunc(slices.Clone(o.events), func(e *history.Event) bool { return e.Type != typ })
 }
 
 // wait is one that is over.
@@ -78,7 +92,7 @@ type wait struct {
 	waited  *history.Event
 }
 
-func (o *order) check(v *evidence, tag string, verdict *Verdict) {
+func (o *order) check(h *history.History, tag string, mustEnd bool, verdict *Verdict) {
 	story, added := "", map[string]int{}
 	var waits []wait
 	var waiting *history.Event
@@ -99,7 +113,7 @@ func (o *order) check(v *evidence, tag string, verdict *Verdict) {
 		story += what + " "
 	}
 	ended, checked := strings.HasSuffix(story, "Ended "), added["Checked"]
-	if (ended || v.h.WorkDone) && !wholeOrder.MatchString(story) || checked > 1 || added["Thanked"] > 1 {
+	if (ended || mustEnd) && !wholeOrder.MatchString(story) || checked > 1 || added["Thanked"] > 1 {
 		verdict.problem("the process of %s, placed at position %d, did this, and checked it %d times, and thanked %d times: %s", tag, o.placed.Position, checked, added["Thanked"], story)
 		return
 	}
@@ -114,6 +128,35 @@ func (o *order) check(v *evidence, tag string, verdict *Verdict) {
 	o.checkWait(tag, story, waits[0], verdict)
 	for _, sleep := range waits[1:] {
 		sleep.checkTime(tag, sleep.waited, verdict)
+	}
+	// After wrong clocks the log's time stands still, or jumps.
+	if !slices.ContainsFunc(h.Faults, func(f history.Fault) bool { return f.Nemesis == "clock" }) {
+		o.checkDurations(tag, verdict)
+	}
+}
+
+// checkDurations checks that no sleep and no wait was skipped. It needs only the times of the steps, and of what the process heard.
+// Half of the time is enough, because a machine's clock may be corrected meanwhile.
+func (o *order) checkDurations(tag string, verdict *Verdict) {
+	before := func(step *history.Event, typ string) int {
+		return slices.IndexFunc(o.heard, func(e *history.Event) bool { return e.Type == typ && e.Position < step.Position })
+	}
+	lasts := func(from, step *history.Event, least time.Duration) {
+		if took := time.Duration(step.Time - from.Time); took < least/2 {
+			verdict.problem("%s of %s, at position %d, came %v after %s, and the process had to wait for %v", step.Type, tag, step.Position, took, from.Type, least)
+		}
+	}
+	for _, shipped := range o.steps("Shipped") {
+		if paid := before(shipped, "Paid"); paid >= 0 {
+			lasts(o.heard[paid], shipped, orderPause)
+		} else {
+			verdict.problem("%s was shipped at position %d, before it was paid", tag, shipped.Position)
+		}
+	}
+	for _, refunded := range o.steps("Refunded") {
+		if before(refunded, "Cancelled") < 0 {
+			lasts(o.placed, refunded, orderWait)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -36,54 +37,12 @@ func TestOrders(t *testing.T) {
 		{"asleep for ever", "did this", nil, "Begun Charged Waiting", ``},
 		{"never begun", "did this", nil, "", ``},
 		{"heard nothing", "where there is no event", nil, "Begun Charged Waited Sleeping Waited Shipped Begun Charged Ended", `{"heard":9}`},
-		{"too early", "had time until 1970-01-01 00:00:04", []history.Event{paid, up}[1:], "Begun Charged Waiting Waited Refunded Ended", `{}`},
+		{"too early", "had time until 1970-01-01 00:00:04", []history.Event{paid, up}[1:], "Begun Charged Waiting:longer Waited Refunded Ended", `{}`},
+		{"a sleep that is skipped", "came 0s after Paid, and the process had to wait for 1s", []history.Event{paid}, "Begun Charged Waited Waited Shipped:early Begun Charged Ended", `{"heard":3}`},
+		{"a wait that is skipped", "came 0s after OrderPlaced, and the process had to wait for 2s", []history.Event{{Stream: "fulfil", Type: "fulfil.Woken", ID: "w", Time: 2e9}}, "Begun Charged Waited Refunded:early Ended", `{}`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			l := &workLog{t: t}
-			l.add(event.StreamGroups, event.TypeGroupDefined, event.GroupDefined{Name: "fulfil", Definition: []byte(`{}`)})
-			add := func(e history.Event, data string) {
-				l.add(e.Stream, e.Type, nil)
-				last := &l.events[len(l.events)-1]
-				last.ID, last.Data, last.Tags = e.ID, []byte(data), []string{"order:7"}
-			}
-			begun := event.Event{Stream: "order-7", ID: "placed"}
-			add(history.Event{Stream: begun.Stream, Type: "OrderPlaced", ID: begun.ID}, `{}`)
-			for _, e := range test.heard {
-				add(e, `{}`)
-			}
-			for i, word := range strings.Fields(test.story) {
-				what, wrong, _ := strings.Cut(word, ":")
-				e, data := history.Event{Stream: "fulfil-7", Type: "fulfil." + what}, `{}`
-				switch what {
-				case "Charged", "Checked", "Shipped", "Refunded", "Thanked":
-					e.Type, e.ID = what, client.ReactionID(&begun, "fulfil/"+what, 0)
-					data = `"` + e.ID + `"`
-				case "Begun":
-					if i > 0 {
-						e.ID = client.ReactionID(&begun, "fulfil/fulfil.Begun", 0)
-						begun = event.Event{Stream: e.Stream, ID: e.ID}
-					}
-				case "Waiting":
-					data = `{"until":"1970-01-01T00:00:03Z"}`
-					if test.name == "too early" {
-						data = `{"until":"1970-01-01T00:00:04Z"}`
-					}
-				case "Sleeping":
-					e.Type, data = "fulfil.Waiting", `{"for":[],"until":"1970-01-01T00:00:03Z"}`
-				case "Waited":
-					e.ID, data = "w", test.data
-				}
-				switch wrong {
-				case "id":
-					e.ID = "chance"
-				case "key":
-					data = `"chance"`
-				case "long":
-					data = `{"for":[],"until":"1970-01-01T00:01:00Z"}`
-				}
-				add(e, data)
-			}
-			v := orders.run(newEvidence(&history.History{WorkDone: true, Nodes: []history.Node{{Name: "n1", Events: l.events}}}), Options{})
+			v := orders.run(newEvidence(&history.History{WorkDone: true, Nodes: []history.Node{{Name: "n1", Events: orderLog(t, test.heard, test.story, test.data)}}}), Options{})
 			if problems := strings.Join(v.Problems, "\n"); v.Valid != (test.want == "") || !strings.Contains(problems, test.want) {
 				t.Errorf("valid: %v, %s, want %q", v.Valid, problems, test.want)
 			}
@@ -94,4 +53,58 @@ func TestOrders(t *testing.T) {
 	if v := orders.run(newEvidence(&history.History{Nodes: []history.Node{{Events: l.events}}}), Options{}); v.Valid {
 		t.Error("a process that needs a person is no problem")
 	}
+}
+
+// orderLog returns a log with one order. Each event is at the second of its position. A word of the story may name what is wrong with
+// its event, after a colon.
+func orderLog(t *testing.T, heard []history.Event, story, waited string) []history.Event {
+	l := &workLog{t: t}
+	l.add(event.StreamGroups, event.TypeGroupDefined, event.GroupDefined{Name: "fulfil", Definition: []byte(`{}`)})
+	add := func(e history.Event, data string) {
+		l.add(e.Stream, e.Type, nil)
+		last := &l.events[len(l.events)-1]
+		last.ID, last.Data, last.Tags, last.Time = e.ID, []byte(data), []string{"order:7"}, cmp.Or(e.Time, last.Time)
+	}
+	begun := event.Event{Stream: "order-7", ID: "placed"}
+	add(history.Event{Stream: begun.Stream, Type: "OrderPlaced", ID: begun.ID}, `{}`)
+	for _, e := range heard {
+		add(e, `{}`)
+	}
+	for i, word := range strings.Fields(story) {
+		what, wrong, _ := strings.Cut(word, ":")
+		e, data := history.Event{Stream: "fulfil-7", Type: "fulfil." + what}, `{}`
+		switch what {
+		case "Charged", "Checked", "Shipped", "Refunded", "Thanked":
+			e.Type, e.ID = what, client.ReactionID(&begun, "fulfil/"+what, 0)
+			data = `"` + e.ID + `"`
+		case "Begun":
+			if i > 0 {
+				e.ID = client.ReactionID(&begun, "fulfil/fulfil.Begun", 0)
+				begun = event.Event{Stream: e.Stream, ID: e.ID}
+			}
+		case "Waiting":
+			data = `{"until":"1970-01-01T00:00:03Z"}`
+		case "Restored":
+			e = history.Event{Stream: event.StreamLog, Type: event.TypeLogRestored}
+		case "Sleeping":
+			e.Type, data = "fulfil.Waiting", `{"for":[],"until":"1970-01-01T00:00:03Z"}`
+		case "Waited":
+			e.ID, data = "w", waited
+		}
+		switch wrong {
+		case "id":
+			e.ID = "chance"
+		case "key":
+			data = `"chance"`
+		case "longer":
+			data = `{"until":"1970-01-01T00:00:04Z"}`
+		case "long":
+			data = `{"for":[],"until":"1970-01-01T00:01:00Z"}`
+		}
+		add(e, data)
+		if wrong == "early" { // as soon as the last event that it heard, or the order
+			l.events[len(l.events)-1].Time = l.events[1+len(heard)].Time
+		}
+	}
+	return l.events
 }

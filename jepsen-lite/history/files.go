@@ -4,7 +4,9 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,9 +17,11 @@ import (
 //	run.json         the run, its followers, its nodes without their logs
 //	history.ndjson   a line for each operation, delivery and fault
 //	<node>.ndjson    a line for each event of that node's log
+//	restored.ndjson  the same for History.Restored; empty without it
 const (
-	runName   = "run.json"
-	linesName = "history.ndjson"
+	runName      = "run.json"
+	linesName    = "history.ndjson"
+	restoredName = "restored.ndjson"
 )
 
 // line is a line of history.ndjson. One of its members is set.
@@ -63,17 +67,12 @@ func (h *History) Save(dir string) error {
 		if err != nil {
 			return err
 		}
-		err = saveLines(filepath.Join(dir, name), func(write func(any) error) error {
-			for i := range n.Events {
-				if err := write(&n.Events[i]); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-		if err != nil {
+		if err := saveEvents(filepath.Join(dir, name), n.Events); err != nil {
 			return err
 		}
+	}
+	if err := saveEvents(filepath.Join(dir, restoredName), h.Restored); err != nil {
+		return err
 	}
 	b, err := json.MarshalIndent(run{*h, h.Followers, h.Nodes}, "", "  ")
 	if err == nil {
@@ -121,6 +120,10 @@ func Load(dir string) (*History, error) {
 			return nil, err
 		}
 	}
+	err = loadLines(filepath.Join(dir, restoredName), func(e Event) { h.Restored = append(h.Restored, e) })
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // older reports lack the file
+		return nil, err
+	}
 	h.order()
 	return h, nil
 }
@@ -128,10 +131,21 @@ func Load(dir string) (*History, error) {
 // logName is the name of the file with a node's log.
 func logName(node string) (string, error) {
 	name := node + ".ndjson"
-	if node == "" || name == linesName || strings.ContainsAny(node, `/\`) {
+	if node == "" || name == linesName || name == restoredName || strings.ContainsAny(node, `/\`) {
 		return "", fmt.Errorf("history: no file can be named after node %q", node)
 	}
 	return name, nil
+}
+
+func saveEvents(path string, events []Event) error {
+	return saveLines(path, func(write func(any) error) error {
+		for i := range events {
+			if err := write(&events[i]); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 func saveLines(path string, lines func(write func(any) error) error) error {

@@ -222,6 +222,9 @@ type History struct {
 	Faults     []Fault    `json:"-"`
 	Nodes      []Node     `json:"-"`
 	Heads      []Head     `json:"heads,omitempty"`
+	// Restored is the log of a node that was restored to an earlier moment of the run, after workers went on there until
+	// nothing was left; nil = there was no such restore.
+	Restored []Event `json:"-"`
 	// The names of the requested workloads and nemeses.
 	Workloads []string `json:"workloads,omitempty"`
 	Nemeses   []string `json:"nemeses"`

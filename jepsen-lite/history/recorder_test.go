@@ -40,6 +40,7 @@ func TestRecorder_RoundTrip(t *testing.T) {
 	want, err := r.Finish(History{
 		Seed: 1 << 63, Command: "go run ./jepsen-lite", Length: time.Minute, Healed: time.Second,
 		Followers: []Follower{{ID: 1, Form: "sse", Prefix: "a", Types: []string{"T"}, After: 1, Done: true, Through: 2}},
+		Restored:  []Event{e},
 		Nodes: []Node{
 			{Name: "n1", LogID: "L", Events: []Event{{Position: 1, ID: "b"}, e}, Segments: []Segment{{"1.seg", 9, "ab"}}, Worked: map[string]int64{"rolls": 1},
 				Tables: []Table{{Projection: "p", Generation: 1, AtPosition: 2, Past: true, Rows: []Row{row}}}},

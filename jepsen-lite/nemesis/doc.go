@@ -31,7 +31,7 @@ func kinds() []kind {
 		{"usurp", "the leader's disk hangs while it is cut off from the other nodes, not from clients (needs FUSE)"},
 		{"membership", "nodes are removed, replaced by empty ones, and added"},
 		{"install", "a node is down until the others have deleted the entries that it lacks, so that it needs a snapshot"},
-		{"archive", "the directory of the archive is away, and at the end it is restored; the nodes have one only with this"},
+		{"archive", "the directory of the archive is away, and at the end it is restored and processes go on from an earlier moment; the nodes have one only with this"},
 		{"restart", "a rolling restart"},
 		{"upgrade", "nodes are upgraded one by one from the binary of an earlier commit (needs -upgrade-from)"},
 	}

@@ -10,9 +10,10 @@ import (
 	"cairn/client/process"
 	"cairn/event"
 	"cairn/internal/sleep"
+	"cairn/jepsen-lite/history"
 )
 
-// The workload of processes. Each order is one, of this name.
+// The workload of processes. Each order is one, of this name. The checker has the name and the two durations, too.
 const (
 	orderGroup = "fulfil"
 	orderWait  = 2 * time.Second // until it must be paid
@@ -83,6 +84,22 @@ func (a *actor) stepProcess(ctx context.Context) {
 		// It ends with an error: that of ctx, or because the node can't be reached.
 		_ = orders(a.rng.IntN(orderVersions)).Work(ctx, a.of.clients[node], client.WorkOptions{Parallel: 1 + a.rng.IntN(5), Grace: -1})
 	}
+}
+
+// UnderWay returns a position of a log at which processes were under way, or 0. It is right before an order was shipped, so at least that
+// order does steps again after a restore. It is early in a long run, so that the restore is quick.
+func UnderWay(log []history.Event) uint64 {
+	const latest = 20 // of the shipments
+	var shipped []uint64
+	for i := range log {
+		if log[i].Type == "Shipped" {
+			shipped = append(shipped, log[i].Position)
+		}
+	}
+	if len(shipped) == 0 {
+		return 0
+	}
+	return shipped[min(len(shipped)/2, latest)] - 1
 }
 
 // finishOrders works on orders until ctx ends.
