@@ -29,11 +29,18 @@ const (
 	followTime = 30 * time.Second // until all followers have caught up
 	readTime   = 2 * time.Minute  // to read everything back from one node
 	stopTime   = 20 * time.Second // until a node has stopped
+	lostTime   = 5 * time.Second  // for all of that but the stop, if no majority runs any more
 )
 
 // conclude reads everything from every node, stops the nodes, reads their files and completes the
 // history. If a node fails at that, it is a find.
 func (e *trial) conclude(ctx context.Context, length, healed time.Duration) (*history.History, error) {
+	if nodes := e.lab.Nodes(); len(slices.DeleteFunc(nodes, (*lab.Node).Alive))*2 >= len(nodes) {
+		e.found(errors.New("after all was healed: too many nodes have ended for a majority"))
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, lostTime)
+		defer cancel()
+	}
 	if err := e.awaitErased(ctx); err != nil {
 		e.found(fmt.Errorf("after all was healed: %w", err))
 	}

@@ -174,6 +174,9 @@ func (r *Run) Stop() {
 
 // Finish waits until every follower has all events up to position or ctx is done, and ends them.
 func (r *Run) Finish(ctx context.Context, position uint64) []history.Follower {
+	for _, f := range r.followers { // all first, so that they catch up side by side
+		f.wanted.Store(position)
+	}
 	var found []history.Follower
 	for _, f := range r.followers {
 		found = append(found, f.finish(ctx, position))
