@@ -45,15 +45,15 @@ while read -r name flags; do
   if wanted "$name" "$@"; then try "$name" $flags </dev/null; fi
 done <<'TRIES'
 early-ack -nodes 5 -workload append,retry,streams -nemesis partition -time 45s
-skip-fsync -nodes 3 -workload append,retry,streams -nemesis power -time 30s
+skip-fsync -nodes 3 -nemesis power -time 30s
 stale-reads -nodes 3 -workload append -nemesis slow -time 15s
 no-conditions -nodes 3 -nemesis none -time 10s
 double-retry -nodes 3 -nemesis none -time 10s
 skip-at-segment -nodes 3 -workload append,streams,follow -nemesis none -time 15s
 skip-at-live -nodes 3 -workload append,follow -nemesis none -time 10s
 apply-clock -nodes 3 -workload append -nemesis none -time 10s
-lost-tail -nodes 3 -workload append,retry,streams -nemesis kill -time 30s
-no-read-round -nodes 5 -workload append -nemesis usurp -time 30s
+lost-tail -nodes 3 -nemesis kill -time 30s
+no-read-round -nodes 5 -nemesis usurp -time 30s
 early-commit -seeds 200
 skip-guards -nodes 3 -workload bank-guarded,projection,schema-change-under-load -nemesis none -time 10s
 lost-rows -nodes 3 -workload bank-guarded,projection,schema-change-under-load -nemesis none -time 10s
@@ -67,7 +67,7 @@ late-erasure -nodes 3 -workload erasure -nemesis none -time 15s
 half-wiped -nodes 3 -workload erasure -nemesis none -time 15s
 kept-rows -nodes 3 -workload erasure -nemesis none -time 15s
 late-workers -nodes 3 -workload work -nemesis none -time 15s
-forgotten-work -nodes 3 -workload work -nemesis none -time 15s
+forgotten-work -nodes 3 -workload work -nemesis none -time 30s -rate 12
 early-timers -nodes 3 -workload work -nemesis none -time 10s
 early-timers -nodes 3 -workload process -nemesis none -time 10s
 first-type -nodes 3 -workload process -nemesis none -time 10s
