@@ -135,6 +135,9 @@ func (m *model) retry(a *event.Append) (event.Outcome, bool) {
 		if !s.IDChosen {
 			s.ID, e.ID = "", "" // made anew for each try
 		}
+		if m.newest { // the order of tags doesn't count
+			s.Tags, e.Tags = slices.Sorted(slices.Values(s.Tags)), slices.Sorted(slices.Values(e.Tags))
+		}
 		same = s.AppendSize == uint32(len(a.Events)) && s.AppendPlace == uint32(i) && s.IDChosen == e.IDChosen &&
 			s.ID == e.ID && s.Stream == e.Stream && s.Type == e.Type && slices.Equal(s.Tags, e.Tags) && bytes.Equal(s.Data, e.Data)
 	}
