@@ -132,6 +132,10 @@ func FinishWork(ctx context.Context, c *client.Client) (bool, error) {
 		}
 	}
 	for {
+		before, _, err := c.Position(ctx)
+		if err != nil {
+			return false, err
+		}
 		waits, groups := 0, 0
 		for g, err := range c.Groups(ctx) {
 			if err != nil {
@@ -150,7 +154,11 @@ func FinishWork(ctx context.Context, c *client.Client) (bool, error) {
 			}
 			waits++
 		}
-		if waits == 0 || groups == 0 {
+		after, _, err := c.Position(ctx) // a timer that fires between the two lists is in neither
+		if err != nil {
+			return false, err
+		}
+		if waits == 0 && after == before || groups == 0 {
 			return groups > 0, nil
 		}
 		if sleep.For(ctx, 100*time.Millisecond) != nil {
