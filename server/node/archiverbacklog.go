@@ -34,7 +34,7 @@ func (a *archiver) storeOld(ctx context.Context) {
 	}
 	var backlog archive.Backlog
 	var err error
-	uploaded := a.uploaded
+	uploaded, failures := a.uploaded, a.storing.failures
 	a.beside(ctx, func() { backlog, err = a.archive.StoreOld(ctx, a.deadline()) })
 	if errors.Is(err, archive.ErrNotRead) {
 		a.through = 0 // the next upload reads it
@@ -58,6 +58,8 @@ func (a *archiver) storeOld(ctx context.Context) {
 		if a.storingOld.failed(); a.storingOld.failures >= archiveTries {
 			a.report(err)
 		}
+	} else if a.storing.failures > failures { // of new events, meanwhile
+		a.storingOld = retries{}
 	} else if a.storing.failures > 0 || a.storingOld.failures > 0 {
 		a.storingOld = retries{}
 		a.reached()

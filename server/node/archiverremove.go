@@ -43,7 +43,9 @@ func (a *archiver) removeErased(ctx context.Context) {
 	if wanted <= a.erasedTo.Load() || !a.erasing.due() {
 		return
 	}
-	_, done, err := a.remove(ctx, event.StreamErasures, a.machine.Wiped(), wanted, &a.erasing)
+	// wanted may be a later release of deletions. A state that another node has stored since the erasure must not go for that.
+	released, _ := a.machine.Erasures().Released()
+	_, done, err := a.remove(ctx, event.StreamErasures, a.machine.Wiped(), min(wanted, released), &a.erasing)
 	if err != nil && a.eraseError.Swap(&err) == nil {
 		a.logger.Warn("the archive keeps erased payloads; removing them is tried again", "error", err)
 	}
