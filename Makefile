@@ -23,8 +23,10 @@ PEERSFLAGS ?=
 
 # staticcheck must be at least as new as the Go that go.mod names.
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
-# The packages that start goroutines; the longest begin first. After hundreds of crashes, what is left is read by one goroutine: these
-# tests would take many minutes, and show no races.
+# After each of hundreds of crashes or damages, one goroutine reads what is left. With the race detector these tests would take many
+# minutes, and show no races.
+NO_RACE := ^Test(Crash_|Error_|Digest_FindsEveryChange|Check_EveryBit)
+# The packages that start goroutines; the longest begin first.
 RACE := ./server/... ./fsm ./httpapi/... ./cmd/cairn/... ./cluster/... ./jepsen-lite/lab ./client/... ./fsm/index ./internal/agents \
 	./internal/archive ./internal/space ./jepsen-lite ./jepsen-lite/disk ./jepsen-lite/sim ./jepsen-lite/workload ./log ./offline/... ./snapshot
 
@@ -82,7 +84,7 @@ modules: test-programs ## test the modules of their own: examples, and what prog
 		xargs -P 2 -I {} sh -c 'cd "$$(dirname {})" && go vet && go test -vet=off -ldflags=-s -count=1 -timeout 20m $(TESTFLAGS)'
 
 race: test-programs ## run the tests of what is concurrent with the race detector
-	CGO_ENABLED=1 $(GOTEST) -race -tags pebblegozstd -short -skip '^Test(Crash|Error)_' $(TESTFLAGS) $(RACE)
+	CGO_ENABLED=1 $(GOTEST) -race -tags pebblegozstd -short -skip '$(NO_RACE)' $(TESTFLAGS) $(RACE)
 
 # The API stands in the routes of httpapi/ and in the types that they name; flags stand in the commands. In this order,
 # because each reads what the one before has written.
