@@ -97,7 +97,7 @@ generate: ## write what is made from other files: openapi.json, docs/reference.m
 lint: ## check format, vet, staticcheck, dependency arrows, scripts
 	@scripts/lint.sh '$(STATICCHECK)'
 
-fuzz: ## run every fuzz target for FUZZTIME (default 10s) each
+fuzz: ## run every fuzz target for FUZZTIME each: a time (default 10s), or a number of inputs (10000x)
 	@scripts/fuzz.sh '$(FUZZTIME)'
 
 bench: ## measure a local cluster on disk, three nodes with fsync
