@@ -265,6 +265,45 @@ func TestGroup_WorkerLeaves(t *testing.T) {
 	}
 }
 
+// A worker that stops sends its last key again. From then on its first request takes no events, though the node has not
+// noticed that the worker has left.
+func TestGroup_Withdrawn(t *testing.T) {
+	const waits = `{"wait":"1m"}`
+	t.Run("the request waits", func(t *testing.T) {
+		w := serveWork(t, `{}`)
+		first := make(chan answer, 1)
+		go func() { first <- w.post("/v1/groups/mailer/lease", waits, "Idempotency-Key: k") }()
+		eventually.True(t, "the request waits", func() bool { return w.node.Streams.Load() == 1 })
+		w.lease(`{}`, "Idempotency-Key: k")
+		w.add("a")
+		if a := <-first; a.status != 200 || !strings.Contains(a.body, `"deliveries":[]`) {
+			t.Errorf("the first request: %d %s", a.status, a.body)
+		}
+		if got := w.lease(`{}`); len(got) != 1 || got[0].Attempt != 1 || got[0].Redelivered {
+			t.Errorf("another worker: %+v", got)
+		}
+	})
+	t.Run("the request is overtaken", func(t *testing.T) {
+		w := serveWork(t, `{}`)
+		w.lease(`{}`, "Idempotency-Key: k")
+		w.add("a")
+		if got := w.lease(waits, "Idempotency-Key: k"); len(got) != 0 {
+			t.Errorf("the first request: %+v", got)
+		}
+		if got := w.lease(waits, "Idempotency-Key: k"); len(got) != 1 || got[0].Redelivered {
+			t.Errorf("a program that goes on with the key: %+v", got)
+		}
+	})
+	t.Run("the key keeps its events", func(t *testing.T) {
+		w := serveWork(t, `{}`)
+		w.add("a", "b")
+		w.lease(`{}`, "Idempotency-Key: k")
+		if got := w.lease(waits, "Idempotency-Key: k"); len(got) != 1 || got[0].Event.Stream != "a" {
+			t.Errorf("got %+v", got)
+		}
+	})
+}
+
 // A worker that waits gets an answer when the node stops, and when its token ends.
 func TestGroup_WaitEnds(t *testing.T) {
 	w := serveWork(t, `{}`)

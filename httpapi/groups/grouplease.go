@@ -45,7 +45,7 @@ func (s *Service) lease(x *request.Exchange, name string) error {
 		return err
 	}
 	s.Readers.Add(x.Caller, g.Match.Filter().Query, q)
-	l, err := s.Lease(x, name, want, wait)
+	l, err := s.take(x, name, want, wait)
 	if err != nil {
 		return err
 	}
@@ -57,18 +57,29 @@ func (s *Service) lease(x *request.Exchange, name string) error {
 	return x.Answer(http.StatusOK, []byte(`{"deliveries":[]}`))
 }
 
-// Lease takes events of a group for the caller of x, who has the right to. It writes no response. If there are no events it waits
-// for them, and returns nil after that time or when the node ends. What can't reach the worker goes back with ReturnEvents.
-func (s *Service) Lease(x *request.Exchange, name string, want dispatch.Request, wait time.Duration) (*dispatch.Lease, error) {
+// take takes events of a group for the caller of x. If there are no events it waits for them, and returns nil after that time, when
+// the node ends or when the worker withdraws the request.
+func (s *Service) take(x *request.Exchange, name string, want dispatch.Request, wait time.Duration) (*dispatch.Lease, error) {
 	if wait > 0 {
 		if err := x.BecomeStream(); err != nil {
 			return nil, err
 		}
 		x.LiftDeadline()
 	}
-	polling, stop := context.WithCancel(x.Within(wait + request.AppendTimeout))
-	defer stop()
-	defer context.AfterFunc(x.Ending, stop)()
+	polling, stop := context.WithCancelCause(x.Within(wait + request.AppendTimeout))
+	defer stop(nil)
+	defer context.AfterFunc(x.Ending, func() { stop(nil) })()
+	switch key := (waitKey{name, want.ID}); {
+	case want.ID == "":
+	case wait == 0:
+		s.waits.withdraw(polling, key)
+	default:
+		if r := s.waits.begin(key, stop); r != nil {
+			defer s.waits.end(r)
+		} else {
+			want.NothingNew, wait = true, 0
+		}
+	}
 	l, err := s.queue.Lease(polling, name, want, wait)
 	if l != nil {
 		return l, nil
@@ -76,7 +87,7 @@ func (s *Service) Lease(x *request.Exchange, name string, want dispatch.Request,
 	if p := x.EndReason(); p != nil {
 		return nil, p
 	}
-	if x.Ending.Err() != nil {
+	if x.Ending.Err() != nil || errors.Is(context.Cause(polling), errWithdrawn) {
 		return nil, nil
 	}
 	return nil, err
@@ -151,7 +162,7 @@ func (s *Service) deliver(x *request.Exchange, g *group.Group, l *dispatch.Lease
 	if err != nil {
 		d.returned = d.all
 	}
-	s.ReturnEvents(ctx, g, d.returned)
+	s.returnEvents(ctx, g, d.returned)
 	if err != nil {
 		return err
 	}

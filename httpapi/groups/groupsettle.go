@@ -202,9 +202,9 @@ func (s *Service) settleResults(ctx context.Context, g *group.Group, worker stri
 	return o.Settled(), err
 }
 
-// ReturnEvents has events handed out to others that did not reach their worker. Otherwise they would wait until
+// returnEvents has events handed out to others that did not reach their worker. Otherwise they would wait until
 // the lease ends.
-func (s *Service) ReturnEvents(ctx context.Context, g *group.Group, results []event.Result) {
+func (s *Service) returnEvents(ctx context.Context, g *group.Group, results []event.Result) {
 	if len(results) == 0 {
 		return
 	}

@@ -24,7 +24,8 @@ type LeaseQueue interface {
 type Service struct {
 	*request.Node
 	queue LeaseQueue
+	waits waits
 }
 
 // New returns what answers requests about groups.
-func New(n *request.Node, queue LeaseQueue) *Service { return &Service{n, queue} }
+func New(n *request.Node, queue LeaseQueue) *Service { return &Service{Node: n, queue: queue} }
