@@ -18,12 +18,12 @@ real() {
   [ "$status" != 1 ] || sed -n 's/^INVALID  \(.*[^ ]\)  *[0-9,]* problem.*/\1/p' "$out/$1.txt"
 }
 
-# simulated NAME -seeds N: the same in the simulation, for a mistake that real nodes hardly ever show. It stops when a seed fails.
+# simulated NAME -seeds N FLAGS…: the same in the simulation, for a mistake that real nodes hardly ever show. It stops when a seed fails.
 simulated() {
   local seed
   go test -vet=off -tags faults -c -o "$out/sim.test" ./jepsen-lite/sim
   for ((seed = 1; seed <= $3; seed += 4)); do
-    CAIRN_FAULT_BUG=$1 GOGC=400 "$out/sim.test" -test.run '^TestSim$' -seed "$seed" -seeds 4 >"$out/$1.txt" 2>&1 || break
+    CAIRN_FAULT_BUG=$1 GOGC=400 "$out/sim.test" -test.run '^TestSim$' -seed "$seed" -seeds 4 "${@:4}" >"$out/$1.txt" 2>&1 || break
   done
   sed -n 's/^ *sim_test.go:[0-9]*: \([a-z -]*\): [0-9,]* problem.*/\1/p' "$out/$1.txt" | sort -u
 }
@@ -53,7 +53,7 @@ skip-at-segment -nodes 3 -workload append,streams,follow -nemesis none -time 15s
 skip-at-live -nodes 3 -workload append,follow -nemesis none -time 10s
 apply-clock -nodes 3 -workload append -nemesis none -time 10s
 lost-tail -nodes 3 -nemesis kill -time 30s
-no-read-round -nodes 5 -nemesis usurp -time 30s
+no-read-round -seeds 8 -fault overstay
 early-commit -seeds 200
 skip-guards -nodes 3 -workload bank-guarded,projection,schema-change-under-load -nemesis none -time 10s
 lost-rows -nodes 3 -workload bank-guarded,projection,schema-change-under-load -nemesis none -time 10s

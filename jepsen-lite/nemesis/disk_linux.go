@@ -94,9 +94,11 @@ func (w *World) failDisk(ctx context.Context) (*fault, error) {
 	}, nil
 }
 
-// usurp makes the leader hang in a write, so that it can't step down, and cuts it off from the
-// other nodes. They elect another leader. Clients still reach the old one, which must not respond
-// as if it were the leader.
+// usurp makes the leader hang in a write, and cuts it off from the other nodes. They elect another
+// leader. Clients still reach the old one, which must not respond as if it were the leader.
+//
+// A leader writes its disk in the background, so it steps down before that election all the same.
+// The simulation's fault overstay has two leaders at once.
 func (w *World) usurp(ctx context.Context) (*fault, error) {
 	if len(w.Disks) == 0 {
 		return nil, errNoDisks

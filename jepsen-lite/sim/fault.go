@@ -36,6 +36,7 @@ var faults = []struct {
 	{"pause", "network", 5, (*nemesis).pause},
 	{"slow-net", "network", 3, (*nemesis).slowNet},
 	{"usurp", "network", 2, (*nemesis).usurp},
+	{overstay, "network", 1, (*nemesis).overstay},
 	{"slow-disk", "other", 3, (*nemesis).slowDisk},
 	{"clock", "other", 3, (*nemesis).clock},
 	{"transfer", "other", 3, (*nemesis).transfer},
@@ -46,20 +47,37 @@ type nemesis struct {
 	w      *world
 	rng    *rand.Rand
 	groups string // separated by spaces
+	only   string // the name of the only fault; "" = all
+}
+
+// overstay is the one fault that happens only on request, because it needs a node with other settings.
+const overstay = "overstay"
+
+// causes reports whether a fault is one of this nemesis.
+func (n *nemesis) causes(name, group string) bool {
+	return strings.Contains(n.groups, group) && (n.only == name || n.only == "" && name != overstay)
+}
+
+// Faults returns the names of all faults.
+func Faults() (names []string) {
+	for _, f := range faults {
+		names = append(names, f.name)
+	}
+	return names
 }
 
 // work causes faults until the context ends, and heals the last one.
 func (n *nemesis) work(ctx context.Context) {
 	total := 0
 	for _, f := range faults {
-		if strings.Contains(n.groups, f.group) {
+		if n.causes(f.name, f.group) {
 			total += f.weight
 		}
 	}
-	for n.wait(ctx, 300*time.Millisecond, 4*time.Second) {
+	for total > 0 && n.wait(ctx, 300*time.Millisecond, 4*time.Second) {
 		at := n.rng.IntN(total)
 		for _, f := range faults {
-			if !strings.Contains(n.groups, f.group) {
+			if !n.causes(f.name, f.group) {
 				continue
 			}
 			if at -= f.weight; at < 0 {
@@ -347,7 +365,7 @@ func (n *nemesis) clock(ctx context.Context) (string, []*host, map[string]int64)
 func (n *nemesis) transfer(ctx context.Context) (string, []*host, map[string]int64) {
 	moved := int64(0)
 	for range 1 + n.rng.IntN(5) {
-		if n.w.leader().transfer() == nil {
+		if n.w.leader().transfer("") == nil {
 			moved++
 		}
 		if !n.wait(ctx, 10*time.Millisecond, time.Second) {
@@ -365,9 +383,20 @@ func (n *nemesis) usurp(ctx context.Context) (string, []*host, map[string]int64)
 		return "", nil, nil
 	}
 	var transfer sync.WaitGroup
-	transfer.Go(func() { _ = r.transfer() }) // the old leader need not get the response
+	transfer.Go(func() { _ = r.transfer("") }) // the old leader need not get the response
 	time.Sleep(time.Duration(n.rng.Int64N(int64(4 * time.Millisecond))))
 	bit := n.disturb(ctx, n.between(quality{cut: true}, func(a, b *host) bool { return a == r.host || b == r.host }))
 	transfer.Wait()
 	return r.host.name + " is cut off while it transfers leadership", []*host{r.host}, bit
+}
+
+// overstay lets the node with the long lease lead, and cuts it off. It still takes itself for the leader when another one
+// has committed entries, as a node does whose clock runs slow.
+func (n *nemesis) overstay(ctx context.Context) (string, []*host, map[string]int64) {
+	r, slow := n.w.leader(), n.w.slow
+	if r == nil || r.transfer(slow.name) != nil || !n.wait(ctx, 200*time.Millisecond, time.Second) {
+		return "", nil, nil
+	}
+	bit := n.disturb(ctx, n.between(quality{cut: true}, func(a, b *host) bool { return a == slow || b == slow }))
+	return slow.name + " is cut off, and leads on for a while", []*host{slow}, bit
 }

@@ -203,11 +203,13 @@ func (r *run) options() node.Options {
 				GossipNet:   func() (memberlist.NodeAwareTransport, error) { return &gossip{end: r.end}, nil },
 				ClockOffset: func() time.Duration { return time.Duration(h.skew.Load()) },
 			},
-			SegmentSize:   w.sizes.segment,
-			SnapshotBytes: w.sizes.snapshot,
-			TrailingBytes: w.sizes.trailing,
-			CacheBytes:    64 << 10,
-			CommitTimeout: w.sizes.commitTimeout,
+			SegmentSize:      w.sizes.segment,
+			SnapshotBytes:    w.sizes.snapshot,
+			TrailingBytes:    w.sizes.trailing,
+			CacheBytes:       64 << 10,
+			CommitTimeout:    w.sizes.commitTimeout,
+			HeartbeatTimeout: h.lease(),
+			LeaseTimeout:     h.lease(),
 			Network: func(o wire.Options) (wire.Network, error) {
 				r.end.open(o)
 				return clusterNetwork{r.end}, nil
@@ -217,4 +219,12 @@ func (r *run) options() node.Options {
 		Logger:   slog.New(w.log.handler(h.name)),
 		OnFatal:  r.fatal,
 	}
+}
+
+// lease returns for how long the node leads on when it is cut off; 0 = as long as usual.
+func (h *host) lease() time.Duration {
+	if h == h.world.slow {
+		return 5 * time.Second
+	}
+	return 0
 }

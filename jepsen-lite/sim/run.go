@@ -36,6 +36,7 @@ type Options struct {
 	Seed   uint64        // every third run has five nodes, the others have three
 	Length time.Duration // of the part with faults; 0 = 55 s
 	Level  slog.Level    // minimum level of the log lines that are stored
+	Fault  string        // the only one of Faults that happens; "" = all
 }
 
 // Result is the result of a run.
@@ -88,6 +89,12 @@ func Run(o Options) *Result {
 // live runs the cluster until all faults are healed.
 func (w *world) live(o Options) *history.History {
 	h := &history.History{Seed: o.Seed, Command: fmt.Sprintf("make sim SEED=%d SEEDS=1", o.Seed), NoOverdraft: true}
+	if o.Fault != "" {
+		h.Command += " SIMFLAGS=-fault=" + o.Fault
+	}
+	if o.Fault == overstay {
+		w.slow = w.hosts[0]
+	}
 	for _, host := range w.hosts {
 		host.start(0)
 	}
@@ -108,7 +115,7 @@ func (w *world) live(o Options) *history.History {
 	defer heal()
 	var nemeses sync.WaitGroup
 	for _, groups := range []string{"process network", "other", "process", "network other"}[2*(o.Seed/2%2):][:2] {
-		n := &nemesis{w: w, rng: w.fork(), groups: groups}
+		n := &nemesis{w: w, rng: w.fork(), groups: groups, only: o.Fault}
 		nemeses.Go(func() { n.work(breaking) })
 	}
 	time.Sleep(o.Length)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -15,6 +17,7 @@ var (
 	seeds     = flag.Int("seeds", 12, "how many clusters to simulate")
 	firstSeed = flag.Uint64("seed", 1, "seed of the first one")
 	length    = flag.Duration("length", 0, "virtual time with faults; 0 = 55s")
+	only      = flag.String("fault", "", "the only fault that happens, such as usurp; \"\" = all")
 	debug     = flag.Bool("debug", false, "keep the nodes' debug lines, for the log of a run that fails")
 )
 
@@ -23,6 +26,9 @@ var (
 func TestSim(t *testing.T) {
 	if testing.Short() {
 		*seeds = min(*seeds, 2)
+	}
+	if *only != "" && !slices.Contains(Faults(), *only) {
+		t.Fatalf("-fault must be one of %s", strings.Join(Faults(), ", "))
 	}
 	var mu sync.Mutex
 	var totals Totals
@@ -51,7 +57,7 @@ func TestSim(t *testing.T) {
 }
 
 func options(seed uint64) Options {
-	o := Options{Seed: seed, Length: *length, Level: slog.LevelInfo}
+	o := Options{Seed: seed, Length: *length, Level: slog.LevelInfo, Fault: *only}
 	if *debug {
 		o.Level = slog.LevelDebug
 	}
@@ -72,5 +78,5 @@ func reportInvalid(t *testing.T, r *Result) {
 			t.Errorf("%s: %s %q", v.Checker, v.Detail, v.Problems)
 		}
 	}
-	t.Errorf("run it again: make sim SEED=%d SEEDS=1 SIMFLAGS=-debug", r.Options.Seed)
+	t.Errorf("run it again: make sim SEED=%d SEEDS=1 SIMFLAGS='-debug -fault=%s'", r.Options.Seed, r.Options.Fault)
 }

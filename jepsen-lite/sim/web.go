@@ -143,7 +143,7 @@ func (r *run) ask(within time.Duration, do func(context.Context, *client.Client)
 	return do(ctx, c)
 }
 
-// transfer makes a leader transfer its leadership.
-func (r *run) transfer() error {
-	return r.ask(3*time.Second, func(ctx context.Context, c *client.Client) error { return c.Transfer(ctx, "") })
+// transfer makes a leader transfer its leadership to a node; "" = to any.
+func (r *run) transfer(to string) error {
+	return r.ask(3*time.Second, func(ctx context.Context, c *client.Client) error { return c.Transfer(ctx, to) })
 }

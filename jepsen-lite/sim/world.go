@@ -18,6 +18,7 @@ type world struct {
 	sizes sizes
 	net   *network
 	hosts []*host
+	slow  *host // it has a long lease; nil = none has
 	log   *journal
 	rec   *history.Recorder
 	began time.Time
