@@ -92,13 +92,23 @@ has() { [ "$(cairn "$1" read order-1 --local --pin 2>/dev/null | wc -l)" = "$2" 
 
 compose() { docker-compose --ansi never "$@" 2>>"$folder/compose.log"; }
 
-# The commands that Dockerfile and compose.yaml use, with their libraries, and Go with the modules.
+# compiled prints the files of Go's cache that the two programs are made of: the packages, and the entries that name them.
+# Go uses them only for the same sources and flags. Without them the image takes three minutes longer.
+compiled() {
+  local packages
+  packages=$(cd "$repo" && CGO_ENABLED=0 go list -trimpath -deps -export -f '{{.Export}}' ./cmd/cairn ./cmd/node | grep .)
+  echo "$packages"
+  grep -rlF --include='*-a' -f <(sed 's|.*/||; s|-d$||' <<<"$packages") "$cache"
+}
+
+# The commands that Dockerfile and compose.yaml use, with their libraries, and Go with the modules and its cache.
 mapfile -t tools < <(echo /bin/sh && type -P mkdir mv head base64 chown chmod)
 mapfile -t libraries < <(ldd "${tools[@]}" | grep -o '/[^ :]*\.so[^ :]*' | sort -u)
-goroot=$(go env GOROOT) modules=$(go env GOMODCACHE)/cache/download
-tar -C / -ch --exclude="${goroot#/}/test" --transform "s|^${goroot#/}|usr/local/go|;s|^${modules#/}|modules|" \
-  "${tools[@]#/}" "${libraries[@]#/}" "${goroot#/}" "${modules#/}" |
-  docker import --change 'ENV PATH=/usr/local/go/bin:/usr/bin:/bin GOPROXY=file:///modules GOTOOLCHAIN=local TMPDIR=/modules' \
+goroot=$(go env GOROOT) modules=$(go env GOMODCACHE)/cache/download cache=$(go env GOCACHE)
+mapfile -t cached < <(compiled)
+tar -C / -ch --exclude="${goroot#/}/test" --transform "s|^${goroot#/}|usr/local/go|;s|^${modules#/}|modules|;s|^${cache#/}|cache|" \
+  "${tools[@]#/}" "${libraries[@]#/}" "${goroot#/}" "${modules#/}" "${cached[@]#/}" |
+  docker import --change 'ENV PATH=/usr/local/go/bin:/usr/bin:/bin GOPROXY=file:///modules GOTOOLCHAIN=local TMPDIR=/modules GOCACHE=/cache' \
     - "$(sed -n 's/^FROM \(golang.*\) AS.*/\1/p' "$repo/Dockerfile")" >/dev/null
 docker tag "$(docker images -q golang)" busybox
 say "there are images to build with"
