@@ -41,6 +41,11 @@ type Definition struct {
 	lease time.Duration
 }
 
+// Needs returns the cluster version from which on all nodes know what the definition says, and the words for it in a refusal.
+func (d *Definition) Needs() (what string, version uint32) {
+	return "groups need", event.ClusterVersionGroups
+}
+
 // Start says where a new group begins. The zero Start is the end of the log.
 type Start struct {
 	After    *uint64 // position after which it begins; nil = that of its definition

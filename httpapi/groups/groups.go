@@ -63,9 +63,6 @@ func (s *Service) defineGroup(x *request.Exchange, name string) error {
 		return err
 	}
 	defer body.Release()
-	if err := s.CheckInForce(); err != nil {
-		return err
-	}
 	ctx := x.Within(request.AppendTimeout)
 	status := http.StatusOK
 	known, err := s.Put(ctx, name, body.B, x.Log)
@@ -86,6 +83,9 @@ func (s *Service) Put(ctx context.Context, name string, given []byte, log string
 		return false, err
 	}
 	if err := s.Cluster.ReadIndex(ctx); err != nil {
+		return false, err
+	}
+	if err := s.needsVersion(def.Needs()); err != nil {
 		return false, err
 	}
 	g := s.Machine.Groups().Find(name)
