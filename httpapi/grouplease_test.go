@@ -266,7 +266,7 @@ func TestGroup_WorkerLeaves(t *testing.T) {
 }
 
 // A worker that stops sends its last key again. From then on its first request takes no events, though the node has not
-// noticed that the worker has left.
+// noticed yet that the worker has left.
 func TestGroup_Withdrawn(t *testing.T) {
 	const waits = `{"wait":"1m"}`
 	t.Run("the request waits", func(t *testing.T) {
@@ -287,11 +287,12 @@ func TestGroup_Withdrawn(t *testing.T) {
 		w := serveWork(t, `{}`)
 		w.lease(`{}`, "Idempotency-Key: k")
 		w.add("a")
-		if got := w.lease(waits, "Idempotency-Key: k"); len(got) != 0 {
-			t.Errorf("the first request: %+v", got)
-		}
+		begun := time.Now()
 		if got := w.lease(waits, "Idempotency-Key: k"); len(got) != 1 || got[0].Redelivered {
 			t.Errorf("a program that goes on with the key: %+v", got)
+		}
+		if took := time.Since(begun); took < time.Second {
+			t.Errorf("it took events after %s, before the node could notice a worker that has left", took)
 		}
 	})
 	t.Run("the key keeps its events", func(t *testing.T) {

@@ -90,10 +90,10 @@ func dispatchOnce(ctx context.Context, m *fsm.Machine, leader Leader, g *group.G
 		if leases[i], err = leaseOf(m, g.Name, r.ID); err != nil {
 			return err
 		}
-		if leases[i] != nil {
-			leases[i].Again = true
-		} else if !r.NothingNew {
+		if leases[i] == nil {
 			open, places = append(open, r), append(places, i)
+		} else {
+			leases[i].Again = true
 		}
 	}
 	if len(open) == 0 {

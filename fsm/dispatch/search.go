@@ -19,8 +19,6 @@ type Request struct {
 	Worker string
 	Max    int // most events
 	Run    int // most events of one key; the worker settles them in order
-	// NothingNew has the worker get only what an earlier request with the id got.
-	NothingNew bool `json:",omitzero"`
 }
 
 // Found is what a search has found.

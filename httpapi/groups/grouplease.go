@@ -14,6 +14,7 @@ import (
 	"cairn/fsm/group"
 	"cairn/httpapi/request"
 	"cairn/internal/idempotency"
+	"cairn/internal/sleep"
 )
 
 const maxWork = 1_000 // most events of a lease, and results of one request
@@ -74,23 +75,31 @@ func (s *Service) take(x *request.Exchange, name string, want dispatch.Request, 
 	case wait == 0:
 		s.waits.withdraw(polling, key)
 	default:
-		if r := s.waits.begin(key, stop); r != nil {
-			defer s.waits.end(r)
-		} else {
-			want.NothingNew, wait = true, 0
+		r, overtaken := s.waits.begin(key, stop)
+		defer s.waits.end(r)
+		if overtaken { // or a program goes on with a key for which it has got nothing
+			pause := min(wait, overtakenPause)
+			if wait -= pause; sleep.For(polling, pause) != nil {
+				return nil, endReason(x)
+			}
 		}
 	}
 	l, err := s.queue.Lease(polling, name, want, wait)
 	if l != nil {
 		return l, nil
 	}
-	if p := x.EndReason(); p != nil {
-		return nil, p
-	}
-	if x.Ending.Err() != nil || errors.Is(context.Cause(polling), errWithdrawn) {
-		return nil, nil
+	if x.EndReason() != nil || x.Ending.Err() != nil || errors.Is(context.Cause(polling), errWithdrawn) {
+		return nil, endReason(x)
 	}
 	return nil, err
+}
+
+// endReason returns the problem with which the node has ended a request, or nil.
+func endReason(x *request.Exchange) error {
+	if p := x.EndReason(); p != nil {
+		return p
+	}
+	return nil
 }
 
 // LeaseMember reads a member of a request for events.

@@ -18,7 +18,7 @@ func (s *Service) Routes() []request.Route {
 				"a schema that the program does not know goes back for a newer program; if there is no other, that is 409 `schema-unknown`.",
 			Params: []request.Param{
 				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "The same key gets the same events again, as long as the worker still has them. Without a key, events whose response could " +
-					"not be sent go back at once. A worker that stops sends its last key again without `wait`, which ends the wait of the first request."},
+					"not be sent go back at once. A worker that stops sends its last key again without `wait`. On the same node, that ends the wait of the first request."},
 				request.ParamSchemas,
 			},
 			Body:    "LeaseRequest",

@@ -5,17 +5,24 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 )
 
 // A worker that stops breaks off its request for events, and sends the same idempotency key once more without a wait. So it gets
-// what was handed out, and gives that back. But the node may notice only later that the first request is over, above all behind a
-// proxy. The first request may even arrive second. If it still took events, nobody would handle them until their lease ends.
+// what was handed out, and gives that back. But the node may notice only later that the first request is over, and that
+// request may even arrive second. If it still took events, nobody would handle them until their lease ends.
+//
+// A node knows only its own requests. Clients send both to the leader; a load balancer may not.
 
 // errWithdrawn says that the worker no longer waits for the response.
 var errWithdrawn = errors.New("a later request has the same idempotency key")
 
-// keptWithdrawals is how many requests without a wait are remembered at least.
-const keptWithdrawals = 4096
+const (
+	// keptKeys is how many keys of requests without a wait are remembered at least.
+	keptKeys = 4096
+	// overtakenPause is how long a request with such a key takes no events. If its worker has left, the node notices it by then.
+	overtakenPause = time.Second
+)
 
 // waitKey identifies the requests with one idempotency key.
 type waitKey struct{ group, id string }
@@ -31,25 +38,22 @@ type waiting struct {
 type waits struct {
 	mu        sync.Mutex
 	open      map[waitKey][]*waiting
-	withdrawn [2]map[waitKey]bool // before their request came: the latest, and those before them
+	withdrawn [2]map[waitKey]bool // keys of recent requests without a wait for which none was waiting; [0] has the newer ones
 }
 
-// begin notes a request that waits. It returns nil if the request was withdrawn before it came. Otherwise the caller calls end.
-func (w *waits) begin(key waitKey, stop context.CancelCauseFunc) *waiting {
+// begin notes a request that waits, and reports whether one without a wait may have overtaken it. The caller calls end.
+func (w *waits) begin(key waitKey, stop context.CancelCauseFunc) (r *waiting, overtaken bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.withdrawn[0][key] || w.withdrawn[1][key] {
-		// Only once, because a program may go on with a key for which it has got nothing.
-		delete(w.withdrawn[0], key)
-		delete(w.withdrawn[1], key)
-		return nil
-	}
+	overtaken = w.withdrawn[0][key] || w.withdrawn[1][key]
+	delete(w.withdrawn[0], key)
+	delete(w.withdrawn[1], key)
 	if w.open == nil {
 		w.open = map[waitKey][]*waiting{}
 	}
-	r := &waiting{key, stop, make(chan struct{})}
+	r = &waiting{key, stop, make(chan struct{})}
 	w.open[key] = append(w.open[key], r)
-	return r
+	return r, overtaken
 }
 
 // end notes that a request takes no more events.
@@ -68,7 +72,7 @@ func (w *waits) withdraw(ctx context.Context, key waitKey) {
 	w.mu.Lock()
 	open := slices.Clone(w.open[key])
 	if len(open) == 0 {
-		if w.withdrawn[0] == nil || len(w.withdrawn[0]) == keptWithdrawals {
+		if w.withdrawn[0] == nil || len(w.withdrawn[0]) == keptKeys {
 			w.withdrawn = [2]map[waitKey]bool{{}, w.withdrawn[0]}
 		}
 		w.withdrawn[0][key] = true
