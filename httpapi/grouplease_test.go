@@ -265,15 +265,33 @@ func TestGroup_WorkerLeaves(t *testing.T) {
 	}
 }
 
+// watchedLeases closes waits when the one request with a wait has reached the queue.
+type watchedLeases struct {
+	LeaseQueue
+	waits chan struct{}
+}
+
+func (q watchedLeases) Lease(ctx context.Context, name string, want dispatch.Request, wait time.Duration) (*dispatch.Lease, error) {
+	if wait > 0 {
+		close(q.waits)
+	}
+	return q.LeaseQueue.Lease(ctx, name, want, wait)
+}
+
 // A worker that stops sends its last key again. From then on its first request takes no events, though the node has not
 // noticed yet that the worker has left.
 func TestGroup_Withdrawn(t *testing.T) {
 	const waits = `{"wait":"1m"}`
 	t.Run("the request waits", func(t *testing.T) {
-		w := serveWork(t, `{}`)
+		queued := make(chan struct{})
+		w := serveWork(t, `{}`, func(o *Options) { o.LeaseQueue = watchedLeases{o.LeaseQueue, queued} })
 		first := make(chan answer, 1)
 		go func() { first <- w.post("/v1/groups/mailer/lease", waits, "Idempotency-Key: k") }()
-		eventually.True(t, "the request waits", func() bool { return w.node.Streams.Load() == 1 })
+		select {
+		case <-queued:
+		case a := <-first:
+			t.Fatalf("the first request does not wait: %d %s", a.status, a.body)
+		}
 		w.lease(`{}`, "Idempotency-Key: k")
 		w.add("a")
 		if a := <-first; a.status != 200 || !strings.Contains(a.body, `"deliveries":[]`) {

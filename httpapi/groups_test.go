@@ -24,13 +24,13 @@ type workServer struct {
 	now atomic.Int64
 }
 
-func serveWork(t *testing.T, definition string) *workServer {
+func serveWork(t *testing.T, definition string, options ...func(*Options)) *workServer {
 	t.Helper()
 	w := &workServer{}
 	w.now.Store(1_800_000_000_000_000_000)
 	n := newNode()
 	n.Now = w.now.Load
-	w.testServer = serve(t, n)
+	w.testServer = serve(t, n, options...)
 	if definition != "" {
 		w.want(201, w.do("PUT", "/v1/groups/mailer", definition, isJSON))
 	}
