@@ -1,11 +1,14 @@
 package nemesis
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"cairn/jepsen-lite/lab"
 )
@@ -32,6 +35,49 @@ func TestShow(t *testing.T) {
 	}
 	if got := show(nil); got != "" {
 		t.Errorf("shows %q of nothing", got)
+	}
+}
+
+// A node that has just started may be too busy for some requests. That ends no run, unless it answers none.
+func TestAwaitInstall(t *testing.T) {
+	const late = -1
+	for name, tt := range map[string]struct {
+		answers []int64 // the last one is repeated
+		want    int64
+		find    bool
+	}{
+		"at once":                   {[]int64{2}, 2, false},
+		"counted a little later":    {[]int64{0, 0, 1}, 1, false},
+		"too busy at first":         {[]int64{late, late, 1}, 1, false},
+		"none":                      {[]int64{0}, 0, false},
+		"none, and busy at the end": {[]int64{0, late}, 0, false},
+		"no answer at all":          {[]int64{late}, 0, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			asked := 0
+			w := &World{Patience: context.WithTimeout, Count: func(context.Context, *lab.Node) (map[string]int64, error) {
+				installs := tt.answers[min(asked, len(tt.answers)-1)]
+				if asked++; installs == late {
+					time.Sleep(time.Second)
+					return nil, context.DeadlineExceeded
+				}
+				return map[string]int64{"installs": installs}, nil
+			}}
+			got, err := w.awaitInstall(t.Context(), new(lab.Node))
+			if _, find := errors.AsType[*Find](err); got != tt.want || find != tt.find || !find && err != nil {
+				t.Errorf("%s: %d installs, %v", name, got, err)
+			}
+		})
+	}
+}
+
+// A fault waits while another one of its family is active. This world has no nodes, so it could not strike.
+func TestStrike_OneOfAFamily(t *testing.T) {
+	for _, pair := range [][2]string{{"install", "install"}, {"partition", "slow"}, {"slow", "usurp"}} {
+		w := &World{active: map[string]bool{family(pair[0]): true}}
+		if s, err := w.strike(t.Context(), pair[1]); s != nil || err != nil || family(pair[0]) == "" {
+			t.Errorf("%s beside %s: %v, %v", pair[1], pair[0], s, err)
+		}
 	}
 }
 

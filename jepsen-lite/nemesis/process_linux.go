@@ -135,19 +135,23 @@ func (w *World) absence(ctx context.Context) (*fault, error) {
 }
 
 // awaitInstall returns how many snapshots a node has installed. One that is ready may still be about to count
-// the first, so this waits for it, but not for long.
-func (w *World) awaitInstall(ctx context.Context, n *lab.Node) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	for {
+// the first, so this waits for it, but not for long. It is a find if the node never says.
+func (w *World) awaitInstall(ctx context.Context, n *lab.Node) (installs int64, err error) {
+	answered := false
+	err = w.await(ctx, 10*time.Second, func() error {
 		counted, err := w.Count(ctx, n)
-		if err != nil || counted["installs"] > 0 {
-			return counted["installs"], err
+		if err != nil {
+			return fmt.Errorf("the metrics of %s: %w", name(n), err)
 		}
-		if sleep.For(ctx, 200*time.Millisecond) != nil {
-			return 0, nil
+		if answered, installs = true, counted["installs"]; installs == 0 {
+			return errors.New("no snapshot is installed yet")
 		}
+		return nil
+	})
+	if answered {
+		return installs, nil // the result shows a fault without an effect
 	}
+	return 0, err
 }
 
 // awaitSnapshots waits until every running node but one has taken two snapshots, or for a minute.

@@ -35,7 +35,7 @@ type struck struct {
 // strike begins a fault of a kind. It returns nil if there is no suitable target.
 type strike func(w *World, ctx context.Context) (*fault, error)
 
-// strikes has the function of each kind. Faults of links exclude each other.
+// strikes has the function of each kind.
 func strikes() map[string]strike {
 	return map[string]strike{
 		"kill": (*World).kill, "pause": (*World).pause, "partition": (*World).partition, "slow": (*World).slow,
@@ -50,7 +50,7 @@ func strikes() map[string]strike {
 // repeated. The error is a *Find, that of ctx, or an error of the harness.
 func (w *World) Run(ctx context.Context, kinds []string, length time.Duration, seed uint64) error {
 	w.rng = rand.New(rand.NewPCG(seed, 0))
-	w.busy, w.renamed = map[int]bool{}, map[int]int{}
+	w.busy, w.active, w.renamed = map[int]bool{}, map[string]bool{}, map[int]int{}
 	w.http = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	deck := &deck{kinds: kinds, rng: w.rng}
 	for begun := time.Now(); ; {
@@ -143,8 +143,7 @@ func (w *World) strike(ctx context.Context, kind string) (*struck, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	links := cutsLinks(kind)
-	if links && w.network {
+	if w.active[family(kind)] {
 		return nil, nil
 	}
 	start := w.Recorder.Now()
@@ -161,13 +160,23 @@ func (w *World) strike(ctx context.Context, kind string) (*struck, error) {
 	for _, n := range f.nodes {
 		w.busy[n.Number()] = true
 	}
-	w.network = w.network || links
+	if family := family(kind); family != "" {
+		w.active[family] = true
+	}
 	w.Logger.Info("fault", "nemesis", kind, "what", f.what)
 	return &struck{f, kind, start}, nil
 }
 
-// cutsLinks names the kinds of which only one may be active.
-func cutsLinks(kind string) bool { return kind == "partition" || kind == "slow" || kind == "usurp" }
+// family names the kinds of which only one may be active; "" = any number may be.
+func family(kind string) string {
+	switch kind {
+	case "partition", "slow", "usurp":
+		return "links"
+	case "install": // healing one starts all nodes, which would end the other
+		return "absence"
+	}
+	return ""
+}
 
 // heal ends a fault and records it.
 func (w *World) heal(ctx context.Context, s *struck) error {
@@ -182,9 +191,7 @@ func (w *World) heal(ctx context.Context, s *struck) error {
 		record.Nodes = append(record.Nodes, name(n))
 		delete(w.busy, n.Number())
 	}
-	if cutsLinks(s.kind) {
-		w.network = false
-	}
+	delete(w.active, family(s.kind))
 	w.Recorder.Fault(record)
 	w.Logger.Info("healed", "nemesis", s.kind, "what", s.what, "showed", show(bit))
 	return nil

@@ -30,10 +30,10 @@ type World struct {
 	Count    func(context.Context, *lab.Node) (map[string]int64, error) // returns the counters of a node's present process
 	// Patience is context.WithTimeout without the time that other programs use of the machine.
 	Patience func(context.Context, time.Duration) (context.Context, context.CancelFunc)
-	rng      *rand.Rand   // owned by the schedule's goroutine, like all fields below
-	busy     map[int]bool // nodes with an active fault
-	network  bool         // a fault of links is active
-	renamed  map[int]int  // how often a node came back with a new id
+	rng      *rand.Rand      // owned by the schedule's goroutine, like all fields below
+	busy     map[int]bool    // nodes with an active fault
+	active   map[string]bool // families with an active fault
+	renamed  map[int]int     // how often a node came back with a new id
 	http     *http.Client
 }
 
