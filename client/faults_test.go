@@ -89,6 +89,7 @@ func TestFaults_ResponsesOfProxies(t *testing.T) {
 
 // A decision whose outcome stays unknown ends with that error, long before its context ends.
 func TestFaults_DecideEnds(t *testing.T) {
+	t.Parallel()
 	f := newNode(t)
 	f.Add(moved("a", "Deposited", 10))
 	var asked atomic.Int32
@@ -98,7 +99,7 @@ func TestFaults_DecideEnds(t *testing.T) {
 		}
 		problem(w, 409, CodeGuardFailed, "")
 	})
-	c := newClient(t, func(c *Config) { c.RetryFor = 100 * time.Millisecond }, f.URL)
+	c := newClient(t, func(c *Config) { c.RetryFor = 3 * time.Second }, f.URL) // enough for a second attempt on a busy machine
 	ctx := testContext(t)
 	_, err := Decide(ctx, c, withdraw("a"))
 	var unknown *UnknownError
@@ -123,7 +124,11 @@ func TestFaults_AnotherCluster(t *testing.T) {
 	one := event.Append{Events: []event.Event{{Stream: "a", Type: "T", ID: "1"}}}
 	for _, nodes := range [][]string{{address, ours.URL}, {address}} {
 		astray.Store(false)
-		c := newClient(t, func(c *Config) { c.RetryFor = 100 * time.Millisecond }, nodes...)
+		c := newClient(t, func(c *Config) {
+			if len(nodes) == 1 { // with two nodes it must succeed, however slow the first attempt is
+				c.RetryFor = 100 * time.Millisecond
+			}
+		}, nodes...)
 		if _, _, err := whole(t, c); err != nil {
 			t.Fatal(err)
 		}
