@@ -28,9 +28,8 @@ func watchHeads(l *lab.Lab) *heads {
 	h.done.Go(func() {
 		for sleep.For(ctx, time.Second) == nil {
 			for _, n := range l.Nodes() {
-				if head, err := signedHead(ctx, n, 0, 5*time.Second); err == nil {
-					h.seen = append(h.seen, head)
-				}
+				signed, _ := signedHeads(ctx, n, 5*time.Second, 0) // the node may be down
+				h.seen = append(h.seen, signed...)
 			}
 		}
 	})
@@ -51,32 +50,36 @@ func (h *heads) again(ctx context.Context, nodes []*lab.Node, last uint64) ([]hi
 		sizes = append(sizes, head.Size)
 	}
 	slices.Sort(sizes)
+	sizes = slices.Compact(sizes)
 	all := h.seen
 	for _, n := range nodes {
-		for _, size := range slices.Compact(sizes) {
-			head, err := signedHead(ctx, n, size, readTime)
-			if err != nil {
-				return all, err
-			}
-			all = append(all, head)
+		signed, err := signedHeads(ctx, n, readTime, sizes...)
+		if all = append(all, signed...); err != nil {
+			return all, err
 		}
 	}
 	return all, nil
 }
 
-// signedHead requests the signed head of a size from a node; 0 = the newest.
-func signedHead(ctx context.Context, n *lab.Node, size uint64, patience time.Duration) (history.Head, error) {
+// signedHeads requests the signed heads of some sizes from a node; 0 = the newest. After an error it returns those that it has.
+func signedHeads(ctx context.Context, n *lab.Node, patience time.Duration, sizes ...uint64) (all []history.Head, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	c, err := client.New(client.Config{Nodes: []string{n.URL()}, Token: n.Token(), Fixed: true, AttemptTimeout: patience})
 	if err != nil {
-		return history.Head{}, err
+		return nil, err
 	}
 	defer c.Close()
-	signed, err := c.TreeHead(ctx, size)
-	if err != nil {
-		return history.Head{}, err
+	for _, size := range sizes {
+		signed, err := c.TreeHead(ctx, size)
+		if err != nil {
+			return all, err
+		}
+		head, err := proof.Unsigned(signed)
+		if err != nil {
+			return all, err
+		}
+		all = append(all, history.Head{Node: nodeName(n), Log: head.Log, Size: head.Size, Root: hex.EncodeToString(head.Root[:])})
 	}
-	head, err := proof.Unsigned(signed)
-	return history.Head{Node: nodeName(n), Log: head.Log, Size: head.Size, Root: hex.EncodeToString(head.Root[:])}, err
+	return all, nil
 }
