@@ -23,12 +23,13 @@ PEERSFLAGS ?=
 
 # staticcheck must be at least as new as the Go that go.mod names.
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
-# After each of hundreds of crashes or damages, one goroutine reads what is left. With the race detector these tests would take many
-# minutes, and show no races.
-NO_RACE := ^Test(Crash_|Error_|Digest_FindsEveryChange|Check_EveryBit)
+# These tests repeat one thing hundreds of times, one after the other: a crash, a damage or a commit. With the race detector
+# they would take many minutes, and it sees the same code in other tests. 'make test' runs them.
+NO_RACE := ^Test(Crash_|Error_|Digest_FindsEveryChange|Check_EveryBit|.*DamageAnywhere|Restore_BeforeDamage
+NO_RACE := $(NO_RACE)|Fold_GoesOnAfterACrash|Merge_TailsStayShort|Index_EverySortOfAnswerComesUp)
 # The packages that start goroutines; the longest begin first.
-RACE := ./server/... ./fsm ./httpapi/... ./cmd/cairn/... ./cluster/... ./jepsen-lite/lab ./client/... ./fsm/index ./internal/agents \
-	./internal/archive ./internal/space ./jepsen-lite ./jepsen-lite/disk ./jepsen-lite/sim ./jepsen-lite/workload ./log ./offline/... ./snapshot
+RACE := ./jepsen-lite/sim ./server/... ./fsm ./httpapi/... ./fsm/index ./cmd/cairn/... ./cluster/... ./jepsen-lite/lab ./client/... ./internal/agents \
+	./internal/archive ./internal/space ./jepsen-lite ./jepsen-lite/disk ./jepsen-lite/workload ./log ./offline/... ./snapshot
 
 .DEFAULT_GOAL := help
 .PHONY: help build install dist image run test modules race generate lint fuzz bench bench-peers bench-scale jepsen sim check clean
@@ -83,6 +84,8 @@ modules: test-programs ## test the modules of their own: examples, and what prog
 	@printf '%s\n' internal/archive/*/go.mod examples/*/go.mod internal/promises/go.mod bench/peers/go.mod deploy/go.mod deploy/*/go.mod | \
 		xargs -P 2 -I {} sh -c 'cd "$$(dirname {})" && go vet && go test -vet=off -ldflags=-s -count=1 -timeout 20m $(TESTFLAGS)'
 
+# The detector clears its notes on a large allocation by mapping new pages, which costs more than overwriting them.
+race: export GORACE ?= clear_shadow_mmap_threshold=67108864
 race: test-programs ## run the tests of what is concurrent with the race detector
 	CGO_ENABLED=1 $(GOTEST) -race -tags pebblegozstd -short -skip '$(NO_RACE)' $(TESTFLAGS) $(RACE)
 

@@ -15,6 +15,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -42,6 +43,20 @@ import (
 // the third on, in NAME.backup. From the 14th on NAME.archive is its archive, with a
 // state. Fixtures are made once and never again: every later version must open them.
 var newFixture = flag.String("new-fixture", "", "write a fixture of this name")
+
+// fixtures returns the files of fixtures with a suffix, oldest first. With -short these are only the oldest and the newest.
+func fixtures(t *testing.T, suffix string) []string {
+	t.Helper()
+	all, err := filepath.Glob("testdata/*" + suffix)
+	if err != nil || len(all) == 0 {
+		t.Fatalf("no fixtures: %v", err)
+	}
+	slices.SortStableFunc(all, func(a, b string) int { return len(a) - len(b) }) // 10 comes after 9
+	if testing.Short() && len(all) > 2 {
+		return []string{all[0], all[len(all)-1]}
+	}
+	return all
+}
 
 // TestFixture_New makes a fixture with this version, when it is asked for. The
 // node is not stopped: the folder is what a kill would leave, with events that
@@ -380,11 +395,7 @@ func readRows(t *testing.T, n *Node) []byte {
 // log, all of that holds again.
 func TestFixture_Opens(t *testing.T) {
 	t.Parallel()
-	archives, err := filepath.Glob("testdata/*.tar.gz")
-	if err != nil || len(archives) == 0 {
-		t.Fatalf("no fixtures: %v", err)
-	}
-	for _, archive := range archives {
+	for _, archive := range fixtures(t, ".tar.gz") {
 		name := strings.TrimSuffix(archive, ".tar.gz")
 		golden, err := os.ReadFile(name + ".ndjson")
 		if err != nil {
@@ -416,11 +427,7 @@ func TestFixture_Opens(t *testing.T) {
 // TestFixture_Restores makes a node of each backup, and goes on with the backup.
 func TestFixture_Restores(t *testing.T) {
 	t.Parallel()
-	backups, err := filepath.Glob("testdata/*.backup")
-	if err != nil || len(backups) == 0 {
-		t.Fatalf("no fixtures: %v", err)
-	}
-	for _, saved := range backups {
+	for _, saved := range fixtures(t, ".backup") {
 		name := strings.TrimSuffix(saved, ".backup")
 		golden, err := os.ReadFile(name + ".ndjson")
 		if err != nil {
@@ -457,11 +464,7 @@ func TestFixture_Restores(t *testing.T) {
 // TestFixture_RestoresArchive makes a node of each archive. The restore begins with the state that is there, and adds the later events.
 func TestFixture_RestoresArchive(t *testing.T) {
 	t.Parallel()
-	archives, err := filepath.Glob("testdata/*.archive")
-	if err != nil || len(archives) == 0 {
-		t.Fatalf("no fixtures: %v", err)
-	}
-	for _, saved := range archives {
+	for _, saved := range fixtures(t, ".archive") {
 		name, from := strings.TrimSuffix(saved, ".archive"), t.TempDir()
 		golden, err := os.ReadFile(name + ".ndjson")
 		rows, rerr := os.ReadFile(name + ".rows")
