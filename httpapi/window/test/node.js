@@ -5,41 +5,33 @@ import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { after, afterEach } from "node:test";
-import { setTimeout as rest } from "node:timers/promises";
 import { promisify } from "node:util";
 import { chromium } from "playwright-core";
 
 const program = process.env["CAIRN"] ?? "";
 
-/** Free ports, below those that the system gives to others meanwhile. @param {number} n */
-async function ports(n) {
-  const found = [];
-  for (let port = 10_000 + (process.pid % 200) * 100; found.length < n; port++) {
-    const server = createServer().listen(port, "127.0.0.1");
-    const isFree = await once(server, "listening").then(
-      () => true,
-      () => false,
-    );
-    if (isFree) found.push(port);
-    server.close();
-  }
-  return found;
+/** Starts a node, and returns when it is ready. @param {string} folder @param {Record<string, string>} settings */
+async function startNode(folder, settings) {
+  const node = spawn(program, ["dev", "--single", "--data", join(folder, "data")], {
+    env: { ...process.env, CAIRN_DISK_RESERVE: "0", ...settings },
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  for await (const address of createInterface(node.stdout)) return { node, address };
+  throw new Error("the node has ended before it was ready");
 }
 
-/** A node and a browser until the tests of a file have ended. @param {string[]} flags for the node */
-export async function begin(...flags) {
+/**
+ * A node and a browser until the tests of a file have ended.
+ * @param {Record<string, string>} settings environment variables for the node
+ */
+export async function begin(settings = {}) {
   assert(program, "CAIRN must name the program cairn");
   const folder = await mkdtemp(join(tmpdir(), "cairn-window-"));
-  const [http, raft, gossip] = (await ports(3)).map((port) => `127.0.0.1:${port}`);
-  const addresses = ["-http", `${http}`, "-raft", `${raft}`, "-gossip", `${gossip}`];
-  const data = join(folder, "data");
-  const node = spawn(program, ["serve", "-data", data, ...addresses, "-disk-reserve", "0", "-drain", "0", ...flags], {
-    stdio: "ignore",
-  });
+  const { node, address } = await startNode(folder, settings);
   const options = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking"];
   options.push("--disable-component-update", "--disable-sync");
   if (process.getuid?.() === 0) options.push("--no-sandbox"); // Chromium does not start as root otherwise
@@ -64,7 +56,7 @@ export async function begin(...flags) {
     addEventListener("pointerdown", () => counted.clicks++, { capture: true });
   });
   browser.setDefaultTimeout(120_000); // CI may be slow
-  const window = new Window(`http://${http}`, browser, folder);
+  const window = new Window(address, browser, folder);
   after(async () => {
     await browser.close();
     node.kill();
@@ -75,7 +67,6 @@ export async function begin(...flags) {
     for (const page of browser.pages()) await page.close();
     assert.deepEqual(window.said.splice(0), [], "the browser's console");
   });
-  await window.isReady();
   return window;
 }
 
@@ -94,15 +85,6 @@ class Window {
       if (["error", "warning"].includes(message.type()) && !isRefusal) this.said.push(message.text());
     });
     browser.on("weberror", (error) => this.said.push(String(error.error())));
-  }
-
-  async isReady() {
-    for (let i = 0; i < 1200; i++) {
-      const ready = await fetch(`${this.node}/readyz`).catch(() => null);
-      if (ready?.ok) return;
-      await rest(100);
-    }
-    throw new Error("the node does not become ready");
   }
 
   /** Opens the window at an address such as #/work. @param {string} [address] */

@@ -9,7 +9,7 @@ import { begin } from "./node.js";
 const secret = join(tmpdir(), `cairn-window-secret-${process.pid}`);
 writeFileSync(secret, "a secret for tests alone", { mode: 0o600 });
 after(() => rmSync(secret));
-const window = await begin("-auth", "-secret-file", secret);
+const window = await begin({ CAIRN_AUTH: "true", CAIRN_SECRET_FILE: secret });
 
 /** Position of an event that narrow tokens may read. */
 let placed = 0;
