@@ -69,8 +69,9 @@ test-programs:
 	go build -buildvcs=false -ldflags '-s -X main.version=v0.0.0-test' -o '$(TEST_NODE)' ./cmd/node
 	go build -buildvcs=false -ldflags '-s -X main.version=v0.0.0-test' -o '$(TEST_CAIRN)' ./cmd/cairn
 
-# They take the longest, so they begin first: none of them is left alone at the end.
-LONGEST := ./cmd/node ./fsm ./jepsen-lite/lab ./server/node ./offline ./httpapi
+# They take the longest, so they begin first: none of them is left alone at the end. Those that wait take turns with those that work.
+LONGEST := ./cmd/node ./fsm ./jepsen-lite/lab ./server/node ./log ./client ./jepsen-lite/sim ./cmd/cairn ./httpapi ./cluster ./offline \
+	./clients/cases/proxy ./offline/backup ./cluster/membership ./fsm/index ./cmd/cairn/mirror ./snapshot
 
 # The linter vets. Many tests mostly wait, so three packages share two processors. With more, nodes wait
 # longer for each other, and take more processor time. They need little memory, so garbage is collected less often.
