@@ -23,8 +23,8 @@ PEERSFLAGS ?=
 
 # staticcheck must be at least as new as the Go that go.mod names.
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
-# These tests repeat one thing hundreds of times, one after the other: a crash, a damage or a commit. With the race detector
-# they would take many minutes, and it sees the same code in other tests. 'make test' runs them.
+# These tests repeat one thing many times, one after the other: a crash, a damage or a commit. With the race detector
+# they would take minutes, and it sees the same code in other tests. 'make test' runs them.
 NO_RACE := ^Test(Crash_|Error_|Digest_FindsEveryChange|Check_EveryBit|.*DamageAnywhere|Restore_BeforeDamage
 NO_RACE := $(NO_RACE)|Fold_GoesOnAfterACrash|Merge_TailsStayShort|Index_EverySortOfAnswerComesUp)
 # The packages that start goroutines; the longest begin first.

@@ -85,6 +85,7 @@ func TestDisk_Rests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
 		mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 90 * gib, TotalBytes: 100 * gib})
+		// The reserve is small, because a file in memory grows byte by byte.
 		d := Open(Options{FS: mem, Dir: "data", Reserve: gib / 8, Logger: slog.New(slog.DiscardHandler)})
 		d.Watch()
 		defer d.Close()
