@@ -19,7 +19,9 @@ for (const { text, zone, begin, end, error } of cases) {
   });
 }
 
-test("relative times are counted by the cluster, and not by this machine", () => {
+test("relative times are counted by the cluster, and not by this machine", (t) => {
+  const now = Date.now();
+  t.mock.method(Date, "now", () => now); // a millisecond later it would be 29 minutes
   const hour = 3_600_000;
   learn(new Date(Date.now() + 5 * hour).toISOString());
   const off = Date.parse(moment("2h")) - (Date.now() + 3 * hour);
