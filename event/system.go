@@ -153,8 +153,11 @@ const (
 	// ClusterVersionArchivedState lets nodes store their state in the archive. Older programs would leave erased data in it.
 	ClusterVersionArchivedState = 6
 
+	// ClusterVersionSmallBlocks lets nodes pack segments in small blocks with a dictionary, which older programs can't read.
+	ClusterVersionSmallBlocks = 7
+
 	// ClusterVersionNewest is the version of a new log, if all nodes know it.
-	ClusterVersionNewest = 6
+	ClusterVersionNewest = 7
 )
 
 // LogCreated is the first event of a log, at position 1. A second one has no effect. Its encoding
