@@ -91,8 +91,12 @@ func (f *Files) Segment(ctx context.Context, name string, offset, end int64) (io
 	return body, err
 }
 
-// packedForm is how nodes name the form of packed log files.
-const packedForm = "x-cairn-packed"
+// packedForm is how nodes name the form of packed log files. newestCodec is the newest kind of them that this version
+// of Cairn reads: nodes send files of later kinds unpacked.
+const (
+	packedForm  = "x-cairn-packed"
+	newestCodec = "2"
+)
 
 // StoredSegment reads a whole log file of the given size in the form in which the node has stored it. If
 // packed is true, that is a compressed one with fewer bytes, which only nodes can read.
@@ -129,6 +133,7 @@ func (f *Files) open(w *wire, path string, offset, end int64, accept string) (*h
 	}
 	if accept != "" {
 		req.Header.Set("Accept-Encoding", accept)
+		req.Header.Set("Cairn-Codec", newestCodec)
 	}
 	if log := f.c.history.newest(); log != "" {
 		req.Header.Set(headerLog, log)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"cairn/event"
 	"cairn/fsm/index"
 	eventlog "cairn/log"
 	"cairn/snapshot"
@@ -64,7 +65,9 @@ func (m *Machine) openImage() (*image, state, index.Savepoint, error) {
 	}
 	log, err := eventlog.Open(eventlog.Options{
 		FS: fs, Dir: m.opts.Images.LogDir(), Through: saved.Position, Logger: m.logger,
-		OnError: func(err error) { _ = m.fail(fmt.Errorf("log: %w", err)) },
+		OnError:     func(err error) { _ = m.fail(fmt.Errorf("log: %w", err)) },
+		SmallBlocks: func() bool { return m.ClusterVersion() >= event.ClusterVersionSmallBlocks },
+		OpenFiles:   m.opts.OpenSegments,
 	})
 	if err != nil {
 		return fail(errors.Join(err, x.Close()))

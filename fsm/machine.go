@@ -41,7 +41,9 @@ type Options struct {
 	CacheBytes int64
 	// OpenFiles limits how many tables of the index are open at the same time. 0 means 500.
 	OpenFiles int
-	Logger    *slog.Logger
+	// OpenSegments is how many segments stay open while nobody reads them. 0 means 256.
+	OpenSegments int
+	Logger       *slog.Logger
 	// OnFatal is called once, with the first error after which the machine can't continue. The
 	// process should then end, because nothing more is applied.
 	OnFatal func(error)

@@ -5,7 +5,10 @@ import (
 	"sync"
 )
 
-// decodedBlocks has the blocks of packed files that were read last, whatever the number of open files.
+// cachedSize is from which size on blocks are kept. Smaller ones are quick to decompress again, and have few events.
+const cachedSize = 16 << 10
+
+// decodedBlocks has the large blocks of packed files that were read last, whatever the number of open files.
 var decodedBlocks = blockCache{limit: 16 << 20}
 
 // blockCache keeps blocks, until newer ones need the memory or their file is closed. So nothing stays of
@@ -34,7 +37,9 @@ func (c *blockCache) get(f *packedFile, i int64) ([]byte, error) {
 		return e.Value.(*cachedBlock).bytes, nil
 	}
 	c.mu.Unlock()
-	b, err := f.decode(i, nil)
+	from, to := f.span(i)
+	b := make([]byte, to-from)
+	err := f.decodeRun(b, from, i, i+1)
 	if err == nil {
 		c.add(&cachedBlock{f, i, b})
 	}

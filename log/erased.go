@@ -289,7 +289,7 @@ func (l *Log) wipePacked(positions []uint64) (packed bool, err error) {
 	l.mu.RLock()
 	s := *l.findLocked(positions[0])
 	l.mu.RUnlock()
-	if !s.sealed || s.stored == s.size {
+	if !s.sealed || s.codec == codecNone {
 		return false, nil
 	}
 	_, err = l.repack(context.Background(), s, positions, nil, math.MaxInt64)

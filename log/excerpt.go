@@ -32,11 +32,11 @@ func (l *Log) Excerpt(first, last uint64, whole bool) (*Excerpt, error) {
 		l.mu.RUnlock()
 		return nil, fmt.Errorf("positions %d to %d of one segment: %w", first, last, ErrNotFound)
 	}
-	base, size, stored := s.base, s.size, s.stored
+	base, size, stored, packed := s.base, s.size, s.stored, s.codec != codecNone
 	l.mu.RUnlock()
-	if whole && stored < size {
-		packed := &storedSegment{l.handles, base, l.path(base), stored}
-		return &Excerpt{io.NewSectionReader(packed, 0, stored), packed.path, whole, packed}, nil
+	if whole && packed {
+		file := &storedSegment{l.handles, base, l.path(base), stored}
+		return &Excerpt{io.NewSectionReader(file, 0, stored), file.path, whole, file}, nil
 	}
 	if whole {
 		return &Excerpt{io.NewSectionReader(segmentReader{l.handles, base}, 0, size), l.path(base), whole, nil}, nil

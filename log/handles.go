@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// idleHandles is how many files stay open while nobody reads them.
+// idleHandles is how many files stay open while nobody reads them, unless Options.OpenFiles says otherwise.
 const idleHandles = 256
 
 // handles holds the segment files that are open for reading. A log may have tens of thousands of

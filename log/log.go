@@ -1,6 +1,7 @@
 package eventlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash"
@@ -27,6 +28,11 @@ type Options struct {
 	// OnError is called once, on a goroutine of the log, when that background sync fails. It must
 	// not call Close. nil = nothing.
 	OnError func(error)
+	// SmallBlocks reports whether segments may be packed in small blocks, which programs before
+	// event.ClusterVersionSmallBlocks can't read. Any goroutine may call it. nil = never.
+	SmallBlocks func() bool
+	// OpenFiles is how many segments stay open while nobody reads them. 0 = 256.
+	OpenFiles int
 }
 
 const defaultFlush = 4 << 20
@@ -73,7 +79,7 @@ type Log struct {
 	noted  wiping                 // under wipes: the contents of ERASED
 
 	rewrites rewrites // held while files of sealed segments are changed or replaced
-	block    int64    // see newPacker; 0, except in tests
+	block    int64    // see packer.choose; 0, except in tests
 
 	unsynced atomic.Int64
 	bytes    atomic.Int64
@@ -98,7 +104,7 @@ func Open(o Options) (*Log, error) {
 	if l.dir, err = openDirectory(Unpacked(o.FS), o.Dir); err != nil {
 		return nil, fmt.Errorf("open event log: %w", err)
 	}
-	l.handles = newHandles(l.dir, idleHandles)
+	l.handles = newHandles(l.dir, cmp.Or(o.OpenFiles, idleHandles))
 	if err := l.recover(); err != nil {
 		return nil, fmt.Errorf("open event log: %w", err)
 	}

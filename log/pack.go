@@ -21,6 +21,8 @@ type Pace func(ctx context.Context, bytes int) error
 // Pack stores a sealed and durable segment compressed, and without payloads that are wiped. It returns how many bytes that
 // freed. If it would free less than a quarter of the file, Pack changes nothing and returns 0.
 //
+// A segment that Outdated returns is packed again, in small blocks. That takes up to a third more space, so freed is negative.
+//
 // Afterwards everybody reads the same segment. A crash leaves the old file or the new one. Others may read, append and sync
 // meanwhile. Wipe and Replace interrupt it: then the error is ErrInterrupted.
 func (l *Log) Pack(ctx context.Context, name string, pace Pace) (freed int64, err error) {
@@ -47,18 +49,21 @@ func (l *Log) pack(ctx context.Context, name string, gone []uint64, pace Pace) (
 		return 0, err
 	}
 	most := s.stored - s.stored/worth
-	if len(gone) > 0 && s.stored != s.size {
+	switch {
+	case len(gone) > 0 && s.codec != codecNone:
 		most = math.MaxInt64
+	case s.codec == codecLarge && l.codec() == codecSmall:
+		most = s.size
 	}
 	size, err := l.repack(ctx, s, gone, pace, most)
 	switch {
 	case err == nil:
 		return s.stored - size, nil
 	case errors.Is(err, errNotWorth):
-		l.stored(s.base, s.stored, true)
+		l.stored(s.base, s.stored, s.codec, true)
 		return 0, errNotWorth
 	case isCorrupt(err):
-		l.stored(s.base, s.stored, true) // until it is repaired
+		l.stored(s.base, s.stored, s.codec, true) // until it is repaired
 	case ctx.Err() != nil:
 		return 0, context.Cause(ctx)
 	}
@@ -66,16 +71,36 @@ func (l *Log) pack(ctx context.Context, name string, gone []uint64, pace Pace) (
 }
 
 // Unpacked returns the names of sealed segments that end before a position and may be worth packing.
-func (l *Log) Unpacked(through uint64) []string {
+func (l *Log) Unpacked(through uint64) []string { return l.storedAs(codecNone, through) }
+
+// Outdated returns the names of sealed segments that end before a position and have large blocks, although
+// Options.SmallBlocks allows small ones.
+func (l *Log) Outdated(through uint64) []string {
+	if l.codec() != codecSmall {
+		return nil
+	}
+	return l.storedAs(codecLarge, through)
+}
+
+func (l *Log) storedAs(c codec, through uint64) []string {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	var names []string
 	for _, s := range l.segments {
-		if s.last < through && s.sealed && s.synced == s.size && s.stored == s.size && !s.dense {
+		durable := s.sealed && s.synced == s.size
+		if s.last < through && durable && s.codec == c && !s.dense {
 			names = append(names, SegmentName(s.base))
 		}
 	}
 	return names
+}
+
+// codec returns how segments are packed now.
+func (l *Log) codec() codec {
+	if small := l.options.SmallBlocks; small != nil && small() {
+		return codecSmall
+	}
+	return codecLarge
 }
 
 var errNotWorth = errors.New("packing does not free enough")
@@ -90,16 +115,14 @@ func (l *Log) repack(ctx context.Context, s segment, gone []uint64, pace Pace, m
 		return 0, err
 	}
 	defer f.Close()
-	p, err := newPacker(ctx, f, &s, l.block, pace)
-	if err != nil {
-		return 0, err
-	}
-	defer p.close()
-	if err = p.leaveOut(l, gone); err == nil && most < s.stored {
-		err = p.estimate(most)
-	}
-	if err == nil && p.old == nil {
-		err = l.verifyPaced(p, &s)
+	p := newPacker(ctx, f, &s, pace)
+	err = p.leaveOut(l, gone)
+	if old, packed := f.(*packedFile); err == nil && packed && len(gone) > 0 {
+		err = p.keep(old)
+	} else if err == nil {
+		if err = p.choose(max(l.codec(), s.codec), l.block, most); err == nil {
+			err = l.verifyPaced(p, &s)
+		}
 	}
 	if err != nil {
 		return 0, fmt.Errorf("pack %s: %w", name, err)
@@ -124,7 +147,7 @@ func (l *Log) repack(ctx context.Context, s segment, gone []uint64, pace Pace, m
 	if err := l.dir.sync(); err != nil {
 		return 0, l.poison(err)
 	}
-	l.stored(s.base, p.off, false)
+	l.stored(s.base, p.off, p.codec, false)
 	return p.off, nil
 }
 
@@ -156,11 +179,11 @@ func (f pacedFile) ReadAt(b []byte, off int64) (int, error) {
 	return f.File.ReadAt(b, off)
 }
 
-// stored notes the size of a segment's file, and whether packing it again is useless.
-func (l *Log) stored(base uint64, size int64, dense bool) {
+// stored notes the size and the codec of a segment's file, and whether packing it again is useless.
+func (l *Log) stored(base uint64, size int64, c codec, dense bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.findLocked(base)
 	l.saved.Add(s.stored - size)
-	s.stored, s.dense = size, dense
+	s.stored, s.codec, s.dense = size, c, dense
 }

@@ -14,10 +14,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// packAll packs what is worth it, with many small blocks. The segment with the last event stays as it is.
+// allowSmall says from now on whether a log may be packed with dictionaries.
+func allowSmall(l *Log, small bool) { l.options.SmallBlocks = func() bool { return small } }
+
+// packAll packs what is worth it, with many small blocks. Every second segment gets a dictionary. The segment with the last event
+// stays as it is.
 func packAll(l *Log) error {
 	l.block = 300
-	for _, s := range l.Sealed(l.Last()) {
+	for i, s := range l.Sealed(l.Last()) {
+		allowSmall(l, i%2 == 1)
 		if _, err := l.Pack(context.Background(), s.Name, nil); err != nil {
 			return err
 		}
@@ -25,7 +30,18 @@ func packAll(l *Log) error {
 	return nil
 }
 
-// packAndWipe packs what is worth it, and removes payloads: some of them slowly.
+// repackAll gives the packed segments a dictionary that have none.
+func repackAll(l *Log) error {
+	allowSmall(l, true)
+	for _, name := range l.Outdated(l.Last()) {
+		if _, err := l.Pack(context.Background(), name, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// packAndWipe packs what is worth it, removes payloads, some of them slowly, and packs again.
 func packAndWipe(l *Log, positions []uint64) error {
 	if err := packAll(l); err != nil {
 		return err
@@ -33,7 +49,10 @@ func packAndWipe(l *Log, positions []uint64) error {
 	if err := l.WipeSlowly(context.Background(), positions[:len(positions)/2], nil); err != nil {
 		return err
 	}
-	return l.Wipe(positions)
+	if err := l.Wipe(positions); err != nil {
+		return err
+	}
+	return repackAll(l)
 }
 
 // isPackedFile reports whether a file is packed.
@@ -101,6 +120,8 @@ func TestPack_SameBytes(t *testing.T) {
 			"packed, then wiped":        {packAll, wipe(gone)},
 			"packed, then wiped slowly": {packAll, slowly(gone)},
 			"wiped, then packed":        {wipe(gone), packAll},
+			"packed again, then wiped":  {packAll, repackAll, wipe(gone)},
+			"wiped, then packed again":  {packAll, wipe(gone[:len(gone)/2]), repackAll, slowly(gone)},
 			"some at a time":            {packAll, wipe(gone[:len(gone)/2]), slowly(gone[:len(gone)*3/4]), packAll, wipe(gone)},
 		} {
 			fs, l := create()
@@ -122,6 +143,9 @@ func TestPack_SameBytes(t *testing.T) {
 					t.Fatal(err)
 				}
 				sum += info.Size()
+				if err := dictionaryIsOfSegment(fs, l.path(s.base)); err != nil {
+					t.Errorf("seed %d, round %d, %s: %v", *seed, round, name, err)
+				}
 			}
 			if stats := l.Stats(); stats.Bytes-stats.Saved != sum {
 				t.Errorf("seed %d, round %d, %s: Stats() = %+v, but the files have %d bytes", *seed, round, name, stats, sum)
@@ -476,14 +500,18 @@ func TestError_Pack(t *testing.T) {
 }
 
 // packedSegment returns a packed file with some blocks, and the segment in it.
-func packedSegment(t testing.TB) (name string, packed, segment []byte) {
+func packedSegment(t testing.TB, c codec) (name string, packed, unpacked []byte) {
 	t.Helper()
 	fs := vfs.NewMem()
 	_, l := newErasedLog(t, fs)
 	if err := packAll(l); err != nil {
 		t.Fatal(err)
 	}
-	name = l.Sealed(l.Last())[1].Name
+	i := slices.IndexFunc(l.segments[1:], func(s *segment) bool { return s.codec == c })
+	if i < 0 {
+		t.Fatalf("no segment has codec %d", c)
+	}
+	name = SegmentName(l.segments[1+i].base)
 	closeTest(t, l)
 	return name, bytes.Clone(readFile(t, fs, "log/"+name)), bytes.Clone(readFile(t, Unpacked(fs), "log/"+name))
 }
@@ -491,7 +519,12 @@ func packedSegment(t testing.TB) (name string, packed, segment []byte) {
 // Every bit of a packed file is flipped, one at a time, and it is cut at each length. That is damage, or
 // the segment is read as it was.
 func TestPack_EveryBit(t *testing.T) {
-	name, packed, segment := packedSegment(t)
+	t.Run("large blocks", func(t *testing.T) { everyBitOfPacked(t, codecLarge) })
+	t.Run("small blocks", func(t *testing.T) { everyBitOfPacked(t, codecSmall) })
+}
+
+func everyBitOfPacked(t *testing.T, c codec) {
+	name, packed, segment := packedSegment(t, c)
 	fs := vfs.NewMem()
 	if err := fs.MkdirAll("log", 0o700); err != nil {
 		t.Fatal(err)
@@ -608,14 +641,16 @@ func TestPack_Cut(t *testing.T) {
 // However much is read, the blocks that are kept need a limited amount of memory, and none after their
 // files are closed.
 func TestPack_Memory(t *testing.T) {
-	fs := vfs.NewMem()
-	_, l := newErasedLog(t, fs)
-	if err := packAll(l); err != nil {
-		t.Fatal(err)
+	l := writtenLog(t, vfs.NewMem(), newWriter().kinds()["item"], 256<<10, 3)
+	for _, name := range l.Unpacked(l.Last()) {
+		if _, err := l.Pack(t.Context(), name, nil); err != nil {
+			t.Fatal(err)
+		}
 	}
+	const limit = 3 * minLarge
 	before := decodedBlocks.limit
 	defer func() { decodedBlocks.limit = before }()
-	decodedBlocks.limit = 2000
+	decodedBlocks.limit = limit
 	most := 0
 	for range 3 {
 		for p := range l.Last() {
@@ -625,8 +660,8 @@ func TestPack_Memory(t *testing.T) {
 			most = max(most, decodedBlocks.bytes)
 		}
 	}
-	if most > 2000 || most < 1000 {
-		t.Errorf("%d bytes of blocks were kept, the limit is 2000", most)
+	if most > limit || most < limit/2 {
+		t.Errorf("%d bytes of blocks were kept, the limit is %d", most, limit)
 	}
 	closeTest(t, l)
 	if n := decodedBlocks.bytes; n != 0 || len(decodedBlocks.files) != 0 {
@@ -636,7 +671,9 @@ func TestPack_Memory(t *testing.T) {
 
 // FuzzPacked opens any bytes as a file. It may be refused, but no reader crashes or takes much memory.
 func FuzzPacked(f *testing.F) {
-	name, packed, segment := packedSegment(f)
+	name, packed, segment := packedSegment(f, codecSmall)
+	_, large, _ := packedSegment(f, codecLarge)
+	f.Add(large)
 	f.Add(packed)
 	f.Add(segment)
 	f.Add(packed[:len(packed)/2])

@@ -1,14 +1,15 @@
 package eventlog
 
 import (
-	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"cairn/event"
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // writer invents data that can be compressed about as well as real ones.
@@ -49,77 +50,63 @@ func (w *writer) kinds() map[string]func() string {
 			return fmt.Sprintf(`{"line":"%016x","sku":"%08d","name":"%s","quantity":%d,"price":{"amount":%d,"currency":"EUR"}}`,
 				w.random.Uint64(), w.random.IntN(1e8), w.text(2), 1+w.random.IntN(5), 100+w.random.IntN(20_000))
 		},
+		"ids": func() string {
+			id := func() string {
+				return fmt.Sprintf("%08x-%04x-4%03x-8%03x-%012x", w.random.Uint32(), w.random.IntN(1<<16), w.random.IntN(1<<12), w.random.IntN(1<<12), w.random.Uint64()>>16)
+			}
+			return fmt.Sprintf(`{"order":"%s","customer":"%s","payment":"%s","shop":"%s","amount":%d}`, id(), id(), id(), id(), w.random.IntN(20_000))
+		},
 		"chat": func() string { return fmt.Sprintf(`{"role":"assistant","text":"%s"}`, w.text(350)) },
 	}
 }
 
-// packedPair returns two logs with the same events, of which one is packed.
-func packedPair(b *testing.B, make func() string) (plain, packed *Log) {
-	const size = 200 << 20
-	logs := []*Log{benchLog(b), benchLog(b)}
-	var frame FrameBuilder
-	for logs[0].Stats().Bytes < size {
-		var f testFrame
-		for i := range 100 {
-			f.events = append(f.events, event.Event{
-				Version: 1, Stream: "thread-4711", Type: "MessageSent", ID: event.NewID(), Data: []byte(make()), AppendSize: 100, AppendPlace: uint32(i),
+// BenchmarkPacked reads the same events from segments that are not packed, packed in large blocks, and in small ones. A scan of small blocks
+// should have at least 0.8 of the speed of large ones, and a single read should take about as long as without packing.
+func BenchmarkPacked(b *testing.B) {
+	for _, kind := range slices.Sorted(maps.Keys(newWriter().kinds())) {
+		for _, form := range []string{"plain", "large", "small"} {
+			b.Run(kind+"/"+form, func(b *testing.B) {
+				b.Chdir(b.TempDir())
+				l := writtenLog(b, vfs.Default, newWriter().kinds()[kind], 32<<20, 2)
+				defer closeTest(b, l)
+				allowSmall(l, form == "small")
+				sealed := l.Sealed(l.Last())
+				for i := 0; i < len(sealed) && form != "plain"; i++ {
+					if _, err := l.Pack(b.Context(), sealed[i].Name, nil); err != nil {
+						b.Fatal(err)
+					}
+				}
+				benchReads(b, l, sealed[len(sealed)-1].Last)
 			})
 		}
-		for _, l := range logs {
-			f.appendNext(b, l, &frame)
-		}
 	}
-	for _, l := range logs {
-		if err := l.Sync(l.Last()); err != nil {
-			b.Fatal(err)
-		}
-		b.Cleanup(func() { closeTest(b, l) })
-	}
-	for _, s := range logs[1].Sealed(logs[1].Last()) {
-		if _, err := logs[1].Pack(context.Background(), s.Name, nil); err != nil {
-			b.Fatal(err)
-		}
-	}
-	return logs[0], logs[1]
 }
 
-// BenchmarkPacked reads packed segments and others in turns. Scans of packed ones should be at least 0.8 times as fast, and a cold read of
-// an event should take at most a millisecond more. With two free processors, scans were 1.1 to 1.3 times as fast, and a read took up to
-// 20 µs more.
-func BenchmarkPacked(b *testing.B) {
-	for kind, make := range newWriter().kinds() {
-		b.Run(kind, func(b *testing.B) {
-			plain, packed := packedPair(b, make)
-			sealed := plain.Sealed(plain.Last())
-			end := sealed[len(sealed)-1].Last
-			var scans, reads [2]time.Duration
-			for range b.N {
-				for i, l := range []*Log{plain, packed} {
-					begun := time.Now()
-					s := l.Scan(1)
-					for s.Next() && s.Event().Position < end {
-					}
-					s.Close()
-					if s.Err() != nil {
-						b.Fatal(s.Err())
-					}
-					scans[i] += time.Since(begun)
-					random := rand.New(rand.NewPCG(1, 2))
-					begun = time.Now()
-					for range 200 {
-						if _, err := l.Read(1 + random.Uint64N(end)); err != nil {
-							b.Fatal(err)
-						}
-					}
-					reads[i] += time.Since(begun) / 200
-				}
+// benchReads reads the events up to a position: all in order, and some at random.
+func benchReads(b *testing.B, l *Log, end uint64) {
+	const single = 2000
+	random := rand.New(rand.NewPCG(1, 2))
+	var scans, reads time.Duration
+	for b.Loop() {
+		begun := time.Now()
+		s := l.Scan(1)
+		for s.Next() && s.Event().Position < end {
+		}
+		s.Close()
+		if s.Err() != nil {
+			b.Fatal(s.Err())
+		}
+		scans, begun = scans+time.Since(begun), time.Now()
+		for range single {
+			if _, err := l.Read(1 + random.Uint64N(end)); err != nil {
+				b.Fatal(err)
 			}
-			stats, n := packed.Stats(), time.Duration(b.N)
-			b.ReportMetric(0, "ns/op")
-			b.ReportMetric(float64(stats.Bytes-stats.Saved)/float64(stats.Bytes), "size")
-			b.ReportMetric(scans[0].Seconds()/scans[1].Seconds(), "speed")
-			b.ReportMetric(float64(end)/(scans[0]/n).Seconds(), "plain-events/s")
-			b.ReportMetric(float64((reads[1]-reads[0])/n)/1e3, "µs-more/read")
-		})
+		}
+		reads += time.Since(begun)
 	}
+	stats, n := l.Stats(), float64(b.N)
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(float64(stats.Bytes-stats.Saved)/float64(stats.Bytes), "size")
+	b.ReportMetric(n*float64(end)/scans.Seconds(), "events/s")
+	b.ReportMetric(reads.Seconds()*1e6/n/single, "µs/read")
 }

@@ -2,6 +2,7 @@ package eventlog
 
 import (
 	"context"
+	"math"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -22,7 +23,7 @@ func UnpackCopy(path string, b []byte) (segment []byte, packed bool, err error) 
 	return segment, true, corrupt(path, 0, readFull(p, segment, 0))
 }
 
-// PackCopy returns the packed file of a sealed segment in memory.
+// PackCopy returns the packed file of a sealed segment in memory. It has large blocks, which take the least space.
 func PackCopy(path string, segment []byte) ([]byte, error) {
 	f := &file{File: vfs.NewMemFile(segment), path: path, size: int64(len(segment))}
 	h, err := decodeSegmentHeader(segment)
@@ -34,11 +35,10 @@ func PackCopy(path string, segment []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := newPacker(context.Background(), f, sealedSegment(&t, f.size), 0, nil)
-	if err != nil {
+	p := newPacker(context.Background(), f, sealedSegment(&t, f.size), nil)
+	if err := p.choose(codecLarge, 0, math.MaxInt64); err != nil {
 		return nil, err
 	}
-	defer p.close()
 	to, err := vfs.NewMem().OpenReadWrite("packed", vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return nil, err

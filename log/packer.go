@@ -1,40 +1,44 @@
 package eventlog
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
-	"errors"
 	"io"
-	"math/bits"
+	"sort"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/klauspost/compress/zstd"
 )
 
-const (
-	eventsInBlock = 16      // so many events can be compressed together, within the limits of a block
-	triedBlocks   = 8       // are compressed to see whether packing is worth it
-	syncPacked    = 4 << 20 // bytes, so that no sync delays those of appends for long
-)
+// syncPacked is after how many bytes a packed file is synced, so that no sync delays those of appends for long.
+const syncPacked = 4 << 20
 
-// packer writes the packed file of a segment. Blocks that are packed already, and lose nothing, are
-// copied as they are.
+// packer writes the packed file of a segment. Before that, choose or keep decides how.
 type packer struct {
 	packedHeader
 	ctx     context.Context
 	pace    Pace
 	from    vfs.File    // the segment
-	old     *packedFile // the same, if it is packed; else nil
+	old     *packedFile // the same, if its blocks that lose nothing can be copied as they are; else nil
 	size    int64       // of the segment
+	events  int64       // in it
 	holes   []hole      // ascending
-	encoder *zstd.Encoder
+	packing *packing
 
-	plain, again, packed []byte // buffers for one block
+	// The blocks that compress or copyBlocks was asked for last.
+	plain  []byte
+	packed []byte
+	parts  []packedPart
+	stored run
 
 	to      vfs.File
 	off     int64 // bytes written
 	entries []byte
+}
+
+// packedPart is a block in packer.packed.
+type packedPart struct {
+	end int
+	crc uint32
 }
 
 // hole is the place of a payload that is left out, with its CRC.
@@ -43,25 +47,9 @@ type hole struct {
 	crc      [4]byte
 }
 
-// newPacker returns a packer for an open segment. block is how many bytes of it a block has; 0 = as many as
-// is good for its events.
-func newPacker(ctx context.Context, f vfs.File, s *segment, block int64, pace Pace) (*packer, error) {
-	e, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedDefault), zstd.WithEncoderConcurrency(1),
-		zstd.WithWindowSize(maxBlock), zstd.WithSingleSegment(true), zstd.WithEncoderCRC(false))
-	if err != nil {
-		return nil, err
-	}
-	p := &packer{ctx: ctx, pace: pace, from: f, size: s.size, encoder: e}
-	p.block, p.end = block, s.end
-	if p.old, _ = f.(*packedFile); p.old != nil {
-		p.block = p.old.block
-	} else if block == 0 {
-		event := s.end / int64(s.last-s.base+1)
-		least := max(eventsInBlock*event, s.end/maxBlocks+1, minBlock)
-		p.block = min(int64(1)<<bits.Len64(uint64(least-1)), maxBlock)
-	}
-	p.plain, p.again = make([]byte, p.block), make([]byte, p.block+decodeRoom)
-	return p, nil
+// newPacker returns a packer for an open segment.
+func newPacker(ctx context.Context, f vfs.File, s *segment, pace Pace) *packer {
+	return &packer{packedHeader: packedHeader{end: s.end}, ctx: ctx, pace: pace, from: f, size: s.size, events: int64(s.last - s.base + 1)}
 }
 
 // wait returns when n more bytes may be processed.
@@ -71,8 +59,6 @@ func (p *packer) wait(n int) error {
 	}
 	return p.pace(p.ctx, n)
 }
-
-func (p *packer) close() { _ = p.encoder.Close() } // it writes to nothing
 
 // leaveOut has the payloads at some positions replaced by zeros.
 func (p *packer) leaveOut(l *Log, positions []uint64) error {
@@ -112,56 +98,100 @@ func (h *hole) apply(b []byte, off int64) {
 	}
 }
 
-// compress returns block i as it is to be stored, and the CRC of that. Blocks must be asked for in
-// ascending order.
-func (p *packer) compress(i int64) ([]byte, uint32, error) {
-	from, to := p.span(i)
-	if err := p.wait(int(to - from)); err != nil {
-		return nil, 0, err
-	}
-	for len(p.holes) > 0 && p.holes[0].to <= from {
-		p.holes = p.holes[1:]
-	}
-	var err error
-	if p.old != nil && (len(p.holes) == 0 || p.holes[0].from >= to) {
-		var sum uint32
-		p.packed, sum, err = p.old.compressed(i, p.packed) // damage is copied, and found as before
-		return p.packed, sum, err
-	}
-	plain := p.plain[:to-from]
-	if err := readFull(p.from, plain, from); err != nil {
-		return nil, 0, err
-	}
-	for _, h := range p.holes {
-		if h.from >= to {
-			break
-		}
-		h.apply(plain, from)
-	}
-	p.packed = p.encoder.EncodeAll(plain, p.packed[:0])
-	again, err := decompressor.DecodeAll(p.packed, p.again[:0])
-	if err != nil || !bytes.Equal(again, plain) {
-		return nil, 0, errors.Join(errors.New("a block is not what it was after decompression"), err)
-	}
-	return p.packed, crc(0, p.packed), nil
+// holesIn returns the holes that overlap a part of the segment.
+func (p *packer) holesIn(from, to int64) []hole {
+	rest := p.holes[sort.Search(len(p.holes), func(i int) bool { return p.holes[i].to > from }):]
+	return rest[:sort.Search(len(rest), func(i int) bool { return rest[i].from >= to })]
 }
 
-// estimate returns errNotWorth if the packed file would probably be larger than most.
-func (p *packer) estimate(most int64) error {
-	holes, all := p.holes, p.blocks()
-	defer func() { p.holes = holes }()
-	read, packed := int64(0), int64(0)
-	for n := range min(all, triedBlocks) {
-		i := n * all / min(all, triedBlocks)
-		b, _, err := p.compress(i)
-		if err != nil {
+// read reads from the segment as it will be.
+func (p *packer) read(b []byte, off int64) error {
+	if err := readFull(p.from, b, off); err != nil {
+		return err
+	}
+	for _, h := range p.holesIn(off, off+int64(len(b))) {
+		h.apply(b, off)
+	}
+	return nil
+}
+
+// begin prepares for the blocks from first to before end, and returns which part of the segment they have.
+func (p *packer) begin(first, end int64) (from, to int64, err error) {
+	from, _ = p.span(first)
+	_, to = p.span(end - 1)
+	p.packed, p.parts = p.packed[:0], p.parts[:0]
+	return from, to, p.wait(int(to - from))
+}
+
+// compress puts the blocks from first to before end into p.packed.
+func (p *packer) compress(first, end int64) error {
+	from, to, err := p.begin(first, end)
+	if err != nil {
+		return err
+	}
+	return p.addCompressed(from, to)
+}
+
+// addCompressed adds the blocks with a part of the segment to p.packed.
+func (p *packer) addCompressed(from, to int64) error {
+	p.plain = resize(p.plain, to-from)
+	err := p.read(p.plain, from)
+	for at := int64(0); at < to-from && err == nil; at += p.block {
+		before := len(p.packed)
+		if p.packed, err = p.packing.compress(p.packed, p.plain[at:min(at+p.block, to-from)]); err == nil {
+			p.parts = append(p.parts, packedPart{len(p.packed), crc(0, p.packed[before:])})
+		}
+	}
+	return err
+}
+
+// copyBlocks is compress with the blocks of the old file, as far as they lose nothing. Damage is copied, and found as before.
+func (p *packer) copyBlocks(first, end int64) error {
+	_, _, err := p.begin(first, end)
+	if err == nil {
+		err = p.old.readRun(&p.stored, p.entry(first), p.entry(end))
+	}
+	for i := first; i < end && err == nil; i++ {
+		if from, to := p.span(i); len(p.holesIn(from, to)) > 0 {
+			err = p.addCompressed(from, to)
+			continue
+		}
+		b, sum := p.stored.part(p.entry(i))
+		p.packed = append(p.packed, b...)
+		p.parts = append(p.parts, packedPart{len(p.packed), sum})
+	}
+	return err
+}
+
+// writeParts writes p.packed, and adds its entries to the table.
+func (p *packer) writeParts() error {
+	for _, part := range p.parts {
+		p.entries = binary.LittleEndian.AppendUint32(p.entries, uint32(p.off)+uint32(part.end))
+		p.entries = binary.LittleEndian.AppendUint32(p.entries, part.crc)
+	}
+	return p.write(p.packed)
+}
+
+// writeBlocks writes the dictionary and all blocks.
+func (p *packer) writeBlocks() error {
+	if p.codec == codecSmall {
+		p.packed = append(p.packed[:0], p.packing.dictionary.content...)
+		p.parts = append(p.parts[:0], packedPart{len(p.packed), crc(0, p.packed)})
+		if err := p.writeParts(); err != nil {
 			return err
 		}
-		from, to := p.span(i)
-		read, packed = read+to-from, packed+int64(len(b))
 	}
-	if footer := p.size - p.end; footer+packed*(p.end/read) > most {
-		return errNotWorth
+	next := p.compress
+	if p.old != nil {
+		next = p.copyBlocks
+	}
+	for first := int64(0); first < p.blocks(); first += p.runBlocks() {
+		if err := next(first, min(first+p.runBlocks(), p.blocks())); err != nil {
+			return err
+		}
+		if err := p.writeParts(); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -169,27 +199,19 @@ func (p *packer) estimate(most int64) error {
 // writeTo writes the packed file.
 func (p *packer) writeTo(to vfs.File) error {
 	p.to, p.off, p.entries = to, segmentHeaderSize, nil
-	for i := range p.blocks() {
-		b, sum, err := p.compress(i)
-		if err == nil {
-			err = p.write(b)
-		}
-		if err != nil {
-			return err
-		}
-		p.entries = binary.LittleEndian.AppendUint32(p.entries, uint32(p.off))
-		p.entries = binary.LittleEndian.AppendUint32(p.entries, sum)
+	if err := p.writeBlocks(); err != nil {
+		return err
 	}
 	p.table = p.off
 	if err := p.write(binary.LittleEndian.AppendUint32(p.entries, crc(0, p.entries))); err != nil {
 		return err
 	}
-	for at := p.end; at < p.size; at += int64(len(p.plain)) {
-		b := p.plain[:min(int64(len(p.plain)), p.size-at)]
-		if err := readFull(p.from, b, at); err != nil {
+	for at := p.end; at < p.size; at += runSize {
+		p.plain = resize(p.plain, min(runSize, p.size-at))
+		if err := readFull(p.from, p.plain, at); err != nil {
 			return err
 		}
-		if err := p.write(b); err != nil {
+		if err := p.write(p.plain); err != nil {
 			return err
 		}
 	}

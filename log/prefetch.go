@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"cairn/event"
 )
 
@@ -92,14 +94,14 @@ func (p *Points) Close() {
 }
 
 // prefetch first requests all offsets in the footers, which are on disk, too, before it waits for
-// the first one. Then it requests all records and reads them. Records that fail or are too large
-// are left to Read.
+// the first one. It does the same with the block tables of packed files. Then it requests all records
+// and reads them. Records that fail or are too large are left to Read.
 func (p *Points) prefetch(positions []uint64, events chan<- event.Event) {
 	defer close(events)
 	l := p.Log
 	for _, position := range positions {
 		if base, at, ok := l.entry(position); ok {
-			l.readAhead(base, at, 2*tableEntry)
+			l.advise(base, func(f vfs.File) error { return f.Prefetch(at, 2*tableEntry) })
 		}
 	}
 	extents := make([]extent, 0, len(positions))
@@ -108,8 +110,16 @@ func (p *Points) prefetch(positions []uint64, events chan<- event.Event) {
 		if err != nil || p.ended.Load() {
 			break
 		}
-		l.readAhead(x.base, x.off, min(x.end-x.off, prefetchMost))
+		l.advise(x.base, func(f vfs.File) error {
+			if packed, ok := f.(*packedFile); ok {
+				return packed.prefetchEntries(x.off, min(x.end-x.off, prefetchMost))
+			}
+			return nil
+		})
 		extents = append(extents, x)
+	}
+	for _, x := range extents {
+		l.advise(x.base, func(f vfs.File) error { return f.Prefetch(x.off, min(x.end-x.off, prefetchMost)) })
 	}
 	room := int64(prefetchMost)
 	for i, x := range extents {
@@ -136,11 +146,12 @@ func (l *Log) entry(position uint64) (base uint64, at int64, ok bool) {
 	return s.base, s.end + int64(position-s.base)*tableEntry, true
 }
 
-func (l *Log) readAhead(base uint64, at, size int64) {
+// advise tells the disk what will be read of a segment. Errors are left to that read.
+func (l *Log) advise(base uint64, request func(vfs.File) error) {
 	h, err := l.handles.acquire(base)
 	if err != nil {
 		return
 	}
 	defer l.handles.release(h)
-	_ = h.file.Prefetch(at, size)
+	_ = request(h.file)
 }

@@ -38,7 +38,7 @@ func (w *window) readAhead(limit int64) {
 		return
 	}
 	// Whole blocks are decompressed into the buffer at once, several at a time.
-	_, end := h.span((min(off+aheadSize, h.end) - 1 - segmentHeaderSize) / h.block)
+	_, end := h.span(h.blockAt(min(off+aheadSize, h.end) - 1))
 	size := aheadRoom + int(min(end, limit)-off)
 	buf := *aheadBuffers.Get().(*[]byte)
 	if cap(buf) < size {

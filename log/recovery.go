@@ -47,12 +47,12 @@ func openFile(fs vfs.FS, path string, base uint64) (*file, error) {
 	return s, nil
 }
 
-// stored returns how much space the segment takes.
-func (f *file) stored() int64 {
+// stored returns how much space the segment takes, and how it is packed.
+func (f *file) stored() (int64, codec) {
 	if p, packed := f.File.(*packedFile); packed {
-		return p.stored
+		return p.stored, p.codec
 	}
-	return f.size
+	return f.size, codecNone
 }
 
 func (f *file) readHeader(base uint64) error {
@@ -216,7 +216,7 @@ func (s *sealedFile) read(l *Log) error {
 		return err
 	}
 	s.header, s.segment = f.header, sealedSegment(&t, f.size)
-	s.segment.stored = f.stored()
+	s.segment.stored, s.segment.codec = f.stored()
 	s.header.base = 0
 	return nil
 }
@@ -263,7 +263,8 @@ func (l *Log) recoverLast(base uint64) error {
 			return err
 		} else if ok {
 			*s = sealed.segment
-			s.synced, s.stored = s.size, f.stored()
+			s.synced = s.size
+			s.stored, s.codec = f.stored()
 			l.todo.footer = true
 			return nil
 		}

@@ -29,7 +29,7 @@ func (l *Log) Replace(name, path string) error {
 	if err := verifyAs(fs, path, want, nil); err != nil {
 		return err
 	}
-	size, err := storedSize(fs, path)
+	size, c, err := storedSize(fs, path)
 	if err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func (l *Log) Replace(name, path string) error {
 	if err := l.dir.sync(); err != nil {
 		return l.poison(err)
 	}
-	l.stored(want.Base, size, false)
+	l.stored(want.Base, size, c, false)
 	return nil
 }
 
@@ -75,13 +75,14 @@ func (l *Log) durableSegment(name string) (segment, error) {
 	return *s, nil
 }
 
-// storedSize returns how much space a segment takes.
-func storedSize(fs vfs.FS, path string) (int64, error) {
+// storedSize returns how much space a segment takes, and how it is packed.
+func storedSize(fs vfs.FS, path string) (int64, codec, error) {
 	f, err := openSegment(fs, path)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	return f.stored(), f.Close()
+	size, c := f.stored()
+	return size, c, f.Close()
 }
 
 // verifyAs checks that a file is a certain segment.

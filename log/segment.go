@@ -91,6 +91,7 @@ type segment struct {
 	synced  int64  // of them, bytes known to be durable
 	sealed  bool   // the footer is written
 	stored  int64  // size of its file once it is sealed; less than size if it is packed
+	codec   codec  // of that file
 	dense   bool   // packing it would not free enough
 	hash    [32]byte
 	offsets []uint32 // of each record; nil once sealed, the footer has them

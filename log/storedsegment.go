@@ -1,11 +1,9 @@
 package eventlog
 
 import (
-	"encoding/binary"
 	"fmt"
 	"hash/crc32"
 	"io"
-	"slices"
 )
 
 // storedSegment reads the file of a packed segment as it is stored. No file stays open between two reads. If the
@@ -58,29 +56,25 @@ func (s *storedSegment) WriteTo(w io.Writer) (int64, error) {
 
 // copyTo writes the packed file.
 func (p *packedFile) copyTo(w io.Writer) error {
-	table, err := p.blockTable()
-	if err != nil {
-		return err
-	}
 	header := p.encode(p.segment)
 	if _, err := w.Write(header[:]); err != nil {
 		return err
 	}
-	var buf []byte
-	for i := range p.blocks() {
-		b, sum, err := p.compressed(i, buf)
+	var r run
+	for first, all := int64(0), p.entry(p.blocks()); first < all; first += p.runBlocks() {
+		end := min(first+p.runBlocks(), all)
+		err := p.readRun(&r, first, end)
+		for k := first; k < end && err == nil; k++ {
+			_, err = p.intactPart(&r, k)
+		}
+		if err == nil {
+			_, err = w.Write(r.data)
+		}
 		if err != nil {
 			return err
 		}
-		if crc(0, b) != sum {
-			return formatError(fmt.Sprintf("CRC of block %d of the packed segment does not match", i))
-		}
-		if _, err := w.Write(b); err != nil {
-			return err
-		}
-		buf = b
 	}
-	if _, err := w.Write(binary.LittleEndian.AppendUint32(slices.Clone(table), crc(0, table))); err != nil {
+	if err := p.copyTable(w); err != nil {
 		return err
 	}
 	var end [trailerSize]byte

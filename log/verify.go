@@ -1,6 +1,7 @@
 package eventlog
 
 import (
+	"io"
 	"math"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -75,6 +76,11 @@ func (f *file) verifyWith(d *decoder) (*segment, error) {
 	t, err := f.trailer()
 	if err != nil {
 		return nil, err
+	}
+	if p, packed := f.File.(*packedFile); packed {
+		if err := p.copyTable(io.Discard); err != nil {
+			return nil, f.corrupt(segmentHeaderSize, err)
+		}
 	}
 	read := newCheckedPart(f)
 	if err := read.extend(f, t.footer, math.MaxUint64, d); err != nil {

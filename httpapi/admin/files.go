@@ -170,9 +170,9 @@ func (s *Service) sendFile(x *request.Exchange, open func(name string) (vfs.File
 		return err
 	}
 	x.Header().Set("Content-Type", "application/octet-stream")
-	if packed, stored, ok := eventlog.Stored(f); ok && x.Request.Header.Get("Accept-Encoding") == eventlog.EncodingPacked {
+	if h := x.Request.Header; h.Get("Accept-Encoding") == eventlog.EncodingPacked && eventlog.Readable(f, h.Get(eventlog.HeaderCodec)) {
 		x.Header().Set("Content-Encoding", eventlog.EncodingPacked)
-		f, size = packed, stored
+		f, size, _ = eventlog.Stored(f)
 	}
 	w := &ratedWriter{Exchange: x, ctx: x.Request.Context(), limit: s.fileRate, patience: s.options.Patience}
 	http.ServeContent(w, x.Request, "", time.Time{}, io.NewSectionReader(f, 0, size))

@@ -164,7 +164,7 @@ func (n *Node) openMachine(context.Context) error {
 	// log, and refuses another one.
 	n.machine, err = fsm.Open(fsm.Options{
 		FS: o.FS, Images: images, SavepointBytes: o.SavepointBytes, CacheBytes: o.CacheBytes, Logger: o.Logger, OnFatal: o.OnFatal,
-		OpenFiles: tables(openFiles()), OnBirth: n.dir.SetLogID, RaiseVersion: n.dir.RaiseMinVersion,
+		OpenFiles: tables(openFiles()), OpenSegments: segments(openFiles()), OnBirth: n.dir.SetLogID, RaiseVersion: n.dir.RaiseMinVersion,
 	})
 	if err != nil {
 		return err

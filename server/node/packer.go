@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"log/slog"
+	"math"
 	"runtime"
 	"time"
 
@@ -31,7 +32,7 @@ const (
 )
 
 // packer packs the sealed segments of a node, one at a time, where that frees a quarter: see
-// eventlog.Log.Pack. Appends come first.
+// eventlog.Log.Pack. Then it packs those again that earlier versions have packed. Appends come first.
 type packer struct {
 	machine *fsm.Machine
 	cluster *cluster.Node
@@ -59,7 +60,11 @@ func (p *packer) may() bool {
 
 // pack packs a segment, and reports whether there may be another one.
 func (p *packer) pack(ctx context.Context) (more bool) {
-	name, freed, err := p.machine.Pack(ctx, yieldToAppends(p.cluster.Writes, nil))
+	pace := yieldToAppends(p.cluster.Writes, nil)
+	name, freed, err := p.machine.Pack(ctx, pace)
+	if name == "" && err == nil {
+		name, freed, err = p.machine.Repack(ctx, pace, spare(p.room()))
+	}
 	switch {
 	case name == "" && err == nil || ctx.Err() != nil:
 		return false
@@ -70,6 +75,14 @@ func (p *packer) pack(ctx context.Context) (more bool) {
 	}
 	p.logger.Debug("segment packed", "segment", name, "freed_bytes", freed)
 	return true
+}
+
+// spare returns how many free bytes may go into faster reads. Appends stop at the reserve, so it keeps well away from that.
+func spare(r space.Room) int64 {
+	if r.Reserve == 0 { // the free space is unknown
+		return math.MaxInt64
+	}
+	return r.Free - 2*r.Reserve
 }
 
 // yieldToAppends returns the pace of work on segments, which begins now. It pauses in proportion to how long the work took. While hurry
@@ -100,7 +113,7 @@ func (p *packer) collectors() []prometheus.Collector {
 	return []prometheus.Collector{
 		gauge("cairn_log_saved_bytes", "Bytes of the event log that take no space on the disk, because segments are packed.",
 			func() int64 { saved, _ := p.machine.Packed(); return saved }),
-		gauge("cairn_log_unpacked_segments", "Segments of the event log that are yet to be packed.",
+		gauge("cairn_log_unpacked_segments", "Segments of the event log that are yet to be packed, or packed again after an upgrade.",
 			func() int64 { _, left := p.machine.Packed(); return int64(left) }),
 	}
 }
