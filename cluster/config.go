@@ -40,7 +40,7 @@ type Config struct {
 	// ten of them in that time. They are most of what an idle cluster does.
 	HeartbeatTimeout time.Duration
 	LeaseTimeout     time.Duration // a leader without contact to a majority for this time steps down; 0 = 500 ms, or four fifths of a shorter HeartbeatTimeout
-	CommitTimeout    time.Duration // after this time idle followers learn the commit index, for which their reads wait; 0 = 5 ms
+	CommitTimeout    time.Duration // after this time Raft repeats the commit index to idle followers, which wire.Commits has usually told before; 0 = 5 ms
 	StallTimeout     time.Duration // a write to Raft's log that takes longer ends the node; 0 = 15 s
 
 	SnapshotBytes int64 // bytes of entries between two snapshots, at most; 0 = 96 MiB

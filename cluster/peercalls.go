@@ -24,12 +24,6 @@ func (n *Node) AskVoters(ctx context.Context, name string, body []byte) (answers
 		return nil, 0, 0, wire.ErrClosed
 	}
 	defer n.gate.leave()
-	answers, others, voters = n.askVoters(ctx, name, func(raft.Server) []byte { return body })
-	return answers, others, voters, nil
-}
-
-// askVoters is AskVoters with a body for each voter, for the node itself: Close does not wait for it.
-func (n *Node) askVoters(ctx context.Context, name string, body func(raft.Server) []byte) (answers <-chan VoterAnswer, others, voters int) {
 	all := membership.Servers(n.raft)
 	given := make(chan VoterAnswer, len(all)) // has room for all: a late answer blocks nothing
 	for _, s := range all {
@@ -42,11 +36,11 @@ func (n *Node) askVoters(ctx context.Context, name string, body func(raft.Server
 		}
 		others++
 		n.running.Go(func() {
-			b, err := n.ask(ctx, s, name, body(s))
+			b, err := n.ask(ctx, s, name, body)
 			given <- VoterAnswer{Server: string(s.ID), Body: b, Err: err}
 		})
 	}
-	return given, others, voters
+	return given, others, voters, nil
 }
 
 // AskServer calls one server.

@@ -23,14 +23,15 @@ import (
 //     that earlier terms have committed (leader.go).
 //  2. For a read it takes c, its commit index.
 //  3. After that it asks the voters for their terms. If a majority, including itself, is still in
-//     T, no later leader had been elected at step 2, so no other node had committed anything.
+//     T, no later leader had been elected at step 2, so no other node had committed anything
+//     (confirmterm.go).
 //  4. The result is the last *command* at or before c, because no-ops, barriers and configurations
 //     never reach the state machine.
 //
 // Reads are batched: while one round runs, the next one collects readers.
 const (
-	callTerm      = "term"
-	callReadIndex = "read-index"
+	callTerm      = wire.CallTerm
+	callReadIndex = wire.CallReadIndex
 	// roundTimeout bounds one round. The reader retries until its own time is up.
 	roundTimeout = 2 * time.Second
 )
@@ -158,7 +159,7 @@ func (n *Node) readRemote() (uint64, error) {
 	defer cancel()
 	ctx, cancel = context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	b, err := n.peers.Call(ctx, v.forward.addr(), callReadIndex, nil)
+	b, err := n.peers.Call(ctx, v.forward.addr(), callReadIndex, n.ownTerm())
 	if err != nil {
 		return 0, err
 	}
@@ -169,12 +170,23 @@ func (n *Node) readRemote() (uint64, error) {
 }
 
 // serveReadIndex answers the round of a follower.
-func (n *Node) serveReadIndex(ctx context.Context, _ []byte) ([]byte, error) {
-	if !n.leadership.load().accepts() {
+func (n *Node) serveReadIndex(ctx context.Context, ownTerm []byte) ([]byte, error) {
+	v := n.leadership.load()
+	if !v.accepts() {
 		return nil, wire.ErrNoLeader
 	}
-	index, err := n.localReads.read(ctx, n.running.Go)
-	return binary.LittleEndian.AppendUint64(nil, index), err
+	var index uint64
+	var err error
+	if committed := n.raft.CommitIndex(); n.confirmedBy(ownTerm, v.term) {
+		index, err = lastCommand(n.cache, committed, n.sm.Applied)
+	} else {
+		index, err = n.localReads.read(ctx, n.running.Go)
+	}
+	if err != nil {
+		return nil, err
+	}
+	n.commits.Want(index)
+	return binary.LittleEndian.AppendUint64(nil, index), nil
 }
 
 // readLocal is a round of the leader, steps 2 to 4.
@@ -198,36 +210,6 @@ func (n *Node) leads(term uint64) bool {
 	return n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term
 }
 
-// confirmTerm returns nil when a majority of the voters, including this node, is in the given term
-// and no answer has a later one. Every answer is given after the call began.
-func (n *Node) confirmTerm(term uint64) error {
-	ctx, cancel := context.WithTimeout(n.ending, roundTimeout)
-	defer cancel()
-	answers, others, voters := n.askVoters(ctx, callTerm, expected)
-	agree := voters - others
-	if agree > 0 && !n.leads(term) {
-		return errDeposed
-	}
-	for ; agree <= voters/2; others-- {
-		if others == 0 {
-			return errNoQuorum
-		}
-		select {
-		case a := <-answers:
-			t := n.stateOf(a).term
-			if t > term {
-				return errDeposed
-			}
-			if t == term {
-				agree++
-			}
-		case <-ctx.Done():
-			return errNoQuorum
-		}
-	}
-	return nil
-}
-
 // voterState is a voter's answer about itself: 16 bytes, little-endian. It is zero if the voter
 // does not answer.
 type voterState struct {
@@ -235,20 +217,14 @@ type voterState struct {
 	last uint64 // index of its last entry
 }
 
+// askVoter asks a voter about itself. The body of the call is the id of the server that is meant.
 func (n *Node) askVoter(ctx context.Context, s raft.Server) voterState {
-	b, err := n.ask(ctx, s, callTerm, expected(s))
-	return n.stateOf(VoterAnswer{Server: string(s.ID), Body: b, Err: err})
-}
-
-// expected is the body of the call: the id of the server that is meant.
-func expected(s raft.Server) []byte { return []byte(s.ID) }
-
-func (n *Node) stateOf(a VoterAnswer) voterState {
-	if a.Err != nil || len(a.Body) != 16 {
-		n.logger.Debug("no answer about a voter's term", "node_id", a.Server, "error", a.Err)
+	b, err := n.ask(ctx, s, callTerm, []byte(s.ID))
+	if err != nil || len(b) != 16 {
+		n.logger.Debug("no answer about a voter's term", "node_id", s.ID, "error", err)
 		return voterState{}
 	}
-	return voterState{term: binary.LittleEndian.Uint64(a.Body), last: binary.LittleEndian.Uint64(a.Body[8:])}
+	return voterState{term: binary.LittleEndian.Uint64(b), last: binary.LittleEndian.Uint64(b[8:])}
 }
 
 // serveTerm returns this node's state to a leader that expects this node. After a change of

@@ -16,10 +16,11 @@ import (
 // and none after a fatal error.
 type replica struct {
 	StateMachine
-	fatal *fatal
-	log   *storage.Log
-	news  *wire.News
-	stats *metrics
+	fatal   *fatal
+	log     *storage.Log
+	news    *wire.News
+	commits *wire.Commits
+	stats   *metrics
 
 	installed install   // owned by Raft's state machine goroutine, as are the next two
 	begun     time.Time // when that install began
@@ -60,6 +61,7 @@ func (r *replica) ApplyBatch(logs []*raft.Log) []any {
 		return allErrors(len(logs), err)
 	}
 	r.news.Add() // followers may apply them now
+	r.commits.Add(logs[len(logs)-1])
 	responses := r.StateMachine.ApplyBatch(logs)
 	for i, response := range responses {
 		if err, ok := response.(error); ok {

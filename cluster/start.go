@@ -73,7 +73,7 @@ func (n *Node) startStores(_ context.Context, snaps storage.Snapshots) error {
 	if n.fresh && n.cfg.Expect == 0 && len(n.cfg.Join) == 0 {
 		return &storage.StartError{Reason: "this node has no data, and its settings say neither how many nodes form a cluster nor which one to join", Remedy: "set -expect or -join"}
 	}
-	n.machine = &replica{StateMachine: n.sm, fatal: n.fatal, log: n.log, news: &n.news, stats: n.stats}
+	n.machine = &replica{StateMachine: n.sm, fatal: n.fatal, log: n.log, news: &n.news, commits: &n.commits, stats: n.stats}
 	n.planSnapshot()
 	return nil
 }
@@ -193,7 +193,9 @@ func (n *Node) startRaft(_ context.Context, snaps storage.Snapshots) error {
 	n.localReads, n.remoteReads = &readRounds{run: n.readLocal}, &readRounds{run: n.readRemote}
 	logs, stable, shown := n.stores.ForRaft(snaps, n.replayed, func() uint64 { index, _ := n.sm.Applied(); return index })
 	votes := wire.NewVoteTransport(n.network.Transport(), n.members, n.noteVote)
-	transport := &wire.LeaderTransport{Transport: votes, Written: n.log.Written, Replicates: n.replicates, HasSpace: n.members.HasSpace}
+	transport := &wire.LeaderTransport{
+		Transport: votes, Written: n.log.Written, Replicates: n.replicates, HasSpace: n.members.HasSpace, Commits: &n.commits,
+	}
 	r, err := raft.NewRaft(n.raftConfig(), n.machine, logs, stable, shown, transport)
 	if err != nil {
 		return fmt.Errorf("start Raft: %w", err)

@@ -19,7 +19,8 @@ import (
 
 // Calls between nodes are HTTP/1.1 POSTs on connections that are kept alive; the path is the name
 // of the call. A response with an error has status 500, its code in a header and its message as the
-// body. GET requests are not calls: Options.Requests answers them.
+// body. GET requests are not calls: Options.Requests answers them. The calls of reads go
+// without HTTP (quickcall.go).
 const (
 	MaxCallBody = 16 << 20 // of a request and of a response
 
@@ -54,6 +55,10 @@ func newCallServer(s Service, requests http.Handler) *callServer {
 func (c *callServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	conn := http.NewResponseController(w)
 	_ = conn.SetWriteDeadline(time.Time{}) // the deadline of the last response may be over
+	if r.URL.Path == pathQuick {
+		c.serveQuick(r.Context(), conn)
+		return
+	}
 	if r.Method == http.MethodGet && c.requests != nil {
 		c.requests.ServeHTTP(w, r)
 		return
@@ -106,15 +111,11 @@ func writeProgress(w io.Writer, conn *http.ResponseController, answer []byte) {
 }
 
 func writeCallError(w http.ResponseWriter, err error) {
-	code := CodeFailed
-	if p, ok := errors.AsType[*PeerError](err); ok {
-		code = p.Code
-		err = errors.New(p.Message)
-	}
+	p := asPeerError(err)
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	w.Header().Set(headerCode, code)
+	w.Header().Set(headerCode, p.Code)
 	w.WriteHeader(http.StatusInternalServerError)
-	_, _ = io.WriteString(w, err.Error()) // the caller notices an error
+	_, _ = io.WriteString(w, p.Message) // the caller notices an error
 }
 
 // readBody reads a body whose length is known, or -1.
@@ -131,16 +132,21 @@ func readBody(r io.Reader, length int64) ([]byte, error) {
 type callClient struct {
 	dial      func(ctx context.Context, addr string) (net.Conn, error)
 	transport atomic.Pointer[http.Transport]
+	quick     atomic.Pointer[quickClient]
 }
 
 func newCallClient(dial func(ctx context.Context, addr string) (net.Conn, error)) *callClient {
 	c := &callClient{dial: dial}
 	c.transport.Store(c.newTransport())
+	c.quick.Store(newQuickClient(dial))
 	return c
 }
 
 // renew makes new calls use new connections. Calls in progress end as usual.
-func (c *callClient) renew() { c.transport.Swap(c.newTransport()).CloseIdleConnections() }
+func (c *callClient) renew() {
+	c.transport.Swap(c.newTransport()).CloseIdleConnections()
+	c.quick.Swap(newQuickClient(c.dial)).close()
+}
 
 func (c *callClient) newTransport() *http.Transport {
 	return &http.Transport{
@@ -154,12 +160,20 @@ func (c *callClient) newTransport() *http.Transport {
 	}
 }
 
-func (c *callClient) close() { c.transport.Load().CloseIdleConnections() }
+func (c *callClient) close() {
+	c.transport.Load().CloseIdleConnections()
+	c.quick.Load().close()
+}
 
 // call makes one call; see Client.Call for its errors. The context must have a deadline.
 func (c *callClient) call(ctx context.Context, addr, name string, body []byte) ([]byte, error) {
 	if len(body) > MaxCallBody {
 		return nil, &NotSentError{fmt.Errorf("%d bytes, at most %d may be sent", len(body), MaxCallBody)}
+	}
+	if isQuick(name) && len(body) <= maxField {
+		if answer, err := c.quick.Load().call(ctx, addr, name, body); !errors.Is(err, errNotQuick) {
+			return answer, err
+		}
 	}
 	// Nothing of the request can have left before it has a connection. The transport repeats a
 	// request only if nothing was written.

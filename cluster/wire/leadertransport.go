@@ -19,6 +19,7 @@ const contactPause = 25 * time.Millisecond
 //
 //   - Messages are limited in size, and commit only entries that they include or that come before
 //     these (limit).
+//   - Followers soon learn what is committed (commits.go).
 //   - A follower does not refuse entries forever after an install (afterInstall).
 //   - If a message did not reach its server, the call returns only when the server answers again.
 //     After each failure the library doubles its pause before the next message, up to ten seconds
@@ -29,8 +30,9 @@ type LeaderTransport struct {
 	Written    func() uint64            // index up to which this node's disk has all entries
 	Replicates func(raft.ServerID) bool // whether a server is still to get this node's entries
 	HasSpace   func(raft.ServerID) bool // whether it has disk space for them
-	answered   sync.Map                 // by raft.ServerID: time of its last answer, a time.Time
-	installed  sync.Map                 // by raft.ServerID: last index of the snapshot that it has installed, a uint64
+	Commits    *Commits
+	answered   sync.Map // by raft.ServerID: time of its last answer, a time.Time
+	installed  sync.Map // by raft.ServerID: last index of the snapshot that it has installed, a uint64
 }
 
 // AppendEntries sends entries or a heartbeat.
@@ -56,7 +58,7 @@ func (t *LeaderTransport) AppendEntriesPipeline(id raft.ServerID, target raft.Se
 	if err != nil {
 		return nil, err
 	}
-	return limitedPipeline{p, t.Written}, nil
+	return limitedPipeline{t.Commits.pipeline(p), t.Written}, nil
 }
 
 // limitedPipeline applies limit to its messages.

@@ -122,16 +122,19 @@ func (p keptPipeline) AppendEntries(args *raft.AppendEntriesRequest, _ *raft.App
 	return nil, nil
 }
 
+func (keptPipeline) Close() error { return nil }
+
 // A follower may have different entries after those in a message. It gets no more at a time than it
 // can write soon.
 func TestLeaderTransport_Limits(t *testing.T) {
 	kept := &keptMessages{}
 	var written uint64
-	tr := &LeaderTransport{Transport: kept, Written: func() uint64 { return written }}
+	tr := &LeaderTransport{Transport: kept, Written: func() uint64 { return written }, Commits: new(Commits)}
 	pipeline, err := tr.AppendEntriesPipeline("b", "")
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer pipeline.Close()
 	for _, c := range []struct {
 		previous, committed uint64
 		written             uint64

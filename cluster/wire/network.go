@@ -48,7 +48,9 @@ type Service func(ctx context.Context, name string, body []byte) ([]byte, error)
 func NotSent(cause error) error { return &NotSentError{cause} }
 
 // Answered returns the error of a call to which the other node's Service returned err.
-func Answered(err error) error {
+func Answered(err error) error { return asPeerError(err) }
+
+func asPeerError(err error) *PeerError {
 	if p, ok := errors.AsType[*PeerError](err); ok {
 		return p
 	}

@@ -86,13 +86,15 @@ func (t *VoteTransport) Consumer() <-chan raft.RPC { return t.calls }
 // Follower is what Guard must know of Raft. Its methods don't wait for Raft's main goroutine.
 type Follower interface {
 	CurrentTerm() uint64
+	CommitIndex() uint64
 	State() raft.RaftState
 	LeaderWithID() (raft.ServerAddress, raft.ServerID)
 	GetConfiguration() raft.ConfigurationFuture
 }
 
 // Guard passes the calls of other nodes on until end is closed, but refuses votes and entries that
-// are not allowed. patience is how long a heartbeat may wait for Raft (heartbeat).
+// are not allowed. It tells Raft of a commit before the entries that came with it (noticeIn).
+// patience is how long a heartbeat may wait for Raft (heartbeat).
 func (t *VoteTransport) Guard(end <-chan struct{}, r Follower, patience time.Duration) {
 	var waiting sync.WaitGroup
 	defer waiting.Wait()
@@ -124,6 +126,12 @@ func (t *VoteTransport) Guard(end <-chan struct{}, r Follower, patience time.Dur
 			if len(c.Entries) > 0 && !t.AcceptsEntries() {
 				rpc.Respond(&raft.AppendEntriesResponse{}, errNoSpace)
 				continue
+			}
+			if len(c.Entries) > 0 && min(c.LeaderCommitIndex, c.PrevLogEntry) > r.CommitIndex() {
+				select {
+				case t.calls <- raft.RPC{Command: noticeIn(c), RespChan: make(chan raft.RPCResponse, 1)}:
+				default: // Raft is busy, and the entries must not wait longer for it
+				}
 			}
 		}
 		select {

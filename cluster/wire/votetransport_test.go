@@ -44,6 +44,7 @@ type following struct {
 }
 
 func (f following) CurrentTerm() uint64                               { return f.term }
+func (f following) CommitIndex() uint64                               { return 0 }
 func (f following) State() raft.RaftState                             { return raft.Follower }
 func (f following) GetConfiguration() raft.ConfigurationFuture        { return noServers{} }
 func (f following) LeaderWithID() (raft.ServerAddress, raft.ServerID) { return "", f.leader }
