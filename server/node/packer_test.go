@@ -1,14 +1,19 @@
 package node
 
 import (
+	"bytes"
+	"net"
+	"net/http/httptest"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"cairn/client"
 	"cairn/cluster"
 	"cairn/event"
 	"cairn/internal/eventually"
+	"cairn/internal/space"
 	eventlog "cairn/log"
 	"cairn/offline"
 )
@@ -120,6 +125,89 @@ func TestPacker_ClusterVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually.True(t, "the upgrade", n.packer.may)
+}
+
+// Segments of cluster version 6 stay as they are until the version rises. Then they are packed again if the disk has room, and
+// older programs get them unpacked.
+func TestPacker_Again(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "data")
+	if err := unpack("testdata/fixture-14.tar.gz", dir); err != nil {
+		t.Fatal(err)
+	}
+	o := options(t, dir)
+	o.Cluster.UpgradeAfter = time.Hour
+	var err error
+	if o.Listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+		t.Fatal(err)
+	}
+	n, err := Start(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if err := n.Stop(); err != nil {
+			t.Error(err)
+		}
+	}()
+	eventually.True(t, "a node that is ready", func() bool { return n.Cluster().Ready() == nil })
+	n.packer.close()
+	files, err := client.NewFiles("http://"+o.Listener.Addr().String(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// packed returns how many segments an older program gets packed, and how many this one does.
+	packed := func() (older, now int) {
+		segments, _, err := n.Machine().Sealed()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, s := range segments {
+			r, w := httptest.NewRequestWithContext(t.Context(), "GET", "http://localhost/v1/segments/"+s.Name, nil), httptest.NewRecorder()
+			r.Header.Set("Accept-Encoding", eventlog.EncodingPacked)
+			if n.server.ServeHTTP(w, r); w.Header().Get("Content-Encoding") != "" {
+				older++
+			} else if int64(w.Body.Len()) != s.Size {
+				t.Fatalf("%s: status %d, %d of %d bytes", s.Name, w.Code, w.Body.Len(), s.Size)
+			}
+			body, is, err := files.StoredSegment(t.Context(), s.Name, s.Size)
+			if err != nil || body.Close() != nil {
+				t.Fatal(err)
+			}
+			if is {
+				now++
+			}
+		}
+		return older, now
+	}
+	for n.packer.pack(t.Context()) {
+	}
+	large, all := packed()
+	if large < 3 || large != all {
+		t.Fatalf("before the upgrade an older program can read %d of %d packed segments", large, all)
+	}
+	events := readEvents(t, n)
+
+	if err := n.Cluster().Upgrade(t.Context(), false); err != nil {
+		t.Fatal(err)
+	}
+	eventually.True(t, "the upgrade", func() bool { return n.Machine().ClusterVersion() >= event.ClusterVersionSmallBlocks })
+	room := n.packer.room
+	n.packer.room = func() space.Room { return space.Room{Free: 2<<20 + 1, Reserve: 1 << 20} }
+	for n.packer.pack(t.Context()) {
+	}
+	if older, _ := packed(); older != large {
+		t.Errorf("with little room %d of %d segments were packed again", large-older, large)
+	}
+	n.packer.room = room
+	for n.packer.pack(t.Context()) {
+	}
+	if older, now := packed(); older != 0 || now < all {
+		t.Errorf("after the upgrade %d segments are packed, and %d as before; there were %d", now, older, all)
+	}
+	if _, left := n.Machine().Packed(); left != 0 || !bytes.HasPrefix(readEvents(t, n), events) {
+		t.Errorf("%d segments are left, or the events have changed", left)
+	}
 }
 
 // The packer and the eraser wait for each other's changes of the segments. If a pause grew with such a wait, each would make the
