@@ -3,7 +3,6 @@ package client
 import (
 	"bytes"
 	"math"
-	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -91,12 +90,12 @@ func (p *eventParser) event(e *event.Event) {
 
 // plain reads a string without escapes.
 func (p *eventParser) plain() []byte {
-	p.literal(`"`)
-	text := p.until('"')
-	for _, c := range text {
-		p.failed = p.failed || c < ' ' || c == '\\'
+	rest, escapes := afterString(p.rest)
+	if p.failed = p.failed || rest == nil || escapes; p.failed {
+		return nil
 	}
-	p.failed = p.failed || !utf8.Valid(text)
+	text := p.rest[1 : len(p.rest)-len(rest)-1]
+	p.rest = rest
 	return text
 }
 
@@ -112,6 +111,11 @@ func (p *eventParser) name(last *string) string {
 func (p *eventParser) value() []byte {
 	if p.failed {
 		return nil
+	}
+	if rest := afterValue(p.rest, 0); rest != nil {
+		value := bytes.Clone(p.rest[:len(p.rest)-len(rest)])
+		p.rest = rest
+		return value
 	}
 	p.text = *bytes.NewBuffer(p.rest)
 	p.values.Reset(&p.text)
