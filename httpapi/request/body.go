@@ -36,6 +36,7 @@ type Buffer struct {
 	B        []byte
 	budget   *Budget
 	reserved int64
+	small    []byte // what B was before it first grew; nil = it has not
 }
 
 var bufferPool = sync.Pool{New: func() any { return &Buffer{B: make([]byte, 0, FreeBytes)} }}
@@ -102,10 +103,35 @@ func (h *Buffer) enlarge(n int, acquire func(more int64) bool) error {
 		return Problemf(api.CodeOverloaded, "the node holds as many bytes of requests and answers as it may")
 	}
 	h.reserved += more
-	grown := make([]byte, len(h.B), size)
-	copy(grown, h.B)
-	h.B = grown
+	old := h.B
+	h.B = append(takeMemory(size), old...)
+	if h.small == nil && cap(old) == FreeBytes {
+		h.small = old
+	}
 	return nil
+}
+
+// grownPools keep memory of 2, 4, 8 and 16 times FreeBytes, which is what most pages need.
+var grownPools [4]sync.Pool
+
+// poolOf returns the pool for memory of exactly that size, or nil.
+func poolOf(size int) *sync.Pool {
+	for i := range grownPools {
+		if size == FreeBytes<<(i+1) {
+			return &grownPools[i]
+		}
+	}
+	return nil
+}
+
+// takeMemory returns an empty slice with that capacity.
+func takeMemory(size int) []byte {
+	if pool := poolOf(size); pool != nil {
+		if b, ok := pool.Get().(*[]byte); ok {
+			return (*b)[:0]
+		}
+	}
+	return make([]byte, 0, size)
 }
 
 // Release gives the memory back. h must not be used after that.
@@ -114,6 +140,10 @@ func (h *Buffer) Release() {
 		h.budget.Sem.Release(h.reserved)
 	}
 	h.reserved, h.budget = 0, nil
+	if pool := poolOf(cap(h.B)); pool != nil && h.small != nil {
+		pool.Put(new(h.B))
+		h.B, h.small = h.small, nil
+	}
 	if cap(h.B) == FreeBytes {
 		h.B = h.B[:0]
 		bufferPool.Put(h)
