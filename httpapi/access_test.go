@@ -58,7 +58,7 @@ func TestRules_Hold(t *testing.T) {
 	ts.require()
 	free := []string{"GET /healthz", "HEAD /healthz", "GET /readyz", "HEAD /readyz", "GET /v1/openapi.json", "GET /clients/{file}"}
 	open := append([]string{"GET /metrics", "GET /v1/limits", "GET /v1/cluster", "GET /v1/types", "GET /v1/types/{type}/schemas/{number}", "GET /v1/whoami", "GET /v1/refusals", "GET /v1/attention",
-		"GET /v1/tree/head", "GET /v1/tree/inclusion", "GET /v1/tree/consistency", "GET /v1/tree/checkpoint", "GET /v1/tree/tile/{level}/{tile}", "GET /v1/keys", "POST /mcp"}, free...)
+		"GET /v1/tree/head", "GET /v1/tree/inclusion", "GET /v1/tree/consistency", "GET /v1/tree/checkpoint", "GET /v1/tree/tile/{level}/{tile}", "GET /v1/keys", "POST /mcp", "POST /v1/reads"}, free...)
 	for _, r := range routes {
 		key := r.Method + " " + r.Path
 		try := func(token string) int {

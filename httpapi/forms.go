@@ -25,6 +25,7 @@ type GetLimitsJson struct {
 	EventsOfPage       int64 `json:"events_of_page"`
 	RowKey             int64 `json:"row_key"`
 	Request            int64 `json:"request"`
+	ReadLine           int64 `json:"read_line,omitzero"` // A line of `POST /v1/reads`. Older nodes have neither.
 }
 
 // A JSON-RPC message.

@@ -5,6 +5,7 @@ import (
 
 	"cairn/event"
 	"cairn/httpapi/appends"
+	"cairn/httpapi/reads"
 	"cairn/httpapi/request"
 )
 
@@ -18,7 +19,7 @@ var limits = []struct {
 	{"tag", event.MaxTag}, {"tags_of_event", event.MaxTags}, {"content_type", event.MaxContentType}, {"nesting_levels", event.MaxDepth},
 	{"events_of_append", event.MaxAppendEvents}, {"append", event.MaxAppendBytes}, {"conditions_of_append", event.MaxConditions},
 	{"terms_of_query", event.MaxQueryTerms}, {"idempotency_key", request.MaxIdempotencyKey}, {"body", request.MaxBody}, {"lines_of_body", appends.MaxLines},
-	{"events_of_page", request.MaxLimit}, {"row_key", request.MaxRowKey}, {"request", request.MaxRequest},
+	{"events_of_page", request.MaxLimit}, {"row_key", request.MaxRowKey}, {"request", request.MaxRequest}, {"read_line", reads.MaxReadLine},
 }
 
 // readLimits is GET /v1/limits.

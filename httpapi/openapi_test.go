@@ -355,6 +355,7 @@ func TestOpenAPI_AnswersFit(t *testing.T) {
 	check("POST", "/mcp", "/mcp", `{"jsonrpc":"2.0","method":"notifications/initialized"}`, isJSON)
 	check("POST", "/mcp", "/mcp?append=a*b", `{}`, isJSON)
 	check("GET", "/clients/{file}", "/clients/cairn-events.tgz", "")
+	check("POST", "/v1/reads", "/v1/reads", `{"request":1,"target":"/v1/streams/new/events"}`+"\n"+`{"request":2,"target":"/v1/streams/none/events"}`+"\n{", isLines)
 	check("HEAD", "/healthz", "/healthz", "")
 	check("HEAD", "/readyz", "/readyz", "")
 	for _, r := range routes {

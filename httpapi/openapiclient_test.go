@@ -15,7 +15,8 @@ func TestOpenAPI_BodiesAgree(t *testing.T) {
 	for _, r := range routes {
 		wants := ts.do(r.Method, concrete(r.Path), "", ts.operator()).status == http.StatusUnsupportedMediaType
 		body := d.at(d["paths"], r.Path, strings.ToLower(r.Method), "requestBody")
-		if described := d.at(body, "required") == true && d.at(body, "content", "application/json") != nil; described != wants {
+		hasJSON := d.at(body, "content", "application/json") != nil || d.at(body, "content", "application/x-ndjson") != nil
+		if described := d.at(body, "required") == true && hasJSON; described != wants {
 			t.Errorf("%s %s: a body is described: %v, a Content-Type needed: %v", r.Method, r.Path, described, wants)
 		}
 	}

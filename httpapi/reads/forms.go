@@ -2,7 +2,7 @@ package reads
 
 import "cairn/httpapi/form"
 
-// The forms that the routes here name. They only describe: see package form.
+// The forms that the routes here name. Except for ReadLine, they only describe: see package form.
 
 // `id: <position>@<log id>` and `data: <event>`; `event: caught_up` when history is done; `event: heartbeat` every 10 s, with the
 // position up to which all was looked at. A refusal, and the reason why nothing more comes, is `event: problem` with the problem
@@ -47,6 +47,28 @@ type StreamEventPage struct {
 	Events  []form.Event `json:"events"`
 	Version form.Version `json:"version"`
 	Next    string       `json:"next,omitzero"` // Where the next page is, as of the same position.
+}
+
+// Asks for a page of a stream.
+type ReadLine struct {
+	Request *uint64 `json:"request"`      // The answer repeats it.
+	Target  string  `json:"target"`       // Such as `/v1/streams/cart-7/events?from=3`. Without `follow` and `accept`.
+	Log     string  `json:"log,omitzero"` // Instead of the header `Cairn-Log`.
+}
+
+// The response to a read. A line that is not a read gets a bare problem instead, which is the last line.
+//
+//api:oneOf
+type ReadAnswer struct {
+	Kind1 struct {
+		Request uint64 `json:"request"`
+		// That of a GET. 303: send the GET itself, because the page may have more than 256 events or 64 KiB, or 256 reads are unanswered.
+		Status   int            `json:"status"`
+		Position uint64         `json:"position,omitzero"` // As the header `Cairn-Position`.
+		Log      string         `json:"log,omitzero"`      // As the header `Cairn-Log`.
+		Body     map[string]any `json:"body,omitzero"`     // The page, or the problem. It is the last field.
+	}
+	Kind2 form.Problem
 }
 
 // Streams, in the order of their names.

@@ -2,6 +2,7 @@ package reads
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"net/http"
 	"net/url"
@@ -67,7 +68,12 @@ func (s *Service) readStream(x *request.Exchange, name string) error {
 	} else {
 		p.KnowsStream(name, max(f.from, 1)-1) // and asks for later events
 	}
-	return s.events(x, p, f)
+	err := s.events(x, p, f)
+	if errors.Is(err, errNoLine) {
+		x.WriteHeader(http.StatusSeeOther)
+		return nil
+	}
+	return err
 }
 
 // selection says which events to read, and where to begin.
@@ -194,7 +200,11 @@ func (s *Service) list(l *listing, q request.ReadOptions, at uint64, as request.
 // page writes the events as one JSON document.
 func (l *listing) page(version uint64) error {
 	l.x.Header()["Content-Type"] = request.MediaJSON
-	if l.form.Stops {
+	if inLine(l.x) {
+		if min(uint64(l.limit), l.span.left(version)) > maxLineEvents {
+			return errNoLine
+		}
+	} else if l.form.Stops {
 		l.part = math.MaxInt // so that nothing is sent before an event that stops the program
 	}
 	l.out.B = append(l.out.B, `{"events":[`...)
@@ -305,6 +315,10 @@ func (l *listing) run(put func(request.SentEvent)) (done bool, err error) {
 
 // push hands out to the pump and takes an empty buffer.
 func (l *listing) push() (err error) {
+	if inLine(l.x) {
+		l.count = 0 // none is sent
+		return errNoLine
+	}
 	if l.pump == nil {
 		l.x.EndWithToken()
 		l.pump = startPump(l.x)

@@ -117,6 +117,14 @@ func (sp *span) advance(e *event.Event) {
 	}
 }
 
+// left returns how many events a span of a stream has at most. The stream is at version newest.
+func (sp *span) left(newest uint64) uint64 {
+	if sp.backward {
+		return sp.version
+	}
+	return newest - min(newest, sp.version-1)
+}
+
 // choose prepares a span of those events of a stream that match a query. The stream is at version newest.
 func (sp *span) choose(reads request.LogReads, newest uint64) error {
 	if len(sp.filter.Query.Items) == 0 {

@@ -103,6 +103,15 @@ func (s *Service) Routes() []request.Route {
 			Answers:  []request.Given{{Status: 200, Form: "EventPage application/x-ndjson=FollowLine application/cloudevents-batch+json=CloudEvents text/event-stream=QueryEventStream", Text: "Events.", Headers: "Link"}},
 		},
 		{
+			Method: "POST", Path: "/v1/reads", Handle: s.readLines, // each line needs its own right
+			ID: "readLines", Summary: "Read many streams on one connection",
+			More: "For programs that load many streams: a line costs much less than a request. Each line is served like a GET of its `target`, " +
+				"with the same rights and consistency. The node may end the response at any time. Then ask again for what it has not answered.",
+			Body:     "application/x-ndjson=ReadLine",
+			BodyText: "A line for each read, without end. Read the response while you send. Over HTTP/1.1 the connection closes with the request.",
+			Answers:  []request.Given{{Status: 200, Form: "application/x-ndjson=ReadAnswer", Text: "A line for each read, in any order."}},
+		},
+		{
 			Method: "GET", Path: "/v1/counts", Handle: s.readCounts, May: mayReadChosen, Traits: request.TakesParams,
 			ID: "readCounts", Summary: "Count events over time",
 			Params: request.Reads(

@@ -6,12 +6,14 @@
 // # Where to find what
 //
 //	read*.go, query.go, counts.go   events one by one, in pages, and how many there are
+//	readline*.go                    many reads in one request
 //	cloudeventbatch.go              a page as CloudEvents
 //	textsearch.go                   events by what their data say
 //	subscri*.go, sse.go             subscribers: the history, then new events
 package reads
 
 import (
+	"net/http"
 	"sync"
 	"time"
 
@@ -21,6 +23,7 @@ import (
 // Service answers reads and subscriptions.
 type Service struct {
 	*request.Node
+	api        http.Handler // serves the reads that come as lines
 	hub        *hub
 	leader     *leaderWatch
 	shared     shared
@@ -30,10 +33,10 @@ type Service struct {
 const wakeDelay = 2 * time.Millisecond // least time between two wake-ups of subscribers
 
 // New returns what answers reads and subscriptions. Subscribers are sent to other nodes when this one has been without a leader
-// for that long. Close ends its goroutines, after the node has ended.
-func New(n *request.Node, leaderlessAfter time.Duration) *Service {
+// for that long. api is the whole server. Close ends the goroutines, after the node has ended.
+func New(n *request.Node, leaderlessAfter time.Duration, api http.Handler) *Service {
 	s := &Service{
-		Node: n, leader: &leaderWatch{leaderless: n.Cluster.Leaderless, patience: leaderlessAfter, lost: make(chan struct{})},
+		Node: n, api: api, leader: &leaderWatch{leaderless: n.Cluster.Leaderless, patience: leaderlessAfter, lost: make(chan struct{})},
 		hub: startHub(n.Reads, func() uint64 { return n.Machine.Erasures().Newest() }, n.Machine.Deletions, wakeDelay, n.Logger, n.Metrics),
 	}
 	s.background.Go(func() { s.leader.run(n.Ending.Done()) })
