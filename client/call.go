@@ -49,6 +49,8 @@ type call struct {
 	buffer []byte        // memory that the response may be read into
 
 	redirects bool // they are followed
+	shares    bool // it reads the first page of a stream, and so may use a shared connection
+	pooled    bool // the response is read into a pageMemory
 }
 
 // change returns the call for a request that changes something.
@@ -68,7 +70,8 @@ type response struct {
 	status int
 	header http.Header
 	body   []byte
-	node   string // address of the node that sent it
+	memory *pageMemory // of body; nil = it is not from the pool
+	node   string      // address of the node that sent it
 }
 
 func (a *response) position() uint64 {
@@ -136,6 +139,7 @@ func (c *Client) try(ctx context.Context, r *call, first *failedAttempt) (*respo
 		} else {
 			a, err = c.attempt(ctx, t.next(), r)
 		}
+		r.shares = false // the connection may be the reason of a failure
 		if err == nil {
 			c.noteResponse(a.node, a.header)
 			c.history.noteSeen(a.header.Get(headerLog), a.position())
@@ -157,7 +161,11 @@ func (c *Client) try(ctx context.Context, r *call, first *failedAttempt) (*respo
 // attempt sends r to one node and reads the response. A response about another log than the
 // client's is an error.
 func (c *Client) attempt(ctx context.Context, node string, r *call) (*response, error) {
-	a, err := c.exchange(ctx, node, r)
+	exchange := c.exchange
+	if r.shares {
+		exchange = c.exchangeShared
+	}
+	a, err := exchange(ctx, node, r)
 	var refused *refusedError
 	var other error
 	switch {
@@ -213,14 +221,18 @@ func (c *Client) exchange(ctx context.Context, node string, r *call) (*response,
 		return nil, err
 	}
 	defer resp.Body.Close()
-	content, err := w.read(resp.Body, limit, r.buffer)
-	if err != nil {
+	a, buffer := &response{status: resp.StatusCode, header: resp.Header, node: node}, r.buffer
+	if r.pooled && buffer == nil && resp.StatusCode == http.StatusOK {
+		a.memory = newPageMemory()
+		buffer = *a.memory
+	}
+	if a.body, err = w.read(resp.Body, limit, buffer); err != nil {
 		return nil, err
 	}
 	if resp.StatusCode >= 300 {
-		return nil, refusal(resp, node, content)
+		return nil, refusal(resp, node, a.body)
 	}
-	return &response{status: resp.StatusCode, header: resp.Header, body: content, node: node}, nil
+	return a, nil
 }
 
 // tooLong are the statuses with which servers refuse a request for its size alone. They would do so

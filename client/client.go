@@ -24,7 +24,6 @@
 //
 // # Consistency
 //
-// A read returns everything that was committed before the call, unless its options have Local set.
 //
 // After a restore from a backup, or a recovery, the cluster has a new log, which may lack the newest
 // events. The client continues if the new log has everything that it has seen. Otherwise IsLogChanged
@@ -33,7 +32,8 @@
 // # Connections
 //
 // Concurrent appends use one connection to the leader, which two goroutines serve until it has been
-// idle for 10 s. A node that has failed is asked beside the calls whether it works again, for up to 2 s.
+// idle for 10 s. Frequent reads of streams use another such connection.
+// A node that has failed is asked beside the calls whether it works again, for up to 2 s.
 // All other connections and goroutines of a Client end with the call that needs them, or stay in the
 // pool of its transport.
 //
@@ -98,8 +98,8 @@ type Config struct {
 	// nil = the authorities that the operating system trusts.
 	CA []byte
 
-	// Transport sends most requests, Streaming those of AppendStream and of concurrent appends, which
-	// need HTTP/2. nil = the client makes its own.
+	// Transport sends most requests, Streaming those of AppendStream, of concurrent appends and of
+	// frequent reads, which need HTTP/2. nil = the client makes its own.
 	Transport, Streaming http.RoundTripper
 }
 
@@ -143,6 +143,7 @@ type Client struct {
 	nodes     nodes
 	history   history
 	sharing   sharing
+	reading   readSharing
 	underWay  underWay
 	learning  sync.Mutex // held by the one call that asks for the members
 	probes    sync.WaitGroup
@@ -150,7 +151,6 @@ type Client struct {
 	close     context.CancelFunc
 }
 
-// New returns a client for the cluster of cfg.Nodes. It does not connect yet; use [Client.Discover] to
 // check whether the cluster responds. The error lists everything that is wrong with cfg.
 func New(cfg Config) (*Client, error) {
 	if err := cfg.validate(); err != nil {
@@ -165,6 +165,7 @@ func New(cfg Config) (*Client, error) {
 	c.open, c.close = context.WithCancel(context.Background())
 	c.history.seen, c.history.ancestors = make(map[string]uint64), make(map[string][]event.Ancestor)
 	c.sharing.unshared = make(map[string]time.Time)
+	c.reading.unshared, c.reading.forReads = make(map[string]time.Time), true
 	for _, node := range cfg.Nodes {
 		base, err := nodeURL(node)
 		if err != nil {
@@ -196,6 +197,7 @@ func (c *Client) Close() {
 	c.close()
 	c.probes.Wait()
 	c.sharing.close()
+	c.reading.close()
 	c.dropIdle()
 }
 

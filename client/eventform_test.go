@@ -80,7 +80,7 @@ func FuzzDecodePage(f *testing.F) {
 	} {
 		f.Add([]byte(`{"events":[` + strings.Replace(plain, `{"a":"\\"}`, data, 1) + `]}`))
 	}
-	for _, s := range []string{`{"events":[],"head":7}`, `{"events":[],"events":[]}`, `{"events":[],"next":"a\",\"next\":\"b"}`, `{"events":[]}}`, `{"next":"a"}`, `{"events":null}`, `{"events":[],"x":["],"],"next":"b"}`} {
+	for _, s := range []string{`{"events":[],"head":7}`, "{\"events\":[],\"version\":7}\n", `{"events":[],"version":7}x`, `{"events":[],"events":[]}`, `{"events":[],"next":"a\",\"next\":\"b"}`, `{"events":[]}}`, `{"next":"a"}`, `{"events":null}`, `{"events":[],"x":["],"],"next":"b"}`} {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// lineConn is one request to a node in which each line is an append, and its response in which each line
-// is an answer. It is the one way in which appends share a connection. It has two users, which differ in
+// lineConn is one request to a node in which each line is an append or a read, and its response in which each
+// line is an answer. It is the one way in which calls share a connection. It has two users, which differ in
 // what they promise:
 //   - pipeline keeps the order of its lines. After a failure it sends them all again on a new connection.
 //   - sharedConn serves callers that know nothing of each other. Its lines are named, so that none waits
@@ -40,8 +40,8 @@ func (l *lineConn) close() {
 }
 
 // request returns the request. log is the one that the conditions of its lines belong to; "" = any.
-func (l *lineConn) request(query, log string) (*http.Request, error) {
-	req, err := l.c.request(l.wire, http.MethodPost, l.node, "/v1/append"+query, l.body)
+func (l *lineConn) request(target, log string) (*http.Request, error) {
+	req, err := l.c.request(l.wire, http.MethodPost, l.node, target, l.body)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +96,7 @@ func (l *lineConn) checkTime(idle func()) time.Duration {
 	if left := limit + time.Duration(s.size)*time.Second/uploadRate - time.Since(since); left > 0 {
 		return left
 	}
-	err := fmt.Errorf("%s left an append unanswered for %s", l.node, limit)
+	err := fmt.Errorf("%s left a request unanswered for %s", l.node, limit)
 	if !quiet.After(since) {
 		l.fail(err, since)
 		return limit

@@ -37,7 +37,7 @@ type lineQueue struct {
 	out     bytes.Buffer // what the transport has not read yet of the last line that it has taken
 }
 
-// queuedLine is one append.
+// queuedLine is one append, or one read.
 type queuedLine struct {
 	b     []byte    // a JSON object and a newline
 	err   error     // its outcome; a line that has one is not sent
@@ -50,8 +50,9 @@ type queuedLine struct {
 	conditional bool
 	settles     []event.Settlement
 
-	// Only for a shared connection. Whoever removes the line sets result or err, and sends to done.
+	// Only for a shared connection. Whoever removes the line sets result, read or err, and sends to done.
 	result Result
+	read   readAnswer
 	done   chan struct{}
 }
 

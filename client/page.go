@@ -100,6 +100,9 @@ func (c *Client) iterate(ctx context.Context, o ReadOptions, first func(*ReadOpt
 				break
 			}
 			events, spare = p.Events, a.body // the events have copies of all they need
+			if p.Next == "" {
+				a.release()
+			}
 			for i := range events {
 				if !yield(events[i], nil) {
 					return
@@ -123,7 +126,7 @@ func (c *Client) iterate(ctx context.Context, o ReadOptions, first func(*ReadOpt
 // next returns the request for the next page.
 func (p *Page) next() *call {
 	r := *p.request
-	r.target, r.log, r.position = p.Next, p.Log, p.Position
+	r.target, r.log, r.position, r.shares = p.Next, p.Log, p.Position, false
 	return &r
 }
 
@@ -139,6 +142,25 @@ func (p *Page) nextLarge(wanted int, buffer []byte) *call {
 		r.target = u.String()
 	}
 	return r
+}
+
+// pageMemory is memory for the response with a page. It is reused once the page is decoded.
+type pageMemory []byte
+
+// maxPageMemory is the most bytes that are kept for the next response.
+const maxPageMemory = 1 << 20
+
+var pageMemories = sync.Pool{New: func() any { return new(pageMemory) }}
+
+func newPageMemory() *pageMemory { return pageMemories.Get().(*pageMemory) }
+
+// release gives the memory of the body back, which must not be used any more.
+func (a *response) release() {
+	if a.memory != nil && cap(a.body) <= maxPageMemory {
+		*a.memory = a.body
+		pageMemories.Put(a.memory)
+	}
+	a.body, a.memory = nil, nil
 }
 
 // pageForm is what a page has besides its events.
@@ -193,7 +215,7 @@ func decodeUsualPage(b []byte, buffer []event.Event) (form pageForm, events []ev
 	p := eventParser{parser: parser{rest: b}}
 	p.literal(pageBegin)
 	if events = buffer[:0]; events == nil {
-		events = []event.Event{}
+		events = make([]event.Event, 0, min(bytes.Count(b, []byte(`Z","id":"`)), largePage)) // a guess
 	}
 	for more := !p.optional("]"); more && !p.failed; more = p.optional(",") {
 		events = append(events, event.Event{})
@@ -205,6 +227,12 @@ func decodeUsualPage(b []byte, buffer []event.Event) (form pageForm, events []ev
 	}
 	if len(events) > 0 {
 		p.literal("]")
+	}
+	if end := p.parser; end.optional(`,"version":`) { // how the last page of a stream ends
+		version := end.number()
+		if end.literal("}"); !end.failed && (len(end.rest) == 0 || string(end.rest) == "\n") {
+			return pageForm{Version: version}, events, true
+		}
 	}
 	ok = !p.failed && json.Unmarshal(append([]byte(pageBegin+"]"), p.rest...), &form) == nil
 	return form, events, ok

@@ -214,7 +214,7 @@ func (p *pipeline) exchange(ctx context.Context, t *retries, node, query string,
 	conn := p.c.newLineConn(ctx, node, p.queue, mode)
 	defer conn.close()
 	conn.watch(nil)
-	req, err := conn.request(query, log)
+	req, err := conn.request("/v1/append"+query, log)
 	if err != nil {
 		return err
 	}

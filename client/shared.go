@@ -33,8 +33,9 @@ const (
 // Without such a connection, each append is a request of its own. So are the appends of programs that
 // append little, and not concurrently.
 type sharing struct {
+	forReads  bool                       // it is that of readSharing
 	appending atomic.Int32               // appends in progress
-	appended  atomic.Uint64              // appends that were requests of their own
+	alone     atomic.Uint64              // calls that were requests of their own
 	conn      atomic.Pointer[sharedConn] // the newest, which may be opening or over; nil = there was none
 	lines     sync.Pool                  // of *queuedLine; not global, because a synctest bubble needs its own channels
 
@@ -51,7 +52,7 @@ func (c *Client) shared() *sharedConn {
 	if s != nil && s.node == node && s.usable() {
 		return s
 	}
-	many := c.sharing.appending.Load() > 1 || c.sharing.appended.Add(1) > sharedAfter
+	many := c.sharing.appending.Load() > 1 || c.sharing.alone.Add(1) > sharedAfter
 	if many && (s == nil || s.node != node || s.isOver()) {
 		c.sharing.open(c, node)
 	}
@@ -72,12 +73,25 @@ func (h *sharing) open(c *Client, node string) {
 	if old != nil {
 		old.retire()
 	}
-	s := c.newSharedConn(node)
+	s := c.newSharedConn(h, node)
 	h.conn.Store(s)
 	go s.run() // it ends when the connection is idle or breaks, at the latest after close
 }
 
-// avoid makes appends to a node requests of their own for some time.
+// newLine returns a line for the connection. Its caller may give it back with reuse once it is finished.
+func (h *sharing) newLine() *queuedLine {
+	if l, again := h.lines.Get().(*queuedLine); again {
+		return l
+	}
+	return &queuedLine{done: make(chan struct{}, 1)}
+}
+
+func (h *sharing) reuse(l *queuedLine) {
+	l.result, l.read, l.err = Result{}, readAnswer{}, nil
+	h.lines.Put(l)
+}
+
+// avoid makes calls to a node requests of their own for some time.
 func (h *sharing) avoid(node string, long time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -340,7 +340,7 @@ func TestShared_ContextDone(t *testing.T) {
 // number of lines that wait for a slow server is limited.
 func TestShared_UnsentLines(t *testing.T) {
 	c := newClient(t, nil, "node")
-	s := c.newSharedConn("node")
+	s := c.newSharedConn(&c.sharing, "node")
 	defer s.close()
 	var lines []*queuedLine
 	for {

@@ -13,19 +13,21 @@ import (
 	"cairn/event"
 )
 
-// sharedConn is a lineConn for the appends of many callers. The goroutine of run opens it and reads the
-// answers.
+// sharedConn is a lineConn for the appends of many callers, or for their reads. The goroutine of run opens
+// it and reads the answers.
 type sharedConn struct {
 	*lineConn
+	sharing *sharing
+	name    string       // of the node; set before open is
 	log     string       // of the request and the node; set before open is
 	open    atomic.Bool  // the response has begun
 	callers atomic.Int32 // how many wait for a line, or are about to add one
 	over    chan struct{}
 }
 
-func (c *Client) newSharedConn(node string) *sharedConn {
+func (c *Client) newSharedConn(h *sharing, node string) *sharedConn {
 	q := newLineQueue(math.MaxInt, sharedWaiting)
-	return &sharedConn{lineConn: c.newLineConn(context.Background(), node, q, lineMode{named: true}), over: make(chan struct{})}
+	return &sharedConn{lineConn: c.newLineConn(context.Background(), node, q, lineMode{named: true}), sharing: h, over: make(chan struct{})}
 }
 
 // usable reports whether the connection is open and has not failed.
@@ -40,37 +42,43 @@ func (s *sharedConn) isOver() bool {
 	}
 }
 
-// errNotShared says that a connection does not accept an append, which must be a request of its own.
-var errNotShared = errors.New("the connection accepts no more appends")
+// errNotShared says that a connection does not accept an append or a read, which must be a request of its own.
+var errNotShared = errors.New("the connection accepts no more lines")
 
-// append sends an append and waits for the answer. If ctx ends first, the line stays in the queue. So
-// a silent node is noticed, even if no caller waits as long as an attempt may take.
+// append sends an append and waits for the answer.
 func (s *sharedConn) append(ctx context.Context, a *event.Append) (Result, error) {
+	l := s.sharing.newLine()
+	// An append that can't be encoded gets its error as a request of its own.
+	if l.encode(a, false); l.err != nil || len(l.b) > sharedBytes {
+		return Result{}, errNotShared
+	}
+	if err := s.await(ctx, l); err != nil {
+		return Result{}, err
+	}
+	defer s.sharing.reuse(l)
+	return l.result, l.err
+}
+
+// await sends a line and waits until it is finished. If ctx ends first, the line stays in the queue. So
+// a silent node is noticed, even if no caller waits as long as an attempt may take.
+func (s *sharedConn) await(ctx context.Context, l *queuedLine) error {
 	if ctx.Err() != nil {
-		return Result{}, &notSentError{context.Cause(ctx)}
+		return &notSentError{context.Cause(ctx)}
 	}
 	s.callers.Add(1)
 	defer s.callers.Add(-1)
-	l, again := s.c.sharing.lines.Get().(*queuedLine)
-	if !again {
-		l = &queuedLine{done: make(chan struct{}, 1)}
-	}
-	// An append that can't be encoded gets its error as a request of its own.
-	if l.encode(a, false); l.err != nil || len(l.b) > sharedBytes || !s.queue.push(l, false) {
-		return Result{}, errNotShared
+	if !s.queue.push(l, false) {
+		return errNotShared
 	}
 	select {
 	case <-l.done:
 	case <-ctx.Done():
 		if len(l.done) == 0 {
-			return Result{}, context.Cause(ctx)
+			return context.Cause(ctx)
 		}
 		<-l.done
 	}
-	result, err := l.result, l.err
-	l.result, l.err = Result{}, nil
-	s.c.sharing.lines.Put(l)
-	return result, err
+	return nil
 }
 
 // finish gives a line that was removed from the queue back to its caller.
@@ -100,20 +108,26 @@ func (s *sharedConn) run() {
 		if errors.Is(err, errUnsupported) {
 			again = sharedAgain
 		}
-		s.c.sharing.avoid(s.node, again)
+		s.sharing.avoid(s.node, again)
 		return
 	}
 	defer body.Close()
 	s.readFrom(body)
 	s.watch(func() { s.retire() })
 	s.open.Store(true)
-	s.failAll(causeOf(s.wire, s.receive()))
+	if !s.sharing.forReads {
+		s.failAll(causeOf(s.wire, s.receive()))
+		return
+	}
+	// A node or a proxy may end the connection at any time, and reads can be repeated. So they fail only if the
+	// node was silent, and else become requests of their own.
+	s.failAll(causeOf(s.wire, errors.Join(errNotShared, s.receiveReads())))
 }
 
 // errUnsupported says that a node, or a proxy before it, does not support shared connections.
 var errUnsupported = errors.New("no shared connection is possible")
 
-// checkSupport returns errUnsupported if the node does not support lines that name their request.
+// checkSupport returns errUnsupported if the node does not support lines that name their request, or reads in lines.
 func (s *sharedConn) checkSupport() error {
 	a, err := s.c.exchange(s.wire, s.node, &call{target: "/v1/limits"})
 	if p, ok := errors.AsType[*Problem](err); ok && !p.transient() {
@@ -123,9 +137,10 @@ func (s *sharedConn) checkSupport() error {
 		return err
 	}
 	var limits struct {
-		Request int `json:"request"`
+		Request  int `json:"request"`
+		ReadLine int `json:"read_line"`
 	}
-	if a.decode(&limits) != nil || limits.Request == 0 {
+	if a.decode(&limits) != nil || limits.Request == 0 || s.sharing.forReads && limits.ReadLine == 0 {
 		return errUnsupported
 	}
 	return nil
@@ -137,8 +152,11 @@ func (s *sharedConn) connect() (io.ReadCloser, error) {
 	if err := s.checkSupport(); err != nil {
 		return nil, err
 	}
-	log := s.c.history.newest()
-	req, err := s.request("?on_error=continue", log)
+	target, log := "/v1/append?on_error=continue", s.c.history.newest()
+	if s.sharing.forReads {
+		target, log = "/v1/reads", "" // each read names its log
+	}
+	req, err := s.request(target, log)
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +173,7 @@ func (s *sharedConn) connect() (io.ReadCloser, error) {
 	if err := s.c.checkLog(s.wire, s.node, log, resp.Header, nil); err != nil || log != "" && is != log {
 		return nil, errors.Join(fmt.Errorf("%s has log %s, not %s", s.node, is, log), err, resp.Body.Close())
 	}
-	s.log = is
+	s.log, s.name = is, resp.Header.Get(headerNode)
 	return resp.Body, nil
 }
 
@@ -184,7 +202,7 @@ func (s *sharedConn) receive() error {
 	}
 }
 
-// failAll fails the unanswered appends of a connection that has ended.
+// failAll fails the unanswered lines of a connection that has ended.
 func (s *sharedConn) failAll(err error) {
 	s.open.Store(false)
 	s.queue.stop() // lines that the transport has not taken are never sent
