@@ -24,6 +24,7 @@
 //
 // # Consistency
 //
+// A read returns everything that was committed before the call, unless its options have Local set.
 //
 // After a restore from a backup, or a recovery, the cluster has a new log, which may lack the newest
 // events. The client continues if the new log has everything that it has seen. Otherwise IsLogChanged
@@ -145,12 +146,14 @@ type Client struct {
 	sharing   sharing
 	reading   readSharing
 	underWay  underWay
+	turns     turns
 	learning  sync.Mutex // held by the one call that asks for the members
 	probes    sync.WaitGroup
 	open      context.Context // of the probes; Close ends it
 	close     context.CancelFunc
 }
 
+// New returns a client for the cluster of cfg.Nodes. It does not connect yet; use [Client.Discover] to
 // check whether the cluster responds. The error lists everything that is wrong with cfg.
 func New(cfg Config) (*Client, error) {
 	if err := cfg.validate(); err != nil {
@@ -165,6 +168,7 @@ func New(cfg Config) (*Client, error) {
 	c.open, c.close = context.WithCancel(context.Background())
 	c.history.seen, c.history.ancestors = make(map[string]uint64), make(map[string][]event.Ancestor)
 	c.sharing.unshared = make(map[string]time.Time)
+	c.turns.limit, c.turns.queues = cfg.MaxBackoff, make(map[string]*turnQueue)
 	c.reading.unshared, c.reading.forReads = make(map[string]time.Time), true
 	for _, node := range cfg.Nodes {
 		base, err := nodeURL(node)

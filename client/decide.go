@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"cairn/event"
@@ -36,7 +37,8 @@ type Decider[S any] struct {
 	// not settled. nil = none
 	Settles *Delivery
 
-	// Tries is how many decisions may fail because other events were appended meanwhile. 0 = 30.
+	// Tries is how many decisions may fail because other events were appended meanwhile. 0 = 30, and more
+	// until Config.RetryFor is over.
 	Tries int
 }
 
@@ -57,6 +59,9 @@ type Decision[S any] struct {
 // what it appends is always based on all events that there were. This is optimistic concurrency
 // control.
 //
+// Decisions of one client that compete for a stream, or for the same query, take turns in the order in
+// which they came. If one takes longer than Config.MaxBackoff, the others go on without it.
+//
 // Events without an id get a new one. Programs may also choose ids that only one of them can get, such
 // as invoice-7: if another program has appended the same event meanwhile, Decide reads it and decides
 // again. If the outcome of an append is unknown, Decide repeats it until it is known.
@@ -74,61 +79,132 @@ func Decide[S any](ctx context.Context, c *Client, d Decider[S]) (Decision[S], e
 	if len(d.Streams) == 0 && d.Query.IsZero() {
 		return Decision[S]{}, errors.New("decide: nothing to read; name streams or a query")
 	}
-	d.Tries = cmp.Or(d.Tries, defaultTries)
-	var made Decision[S]
-	var m *model
-	begin := func() {
-		m = &model{c: c, query: d.Query}
-		for _, name := range d.Streams {
-			m.streams = append(m.streams, event.StreamVersion{Stream: name})
-		}
-		made.State = *new(S)
-		if d.Begin != nil {
-			made.State = d.Begin()
-		}
+	r := &deciding[S]{Decider: d, c: c}
+	if d.Tries == 0 {
+		r.Tries, r.patience = defaultTries, time.Now().Add(c.cfg.RetryFor)
 	}
-	begin()
-	fold := func(e *event.Event) error { return d.Fold(&made.State, e) }
-	for restarts := 0; ; {
-		err := m.read(ctx, fold)
-		if IsDeleted(err) && restarts < d.Tries { // the state has events of a stream that was deleted since
-			restarts++
-			begin()
-			continue
+	defer func() { c.turns.leave(r.place) }()
+	r.begin()
+	err := r.run(ctx)
+	return r.made, err
+}
+
+// deciding is one call of Decide.
+type deciding[S any] struct {
+	Decider[S]
+	c        *Client
+	patience time.Time // until then there are more tries than Tries
+	made     Decision[S]
+	model    *model
+	changed  bool   // the state is not the one of the last decision
+	restarts int    // with a new state
+	place    *place // in a queue of turns; nil = it has been in none
+}
+
+// begin begins with a new state.
+func (d *deciding[S]) begin() {
+	d.model = &model{c: d.c, query: d.Query}
+	for _, name := range d.Streams {
+		d.model.streams = append(d.model.streams, event.StreamVersion{Stream: name})
+	}
+	d.made.State, d.changed = *new(S), true
+	if d.Begin != nil {
+		d.made.State = d.Begin()
+	}
+}
+
+func (d *deciding[S]) run(ctx context.Context) error {
+	var events []event.Event
+	for conflicts := 0; ; {
+		begun := time.Now()
+		err := d.read(ctx)
+		if err == nil && d.changed {
+			d.made.Tries++
+			events, err = d.Decide(&d.made.State)
+			events, d.changed = withStream(events, d.Streams), false
 		}
-		if err != nil {
-			return made, err
-		}
-		made.Position = m.position
-		made.Tries++
-		events, err := d.Decide(&made.State)
 		if err != nil || len(events) == 0 {
-			return made, err
+			return err
 		}
-		a := event.Append{Conditions: m.conditions()}
-		if d.Settles != nil {
-			a.Settles = []event.Settlement{d.Settles.Settlement()}
+		if d.place == nil && d.mayTryAgain() {
+			if key := d.c.turns.contested(d.Streams, d.Query, events); key != "" { // it must not overtake those that wait
+				if d.place, _, err = d.c.turns.take(ctx, key, nil); err != nil {
+					return err
+				}
+				continue
+			}
 		}
-		if haveIDs(events) { // another program may append exactly the same
-			a.Key = event.NewID()
-		}
-		events, _ = withIDs(answering(d.Settles, events))
-		a.Events = withStream(events, d.Streams)
-		made.Result, err = c.appendKnown(ctx, a, m.log, m.position)
-		if err == nil {
-			made.Events = a.Events
-			return made, nil
-		}
+		err = d.append(ctx, events)
 		if IsUnknown(err) || codeOf(err) != CodeConditionFailed {
-			return made, err
+			return err
 		}
-		if made.Tries >= d.Tries {
-			return made, fmt.Errorf("other events were added during each of %d tries: %w", made.Tries, err)
+		if !d.mayTryAgain() {
+			return fmt.Errorf("other events were added during each of %d tries: %w", d.made.Tries, err)
 		}
-		if err := c.contend(ctx, made.Tries); err != nil {
-			return made, err
+		d.changed = true
+		conflicts++
+		if err := d.contend(ctx, err, conflicts, time.Since(begun)); err != nil {
+			return err
 		}
 	}
+}
+
+func (d *deciding[S]) mayTryAgain() bool {
+	return d.made.Tries < d.Tries || time.Now().Before(d.patience)
+}
+
+// read folds the new events into the state.
+func (d *deciding[S]) read(ctx context.Context) error {
+	for {
+		err := d.model.read(ctx, func(e *event.Event) error {
+			d.changed = true
+			return d.Fold(&d.made.State, e)
+		})
+		if err == nil {
+			d.made.Position = d.model.position
+		}
+		if !IsDeleted(err) || d.restarts >= d.Tries {
+			return err
+		}
+		d.restarts++ // the state has events of a stream that was deleted since
+		d.begin()
+	}
+}
+
+// append appends the events of a decision, if no chosen event was added since the last read.
+func (d *deciding[S]) append(ctx context.Context, events []event.Event) (err error) {
+	a := event.Append{Conditions: d.model.conditions()}
+	if d.Settles != nil {
+		a.Settles = []event.Settlement{d.Settles.Settlement()}
+	}
+	if haveIDs(events) { // another program may append exactly the same
+		a.Key = event.NewID()
+	}
+	a.Events, _ = withIDs(answering(d.Settles, events))
+	if d.made.Result, err = d.c.appendKnown(ctx, a, d.model.log, d.model.position); err == nil {
+		d.made.Events = a.Events
+	}
+	return err
+}
+
+// crowd is for how many tries of other programs a decision pauses at most.
+const crowd = 16
+
+// contend waits before the next try, after one that took so long and ended in a conflict. First it waits for its turn
+// among the decisions of this client. A decision that loses again although it has the turn competes with other
+// programs. Then it pauses for a random time, so that they spread out. The pause shrinks with each conflict: if it
+// grew, newer decisions would win for ever.
+func (d *deciding[S]) contend(ctx context.Context, conflict error, conflicts int, took time.Duration) (err error) {
+	key := queryKey(d.Query)
+	if p, ok := errors.AsType[*Problem](conflict); ok && slices.Contains(d.Streams, p.Stream) {
+		key = p.Stream
+	}
+	var waited bool
+	if d.place, waited, err = d.c.turns.take(ctx, key, d.place); err != nil || waited || conflicts == 1 {
+		return cmp.Or(err, ctx.Err())
+	}
+	most := took * time.Duration(max(crowd/conflicts, 1))
+	return sleep(ctx, rand.N(min(most, d.c.cfg.MaxBackoff)+1))
 }
 
 // withStream returns a copy of events, in which those without a stream have the first of streams.
@@ -144,19 +220,6 @@ func withStream(events []event.Event, streams []string) []event.Event {
 		named[i] = e
 	}
 	return named
-}
-
-// contend waits before the next decision. It does not wait after the first conflict, and then for a
-// random time with a limit that doubles, so that competing callers spread out.
-func (c *Client) contend(ctx context.Context, tries int) error {
-	if tries == 1 {
-		return ctx.Err()
-	}
-	bound := c.cfg.MaxBackoff
-	if doublings := tries - 2; doublings < 20 {
-		bound = min(c.cfg.MinBackoff<<doublings, bound)
-	}
-	return sleep(ctx, rand.N(bound+1))
 }
 
 // appendKnown appends with conditions that were read in a log up to a position. While the outcome is

@@ -1,0 +1,149 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"cairn/event"
+	"cairn/event/appendjson"
+)
+
+// turns lets the decisions of one client that compete for a stream or a query go one after the other, in the order in
+// which they came. Otherwise they would refuse each other, and the same one could lose each time. Turns only save
+// work: the conditions of the appends still decide.
+//
+// A queue begins with a conflict, and ends when it is empty. So decisions without competition never wait. A decision
+// has at most one turn, so no two wait for each other.
+type turns struct {
+	// limit is how long one turn may take. Then the queue ends and all its decisions go on, so that they don't
+	// depend on a function that blocks, or that decides about the same stream itself.
+	limit time.Duration
+
+	mu     sync.Mutex
+	queues map[string]*turnQueue // under mu; by the name of a stream, or by queryKey
+}
+
+// turnQueue has the decisions that compete for one stream or query. Its fields are under turns.mu.
+type turnQueue struct {
+	key     string
+	places  []*place    // the first one has the turn; none = the queue has ended
+	overdue *time.Timer // of that turn
+}
+
+// place is that of one decision in a queue.
+type place struct {
+	queue *turnQueue
+	ready chan struct{} // closed when it has the turn, or the queue has ended
+}
+
+// queryKey returns the key of a query's queue. No stream has such a name.
+func queryKey(q event.Query) string {
+	w := appendjson.Encoder{B: []byte{0}}
+	w.Query(q)
+	return string(w.B)
+}
+
+// contested returns the key of a queue whose decisions would lose against these events, or "" if there is none. streams
+// and query are what the events depend on.
+func (t *turns) contested(streams []string, query event.Query, events []event.Event) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.queues) == 0 {
+		return ""
+	}
+	matches := false
+	for i := range events {
+		e := &events[i]
+		if t.queues[e.Stream] != nil && slices.Contains(streams, e.Stream) {
+			return e.Stream
+		}
+		matches = matches || !query.IsZero() && query.Matches(e)
+	}
+	if matches {
+		if key := queryKey(query); t.queues[key] != nil {
+			return key
+		}
+	}
+	return ""
+}
+
+// take waits for the turn in the queue with that key, and reports whether others were before it. old is the place that
+// the decision has had so far, or nil. The decision must leave the new place, also after an error.
+func (t *turns) take(ctx context.Context, key string, old *place) (p *place, waited bool, err error) {
+	if p, waited = t.join(key, old); waited {
+		select {
+		case <-p.ready:
+		case <-ctx.Done():
+			err = context.Cause(ctx)
+		}
+	}
+	return p, waited, err
+}
+
+func (t *turns) join(key string, old *place) (p *place, mustWait bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	q := t.queues[key]
+	if old != nil && old.queue == q {
+		return old, false
+	}
+	t.leaveLocked(old)
+	if q == nil {
+		q = &turnQueue{key: key}
+		t.queues[key] = q
+	}
+	p = &place{queue: q, ready: make(chan struct{})}
+	if q.places = append(q.places, p); len(q.places) == 1 {
+		t.beginLocked(p)
+	}
+	return p, len(q.places) > 1
+}
+
+// leave gives up a place, which may be nil.
+func (t *turns) leave(p *place) {
+	if p != nil {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.leaveLocked(p)
+	}
+}
+
+func (t *turns) leaveLocked(p *place) {
+	if p == nil {
+		return
+	}
+	q := p.queue
+	i := slices.Index(q.places, p)
+	if i < 0 {
+		return
+	}
+	if q.places = slices.Delete(q.places, i, i+1); i > 0 {
+		return
+	}
+	q.overdue.Stop()
+	if len(q.places) == 0 {
+		delete(t.queues, q.key)
+		return
+	}
+	t.beginLocked(q.places[0])
+}
+
+// beginLocked begins the turn of the first place of a queue.
+func (t *turns) beginLocked(p *place) {
+	q := p.queue
+	close(p.ready)
+	q.overdue = time.AfterFunc(t.limit, func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if len(q.places) == 0 || q.places[0] != p { // the turn has just ended
+			return
+		}
+		for _, waiting := range q.places[1:] {
+			close(waiting.ready)
+		}
+		q.places = nil
+		delete(t.queues, q.key)
+	})
+}
