@@ -28,6 +28,9 @@ type Node struct {
 	Log                  string // the file with what it prints
 	Client, Peer, Gossip string // its addresses on loopback
 
+	User *syscall.Credential // as whom it runs, in Dir; nil = as this program, and where that does
+	Env  []string            // its environment; nil = that of this program
+
 	process atomic.Pointer[launch.Process] // the last one that was started; nil before
 }
 
@@ -69,10 +72,13 @@ func (n *Node) Start(binary string, arguments ...string) error {
 	}
 	defer out.Close() // the process has its own
 	cmd := exec.Command(binary, arguments...)
-	cmd.Stdout, cmd.Stderr = out, out
+	cmd.Stdout, cmd.Stderr, cmd.Env = out, out, n.Env
 	// In a process group of its own it doesn't get Ctrl-C, which is for this program: that ends
 	// the nodes.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: n.User}
+	if n.User != nil {
+		cmd.Dir = n.Dir
+	}
 	p, err := launch.Start(cmd)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", n.Name, err)

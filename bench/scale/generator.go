@@ -1,10 +1,9 @@
 package main
 
 import (
-	"fmt"
-	"math/rand/v2"
 	"strconv"
-	"strings"
+
+	"cairn/bench/measure"
 )
 
 const (
@@ -29,36 +28,7 @@ type generator struct {
 }
 
 func newGenerator(steps []int) *generator {
-	random := rand.New(rand.NewPCG(1, 2))
-	g := &generator{steps: steps, items: make([]string, products)}
-	for i := range g.items {
-		item := fmt.Sprintf(`"sku":"%08d-%03d","name":"%s %s","price":{"amount":%d,"currency":"EUR"},"description":"`,
-			random.IntN(1e8), random.IntN(1000), wordOf(random), wordOf(random), 100+random.IntN(20_000))
-		rest := eventSize - len(appendLine(nil, 0)) - len(item) - len(`"}`)
-		g.items[i] = item + describe(random, rest) + `"}`
-	}
-	return g
-}
-
-const vocabulary = "a and for from in of on or the to with without your all any one two three small large light dark soft firm plain round flat deep " +
-	"white black grey blue green red yellow brown natural steel glass oak birch wool cotton linen paper leather cork clay enamel rubber " +
-	"lamp chair table shelf mug bowl plate spoon knife basket box bag blanket pillow towel apron clock mirror frame candle vase rug hook " +
-	"kitchen office garden bathroom bedroom hall desk wall floor window door dishwasher oven machine hand water heat cold dry clean wash " +
-	"made washed woven turned painted glued folded packed delivered safe easy quick strong durable recycled handmade adjustable stackable " +
-	"height width depth weight colour size set pair piece lid handle cable bulb battery screw cover warranty year month day"
-
-func wordOf(random *rand.Rand) string {
-	words := strings.Fields(vocabulary)
-	return words[random.IntN(len(words))]
-}
-
-// describe returns so many bytes of text.
-func describe(random *rand.Rand, size int) string {
-	text := ""
-	for len(text) < size {
-		text += wordOf(random) + " "
-	}
-	return text[:max(size, 0)]
+	return &generator{steps: steps, items: measure.Products(products, eventSize-len(appendLine(nil, 0)))}
 }
 
 // appendLine appends the beginning of an item: its id, and how many there are.
