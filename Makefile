@@ -20,6 +20,7 @@ SIMFLAGS  ?=
 JEPSENFLAGS ?=
 SCALEFLAGS ?=
 PEERSFLAGS ?=
+BEFORE    ?=
 
 # staticcheck must be at least as new as the Go that go.mod names.
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
@@ -107,11 +108,23 @@ fuzz: ## run every fuzz target for FUZZTIME each: a time (default 10s), or a num
 bench: ## measure a local cluster on disk, three nodes with fsync
 	@scripts/bench.sh
 
-bench-peers: build ## measure Cairn beside etcd and NATS JetStream: PEERSFLAGS='-repeat 3'
+bench-peers: bench-programs ## measure Cairn beside Postgres, etcd and NATS JetStream: PEERSFLAGS='-repeat 3'
 	cd bench/peers && go build -o ../../bin/etcd go.etcd.io/etcd/server/v3
 	cd bench/peers && go build -o ../../bin/nats-server github.com/nats-io/nats-server/v2
+	bin/bench-peers $(if $(BEFORE),-before bin/before) $(PEERSFLAGS)
+
+# What bin/bench-peers needs for Cairn and Postgres. BEFORE is a checkout of an earlier version. Go takes the imports of
+# single files from the module in which it is called, so today's caller gets the client of that version.
+.PHONY: bench-programs
+bench-programs:
+	go build -ldflags '$(LDFLAGS)' -o bin/cairn-node ./cmd/node
+	go build -o bin/bench-caller ./bench/caller
 	cd bench/peers && go build -o ../../bin/bench-peers .
-	bin/bench-peers $(PEERSFLAGS)
+ifneq ($(BEFORE),)
+	cd '$(BEFORE)' && go build -ldflags "-s -X main.version=$$(git describe --tags --always --dirty)" -o '$(CURDIR)/bin/before/cairn-node' ./cmd/node
+	cd '$(BEFORE)' && go build -o '$(CURDIR)/bin/before/bench-caller' $(abspath $(filter-out %_test.go,$(wildcard bench/caller/*.go)))
+	ln -sfn '$(abspath $(BEFORE))/clients' bin/before/clients
+endif
 
 bench-scale: build ## measure up to 20 million events: SCALEFLAGS='-nodes 3 -rows 1000000' for less
 	go run ./bench/scale $(SCALEFLAGS)

@@ -25,7 +25,7 @@ func TestRun(t *testing.T) {
 		dir := t.TempDir()
 		data, out := filepath.Join(dir, "data"), filepath.Join(dir, "report")
 		var printed strings.Builder
-		err := run(t.Context(), []string{"-bin", bin, "-data", data, "-out", out, "-only", "HTTP", "-seconds", seconds, "-warmup", "0", "-events", "1000"}, &printed, io.Discard)
+		err := run(t.Context(), []string{"-bin", bin, "-data", data, "-out", out, "-jobs", "fresh", "-only", "HTTP", "-seconds", seconds, "-warmup", "0", "-events", "1000"}, &printed, io.Discard)
 		if _, left := os.Stat(data); !errors.Is(left, os.ErrNotExist) {
 			t.Fatalf("the data directory still exists: %v", left)
 		}
@@ -52,7 +52,7 @@ func TestRun_KeepsWhatItDidNotMake(t *testing.T) {
 }
 
 func TestParse_Refuses(t *testing.T) {
-	for _, args := range []string{"-seconds 0", "-seconds NaN", "-warmup -1", "-repeat 0", "-events 10", "-events 1500", "-only kafka", "all"} {
+	for _, args := range []string{"-seconds 0", "-seconds NaN", "-warmup -1", "-repeat 0", "-events 10", "-events 1500", "-only kafka", "-jobs load", "-jobs load1 -only etcd", "-languages cobol", "-streams 99", "all"} {
 		if _, err := parse(strings.Fields(args), io.Discard); err == nil {
 			t.Errorf("%s: accepted", args)
 		}

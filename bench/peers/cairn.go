@@ -26,6 +26,14 @@ func cairnClient() *contender {
 	}
 }
 
+// cairnBefore has the nodes of an earlier version. The Go client is the one that this program was built with.
+func cairnBefore(bin string) []*contender {
+	plain, own := cairnHTTP(), cairnClient()
+	plain.name, plain.bin = "Cairn before, plain HTTP/1.1", bin
+	own.name, own.bin = "Cairn before, today's Go client", bin
+	return []*contender{plain, own}
+}
+
 func cairnArguments(n *measure.Node, all []*measure.Node) ([]string, error) {
 	return n.Arguments(all), nil
 }
@@ -38,7 +46,12 @@ func dialCairn(ctx context.Context, all []*measure.Node) (c *client.Client, lead
 	for _, n := range all {
 		nodes = append(nodes, n.Client)
 	}
-	if c, err = client.New(client.Config{Nodes: nodes}); err != nil {
+	return awaitCairn(ctx, all, client.Config{Nodes: nodes})
+}
+
+// awaitCairn is dialCairn for a client with any settings.
+func awaitCairn(ctx context.Context, all []*measure.Node, cfg client.Config) (c *client.Client, leader string, err error) {
+	if c, err = client.New(cfg); err != nil {
 		return nil, "", err
 	}
 	err = measure.Await(ctx, startLimit, all, func(ctx context.Context) error {

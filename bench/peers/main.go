@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -31,6 +32,15 @@ type settings struct {
 	events          int // that the scan reads
 	stores          []*contender
 	bin, data, out  string
+
+	fresh         bool // the job of stores is wanted
+	aged          []agedStore
+	jobs          []job // of the aged stores
+	languages     []language
+	streams       int // of the aged stores
+	secret, https bool
+	profile       bool
+	source        string // of the callers that aren't compiled
 }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
@@ -48,6 +58,17 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		return fmt.Errorf("the directory for the servers' data must be a new one: %w", err)
 	}
 	defer os.RemoveAll(s.data)
+	if len(s.aged) > 0 {
+		err = s.measureAged(ctx, stdout, stderr)
+	}
+	if err == nil && len(s.stores) > 0 {
+		err = s.measureFresh(ctx, stdout, stderr)
+	}
+	return cmp.Or(context.Cause(ctx), err)
+}
+
+// measureFresh measures appends and a scan on new stores, one store after the other.
+func (s *settings) measureFresh(ctx context.Context, stdout, stderr io.Writer) error {
 	r := newReport(s)
 	for round := range s.repeat {
 		order := slices.Clone(s.stores)
@@ -56,16 +77,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		}
 		for _, c := range order {
 			fmt.Fprintf(stderr, "round %d of %d: %s\n", round+1, s.repeat, c.name)
-			err := s.measure(ctx, c, r.of(c))
-			if ctx.Err() != nil {
-				return context.Cause(ctx)
-			}
-			if err != nil {
+			if err := s.measure(ctx, c, r.of(c)); err != nil {
 				return fmt.Errorf("%s: %w", c.name, err)
 			}
 		}
 	}
-	_, err = io.WriteString(stdout, r.String())
+	_, err := io.WriteString(stdout, r.String())
 	return err
 }
 
@@ -78,7 +95,15 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	flags.IntVar(&s.repeat, "repeat", 1, "rounds over all stores")
 	flags.IntVar(&s.events, "events", 200_000, "events that the scan reads, in thousands")
 	only := flags.String("only", "", "measure only stores whose name contains one of these texts, in any case: always,cairn")
-	flags.StringVar(&s.bin, "bin", "bin", "directory with cairn-node, etcd and nats-server")
+	jobs := flags.String("jobs", "", "measure only these jobs: "+strings.Join(jobNames(), ","))
+	languages := flags.String("languages", "go", "of the programs that use the aged stores: "+strings.Join(languageNames(), ","))
+	flags.IntVar(&s.streams, "streams", 10_000, "streams of the aged stores, with 20 events each")
+	flags.BoolVar(&s.secret, "secret", false, "the servers of an aged store use TLS among themselves, Cairn's with a secret")
+	flags.BoolVar(&s.https, "https", false, "clients use TLS to reach the aged stores")
+	flags.BoolVar(&s.profile, "profile", false, "write profiles of the processor time of Cairn's leader and of callers in Go to -out")
+	before := flags.String("before", "", "directory with an earlier version of Cairn to measure, too; make bench-programs BEFORE=… fills bin/before")
+	flags.StringVar(&s.bin, "bin", "bin", "directory with cairn-node, bench-caller, etcd and nats-server")
+	flags.StringVar(&s.source, "source", "bench/caller", "directory with the callers in Python and TypeScript")
 	flags.StringVar(&s.data, "data", ".cairn-bench-peers", "new directory for the servers' data, not on a disk in memory; removed at the end")
 	flags.StringVar(&s.out, "out", ".cairn-bench-peers-report", "directory for the output of the servers")
 	if err := flags.Parse(args); err != nil {
@@ -93,23 +118,42 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 		return nil, errors.New("-repeat must be from 1 to 100")
 	case s.events < 1000 || s.events > 10_000_000 || s.events%1000 != 0:
 		return nil, errors.New("-events must be a number of thousands up to 10,000,000")
+	case s.streams < 100 || s.streams > 1_000_000:
+		return nil, errors.New("-streams must be from 100 to 1,000,000")
 	}
-	for _, c := range contenders() {
-		named := func(text string) bool { return strings.Contains(strings.ToLower(c.name), strings.ToLower(text)) }
-		if slices.ContainsFunc(strings.Split(*only, ","), named) {
-			s.stores = append(s.stores, c)
+	for _, path := range []*string{&s.bin, &s.data, &s.out, &s.source, before} {
+		if *path == "" {
+			continue
 		}
-	}
-	if len(s.stores) == 0 {
-		return nil, fmt.Errorf("-only: no store is named like %q", *only)
-	}
-	for _, path := range []*string{&s.bin, &s.data, &s.out} {
 		var err error
 		if *path, err = filepath.Abs(*path); err != nil {
 			return nil, err
 		}
 	}
-	return s, nil
+	if err := errors.Join(s.chooseJobs(*jobs), s.chooseLanguages(*languages)); err != nil {
+		return nil, err
+	}
+	return s, s.chooseStores(*only, *before)
+}
+
+// chooseStores takes the stores whose name contains one of some texts.
+func (s *settings) chooseStores(only, before string) error {
+	unwanted := func(name string) bool {
+		named := func(text string) bool { return strings.Contains(strings.ToLower(name), strings.ToLower(text)) }
+		return !slices.ContainsFunc(strings.Split(only, ","), named)
+	}
+	s.stores, s.aged = contenders(), []agedStore{{postgresName, s.bin, startPostgres}}
+	if before != "" {
+		s.stores = append(s.stores, cairnBefore(before)...)
+		s.aged = append(s.aged, agedStore{"Cairn before", before, startCairn})
+	}
+	s.aged = append(s.aged, agedStore{"Cairn now", s.bin, startCairn})
+	s.stores = slices.DeleteFunc(s.stores, func(c *contender) bool { return !s.fresh || unwanted(c.name) })
+	s.aged = slices.DeleteFunc(s.aged, func(a agedStore) bool { return len(s.jobs) == 0 || unwanted(a.name) })
+	if len(s.stores)+len(s.aged) == 0 {
+		return fmt.Errorf("-only: no store of these jobs is named like %q", only)
+	}
+	return nil
 }
 
 // measure takes all figures of one store on a cluster of its own.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os/exec"
@@ -12,15 +13,23 @@ import (
 
 const clusterSize = 3
 
-// startNodes returns the nodes also with an error: some of them may run.
-func startNodes(c *contender, s *settings) ([]*measure.Node, error) {
-	var all []*measure.Node
+// newNodes returns the servers of a cluster, which don't run yet. They have a folder of this name in -data and in -out.
+func (s *settings) newNodes(folder string) (all []*measure.Node, _ error) {
 	for i := range clusterSize {
-		n, err := measure.NewNode(fmt.Sprintf("node-%d", i+1), filepath.Join(s.data, c.server), filepath.Join(s.out, c.server))
+		n, err := measure.NewNode(fmt.Sprintf("node-%d", i+1), filepath.Join(s.data, folder), filepath.Join(s.out, folder))
 		if err != nil {
-			return all, err
+			return nil, err
 		}
 		all = append(all, n)
+	}
+	return all, nil
+}
+
+// startNodes returns the nodes also with an error: some of them may run.
+func startNodes(c *contender, s *settings) ([]*measure.Node, error) {
+	all, err := s.newNodes(c.server)
+	if err != nil {
+		return nil, err
 	}
 	for _, n := range all {
 		args, err := c.arguments(n, all)
@@ -34,7 +43,7 @@ func startNodes(c *contender, s *settings) ([]*measure.Node, error) {
 	return all, nil
 }
 
-func (s *settings) binary(c *contender) string { return filepath.Join(s.bin, c.server) }
+func (s *settings) binary(c *contender) string { return filepath.Join(cmp.Or(c.bin, s.bin), c.server) }
 
 // versionOf asks a program for its version: the last word on the first line, without what is in
 // brackets.

@@ -16,6 +16,7 @@ import (
 // contender is a store with one way to use it.
 type contender struct {
 	name, server string // the server is a file of the folder -bin
+	bin          string // another folder; "" = that one
 	arguments    func(n *measure.Node, all []*measure.Node) ([]string, error)
 	// open waits until the cluster is ready and connects so many writers. Each figure calls it once.
 	open func(ctx context.Context, all []*measure.Node, writers int) (store, error)

@@ -1,0 +1,67 @@
+package main
+
+import (
+	"context"
+	"os"
+
+	"cairn/client"
+	"cairn/event"
+)
+
+// cairn uses package client with its default settings.
+type cairn struct{ client *client.Client }
+
+func connectCairn(o *order, nodes []string, fixed bool) (_ *client.Client, err error) {
+	cfg := client.Config{Nodes: nodes, Fixed: fixed}
+	if o.CA != "" {
+		if cfg.CA, err = os.ReadFile(o.CA); err != nil {
+			return nil, err
+		}
+	}
+	return client.New(cfg)
+}
+
+func (s cairn) load(ctx context.Context, c *cart) error {
+	for e, err := range s.client.AllOfStream(ctx, c.stream(), client.ReadOptions{}) {
+		if err == nil {
+			err = c.add(e.Version, e.Data)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s cairn) decide(ctx context.Context, c *cart, items []string) error {
+	made, err := client.Decide(ctx, s.client, client.Decider[cart]{
+		Streams: []string{c.stream()},
+		Begin:   func() cart { return *c },
+		Fold:    func(c *cart, e *event.Event) error { return c.add(e.Version, e.Data) },
+		Decide: func(c *cart) ([]event.Event, error) {
+			return []event.Event{{Type: eventType, Data: c.next(items)}}, nil
+		},
+	})
+	if client.IsConflict(err) {
+		return errGaveUp
+	}
+	*c = made.State
+	return err
+}
+
+func (s cairn) append(ctx context.Context, stream string, data []byte) error {
+	_, err := s.client.Append(ctx, stream, []event.Event{{Type: eventType, Data: data}})
+	return err
+}
+
+func (s cairn) scan(ctx context.Context, after, events int) (n int, _ error) {
+	for e, err := range s.client.AllEvents(ctx, event.Filter{}, client.ReadOptions{After: uint64(after), Limit: events}) {
+		if err != nil {
+			return n, err
+		}
+		if len(e.Data) > 0 {
+			n++
+		}
+	}
+	return n, nil
+}

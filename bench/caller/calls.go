@@ -1,0 +1,118 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// store is a client. Any goroutine may call its methods. Its connections end with the program.
+type store interface {
+	// load adds all events of its stream to an empty cart.
+	load(ctx context.Context, c *cart) error
+	// decide loads an empty cart, and appends the next event at that version. After a conflict it reads the new events and tries
+	// again. The error is errGaveUp if the client stops trying.
+	decide(ctx context.Context, c *cart, items []string) error
+	// append appends an event without a condition.
+	append(ctx context.Context, stream string, data []byte) error
+	// scan reads so many events of all streams after a position, and returns how many came with data.
+	scan(ctx context.Context, after, events int) (int, error)
+}
+
+var errGaveUp = errors.New("too many conflicts")
+
+func connect(ctx context.Context, o *order, callers int) (store, error) {
+	if o.Postgres != "" {
+		return connectPostgres(ctx, o.Postgres, callers)
+	}
+	c, err := connectCairn(o, o.Nodes, o.Fixed)
+	return cairn{c}, err
+}
+
+// prepareCalls returns the work of callers that each make one call after the other. Each has made its first one, and so has a connection.
+func prepareCalls(ctx context.Context, o *order) (work, error) {
+	clients, callersOfEach := 1, o.Callers
+	if o.Apart {
+		clients, callersOfEach = o.Callers, 1
+	}
+	stores := make([]store, clients)
+	for i := range stores {
+		var err error
+		if stores[i], err = connect(ctx, o, callersOfEach); err != nil {
+			return nil, err
+		}
+	}
+	var first errgroup.Group
+	for i := range o.Callers {
+		first.Go(func() error { return call(ctx, o, stores[i%clients]) })
+	}
+	if err := first.Wait(); err != nil && !errors.Is(err, errGaveUp) {
+		return nil, err
+	}
+	return func(ctx context.Context, p period) (all result, err error) {
+		results := make([]result, o.Callers)
+		callers, ctx := errgroup.WithContext(ctx)
+		for i := range results {
+			callers.Go(func() error { return results[i].repeat(p, func() error { return call(ctx, o, stores[i%clients]) }) })
+		}
+		err = callers.Wait()
+		for _, r := range results {
+			all.Took, all.Longest, all.GaveUp = append(all.Took, r.Took...), max(all.Longest, r.Longest), all.GaveUp+r.GaveUp
+		}
+		return all, err
+	}, nil
+}
+
+// repeat makes calls until the period is over. The last one runs to its end, because it may be the one that has waited longest.
+func (r *result) repeat(p period, call func() error) error {
+	for sent := time.Now(); sent.Before(p.end); {
+		err := call()
+		now := time.Now()
+		took := now.Sub(sent).Microseconds()
+		switch {
+		case errors.Is(err, errGaveUp):
+			r.GaveUp++
+		case err != nil:
+			return err
+		case p.has(now):
+			r.Took = append(r.Took, took)
+		}
+		if now.After(p.begin) {
+			r.Longest = max(r.Longest, took)
+		}
+		sent = now
+	}
+	return nil
+}
+
+// call does the work once.
+func call(ctx context.Context, o *order, s store) error {
+	c := &cart{number: o.First + rand.N(o.Streams)}
+	switch o.Work {
+	case "load":
+		err := s.load(ctx, c)
+		if err == nil && c.items != o.Events {
+			err = fmt.Errorf("%s has %d events instead of %d", c.stream(), c.items, o.Events)
+		}
+		return err
+	case "decide":
+		err := s.decide(ctx, c, o.Items)
+		if err == nil && c.items < o.Events {
+			err = fmt.Errorf("%s has %d events instead of at least %d", c.stream(), c.items, o.Events)
+		}
+		return err
+	case "append":
+		return s.append(ctx, c.stream(), c.next(o.Items))
+	case "scan":
+		n, err := s.scan(ctx, rand.N(o.Streams*o.Events-o.Scanned+1), o.Scanned)
+		if err == nil && n != o.Scanned {
+			err = fmt.Errorf("a scan got %d events instead of %d", n, o.Scanned)
+		}
+		return err
+	}
+	return fmt.Errorf("unknown work %q", o.Work)
+}

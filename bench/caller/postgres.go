@@ -1,0 +1,97 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
+	"github.com/jackc/pgx/v5/pgxpool"
+)
+
+// poolSize is the most connections of a client. More only make the server switch between its processes.
+const poolSize = 32
+
+// pgx prepares each statement once for a connection. None needs a transaction, so each takes one round trip.
+const (
+	columns     = `SELECT position, version, id, type, time, data FROM events `
+	selectAfter = columns + `WHERE stream = $1 AND version > $2 ORDER BY version`
+	selectRange = columns + `WHERE position > $1 ORDER BY position LIMIT $2`
+	insertAt    = `INSERT INTO events (stream, version, type, data) VALUES ($1, $2, $3, $4) ON CONFLICT (stream, version) DO NOTHING`
+	// An append that asks nothing takes a version that no other has, and need not look for the last one.
+	insertAny = `INSERT INTO events (stream, version, type, data) VALUES ($1, nextval('versions'), $2, $3)`
+)
+
+// postgres uses the table that bench/peers makes.
+type postgres struct{ pool *pgxpool.Pool }
+
+// connectPostgres opens all connections, so that none is opened during the measurement.
+func connectPostgres(ctx context.Context, url string, callers int) (store, error) {
+	cfg, err := pgxpool.ParseConfig(url)
+	if err != nil {
+		return nil, err
+	}
+	cfg.MaxConns = int32(min(callers, poolSize))
+	pool, err := pgxpool.NewWithConfig(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	for range cfg.MaxConns {
+		conn, err := pool.Acquire(ctx)
+		if err != nil {
+			return nil, err
+		}
+		defer conn.Release()
+	}
+	return postgres{pool}, nil
+}
+
+// each calls a function for the events that a statement selects. The data are valid until it returns.
+func (s postgres) each(ctx context.Context, f func(version uint64, data []byte) error, statement string, args ...any) error {
+	rows, err := s.pool.Query(ctx, statement, args...)
+	if err != nil {
+		return err
+	}
+	var (
+		position, version int64
+		id                pgtype.UUID
+		typ               string
+		at                time.Time
+		data              pgtype.DriverBytes
+	)
+	_, err = pgx.ForEachRow(rows, []any{&position, &version, &id, &typ, &at, &data}, func() error { return f(uint64(version), data) })
+	return err
+}
+
+// load adds the events that the cart does not have yet.
+func (s postgres) load(ctx context.Context, c *cart) error {
+	return s.each(ctx, c.add, selectAfter, c.stream(), c.items)
+}
+
+func (s postgres) decide(ctx context.Context, c *cart, items []string) error {
+	for {
+		if err := s.load(ctx, c); err != nil {
+			return err
+		}
+		done, err := s.pool.Exec(ctx, insertAt, c.stream(), c.items+1, eventType, c.next(items))
+		if err != nil || done.RowsAffected() == 1 {
+			return err
+		}
+	}
+}
+
+func (s postgres) append(ctx context.Context, stream string, data []byte) error {
+	_, err := s.pool.Exec(ctx, insertAny, stream, eventType, data)
+	return err
+}
+
+func (s postgres) scan(ctx context.Context, after, events int) (n int, err error) {
+	count := func(_ uint64, data []byte) error {
+		if len(data) > 0 {
+			n++
+		}
+		return nil
+	}
+	err = s.each(ctx, count, selectRange, after, events)
+	return n, err
+}

@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"cairn/bench/measure"
+)
+
+// agedStore is a store that is filled before it is measured.
+type agedStore struct {
+	name string
+	bin  string // folder with its programs, and with the caller that has its client
+	// start starts the servers, and returns when they have the aged streams.
+	start func(ctx context.Context, s *settings, c *agedCluster) error
+}
+
+// agedCluster is an aged store while it runs.
+type agedCluster struct {
+	*agedStore
+	nodes []*measure.Node
+	tls   *certificate
+
+	// Its start sets these.
+	server     agedServer
+	version    string
+	eventBytes int64 // that the events take on a disk
+
+	diskBytes int64 // of the data directory of one server, when it was filled
+	nextCart  int   // the first stream that nobody has used
+}
+
+// agedServer is what differs between Cairn and Postgres once they run.
+type agedServer interface {
+	// direct tells an order where the store is. It returns the servers, the leader first.
+	direct(ctx context.Context, j *job, o *order) ([]*measure.Node, error)
+	// can reports whether the store has something that does the job.
+	can(j *job) bool
+	// stop returns when the servers have ended.
+	stop()
+}
+
+// folder is the name of the store in files.
+func (a *agedStore) folder() string { return strings.ReplaceAll(strings.ToLower(a.name), " ", "-") }
+
+// measureAged fills all stores, and then has them take turns at each job. The speed of a machine changes within minutes, so figures
+// that are compared must be taken within seconds.
+func (s *settings) measureAged(ctx context.Context, stdout, stderr io.Writer) error {
+	r := &agedReport{settings: s, begun: time.Now(), figures: map[cell]*agedFigure{}}
+	tls, err := newCertificate(s.data)
+	if err != nil {
+		return err
+	}
+	var all []*measure.Node
+	for i := range s.aged {
+		c := &agedCluster{agedStore: &s.aged[i], tls: tls, nextCart: s.streams}
+		fmt.Fprintf(stderr, "%s: filling %s\n", r.elapsed(), c.name)
+		if c.nodes, err = s.newNodes(c.folder()); err != nil {
+			return err
+		}
+		err := c.start(ctx, s, c)
+		if c.server != nil {
+			defer c.server.stop()
+		}
+		if err == nil {
+			c.diskBytes, err = diskOf(c.nodes[0].Dir)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.name, err)
+		}
+		r.clusters, all = append(r.clusters, c), append(all, c.nodes...)
+	}
+	for _, j := range s.jobs {
+		for _, l := range s.languages {
+			if !slices.Contains(l.works, j.work) {
+				continue
+			}
+			fmt.Fprintf(stderr, "%s: %s, in %s\n", r.elapsed(), j.name, l.name)
+			if err := s.takeTurns(ctx, r, all, &j, &l); err != nil {
+				return err
+			}
+		}
+	}
+	_, err = io.WriteString(stdout, r.String())
+	return err
+}
+
+// takeTurns measures one job with all stores. Every second round has them in the opposite order.
+func (s *settings) takeTurns(ctx context.Context, r *agedReport, all []*measure.Node, j *job, l *language) error {
+	clusters := slices.DeleteFunc(slices.Clone(r.clusters), func(c *agedCluster) bool { return !c.server.can(j) })
+	for range s.repeat {
+		for _, c := range clusters {
+			err := awaitRest(ctx, all)
+			if err == nil {
+				err = s.turn(ctx, c, j, l, r.of(j, l, c))
+			}
+			if err != nil {
+				return fmt.Errorf("%s, %s in %s: %w", c.name, j.name, l.name, err)
+			}
+		}
+		slices.Reverse(clusters)
+	}
+	return nil
+}

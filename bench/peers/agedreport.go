@@ -1,0 +1,158 @@
+package main
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"time"
+
+	"cairn/bench/measure"
+)
+
+// agedFigure is what was measured of one job, in one language, with one store, over all rounds.
+type agedFigure struct {
+	took, others measure.Histogram // as in outcome
+	seconds      float64
+	longest      time.Duration
+	gaveUp       int
+	cpu          cpu
+	memory       int64 // the most bytes that the leader had at the end of a turn
+}
+
+func (f *agedFigure) add(got *outcome, seconds float64, used cpu, memory int64) {
+	for _, took := range got.Took {
+		f.took.Add(time.Duration(took) * time.Microsecond)
+	}
+	for _, took := range got.Others {
+		f.others.Add(time.Duration(took) * time.Microsecond)
+	}
+	f.seconds += seconds
+	f.longest = max(f.longest, time.Duration(got.Longest)*time.Microsecond)
+	f.gaveUp += got.GaveUp
+	f.cpu = cpu{f.cpu.leader + used.leader, f.cpu.followers + used.followers, f.cpu.clients + used.clients}
+	f.memory = max(f.memory, memory)
+}
+
+// cell is the place of a figure: the names of its job, language and store.
+type cell struct{ job, language, store string }
+
+type agedReport struct {
+	settings *settings
+	begun    time.Time
+	clusters []*agedCluster
+	figures  map[cell]*agedFigure
+}
+
+func (r *agedReport) elapsed() time.Duration { return time.Since(r.begun).Round(time.Second) }
+
+// of returns a figure, which is empty if nothing was measured yet.
+func (r *agedReport) of(j *job, l *language, c *agedCluster) *agedFigure {
+	at := cell{j.name, l.name, c.name}
+	if r.figures[at] == nil {
+		r.figures[at] = &agedFigure{}
+	}
+	return r.figures[at]
+}
+
+// String returns the report.
+func (r *agedReport) String() string {
+	s := r.settings
+	with := map[bool]string{false: "without", true: "with"}
+	text := fmt.Sprintf("%s, %s/%s, %d cores. Three servers, their clients and their disk on this machine; %s streams of %d events; %s TLS between servers, %s TLS for clients; %g s a figure, %d times.\n\n",
+		r.begun.Format(time.DateOnly), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), measure.Count(s.streams), cartEvents, with[s.secret], with[s.https], s.seconds, s.repeat)
+	for _, l := range s.languages {
+		text += r.rates(&l) + r.costs(&l)
+	}
+	return text + r.sizes()
+}
+
+func (r *agedReport) newTable(title string) *measure.Table {
+	var stores []string
+	for _, c := range r.clusters {
+		stores = append(stores, c.name+", "+c.version)
+	}
+	return measure.NewTable("---:", title, stores...)
+}
+
+// row adds a row with a text for each store that has done a job, unless none has.
+func (r *agedReport) row(t *measure.Table, title string, j *job, l *language, text func(*agedFigure) string) {
+	cells := make([]string, len(r.clusters))
+	for i, c := range r.clusters {
+		if f := r.of(j, l, c); f.seconds > 0 {
+			cells[i] = text(f)
+		}
+	}
+	if strings.Join(cells, "") != "" {
+		t.Row(title, cells...)
+	}
+}
+
+// operations returns how many a figure has: calls, or events for scans and followers.
+func (r *agedReport) operations(j *job, f *agedFigure) float64 {
+	if j.work == "scan" {
+		return float64(f.took.Count) * float64(r.settings.scanned())
+	}
+	return float64(f.took.Count + f.others.Count)
+}
+
+func quantiles(h *measure.Histogram) string {
+	return fmt.Sprintf("(%s, %s)", measure.Short(h.Quantile(0.5)), measure.Short(h.Quantile(0.99)))
+}
+
+// rates shows how quick the stores are.
+func (r *agedReport) rates(l *language) string {
+	t := r.newTable(l.title + ": per second (median, 99th percentile), and the ratio to Postgres")
+	for _, j := range r.settings.jobs {
+		if j.work == "follow" {
+			r.row(t, j.title+": delay on the leader", &j, l, func(f *agedFigure) string { return quantiles(&f.took) })
+			r.row(t, "the same on the other nodes", &j, l, func(f *agedFigure) string { return quantiles(&f.others) })
+			continue
+		}
+		rate := func(f *agedFigure) float64 { return r.operations(&j, f) / f.seconds }
+		r.row(t, j.title, &j, l, func(f *agedFigure) string {
+			text := measure.Count(rate(f)) + " " + quantiles(&f.took)
+			if base := r.figures[cell{j.name, l.name, postgresName}]; base != nil && base != f && base.took.Count > 0 {
+				text += fmt.Sprintf(" **%.2f**", rate(f)/rate(base))
+			}
+			if f.gaveUp > 0 {
+				text += fmt.Sprintf(", gave up: %d", f.gaveUp)
+			}
+			return text
+		})
+		if j.work == "decide" && j.newStreams == 1 {
+			r.row(t, "their longest wait", &j, l, func(f *agedFigure) string { return measure.Short(f.longest) })
+		}
+	}
+	return t.String() + "\n"
+}
+
+// costs shows what the stores need for that.
+func (r *agedReport) costs(l *language) string {
+	t := r.newTable("µs of processor time for each: the leader + each of the others + the callers; memory of the leader")
+	for _, j := range r.settings.jobs {
+		r.row(t, j.title, &j, l, func(f *agedFigure) string {
+			if r.operations(&j, f) == 0 {
+				return ""
+			}
+			each, digits := 1e6/r.operations(&j, f), 0
+			if j.work == "scan" {
+				digits = 1
+			}
+			return fmt.Sprintf("%.*f + %.*f + %.*f; %d MiB", digits, f.cpu.leader*each, digits, f.cpu.followers*each, digits, f.cpu.clients*each, f.memory>>20)
+		})
+	}
+	return t.String() + "\n"
+}
+
+// sizes shows the disk of a server before the first job.
+func (r *agedReport) sizes() string {
+	t := r.newTable("disk of a server")
+	var events, all []string
+	for _, c := range r.clusters {
+		events = append(events, fmt.Sprintf("%.1f MiB", float64(c.eventBytes)/(1<<20)))
+		all = append(all, fmt.Sprintf("%.1f MiB", float64(c.diskBytes)/(1<<20)))
+	}
+	t.Row("the events: the table, or the packed segments", events...)
+	t.Row("everything, with indexes and the log for replication", all...)
+	return t.String() + "\n"
+}

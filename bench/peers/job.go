@@ -1,0 +1,68 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// job is what callers do with an aged store.
+type job struct {
+	name, title string
+	work        string // see order
+	callers     int
+	elsewhere   bool // Cairn's callers use only a node that doesn't lead
+	apart       bool // each caller has its own client
+
+	// The job uses the aged streams from one tenth of them up to another, or so many new streams in each turn.
+	from, to   int
+	newStreams int
+}
+
+// allJobs are in the order in which they run, so that none changes what a later one finds. Loads come first. Decisions make their
+// streams longer, so each job has its own: most for the one that appends most.
+var allJobs = []job{
+	{name: "load64", title: "load a stream, 64 callers", work: "load", callers: 64, to: 10},
+	{name: "load1", title: "load, 1 caller", work: "load", callers: 1, to: 10},
+	{name: "load-other", title: "load, 1 caller, through a node that doesn't lead", work: "load", callers: 1, elsewhere: true, to: 10},
+	{name: "scan", title: "events of a scan", work: "scan", callers: 1, to: 10},
+	{name: "decide64", title: "decide, 64 callers", work: "decide", callers: 64, to: 7},
+	{name: "decide1", title: "decide, 1 caller", work: "decide", callers: 1, from: 7, to: 9},
+	{name: "decide-other", title: "decide, 1 caller, through a node that doesn't lead", work: "decide", callers: 1, elsewhere: true, from: 9, to: 10},
+	{name: "busy", title: "8 callers on one stream, one client", work: "decide", callers: 8, newStreams: 1},
+	{name: "busy-apart", title: "8 callers on one stream, 8 clients", work: "decide", callers: 8, apart: true, newStreams: 1},
+	{name: "follow", title: "1,000 followers, each of its own stream", work: "follow", callers: 1000, newStreams: 1000},
+	{name: "follow-one", title: "1,000 followers of one stream", work: "follow", callers: 1000, newStreams: 1},
+	{name: "append1", title: "append without a condition, 1 caller", work: "append", callers: 1, newStreams: streams},
+	{name: "append64", title: "append without a condition, 64 callers", work: "append", callers: 64, newStreams: streams},
+}
+
+// freshJob names the appends and the scan on new stores, beside etcd and NATS. agedJobs names all others.
+const freshJob, agedJobs = "fresh", "aged"
+
+func jobNames() (names []string) {
+	for _, j := range allJobs {
+		names = append(names, j.name)
+	}
+	return append(names, agedJobs, freshJob)
+}
+
+// chooseJobs takes the jobs that a list names; "" = all.
+func (s *settings) chooseJobs(list string) error {
+	names := strings.Split(list, ",")
+	if list == "" {
+		names = jobNames()
+	}
+	for _, name := range names {
+		if !slices.Contains(jobNames(), name) {
+			return fmt.Errorf("-jobs: %q is none of %s", name, strings.Join(jobNames(), ", "))
+		}
+	}
+	s.fresh = slices.Contains(names, freshJob)
+	for _, j := range allJobs {
+		if slices.Contains(names, j.name) || slices.Contains(names, agedJobs) {
+			s.jobs = append(s.jobs, j)
+		}
+	}
+	return nil
+}

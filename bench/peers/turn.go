@@ -1,0 +1,133 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"cairn/bench/measure"
+)
+
+// order is what a caller reads, and outcome what it prints. bench/caller explains the fields.
+type order struct {
+	Postgres string   `json:"postgres"`
+	Nodes    []string `json:"nodes"`
+	Fixed    bool     `json:"fixed"`
+	CA       string   `json:"ca"`
+	Work     string   `json:"work"`
+	Callers  int      `json:"callers"`
+	Apart    bool     `json:"apart"`
+	First    int      `json:"first"`
+	Streams  int      `json:"streams"`
+	Events   int      `json:"events"`
+	Scanned  int      `json:"scanned"`
+	Items    []string `json:"items"`
+	Warmup   float64  `json:"warmup"`
+	Seconds  float64  `json:"seconds"`
+	Profile  string   `json:"profile"`
+}
+
+type outcome struct {
+	Took    []int64 `json:"took"`
+	Others  []int64 `json:"others"`
+	Longest int64   `json:"longest"`
+	GaveUp  int     `json:"gave_up"`
+}
+
+// scanned returns how many events one scan of an aged store reads.
+func (s *settings) scanned() int { return min(10_000, s.streams) }
+
+// newOrder returns the order for a turn, without the place of the store.
+func (s *settings) newOrder(c *agedCluster, j *job) *order {
+	o := &order{Work: j.work, Callers: j.callers, Apart: j.apart, Scanned: s.scanned(), Warmup: s.warmup, Seconds: s.seconds}
+	if j.newStreams > 0 {
+		o.First, o.Streams = c.nextCart, j.newStreams
+		c.nextCart += j.newStreams
+	} else {
+		o.First, o.Streams, o.Events = s.streams*j.from/10, s.streams*(j.to-j.from)/10, cartEvents
+	}
+	for carts := newCarts(); len(o.Items) < 1000; {
+		o.Items = append(o.Items, carts.item())
+	}
+	if s.https {
+		o.CA = c.tls.file
+	}
+	return o
+}
+
+// turn has a caller do a job with one store, and adds what it measures to a figure.
+func (s *settings) turn(ctx context.Context, c *agedCluster, j *job, l *language, f *agedFigure) error {
+	ctx, cancel := context.WithTimeout(ctx, s.duration()+time.Duration(s.warmup*float64(time.Second))+startLimit)
+	defer cancel()
+	o := s.newOrder(c, j)
+	nodes, err := c.server.direct(ctx, j, o)
+	if err != nil {
+		return err
+	}
+	var profiling errgroup.Group
+	begun := func() {}
+	if s.profile {
+		name := filepath.Join(s.out, c.folder(), j.name+"-"+l.name)
+		o.Profile = name + "-caller.pprof"
+		if cairn, ok := c.server.(*agedCairn); ok {
+			begun = func() {
+				profiling.Go(func() error { return cairn.profile(ctx, nodes[0], s.seconds, name+"-leader.pprof") })
+			}
+		}
+	}
+	got, used, err := runCaller(l.command(ctx, s, c.agedStore), o, nodes, begun)
+	if err := errors.Join(err, profiling.Wait(), measure.Check(nodes...)); err != nil {
+		return err
+	}
+	memory, err := memoryOf(nodes[0])
+	f.add(&got, s.seconds, used, memory)
+	return err
+}
+
+// runCaller runs a caller to its end. It also returns the processor time that was used while the caller measured. It calls begun when
+// that begins.
+func runCaller(cmd *exec.Cmd, o *order, nodes []*measure.Node, begun func()) (got outcome, used cpu, err error) {
+	text, err := json.Marshal(o)
+	if err != nil {
+		return got, used, err
+	}
+	var complaint strings.Builder
+	cmd.Stdin, cmd.Stderr = bytes.NewReader(text), &complaint
+	stdout, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		return got, used, fmt.Errorf("%w (go doc in bench/peers says what the callers need)", err)
+	}
+	lines := bufio.NewReader(stdout)
+	at := func(word string) (cpu, error) {
+		if line, err := lines.ReadString('\n'); line != word+"\n" {
+			return cpu{}, errors.Join(fmt.Errorf("the caller printed %q instead of %q", line, word), err)
+		}
+		return usedBy(nodes, cmd.Process.Pid)
+	}
+	var before, after cpu
+	if before, err = at("begin"); err == nil {
+		begun()
+		after, err = at("end")
+	}
+	if err == nil {
+		err = json.NewDecoder(lines).Decode(&got)
+	}
+	_, _ = io.Copy(io.Discard, lines) // so that it can end
+	if failed := cmd.Wait(); failed != nil {
+		err = fmt.Errorf("%s: %w: %s", cmd, failed, strings.TrimSpace(complaint.String()))
+	}
+	return got, cpu{after.leader - before.leader, after.followers - before.followers, after.clients - before.clients}, err
+}
