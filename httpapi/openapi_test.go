@@ -160,7 +160,7 @@ func TestOpenAPI_RoutesAgree(t *testing.T) {
 
 // concrete fills in the variables of a path.
 func concrete(path string) string {
-	return strings.NewReplacer("{stream}", "b", "ids/{id}", "ids/9", "{position}", "2", "{version}", "1", "{id}", "node-2", "{name}", firstSegment, "{key}", "a-1", "{type}", "T", "{number}", "1", "{level}", "0", "{tile}", "000.p/20", "{file}", "cairn-events.tgz").Replace(path)
+	return strings.NewReplacer("{stream}", "b", "ids/{id}", "ids/9", "{position}", "2", "{version}", "1", "{id}", "node-2", "{name}", firstSegment, "{key}", "a-1", "{type}", "T", "{number}", "1", "{level}", "0", "{tile}", "000.p/20", "{file}", "cairn-events.tgz", "{profile}", "goroutine").Replace(path)
 }
 
 // A route takes the query parameters that are described, and no others.
@@ -329,6 +329,7 @@ func TestOpenAPI_AnswersFit(t *testing.T) {
 		check("GET", path, target, "", "Range: bytes=9999999-")
 	}
 	check("POST", "/v1/snapshots", "/v1/snapshots", "", isJSON)
+	check("GET", "/debug/pprof/{profile}", "/debug/pprof/goroutine", "")
 	check("POST", "/v1/backups", "/v1/backups", "{}", isJSON)
 	checkErasures(ts, check)
 	checkDeletions(check)

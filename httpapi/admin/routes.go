@@ -42,6 +42,13 @@ func (s *Service) Routes() []request.Route {
 			NoLog:   true,
 		},
 		{
+			Method: "GET", Path: "/debug/pprof/{profile}", Handle: s.readProfile, May: request.MayAdminister, Traits: request.TakesParams,
+			ID: "readProfile", Summary: "Profile this node, for go tool pprof",
+			Params:  []request.Param{{Name: "seconds", Form: "uint min=1 max=3600 default=30", Text: "How long `profile` records. One is recorded at a time."}},
+			Answers: []request.Given{{Status: 200, Form: "application/octet-stream=string", Text: "The profile.", Headers: "- Cairn-Node"}},
+			NoLog:   true,
+		},
+		{
 			Method: "GET", Path: "/v1/cluster", Handle: s.clusterStatus,
 			ID: "clusterStatus", Summary: "The cluster as this node sees it",
 			More:    "The node asks all members. Who polls can send `Cache-Control: max-age=3`, and accept a response that is up to 3 seconds old.",

@@ -17,6 +17,7 @@ var PathParams = map[string]Param{
 	"segments/{name}":     {"name", "/FileName", ""},
 	"snapshots/{id}":      {"id", "/string", "Id of a snapshot of this node."},
 	"state/{name}":        {"name", "/FileName", ""},
+	"pprof/{profile}":     {"profile", "/string enum=profile|heap|allocs|goroutine", "Processor time, memory in use, all memory that was allocated, or goroutines."},
 	"tokens/{name}":       {"name", "/string", ""},
 	"clients/{file}":      {"file", "/string", "`cairn-events.tgz` is for npm, `cairn_events-0.3.0-py3-none-any.whl` for pip."},
 	"groups/{name}":       paramPathGroup,
