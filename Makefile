@@ -126,6 +126,14 @@ ifneq ($(BEFORE),)
 	ln -sfn '$(abspath $(BEFORE))/clients' bin/before/clients
 endif
 
+# What -languages needs. Debian's psycopg lacks its part in C, and would be slower than it has to be.
+.PHONY: bench-languages
+bench-languages:
+	[ -d bin/bench-python ] || micromamba create --quiet --yes --prefix '$(CURDIR)/bin/bench-python' --override-channels --channel conda-forge \
+		'python>=3.11' psycopg psycopg-c psycopg-pool 'asyncpg>=0.30' mypy
+	MYPYPATH=clients/python bin/bench-python/bin/mypy --strict --follow-imports silent --cache-dir bin/bench-python/.mypy bench/caller/python
+	cd bench/caller/typescript && { [ -d node_modules ] || npm ci --no-audit --no-fund; } && npm run build
+
 bench-scale: build ## measure up to 20 million events: SCALEFLAGS='-nodes 3 -rows 1000000' for less
 	go run ./bench/scale $(SCALEFLAGS)
 

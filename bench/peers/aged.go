@@ -13,8 +13,9 @@ import (
 
 // agedStore is a store that is filled before it is measured.
 type agedStore struct {
-	name string
-	bin  string // folder with its programs, and with the caller that has its client
+	name    string
+	bin     string // folder with its programs, and with the caller that has its client
+	clients string // folder with its clients for other languages
 	// start starts the servers, and returns when they have the aged streams.
 	start func(ctx context.Context, s *settings, c *agedCluster) error
 }
@@ -76,7 +77,7 @@ func (s *settings) measureAged(ctx context.Context, stdout, stderr io.Writer) er
 	}
 	for _, j := range s.jobs {
 		for _, l := range s.languages {
-			if !slices.Contains(l.works, j.work) {
+			if !l.can(&j) {
 				continue
 			}
 			fmt.Fprintf(stderr, "%s: %s, in %s\n", r.elapsed(), j.name, l.name)

@@ -3,6 +3,7 @@
 //	make bench-peers
 //	make bench-peers PEERSFLAGS='-jobs aged -streams 100000 -secret -https -repeat 3'
 //	make bench-peers BEFORE=../cairn-0.4
+//	make bench-languages bench-peers PEERSFLAGS='-jobs aged -languages python,asyncio,typescript'
 //	make bench-programs && bin/bench-peers -jobs load64 -only cairn -profile
 //
 // # Aged stores, beside Postgres
@@ -25,6 +26,9 @@
 //
 // The callers are a program of their own, bench/caller. With BEFORE, make builds it with the client of that checkout, too. So "Cairn
 // before" has both the nodes and the client of that version.
+//
+// The callers in Python and TypeScript load and decide in the same way, and parse the data of each event. make bench-languages
+// installs their drivers for Postgres, and needs micromamba and npm.
 //
 // # Fresh stores, beside etcd and NATS
 //

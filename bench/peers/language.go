@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -12,13 +13,33 @@ import (
 // language is a caller: a program with Cairn's client and a driver for Postgres. See bench/caller.
 type language struct {
 	name, title string
-	works       []string // that it can do
+	can         func(*job) bool
 	// command returns the caller with the client of a store's version.
 	command func(ctx context.Context, s *settings, store *agedStore) *exec.Cmd
 }
 
 var allLanguages = []language{
-	{"go", "Go, beside pgx", []string{"load", "scan", "decide", "append", "follow"}, goCaller},
+	{"go", "Go, beside pgx", func(*job) bool { return true }, goCaller},
+	{"python", "Python with threads, beside psycopg", loadsOrDecides, pythonCaller("threads.py")},
+	{"asyncio", "Python with asyncio, beside asyncpg", loadsOrDecides, pythonCaller("tasks.py")},
+	{"typescript", "TypeScript on Node.js, beside pg", loadsOrDecides, typeScriptCaller},
+}
+
+// loadsOrDecides leaves out the jobs through another node, which measure the nodes and not the client.
+func loadsOrDecides(j *job) bool { return (j.work == "load" || j.work == "decide") && !j.elsewhere }
+
+func pythonCaller(file string) func(context.Context, *settings, *agedStore) *exec.Cmd {
+	return func(ctx context.Context, s *settings, store *agedStore) *exec.Cmd {
+		// With -B it writes nothing beside the source.
+		cmd := exec.CommandContext(ctx, filepath.Join(s.bin, "bench-python/bin/python"), "-B", filepath.Join(s.source, "bench/caller/python", file))
+		cmd.Env = append(os.Environ(), "PYTHONPATH="+filepath.Join(store.clients, "python"))
+		return cmd
+	}
+}
+
+func typeScriptCaller(ctx context.Context, s *settings, store *agedStore) *exec.Cmd {
+	caller, client := filepath.Join(s.source, "bench/caller/typescript/dist/main.js"), filepath.Join(store.clients, "typescript/dist/index.js")
+	return exec.CommandContext(ctx, "node", caller, client)
 }
 
 func goCaller(ctx context.Context, _ *settings, store *agedStore) *exec.Cmd {

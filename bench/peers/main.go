@@ -40,7 +40,7 @@ type settings struct {
 	streams       int // of the aged stores
 	secret, https bool
 	profile       bool
-	source        string // of the callers that aren't compiled
+	source        string // Cairn's repository
 }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
@@ -103,7 +103,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	flags.BoolVar(&s.profile, "profile", false, "write profiles of the processor time of Cairn's leader and of callers in Go to -out")
 	before := flags.String("before", "", "directory with an earlier version of Cairn to measure, too; make bench-programs BEFORE=… fills bin/before")
 	flags.StringVar(&s.bin, "bin", "bin", "directory with cairn-node, bench-caller, etcd and nats-server")
-	flags.StringVar(&s.source, "source", "bench/caller", "directory with the callers in Python and TypeScript")
+	flags.StringVar(&s.source, "source", ".", "Cairn's repository, for the callers and clients in Python and TypeScript")
 	flags.StringVar(&s.data, "data", ".cairn-bench-peers", "new directory for the servers' data, not on a disk in memory; removed at the end")
 	flags.StringVar(&s.out, "out", ".cairn-bench-peers-report", "directory for the output of the servers")
 	if err := flags.Parse(args); err != nil {
@@ -142,12 +142,13 @@ func (s *settings) chooseStores(only, before string) error {
 		named := func(text string) bool { return strings.Contains(strings.ToLower(name), strings.ToLower(text)) }
 		return !slices.ContainsFunc(strings.Split(only, ","), named)
 	}
-	s.stores, s.aged = contenders(), []agedStore{{postgresName, s.bin, startPostgres}}
+	clients := filepath.Join(s.source, "clients")
+	s.stores, s.aged = contenders(), []agedStore{{postgresName, s.bin, clients, startPostgres}}
 	if before != "" {
 		s.stores = append(s.stores, cairnBefore(before)...)
-		s.aged = append(s.aged, agedStore{"Cairn before", before, startCairn})
+		s.aged = append(s.aged, agedStore{"Cairn before", before, filepath.Join(before, "clients"), startCairn})
 	}
-	s.aged = append(s.aged, agedStore{"Cairn now", s.bin, startCairn})
+	s.aged = append(s.aged, agedStore{"Cairn now", s.bin, clients, startCairn})
 	s.stores = slices.DeleteFunc(s.stores, func(c *contender) bool { return !s.fresh || unwanted(c.name) })
 	s.aged = slices.DeleteFunc(s.aged, func(a agedStore) bool { return len(s.jobs) == 0 || unwanted(a.name) })
 	if len(s.stores)+len(s.aged) == 0 {
