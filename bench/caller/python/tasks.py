@@ -96,7 +96,8 @@ async def main() -> None:
     stores = [await PostgresStore.open(work, connections) if work.order["postgres"] else CairnStore(work) for _ in range(clients)]
     callers = stores * (work.order["callers"] // clients)
     await asyncio.gather(*(call(work, store) for store in callers))  # so that each has a connection
-    await asyncio.gather(announce(work.start()), *(repeat(work, store) for store in callers))
+    work.start()
+    await asyncio.gather(announce(work.words()), *(repeat(work, store) for store in callers))
     for store in stores:
         await store.close()
     print(work.result())

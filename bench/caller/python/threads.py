@@ -3,6 +3,7 @@
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
+from threading import Barrier
 from typing import Any
 
 from cairn_events import Cairn, Conflict, Event
@@ -76,7 +77,11 @@ def call(work: Work, store: CairnStore | PostgresStore) -> None:
     work.calls.append((sent, time.perf_counter(), done))
 
 
-def repeat(work: Work, store: CairnStore | PostgresStore) -> None:
+def repeat(work: Work, store: CairnStore | PostgresStore, ready: Barrier) -> None:
+    try:
+        call(work, store)  # so that it has a connection
+    finally:
+        ready.wait()
     while time.perf_counter() < work.end:
         call(work, store)
 
@@ -90,11 +95,10 @@ def main() -> None:
         for _ in range(clients):
             stores.append(PostgresStore(work, connections) if work.order["postgres"] else CairnStore(work))
             opened.enter_context(closing(stores[-1]))
-        stores *= callers // clients
-        list(threads.map(lambda store: call(work, store), stores))  # so that each has a connection
-        words = work.start()
-        running = threads.map(lambda store: repeat(work, store), stores)
-        for at, word in words:
+        ready = Barrier(callers + 1, work.start)
+        running = threads.map(lambda store: repeat(work, store, ready), stores * (callers // clients))
+        ready.wait()
+        for at, word in work.words():
             time.sleep(max(0, at - time.perf_counter()))
             print(word, flush=True)
         list(running)

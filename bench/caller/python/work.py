@@ -83,10 +83,13 @@ class Work:
         if cart.items < aged or self.order["work"] == "load" and cart.items > aged:
             raise ValueError(f"{cart.stream} has {cart.items} events instead of {aged}")
 
-    def start(self) -> list[tuple[float, str]]:
-        """Begin to warm up. Return when to print what."""
+    def start(self) -> None:
+        """Begin to warm up."""
         self.begin = time.perf_counter() + self.order["warmup"]
         self.end = self.begin + self.order["seconds"]
+
+    def words(self) -> list[tuple[float, str]]:
+        """Return when to print what."""
         return [(self.begin, "begin"), (self.end, "end")]
 
     def result(self) -> str:
