@@ -68,7 +68,7 @@ func (p *packedFile) lost(k int64, reason string) error {
 func (p *packedFile) readEntries(r *run, first, end int64) error {
 	from := max(first-1, 0) // the entry before says where the first part begins
 	r.table = resize(r.table, (end-from)*blockEntry)
-	if err := readFull(p.File, r.table, p.table+from*blockEntry); err != nil {
+	if err := readFull(tables{p}, r.table, p.table+from*blockEntry); err != nil {
 		return err
 	}
 	r.first, r.begin, r.entries = first, segmentHeaderSize, r.table

@@ -298,3 +298,37 @@ func TestPacked_Prefetch(t *testing.T) {
 		t.Errorf("%d reads that nobody had asked for", fs.surprise)
 	}
 }
+
+// Lines of the tables are read once. They are never taken for those of another file, or of another place in the same one.
+func TestTableCache(t *testing.T) {
+	fs := &countedFS{FS: vfs.NewMem()}
+	l := writtenLog(t, fs, newWriter().kinds()["item"], 256<<10, 1)
+	defer closeTest(t, l)
+	packFirst(t, l, true)
+	last := l.segments[0].last
+	readAll := func() {
+		for p := uint64(1); p <= last; p++ {
+			if e, err := l.Read(p); err != nil || e.Position != p {
+				t.Fatalf("position %d: got %d, %v", p, e.Position, err)
+			}
+		}
+	}
+	readAll()
+	fs.read.Store(0)
+	for p := uint64(1); p <= last; p++ {
+		if _, err := l.locate(p); err != nil || fs.read.Load() != 0 {
+			t.Fatalf("position %d: its offset was read again, %v", p, err)
+		}
+	}
+	h, err := l.handles.acquire(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	first := h.file.(*packedFile).firstLine
+	l.handles.release(h)
+	if err := l.Wipe([]uint64{1, 2, 3}); err != nil {
+		t.Fatal(err)
+	}
+	lineIDs.Store(first + tableLines - 1) // the new file gets the same places, but its blocks are elsewhere
+	readAll()
+}

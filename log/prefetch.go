@@ -11,15 +11,19 @@ import (
 	"cairn/event"
 )
 
-// slowRead is a duration that reads from a disk exceed, and reads from the page cache hardly ever.
-const slowRead = 50 * time.Microsecond
+// slowRead is a duration that reads from a disk exceed. On a busy machine a read from the page cache does so
+// too now and then, and reading ahead would double the cost of the rest. So it takes some in a row.
+const (
+	slowRead  = 50 * time.Microsecond
+	slowReads = 3
+)
 
 // Points reads single events, and several at once if they come from a cold disk. One goroutine uses
 // it and closes it.
 type Points struct {
 	Log     *Log
-	Stored  bool // read as ReadStored does
-	slow    bool
+	Stored  bool          // read as ReadStored does
+	slow    int           // reads in a row that were
 	ahead   []*prefetched // in the order in which they were requested
 	readers sync.WaitGroup
 	ended   atomic.Bool // pending reads are no longer needed
@@ -40,12 +44,14 @@ func (p *Points) Read(position uint64) (event.Event, error) {
 	if p.Stored {
 		read = p.Log.ReadStored
 	}
-	if p.slow {
+	if p.Slow() {
 		return read(position)
 	}
 	begun := time.Now()
 	e, err := read(position)
-	p.slow = time.Since(begun) > slowRead
+	if p.slow++; time.Since(begun) <= slowRead {
+		p.slow = 0
+	}
 	return e, err
 }
 
@@ -64,9 +70,9 @@ func (p *Points) take(position uint64) (event.Event, bool) {
 	return event.Event{}, false
 }
 
-// Slow reports whether a read had to wait for the disk. Then it pays to call Prefetch with the next
+// Slow reports whether reads had to wait for the disk. Then it pays to call Prefetch with the next
 // positions.
-func (p *Points) Slow() bool { return p.slow }
+func (p *Points) Slow() bool { return p.slow >= slowReads }
 
 const (
 	// prefetchMost limits the bytes that are read ahead of one record, and those that one goroutine
