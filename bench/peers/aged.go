@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"cairn/bench/measure"
 )
 
@@ -59,21 +61,15 @@ func (s *settings) measureAged(ctx context.Context, stdout, stderr io.Writer) er
 	var all []*measure.Node
 	for i := range s.aged {
 		c := &agedCluster{agedStore: &s.aged[i], tls: tls, nextCart: s.streams}
-		fmt.Fprintf(stderr, "%s: filling %s\n", r.elapsed(), c.name)
 		if c.nodes, err = s.newNodes(c.folder()); err != nil {
 			return err
 		}
-		err := c.start(ctx, s, c)
-		if c.server != nil {
-			defer c.server.stop()
-		}
-		if err == nil {
-			c.diskBytes, err = diskOf(c.nodes[0].Dir)
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", c.name, err)
-		}
+		defer c.stop()
 		r.clusters, all = append(r.clusters, c), append(all, c.nodes...)
+	}
+	fmt.Fprintf(stderr, "filling the stores with %s events\n", measure.Count(s.streams*cartEvents))
+	if err := s.startAll(ctx, r.clusters); err != nil {
+		return err
 	}
 	for _, j := range s.jobs {
 		for _, l := range s.languages {
@@ -88,6 +84,31 @@ func (s *settings) measureAged(ctx context.Context, stdout, stderr io.Writer) er
 	}
 	_, err = io.WriteString(stdout, r.String())
 	return err
+}
+
+// startAll fills the stores at the same time, because each also waits, for example between the blocks that it packs.
+func (s *settings) startAll(ctx context.Context, clusters []*agedCluster) error {
+	starting, ctx := errgroup.WithContext(ctx)
+	for _, c := range clusters {
+		starting.Go(func() error {
+			err := c.start(ctx, s, c)
+			if err == nil {
+				c.diskBytes, err = diskOf(c.nodes[0].Dir)
+			}
+			if err != nil {
+				return fmt.Errorf("%s: %w", c.name, err)
+			}
+			return nil
+		})
+	}
+	return starting.Wait()
+}
+
+// stop ends whatever start has started.
+func (c *agedCluster) stop() {
+	if c.server != nil {
+		c.server.stop()
+	}
 }
 
 // takeTurns measures one job with all stores. Every second round has them in the opposite order.

@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -157,7 +158,7 @@ func (a *agedCairn) awaitPacked(ctx context.Context, n *measure.Node, position u
 	if err != nil {
 		return err
 	}
-	return measure.Await(ctx, 5*startLimit, a.nodes, func(context.Context) error {
+	return measure.Await(ctx, 5*startLimit, a.nodes, func(ctx context.Context) error {
 		stored := map[string]int64{}
 		if err := eachFile(n.Dir, func(f fs.FileInfo) { stored[f.Name()] = max(stored[f.Name()], f.Size()) }); err != nil {
 			return err
@@ -168,6 +169,7 @@ func (a *agedCairn) awaitPacked(ctx context.Context, n *measure.Node, position u
 				break
 			}
 			if stored[f.Name] == 0 || stored[f.Name] >= f.Size {
+				_ = measure.Sleep(ctx, 100*time.Millisecond) // the nodes need the processors; Await ends with ctx
 				return fmt.Errorf("%s is not packed", f.Name)
 			}
 			bytes, events = bytes+stored[f.Name], f.Last
