@@ -9,12 +9,13 @@ import (
 // Products returns the products of a shop, the same in every run. Each is the end of a JSON object, and has size bytes. Events with
 // them compress about as well as real ones.
 func Products(count, size int) []string {
-	random := rand.New(rand.NewPCG(1, 2))
+	random, words := rand.New(rand.NewPCG(1, 2)), strings.Fields(vocabulary)
+	word := func() string { return words[random.IntN(len(words))] }
 	products := make([]string, count)
 	for i := range products {
 		product := fmt.Sprintf(`"sku":"%08d-%03d","name":"%s %s","price":{"amount":%d,"currency":"EUR"},"description":"`,
-			random.IntN(1e8), random.IntN(1000), wordOf(random), wordOf(random), 100+random.IntN(20_000))
-		products[i] = product + describe(random, size-len(product)-len(`"}`)) + `"}`
+			random.IntN(1e8), random.IntN(1000), word(), word(), 100+random.IntN(20_000))
+		products[i] = product + describe(word, size-len(product)-len(`"}`)) + `"}`
 	}
 	return products
 }
@@ -26,16 +27,11 @@ const vocabulary = "a and for from in of on or the to with without your all any 
 	"made washed woven turned painted glued folded packed delivered safe easy quick strong durable recycled handmade adjustable stackable " +
 	"height width depth weight colour size set pair piece lid handle cable bulb battery screw cover warranty year month day"
 
-func wordOf(random *rand.Rand) string {
-	words := strings.Fields(vocabulary)
-	return words[random.IntN(len(words))]
-}
-
 // describe returns so many bytes of text.
-func describe(random *rand.Rand, size int) string {
+func describe(word func() string, size int) string {
 	text := ""
 	for len(text) < size {
-		text += wordOf(random) + " "
+		text += word() + " "
 	}
 	return text[:max(size, 0)]
 }
