@@ -20,6 +20,7 @@ from ._io import IO
 from ._json import decoder
 from ._nodes import Nodes
 from ._requests import NotSent, Options, Refusal, Request, Untrusted, is_transient, may_have_written, may_hold_later
+from ._turns import Turns
 from .errors import CairnError, Closed, DiskFull, NoLeader, OutcomeUnknown, Overloaded, Problem, TimedOut, Unavailable
 
 _MIN_BACKOFF = 0.02
@@ -41,6 +42,7 @@ class Caller:
         self.decode = decoder(options.decimals)
         self.nodes = Nodes(options.nodes)
         self.history = History()
+        self.turns = Turns(io)
         self.closed = False
         self._idle: dict[Address, list[Connection]] = {}
         self._long: set[Connection] = set()
@@ -379,6 +381,7 @@ _callers: weakref.WeakSet[Caller] = weakref.WeakSet()
 def _after_fork() -> None:
     for caller in _callers:
         caller.nodes.lock, caller.history.lock = threading.Lock(), threading.Lock()
+        caller.turns = Turns(caller.io)
         caller.after_fork()
 
 

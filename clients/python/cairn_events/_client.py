@@ -123,7 +123,7 @@ class Cairn:
     def decide(
         self, streams: str | Iterable[str] = (), *, begin: S, fold: Callable[[S, Event], S],
         decide: Callable[[S], Event | Iterable[Event]], query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None,
-        tries: int = 30,
+        tries: int | None = None,
     ) -> Decision[S]:
         return run(self._client.decide(streams, begin=begin, fold=fold, decide=decide, query=query, settles=settles, tries=tries))
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import math
 import random
 import time
 from collections.abc import Callable, Iterable, Sequence
@@ -16,6 +17,7 @@ from ._http import Response
 from ._json import encode
 from ._reads import query_of, read_event
 from ._requests import Request, may_hold_later, path, with_query
+from ._turns import Place
 from .errors import ConditionFailed, Deleted, IdReused, NotFound, OutcomeUnknown, Problem
 from .types import Appended, Condition, Query, QueryItem
 
@@ -23,6 +25,8 @@ S = TypeVar("S")
 
 _PAGE = 1000
 _TRIES = 30
+# For how many tries of other programs a decision pauses at most.
+_CROWD = 16
 
 
 @dataclass(slots=True)
@@ -47,59 +51,86 @@ def _copied(state: S) -> list[S]:
         return []
 
 
+def _matches(item: QueryItem, event: Event) -> bool:
+    types = item.get("types")
+    return (not types or event.type in types) and all(tag in event.tags for tag in item.get("tags") or ())
+
+
 class Decides(Appends):
     """The method that decides."""
 
     async def decide(
         self, streams: str | Iterable[str] = (), *, begin: S, fold: Callable[[S, Event], S],
         decide: Callable[[S], Event | Iterable[Event]], query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None,
-        tries: int = _TRIES,
+        tries: int | None = None,
     ) -> Decision[S]:
         """Append what depends on other events, and only if none of those was added meanwhile.
 
         fold gets each event of the streams, and each that the query matches, once and in their order, and returns the
         new state; begin is the first. decide returns the events to append, to the first stream unless they name
         another. If another program was faster, the new events are read, and decide is called again. So it must have
-        no side effects. After so many tries, ConditionFailed is raised.
+        no side effects. After so many tries, ConditionFailed is raised. None = 30, and more until retry_for is over.
+
+        Decisions of one client that compete for a stream, or for the same query, take turns in the order in which they
+        came. If one takes longer than a second, the others go on without it.
         """
         names = [streams] if isinstance(streams, str) else list(streams)
         model = _Model(self._caller, names, query_of(query))
         made = Decision(begin)
         first = _copied(begin)
-        while True:
-            try:
-                new = await model.read()
-            except Deleted:  # the state has events of a stream that was deleted since
-                made.tries += 1
-                if made.tries >= tries or not first:
-                    raise
-                model = _Model(self._caller, names, query_of(query))
-                made.state = copy.deepcopy(first[0])
-                continue
-            for event in new:
-                made.state = fold(made.state, event)
-            made.tries += 1
-            chosen = decide(made.state)
-            events = [chosen] if isinstance(chosen, Event) else list(chosen)
-            if not events:
-                return made
-            # Another program may append exactly the same. With ids of its own, only a key tells them apart.
-            key = new_id() if all(event.id for event in events) else ""
-            events = [replace(event, id=event.id or new_id(), stream=event.stream or model.first) for event in answers(settles, events)]
-            try:
-                made.appended = await self._append_known(model, events, key, settles)
-            except ConditionFailed:
-                if made.tries >= tries:
-                    raise
-                await self._contend(made.tries)
-                continue
-            made.events = events
-            return made
+        most, patience = (_TRIES, time.monotonic() + self._caller.options.retry_for) if tries is None else (tries, -math.inf)
 
-    async def _contend(self, tries: int) -> None:
-        """Wait after the second conflict and each later one, so that competing callers spread out."""
-        if tries > 1:
-            await self._caller.io.sleep(random.uniform(0, min(MIN_PAUSE * 2 ** (tries - 2), MAX_PAUSE)))
+        def may_try_again() -> bool:
+            return made.tries < most or time.monotonic() < patience
+
+        place = Place(self._caller.turns)
+        decided: list[Event] = []  # none = it has to decide again
+        conflicts = 0
+        try:
+            while True:
+                begun = time.monotonic()
+                try:
+                    new = await model.read()
+                except Deleted:  # the state has events of a stream that was deleted since
+                    made.tries += 1
+                    if not may_try_again() or not first:
+                        raise
+                    model = _Model(self._caller, names, model.query)
+                    made.state, decided = copy.deepcopy(first[0]), []
+                    continue
+                for event in new:
+                    made.state = fold(made.state, event)
+                if new or not decided:
+                    made.tries += 1
+                    chosen = decide(made.state)
+                    decided = [chosen] if isinstance(chosen, Event) else list(chosen)
+                if not decided:
+                    return made
+                # Another program may append exactly the same. With ids of its own, only a key tells them apart.
+                key = new_id() if all(event.id for event in decided) else ""
+                events = [replace(event, id=event.id or new_id(), stream=event.stream or model.first) for event in answers(settles, decided)]
+                if not place.has_queued and may_try_again() and (queue := model.contested(events)):
+                    await place.take_turn(queue)  # it must not overtake those that wait
+                    continue
+                try:
+                    made.appended = await self._append_known(model, events, key, settles)
+                except ConditionFailed as conflict:
+                    if not may_try_again():
+                        raise
+                    decided, conflicts, took = [], conflicts + 1, time.monotonic() - begun
+                    queue = conflict.stream if conflict.stream in names else model.query_key
+                    if not await place.take_turn(queue) and conflicts > 1:
+                        await self._spread_out(conflicts, took)
+                    continue
+                made.events = events
+                return made
+        finally:
+            place.leave()
+
+    async def _spread_out(self, conflicts: int, took: float) -> None:
+        """Pause after a try that took so long and lost against another program. The pause shrinks with each conflict: if it
+        grew, newer decisions would win for ever."""
+        await self._caller.io.sleep(random.uniform(0, min(took * max(_CROWD // conflicts, 1), MAX_PAUSE)))
 
     async def _append_known(self, model: _Model, events: Sequence[Event], key: str, settles: Delivery | None) -> Appended:
         """Append, and repeat it while the outcome is unknown."""
@@ -148,6 +179,25 @@ class _Model:
     def first(self) -> str:
         """The stream of events that name none."""
         return self.streams[0] if self.streams else ""
+
+    @property
+    def query_key(self) -> str:
+        """The key of the query's queue. No stream has such a name."""
+        return "\0" + encode(self.query)
+
+    def contested(self, events: Sequence[Event]) -> str:
+        """Return the key of a queue whose decisions would lose against these events, or "" if there is none."""
+        queues = self.caller.turns.queues
+        if not queues:
+            return ""
+        for event in events:
+            if event.stream in queues and event.stream in self._versions:
+                return event.stream
+        if self.query and self.query_key in queues:
+            items = self.query.get("items") or [{}]
+            if any(_matches(item, event) for item in items for event in events):
+                return self.query_key
+        return ""
 
     def conditions(self) -> list[Condition]:
         """Require that no chosen event was added since the last read."""

@@ -159,7 +159,9 @@ export declare abstract class Client {
     follow<E extends AnyEvent = AnyEvent>(options?: FollowOptions): AsyncGenerator<Recorded<E>, never, void>;
     /**
      * Appends events that depend on others, only if no such event was added meanwhile. Otherwise it
-     * reads the new ones and decides again.
+     * reads the new ones and decides again. Decisions that compete for a stream, or for the same query,
+     * take turns in the order in which they came. If one takes longer than a second, the others go on
+     * without it.
      */
     decide<E extends AnyEvent, S>(decider: Decider<E, S>): Promise<Decision<S>>;
     /**

@@ -185,7 +185,9 @@ export class Client {
     }
     /**
      * Appends events that depend on others, only if no such event was added meanwhile. Otherwise it
-     * reads the new ones and decides again.
+     * reads the new ones and decides again. Decisions that compete for a stream, or for the same query,
+     * take turns in the order in which they came. If one takes longer than a second, the others go on
+     * without it.
      */
     decide(decider) {
         return decide(this.#cluster, this.#appends, decider);

@@ -2,6 +2,7 @@ import { History, type Parted } from "./history.js";
 import { Nodes } from "./nodes.js";
 import { Refusal } from "./retries.js";
 import type { Request, Response, Transport } from "./transport.js";
+import type { Turns } from "./turns.js";
 /** A request to the cluster, which is sent to one node after the other until one serves it. */
 export interface Call {
     readonly method?: string;
@@ -51,6 +52,7 @@ export declare class Cluster {
     readonly nodes: Nodes;
     readonly history: History;
     readonly transport: Transport;
+    readonly turns: Turns;
     constructor(settings: Settings, transport: Transport);
     /**
      * Sends a request until a node serves it. It is a problem if a node refuses it. `first` is the

@@ -16,6 +16,7 @@ export class Cluster {
     nodes;
     history = new History((node) => this.#state(node));
     transport;
+    turns = new Map();
     constructor(settings, transport) {
         this.settings = settings;
         this.transport = transport;

@@ -24,7 +24,10 @@ export interface Decider<E extends AnyEvent, S> {
      * it must have no side effects.
      */
     decide: (state: S) => readonly NewEvent<E>[] | Promise<readonly NewEvent<E>[]>;
-    /** How many decisions may fail because other events were appended meanwhile. Left out: 30. */
+    /**
+     * How many decisions may fail because other events were appended meanwhile. Left out: 30, and more
+     * until `retryFor` is over.
+     */
     tries?: number;
     /** Events of groups that the append answers. The handler of `work` gets what this needs. */
     settles?: readonly Delivery[];

@@ -3,6 +3,7 @@ import { ConditionFailed, Deleted, NotFound } from "./errors.js";
 import { eventPages, queryOf, readCall, schemasOf, streamPath, } from "./events.js";
 import { complete, newId } from "./ids.js";
 import { answering, latest, settling } from "./settling.js";
+import { QueuePlace } from "./turns.js";
 /**
  * Reads, decides and appends. If another program was faster, it reads the new events and decides
  * again.
@@ -14,40 +15,74 @@ export async function decide(cluster, appends, decider) {
         throw new TypeError("a decision needs streams or a query to depend on");
     let model = new Model(cluster, streams, chosen, signal);
     let state = decider.begin;
-    for (let tried = 1;; tried++) {
-        let events;
-        try {
-            events = await model.read();
-        }
-        catch (error) {
-            if (!(error instanceof Deleted) || tried >= tries)
-                throw error;
-            // The state has events of a stream that was deleted since.
-            model = new Model(cluster, streams, chosen, signal);
-            state = decider.begin;
-            continue;
-        }
-        for (const event of events)
-            state = decider.fold(state, event);
-        const decided = await decider.decide(state);
-        if (decided.length === 0)
-            return { state, appended: undefined };
-        // If all ids are the program's own, another program may append exactly the same. The key tells
-        // them apart.
-        const key = decided.every((event) => event.id !== undefined) ? newId() : undefined;
-        const added = complete(cluster, answering(settles, decided), streams[0], true);
-        const append = { events: added, conditions: model.conditions(), ...settling(settles) };
-        const place = latest(cluster.history, model.place, settles);
-        try {
-            return { state, appended: await appends.untilKnown(append, { key, place, signal, settles }) };
-        }
-        catch (error) {
-            if (!(error instanceof ConditionFailed) || tried >= tries)
-                throw error;
-            // Nobody waits after the first conflict. Then competing programs spread out.
-            await pause(tried === 1 ? 0 : Math.random() * Math.min(20 * 2 ** (tried - 2), 1_000), signal);
+    const patience = decider.tries === undefined ? Date.now() + cluster.settings.retryFor : 0;
+    let tried = 0;
+    const mayTryAgain = () => tried < tries || Date.now() < patience;
+    const queued = new QueuePlace(cluster.turns);
+    let decided = []; // none = it has to decide again
+    try {
+        for (let conflicts = 0;;) {
+            const begun = performance.now();
+            let events;
+            try {
+                events = await model.read();
+            }
+            catch (error) {
+                tried++;
+                if (!(error instanceof Deleted) || !mayTryAgain())
+                    throw error;
+                // The state has events of a stream that was deleted since.
+                model = new Model(cluster, streams, chosen, signal);
+                state = decider.begin;
+                decided = [];
+                continue;
+            }
+            for (const event of events)
+                state = decider.fold(state, event);
+            if (events.length > 0 || decided.length === 0) {
+                tried++;
+                decided = await decider.decide(state);
+            }
+            if (decided.length === 0)
+                return { state, appended: undefined };
+            const contested = queued.hasQueued || !mayTryAgain() ? undefined : model.contested(decided);
+            if (contested !== undefined) {
+                await queued.takeTurn(contested, signal); // it must not overtake those that wait
+                continue;
+            }
+            // If all ids are the program's own, another program may append exactly the same. The key tells
+            // them apart.
+            const key = decided.every((event) => event.id !== undefined) ? newId() : undefined;
+            const added = complete(cluster, answering(settles, decided), streams[0], true);
+            const append = { events: added, conditions: model.conditions(), ...settling(settles) };
+            const place = latest(cluster.history, model.place, settles);
+            try {
+                return { state, appended: await appends.untilKnown(append, { key, place, signal, settles }) };
+            }
+            catch (error) {
+                if (!(error instanceof ConditionFailed) || !mayTryAgain())
+                    throw error;
+                decided = [];
+                conflicts++;
+                const took = performance.now() - begun;
+                const waited = await queued.takeTurn(model.keyOf(error.document.stream), signal);
+                if (!waited && conflicts > 1)
+                    await spreadOut(conflicts, took, signal);
+            }
         }
     }
+    finally {
+        queued.leave();
+    }
+}
+/** For how many tries of other programs a decision pauses at most. */
+const crowd = 16;
+/**
+ * Pauses after a try that took so long and lost against another program. The pause shrinks with each
+ * conflict: if it grew, newer decisions would win for ever.
+ */
+function spreadOut(conflicts, took, signal) {
+    return pause(Math.random() * Math.min(took * Math.max(crowd / conflicts, 1), 1_000), signal);
 }
 /** The events that a decision depends on. */
 class Model {
@@ -62,6 +97,25 @@ class Model {
         this.#versions = new Map(streams.map((stream) => [stream, 0]));
         this.#query = query;
         this.#signal = signal;
+    }
+    /** Returns the key of the queue for one of the streams, or else for the query. No stream has a name like that. */
+    keyOf(stream) {
+        return stream !== undefined && this.#versions.has(stream) ? stream : `\0${JSON.stringify(this.#query)}`;
+    }
+    /** Returns the key of a queue whose decisions would lose against these events, if there is one. */
+    contested(events) {
+        const { turns } = this.#cluster;
+        if (turns.size === 0)
+            return undefined;
+        const [first] = this.#versions.keys();
+        for (const { stream = first } of events) {
+            if (stream !== undefined && this.#versions.has(stream) && turns.has(stream))
+                return stream;
+        }
+        if (!this.#query || !turns.has(this.keyOf()))
+            return undefined;
+        const matches = ({ types = [], tags = [] }) => events.some((e) => (types.length === 0 || types.includes(e.type)) && tags.every((tag) => e.tags?.includes(tag)));
+        return !this.#query.items?.length || this.#query.items.some(matches) ? this.keyOf() : undefined;
     }
     /** Requires that none of the events was added since the last read. */
     conditions() {

@@ -7,6 +7,7 @@ import { checkedHeader, checkNames } from "./names.js";
 import { Nodes } from "./nodes.js";
 import { BadResponse, messageOf, OtherLog, Refusal, Retries } from "./retries.js";
 import type { Request, Response, Transport } from "./transport.js";
+import type { Turns } from "./turns.js";
 
 /** A request to the cluster, which is sent to one node after the other until one serves it. */
 export interface Call {
@@ -65,6 +66,7 @@ export class Cluster {
   readonly nodes: Nodes;
   readonly history: History = new History((node) => this.#state(node));
   readonly transport: Transport;
+  readonly turns: Turns = new Map();
 
   constructor(settings: Settings, transport: Transport) {
     this.settings = settings;

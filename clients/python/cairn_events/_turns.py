@@ -1,0 +1,83 @@
+"""The decisions of one client that compete for a stream or a query go one after the other, in the order in which they came.
+
+Otherwise they would refuse each other, and the same one could lose each time. Turns only save work: the conditions of
+the appends still decide. A queue begins with a conflict, and ends when it is empty. So decisions without competition
+never wait. A decision has at most one turn, so no two wait for each other.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from dataclasses import dataclass, field
+
+from ._io import IO, Waiter
+
+TURN_LIMIT = 1.0
+"""Seconds that one turn may take. Then the queue ends and all its decisions go on, so that they don't depend on a
+function that blocks, or that decides about the same stream itself."""
+
+
+@dataclass(slots=True)
+class _Queue:
+    key: str
+    begun: float
+    """When the current turn began."""
+    waiters: list[Waiter] = field(default_factory=lambda: [])
+    """One for each decision. The first has the turn; none = the queue has ended."""
+
+
+class Turns:
+    """The queues of one client."""
+
+    def __init__(self, io: IO) -> None:
+        self.io = io
+        self.lock = threading.Lock()
+        """Guards the queues and all that is in them."""
+        self.queues: dict[str, _Queue] = {}
+
+
+class Place:
+    """The place of one decision, in at most one queue. The decision must leave it at its end."""
+
+    def __init__(self, turns: Turns) -> None:
+        self._turns = turns
+        self._in: tuple[_Queue, Waiter] | None = None
+        self.has_queued = False
+
+    async def take_turn(self, key: str) -> bool:
+        """Wait for the turn in the queue with that key. Tell whether others were before it."""
+        turns = self._turns
+        if self._in and self._in[0] is turns.queues.get(key):
+            return False
+        self.leave()
+        waiter = turns.io.waiter()
+        with turns.lock:
+            queue = turns.queues.setdefault(key, _Queue(key, time.monotonic()))
+            self._in, self.has_queued = (queue, waiter), True
+            queue.waiters.append(waiter)
+            if len(queue.waiters) == 1:
+                return False
+        while not await waiter.wait(queue.begun + TURN_LIMIT - time.monotonic()):
+            with turns.lock:
+                if queue.waiters and time.monotonic() >= queue.begun + TURN_LIMIT:
+                    for other in queue.waiters[1:]:
+                        other.wake()
+                    queue.waiters.clear()
+                    del turns.queues[key]
+        return True
+
+    def leave(self) -> None:
+        if not self._in:
+            return
+        (queue, waiter), self._in = self._in, None
+        with self._turns.lock:
+            if waiter not in queue.waiters:
+                return
+            had_turn = queue.waiters[0] is waiter
+            queue.waiters.remove(waiter)
+            if not queue.waiters:
+                del self._turns.queues[queue.key]
+            elif had_turn:
+                queue.begun = time.monotonic()
+                queue.waiters[0].wake()

@@ -1,0 +1,81 @@
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { Cairn } from "cairn-events";
+import { QueuePlace, type Turns } from "../dist/turns.js";
+import { FaultyNodes } from "./faulty.js";
+
+let faulty: FaultyNodes;
+before(async () => {
+  faulty = await FaultyNodes.start();
+});
+after(() => faulty.stop());
+
+type Chosen = { streams: string[] } | { query: { tags: string[] }[] };
+const counting = { begin: 0, fold: (n: number) => n + 1 };
+const event = (type: string) => ({ stream: "a", type, tags: ["x"] });
+
+/** Makes a decision that loses once, and then calls `meanwhile` while it has the turn. */
+async function inTurn(chosen: Chosen, meanwhile: (cairn: Cairn) => Promise<void>): Promise<Cairn> {
+  const cairn = new Cairn(await faulty.begin("{}"));
+  const decide = async (n: number) => {
+    if (n === 0) await cairn.append([event("Other")]);
+    if (n === 1) await meanwhile(cairn);
+    return [event("First")];
+  };
+  await cairn.decide({ ...chosen, ...counting, decide });
+  return cairn;
+}
+
+/** Starts a decision, and returns when it has decided for the first time. `calls` is known at its end. */
+async function start(cairn: Cairn, chosen: Chosen, type: string, signal = new AbortController().signal) {
+  let calls = 0;
+  const decide = () => {
+    calls++;
+    return [event(type)];
+  };
+  const made = cairn.decide({ ...chosen, ...counting, decide, signal });
+  while (calls === 0) await setImmediate();
+  return { calls: made.then(() => calls) };
+}
+
+const types = async (cairn: Cairn) => (await cairn.read("a").toArray()).map(({ type }) => type);
+
+for (const chosen of [{ streams: ["b", "a"] }, { query: [{ tags: ["x"] }] }]) {
+  test(`decisions take turns in order, on ${Object.keys(chosen)}`, { timeout: 120_000 }, async (t) => {
+    const timer = setTimeout; // a turn may take long on a slow machine
+    t.mock.method(globalThis, "setTimeout", (run: () => void, ms: number) => timer(run, ms === 1_000 ? 60_000 : ms));
+    const calls: Promise<number>[] = [];
+    const cairn = await inTurn(chosen, async (cairn) => {
+      const stop = new AbortController();
+      const stopped = await start(cairn, chosen, "Stopped", stop.signal);
+      for (const type of "ABC") calls.push((await start(cairn, chosen, type)).calls);
+      stop.abort(new Error("enough"));
+      await assert.rejects(stopped.calls, /enough/);
+      await cairn.decide({ ...chosen, ...counting, decide: () => [] }); // it does not wait
+    });
+    assert.deepEqual(await Promise.all(calls), [2, 2, 2]);
+    assert.deepEqual(await types(cairn), ["Other", "First", "A", "B", "C"]);
+  });
+}
+
+test("a function may decide about the same stream", { timeout: 120_000 }, async () => {
+  const chosen = { streams: ["a"] };
+  const cairn = await inTurn(chosen, async (cairn) => {
+    const inner = await start(cairn, chosen, "Inner");
+    assert.equal(await inner.calls, 1);
+  });
+  assert.deepEqual(await types(cairn), ["Other", "Inner", "First"]);
+});
+
+test("no queue is left", async () => {
+  const turns: Turns = new Map();
+  const [first, second] = [new QueuePlace(turns), new QueuePlace(turns)];
+  assert.equal(await first.takeTurn("a", undefined), false);
+  const waited = second.takeTurn("a", undefined);
+  await first.takeTurn("b", undefined);
+  assert.equal(await waited, true);
+  first.leave();
+  second.leave();
+  assert.equal(turns.size, 0);
+});
