@@ -8,17 +8,19 @@ from collections.abc import Coroutine, Sequence
 from typing import Any
 
 from ._address import Address
+from ._http import RECEIVE_BYTES
 
 # How much may wait for a program that reads slowly, before the client reads no more from the node.
 _MOST = 1 << 20
 
 
-class Link(asyncio.Protocol):
+class Link(asyncio.BufferedProtocol):
     """A connection. One task may send while another receives."""
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
         self._data = bytearray()
+        self._arrived = memoryview(bytearray(RECEIVE_BYTES))
         self._ended = False
         self._reader: asyncio.Future[None] | None = None
         self._writer: asyncio.Future[None] | None = None
@@ -28,8 +30,11 @@ class Link(asyncio.Protocol):
         assert isinstance(transport, asyncio.Transport)
         self._transport = transport
 
-    def data_received(self, data: bytes) -> None:
-        self._data += data
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return self._arrived
+
+    def buffer_updated(self, nbytes: int) -> None:
+        self._data += self._arrived[:nbytes]
         if len(self._data) > _MOST:
             self._transport.pause_reading()
         wake(self._reader)

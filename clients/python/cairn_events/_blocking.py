@@ -13,6 +13,7 @@ from collections.abc import AsyncGenerator, Coroutine, Generator, Sequence
 from typing import Any, TypeVar
 
 from ._address import Address
+from ._http import RECEIVE_BYTES
 
 T = TypeVar("T")
 
@@ -29,16 +30,21 @@ def run(work: Coroutine[Any, Any, T]) -> T:
 
 def iterate(items: AsyncGenerator[T, None]) -> Generator[T, None, None]:
     """Iterate over a generator that blocks instead of suspending. It ends with the loop."""
-    end: Any = object()
-
-    async def following() -> T:
-        return await anext(items, end)
 
     async def close() -> None:
         await items.aclose()
 
     try:
-        while (item := run(following())) is not end:
+        while True:
+            step: Any = items.__anext__()
+            try:
+                step.send(None)
+            except StopIteration as following:
+                item: T = following.value
+            except StopAsyncIteration:
+                return
+            else:
+                raise RuntimeError("a blocking call has suspended")
             yield item
     finally:
         run(close())
@@ -79,7 +85,7 @@ class Socket:
             pending = False
             try:
                 with self._turn:
-                    return self._socket.recv(256 << 10)
+                    return self._socket.recv(RECEIVE_BYTES)
             except ssl.SSLWantWriteError:
                 writable = True
             except (BlockingIOError, ssl.SSLWantReadError):

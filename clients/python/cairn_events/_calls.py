@@ -10,7 +10,6 @@ import threading
 import time
 import weakref
 from collections.abc import Callable, Generator, Mapping
-from dataclasses import replace
 from typing import Any
 
 from ._address import Address, address
@@ -64,7 +63,7 @@ class Caller:
     async def do(self, request: Request, failed: tuple[Address, Exception] | None = None) -> Response:
         """Send a request until a node serves or refuses it. failed is an attempt that was made already."""
         self.learn_if_due()
-        sent = replace(request, log=self.history.log_for(request.log, request.position, request.write))
+        sent = request.in_log(self.history.log_for(request.log, request.position, request.write))
         tries = Retries(self, request.leader, once=request.once)
         while True:
             if self.closed:

@@ -15,7 +15,7 @@ from ._calls import Caller
 from ._event import Delivery, Event, new_id
 from ._http import Response
 from ._json import encode
-from ._reads import query_of, read_event
+from ._reads import query_of, read_events
 from ._requests import Request, may_hold_later, path, with_query
 from ._turns import Place
 from .errors import ConditionFailed, Deleted, IdReused, NotFound, OutcomeUnknown, Problem
@@ -237,8 +237,7 @@ class _Model:
             await self._note(response)
             page = caller.decode(response.body)
             first = first or page
-            for document in page["events"]:
-                event = read_event(document, response.log, Event)
+            for event in read_events(page["events"], response.log):
                 found[event.position] = event
             target = caller.next_page(response, page)
         return first

@@ -9,6 +9,9 @@ from typing import Protocol
 
 from ._address import Address
 
+RECEIVE_BYTES = 64 << 10
+"""How much is read from a socket at once. For more, the C library would ask the system for memory each time."""
+
 # Control characters without the tab.
 _CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f-\x9f]")
 
@@ -87,7 +90,7 @@ class Exchange:
         """Return the beginning of a request."""
         lines = [f"{method} {self.node.path}{target} HTTP/1.1", f"Host: {self.node.name}", f"Cairn-Request: {self._name}"]
         lines += [f"{name}: {value}" for name, value in header.items()]
-        if any(_CONTROL.search(line) for line in lines):
+        if _CONTROL.search("".join(lines)):
             raise ValueError("a line end or another control character can't be part of a request's header")
         return "\r\n".join(lines).encode() + b"\r\n\r\n"
 

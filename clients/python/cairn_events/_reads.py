@@ -16,6 +16,8 @@ from .errors import CairnError
 from .types import Cluster, Query, QueryItem, Row, RowState, StreamState
 
 _PAGE = 1000
+_ALWAYS = {"position", "stream", "version", "time", "id", "type", "data"}
+_USUAL = _ALWAYS | {"tags", "by"}
 
 E = TypeVar("E", bound=Event)
 
@@ -29,6 +31,16 @@ def read_event(document: dict[str, Any], log: str, kind: type[E], **more: Any) -
     except TypeError:  # a newer node sends more members
         known = {name: value for name, value in document.items() if name in Delivery.__dataclass_fields__}
         return kind(log=log, **more, **known)
+
+
+def read_events(documents: list[dict[str, Any]], log: str) -> list[Event]:
+    """Return the events of a page. Those with only the usual members take half the time, because Python need not
+    search for the parameters by their names."""
+    return [
+        Event(d["type"], d["data"], stream=d["stream"], id=d["id"], position=d["position"], version=d["version"], time=d["time"],
+              tags=d.get("tags", ()), by=d.get("by", ""), log=log)
+        if _ALWAYS <= d.keys() <= _USUAL else read_event(d, log, Event)
+        for d in documents]
 
 
 def place(at: int | str | None) -> tuple[int, str]:
@@ -90,8 +102,9 @@ class Reads:
             "projection": projection, "row": row}
         (position, log), (at, at_log) = place(after), place(at_position)
         request = Request(target, log=log or at_log, position=max(position, at))
-        async for event in self._pages(request, parameters, limit):
-            yield event
+        async for events in self._pages(request, parameters, limit):
+            for event in events:
+                yield event
 
     async def query(
         self, items: Iterable[QueryItem] | Query, *, after: int | str | None = None, limit: int | None = None, descending: bool = False,
@@ -107,21 +120,20 @@ class Reads:
                           position=max(position, at))
         parameters = {"after": after, "at_position": at_position, "order": "desc" if descending else "",
                       "raw": raw, "schema": self._caller.schemas(raw)}
-        async for event in self._pages(request, parameters, limit):
-            yield event
+        async for events in self._pages(request, parameters, limit):
+            for event in events:
+                yield event
 
-    async def _pages(self, request: Request, parameters: dict[str, Any], limit: int | None) -> AsyncGenerator[Event, None]:
+    async def _pages(self, request: Request, parameters: dict[str, Any], limit: int | None) -> AsyncGenerator[list[Event], None]:
         left = limit if limit is not None else -1
         target = with_query(request.target, parameters | {"limit": min(left, _PAGE) if left >= 0 else _PAGE})
         while target and left:
             request.target = target
             response = await self._caller.do(request)
             page = self._caller.decode(response.body)
-            for document in page["events"]:
-                yield read_event(document, response.log, Event)
-                left -= 1
-                if left == 0:
-                    return
+            documents = page["events"] if left < 0 else page["events"][:left]
+            left -= len(documents)
+            yield read_events(documents, response.log)
             target = self._caller.next_page(response, page)
             request.log, request.position = response.log, response.position
 

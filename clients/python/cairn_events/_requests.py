@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import ssl
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -14,6 +15,8 @@ from .errors import ConditionFailed, DiskFull, NotAttempted, Problem, Projection
 
 CHANGE_LIMIT = 35
 """Seconds that a node may take for a change that is no append."""
+
+_is_plain = re.compile(r"[A-Za-z0-9_.~-]*").fullmatch
 
 
 @dataclass(slots=True)
@@ -48,6 +51,10 @@ class Request:
     limit: float = 0
     """Seconds for one attempt; 0 = attempt_timeout."""
 
+    def in_log(self, log: str) -> Request:
+        """Return a copy that names another log. dataclasses.replace takes much longer."""
+        return Request(self.target, self.method, self.body, self.header, log, self.position, self.leader, self.write, self.once, self.limit)
+
 
 class NotSent(OSError):
     """The node can't have received the request, because there was no connection."""
@@ -70,7 +77,11 @@ class Refusal(Exception):
 
 def path(*parts: str | None) -> str:
     """Return a path of /v1 with these parts."""
-    return checked("/v1/" + "/".join(quote("" if part is None else str(part), safe="") for part in parts))
+    return checked("/v1/" + "/".join([_quoted("" if part is None else str(part)) for part in parts]))
+
+
+def _quoted(text: str) -> str:
+    return text if _is_plain(text) else quote(text, safe="")
 
 
 def checked(target: str) -> str:
@@ -85,9 +96,9 @@ def checked(target: str) -> str:
 
 def with_query(target: str, parameters: Mapping[str, Any]) -> str:
     """Add the parameters that have a value to a path. 0 is one: without before=0, a deletion would take the whole stream."""
-    given = [(name, "true" if value is True else value) for name, value in parameters.items()
-             if value is not None and value is not False and value not in ("", (), [])]
-    return f"{target}?{urlencode(given, doseq=True)}" if given else target
+    given = [f"{name}={value}" if type(value) is int else urlencode({name: "true" if value is True else value}, doseq=True)
+             for name, value in parameters.items() if value or value is not None and value is not False and value not in ("", (), [])]
+    return f"{target}?{'&'.join(given)}" if given else target
 
 
 def is_transient(problem: Problem) -> bool:
