@@ -88,11 +88,7 @@ export class Cluster {
                 signal: attempt.signal,
                 background,
             });
-            let text = "";
-            for await (const piece of response.pieces) {
-                text += piece;
-                attempt.expect(limit);
-            }
+            const text = await textOf(response, () => attempt.expect(limit));
             attempt.done();
             return {
                 node,
@@ -154,6 +150,17 @@ export class Cluster {
         this.nodes.learn(state);
         return state;
     }
+}
+/** Reads a body to its end. It calls `arrived` after each piece. */
+async function textOf(response, arrived) {
+    if (response.text)
+        return response.text(arrived);
+    let text = "";
+    for await (const piece of response.pieces) {
+        text += piece;
+        arrived();
+    }
+    return text;
 }
 /** Returns the error for a response that is not a success. */
 export function refusalOf(node, response, text) {

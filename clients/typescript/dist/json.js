@@ -3,10 +3,12 @@
 /** Marks a text that stands for an integer. No other text begins with it, because it is random. */
 const mark = `${Array.from(crypto.getRandomValues(new Uint32Array(3)), String).join("-")}:`;
 const texts = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+/** Finds each number that may be too large. It hardly ever finds digits in a text, such as an id. */
+const longNumber = /(?:^|[:,[])\s*-?\d{16}/;
 const marked = new RegExp(`"${mark}(-?\\d+)"`, "g");
 /** Reads JSON. */
 export function parse(text) {
-    if (!/\d{16}/.test(text))
+    if (!/\d{16}/.test(text) || !longNumber.test(text))
         return JSON.parse(text);
     const safe = text.replace(texts, (token) => token[0] === '"' || !/^-?\d+$/.test(token) || Number.isSafeInteger(Number(token)) ? token : `"${mark}${token}"`);
     return JSON.parse(safe, (_, value) => typeof value === "string" && value.startsWith(mark) ? BigInt(value.slice(mark.length)) : value);

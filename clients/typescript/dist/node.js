@@ -33,7 +33,8 @@ export class NodeTransport {
             const request = (secure ? https : http).request(url + path, options, (response) => {
                 response.setEncoding("utf8");
                 const header = (name) => response.headers[name]?.toString();
-                resolve({ status: response.statusCode ?? 0, header, pieces: untilAborted(response, signal) });
+                const text = (arrived) => abortable(textOf(response, arrived), signal);
+                resolve({ status: response.statusCode ?? 0, header, pieces: untilAborted(response, signal), text });
             });
             request.once("socket", (socket) => {
                 if (background)
@@ -91,6 +92,22 @@ export class NodeTransport {
         this.#plain.destroy();
         this.#secure.destroy();
     }
+}
+/** Reads a body to its end. Listeners cost much less than an iterator. */
+function textOf(response, arrived) {
+    return new Promise((resolve, reject) => {
+        let text = "";
+        const broken = () => reject(response.errored ?? new Error("the connection ended before the response did"));
+        if (response.destroyed)
+            return broken();
+        response.on("data", (piece) => {
+            text += piece;
+            arrived();
+        });
+        response.on("end", () => resolve(text));
+        response.on("error", reject);
+        response.on("close", () => response.readableEnded || broken());
+    });
 }
 /** Takes the address of a node apart. */
 function target(node) {

@@ -16,6 +16,8 @@ export interface Response {
     header(name: string): string | undefined;
     /** The body, in pieces as they arrive. */
     readonly pieces: AsyncIterable<string>;
+    /** Reads the whole body instead, with less work. It calls `arrived` after each piece. */
+    text?(arrived: () => void): Promise<string>;
 }
 /** A request whose body goes on while the response is read. */
 export interface Exchange extends Response {

@@ -138,11 +138,7 @@ export class Cluster {
         signal: attempt.signal,
         background,
       });
-      let text = "";
-      for await (const piece of response.pieces) {
-        text += piece;
-        attempt.expect(limit);
-      }
+      const text = await textOf(response, () => attempt.expect(limit));
       attempt.done();
       return {
         node,
@@ -200,6 +196,17 @@ export class Cluster {
     this.nodes.learn(state);
     return state;
   }
+}
+
+/** Reads a body to its end. It calls `arrived` after each piece. */
+async function textOf(response: Response, arrived: () => void): Promise<string> {
+  if (response.text) return response.text(arrived);
+  let text = "";
+  for await (const piece of response.pieces) {
+    text += piece;
+    arrived();
+  }
+  return text;
 }
 
 /** Returns the error for a response that is not a success. */

@@ -6,6 +6,9 @@ test("no number changes", () => {
   const text = '{"a":9007199254740993,"b":[-12345678901234567890],"c":0.1,"d":"12345678901234567890","e\\"9":1e+21}';
   assert.equal(stringify(parse(text)), text);
   assert.deepEqual(parse("[9007199254740991, 9007199254740992]"), [9007199254740991, 9007199254740992n]);
+  assert.equal(parse("9007199254740993"), 9007199254740993n);
+  assert.deepEqual(parse('{"a":\n -9007199254740993}'), { a: -9007199254740993n });
+  assert.deepEqual(parse('["a:9007199254740993"]'), ["a:9007199254740993"]);
   assert.throws(() => stringify({ amount: Number.NaN }), /amount: JSON has no NaN/);
 });
 
