@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 
+	"cairn/client/internal/caught"
 	"cairn/event"
 )
 
@@ -56,7 +57,7 @@ type LineOutcome struct {
 //   - *Problem: the server refuses the whole request.
 //
 // lines runs in its own goroutine. It must end soon when ctx is done or its yield returns false,
-// because AppendStream waits for it.
+// because AppendStream waits for it. If it panics, the appends before that get their outcomes, and an error follows them.
 func (c *Client) AppendStream(ctx context.Context, lines iter.Seq[event.Append], o PipelineOptions) iter.Seq2[LineOutcome, error] {
 	return func(yield func(LineOutcome, error) bool) {
 		if o.Window <= 0 {
@@ -68,7 +69,13 @@ func (c *Client) AppendStream(ctx context.Context, lines iter.Seq[event.Append],
 		ctx, cancel := context.WithCancelCause(ctx)
 		p := &pipeline{c: c, o: o, yield: yield, queue: newLineQueue(o.Window, o.WindowBytes), size: o.WindowBytes, asks: !o.OneByOne}
 		var feeder sync.WaitGroup
-		feeder.Go(func() { p.feed(lines) })
+		broken := make(chan error, 1) // why lines has not returned; nil = it has
+		feeder.Go(func() {
+			caught.Run(func() error { p.feed(lines); return nil }, func(err error) {
+				broken <- err
+				p.queue.end()
+			})
+		})
 		unhook := context.AfterFunc(ctx, p.queue.stop)
 		err := p.run(ctx)
 		unhook()
@@ -78,6 +85,9 @@ func (c *Client) AppendStream(ctx context.Context, lines iter.Seq[event.Append],
 			yield(LineOutcome{}, err) // before Wait, so that the caller can make lines end
 		}
 		feeder.Wait()
+		if why := <-broken; why != nil && err == nil && !p.stopped {
+			yield(LineOutcome{}, fmt.Errorf("get the next append: %w", why))
+		}
 	}
 }
 
@@ -119,7 +129,6 @@ func (p *pipeline) feed(lines iter.Seq[event.Append]) {
 			return
 		}
 	}
-	p.queue.end()
 }
 
 func (p *pipeline) run(ctx context.Context) error {

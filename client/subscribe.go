@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"cairn/client/internal/caught"
 	"cairn/event"
 )
 
@@ -83,7 +84,7 @@ type SubscribeOptions struct {
 	// MaxWait is how long an event may wait for others that fill its batch. 0 = it does not wait: a
 	// batch has the events that arrived while the one before it was processed.
 	MaxWait time.Duration
-	// Interrupted, if set, is called as in FollowOptions, but from another goroutine.
+	// Interrupted, if set, is called as in FollowOptions, but from another goroutine. If it panics, Subscribe returns an error.
 	Interrupted func(err error)
 }
 
@@ -113,7 +114,7 @@ func (c *Client) Subscribe(ctx context.Context, s Subscriber, o SubscribeOptions
 	var joined sync.WaitGroup
 	joined.Go(func() {
 		defer close(b.arrived)
-		followed = c.feed(following, from, b)
+		caught.Run(func() error { return c.feed(following, from, b) }, func(err error) { followed = err })
 	})
 	taken := b.deliver(ctx, s)
 	stop()

@@ -49,6 +49,7 @@ const (
 //   - nil: the event is done.
 //   - An error: the event is handed out again. The pause before that grows with each attempt, and after
 //     the last one the event is parked. [RetryIn] and [Park] decide that themselves.
+//   - A panic counts as an error, and other events go on. Its stack is written to standard error.
 //
 // If the answer to an event is an append with [Settles], the event is answered exactly once. Everything
 // else that handle does may happen again, for example after a crash: see Delivery.Redelivered. If handle

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cairn/client/api"
+	"cairn/client/internal/caught"
 )
 
 // run has the events of one key that a group has handed out together. They are handled one after the
@@ -72,14 +73,15 @@ func (w *work) begin() {
 		r.begun, r.cancel = now, cancel
 		d := r.events[0]
 		w.c.underWay.begin(ctx, d)
-		go func() {
-			var err error
-			if !w.skips(d) {
-				err = w.handle(ctx, d)
+		go caught.Run(func() error {
+			if w.skips(d) {
+				return nil
 			}
+			return w.handle(ctx, d)
+		}, func(err error) {
 			cancel(nil)
 			w.handled <- handled{r, err}
-		}()
+		})
 	}
 }
 

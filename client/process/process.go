@@ -33,7 +33,7 @@ type Definition struct {
 	// Hears are the types of the events that a process can wait for. Types that no wait names any more stay here.
 	Hears []string
 	// Run is the process. If it returns a [Failure], also a wrapped one, the steps are undone that [OnFailure] names,
-	// and the process has ended. After any other error it runs again, later each time, and at last waits for a person,
+	// and the process has ended. After any other error or a panic it runs again, later each time, and at last waits for a person,
 	// who finds it with 'cairn group parked NAME'.
 	Run func(p *Process) error
 }

@@ -14,6 +14,7 @@ import (
 
 	"cairn/client"
 	"cairn/client/api"
+	"cairn/client/internal/caught"
 	"cairn/event"
 )
 
@@ -34,7 +35,8 @@ type run struct {
 	counts  map[string]uint32 // steps that the function came to, by type
 	asked   map[string]uint32 // calls of FromNowOn, by name
 	undo    []undoStep
-	undoing bool // the function has failed
+	undoing bool             // the function has failed
+	unsure  *api.ProcessStep // a step of DoOnce that was called, and has not returned
 
 	way  []string // what the function came to, also in earlier runs of this worker; nil = the process has ended
 	came int      // how much of it in this run
@@ -44,6 +46,7 @@ type run struct {
 	calls   sync.WaitGroup
 	mu      sync.Mutex
 	over    bool  // the function is left; under mu
+	broke   bool  // a panic or runtime.Goexit has ended it before that; under mu
 	outcome error // for the group, or a cancellation; under mu
 }
 
@@ -56,9 +59,6 @@ type stepID struct {
 type cancellation string
 
 func (c cancellation) Error() string { return string(c) }
-
-// errExited is the outcome if the function ends in a way that this package doesn't know.
-var errExited = errors.New("the function was ended by runtime.Goexit, for example by a test that failed")
 
 // Context ends when the worker has to stop, or another worker has the process.
 func (p *Process) Context() context.Context { return p.ctx }
@@ -77,24 +77,29 @@ func (p *Process) handle() error {
 		p.over, p.way = false, slices.Clip(p.way[:p.came])
 		err = p.beside(func() { p.end(cancelled) })
 	}
+	if did := p.unsure; did != nil && p.broke { // the person who decides about the step reads why
+		p.over, did.Error = false, text(err)
+		err = p.beside(func() {
+			p.tell(api.ProcessReport{Did: did})
+			p.leave(err)
+		})
+	}
 	if p.Begun.Position > 0 {
 		p.w.ways.keep(wayID{p.delivery.Log, p.Begun.Position}, p.way)
 	}
 	return err
 }
 
-// beside calls f in a goroutine that leave can end, and returns the outcome.
+// beside calls f in a goroutine that leave can end, and returns the outcome. That is a panic of f, unless f was left before.
 func (p *Process) beside(f func()) error {
-	p.outcome = errExited
-	var done sync.WaitGroup
-	done.Add(1)
-	go func() {
-		defer done.Done()
-		f()
-	}()
-	done.Wait()
+	p.outcome = caught.ErrExited
+	ended := make(chan error)
+	go caught.Run(func() error { f(); return caught.ErrExited }, func(err error) { ended <- err })
+	err := <-ended
 	p.mu.Lock()
-	p.over = true
+	if !p.over {
+		p.over, p.broke, p.outcome = true, true, err
+	}
 	p.mu.Unlock()
 	p.calls.Wait() // of other goroutines
 	return p.outcome

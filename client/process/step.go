@@ -29,14 +29,14 @@ type Step struct {
 //
 // If do returns a [Failure], Do returns it, now and when the function runs again. So it does if the step returns nil, and a guard
 // refuses an event of Also. If the events of a step are refused otherwise, the process waits for a person. After any other error
-// the step is done again, later each time; [client.RetryIn] names the pause, and [client.Park] leaves the process to a person.
+// or a panic the step is done again, later each time; [client.RetryIn] names the pause, and [client.Park] leaves the process to a person.
 func Do[T any](p *Process, typ string, do func(ctx context.Context, s *Step) (T, error)) (T, error) {
 	return decode[T](p, p.step(typ, false, untyped(do)))
 }
 
 // DoOnce is [Do] for a step that must not be done twice. It appends an event before the step. If nobody knows whether the step has
-// happened, because its worker crashed or do returned an error, the process waits for a person. [client.RetryIn] says that it
-// has not happened, and can be done again.
+// happened, because its worker crashed or do returned an error or panicked, the process waits for a person. [client.RetryIn] says
+// that it has not happened, and can be done again.
 func DoOnce[T any](p *Process, typ string, do func(ctx context.Context, s *Step) (T, error)) (T, error) {
 	return decode[T](p, p.step(typ, true, untyped(do)))
 }
@@ -83,7 +83,11 @@ func (p *Process) step(typ string, once bool, do func(context.Context, *Step) (a
 		p.leave(context.Cause(p.ctx))
 	}
 	s := &Step{Key: client.ReactionID(&p.Begun, p.w.def.Name+"/"+typ, int(form.N)), Attempt: p.delivery.Attempt}
+	if once {
+		p.unsure = &form
+	}
 	made, err := do(p.ctx, s)
+	p.unsure = nil
 	did := form
 	switch {
 	case errors.As(err, new(Failure)):
