@@ -30,6 +30,7 @@ type appendCall struct {
 // append appends. If that answers a delivery, it goes on until the cluster has decided, or the handler has to end:
 // the handler's work would be lost otherwise.
 func (c *Client) append(ctx context.Context, a *appendCall) (Result, error) {
+	a.Events = c.underWay.tagged(&a.Append)
 	for pause := c.cfg.MinBackoff; ; pause = min(2*pause, c.cfg.MaxBackoff) {
 		r, err := c.appendOnce(ctx, a)
 		if err == nil {

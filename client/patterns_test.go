@@ -71,7 +71,7 @@ func confirm(ctx context.Context, c *client.Client) error {
 	return c.Work(ctx, "mailer", func(ctx context.Context, d *client.Delivery) error {
 		_, err := c.Append(ctx, "mail-"+d.Event.Stream, []event.Event{{Type: "ConfirmationRequested"}}, client.Settles(d))
 		return err
-	}, client.WorkOptions{Parallel: 8})
+	}, client.WorkOptions{Parallel: 8, InheritTags: true})
 }
 
 func balances(ctx context.Context, c *client.Client, db *sql.DB) error {

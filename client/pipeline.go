@@ -116,6 +116,7 @@ type pipeline struct {
 // feed adds lines to the queue until there are no more, or it is stopped.
 func (p *pipeline) feed(lines iter.Seq[event.Append]) {
 	for a := range lines {
+		a.Events = p.c.underWay.tagged(&a)
 		line := &queuedLine{settles: a.Settles, conditional: len(a.Conditions)+len(a.Settles) > 0}
 		a.Events, line.ids = withIDs(answering(p.c.underWay.answered(a.Settles), p.c.cfg.numbered(a.Events)))
 		for i := range a.Events {

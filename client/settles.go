@@ -15,7 +15,8 @@ import (
 // nothing was written. So each event is answered once, whatever crashes.
 //
 // The new events get the delivered one as their cause, and its correlation, unless they have these or an id.
-// In a handler of [Client.Work], the append is tried again for as long as the handler may go on.
+// In a handler of [Client.Work], the append is tried again for as long as the handler may go on. There they can also
+// inherit its tags: see WorkOptions.InheritTags.
 //
 // [Decider] and [event.Append] have a field Settles that does the same.
 func Settles(d *Delivery) AppendOption {
@@ -60,21 +61,26 @@ type underWay struct {
 
 // handling is a delivery that a handler has.
 type handling struct {
-	d   *Delivery
-	ctx context.Context // of the handler
+	d    *Delivery
+	ctx  context.Context // of the handler
+	tags []string        // that its answers inherit
 
 	// Under underWay.mu:
 	settled bool
 	refused error // why the last append that would settle it can never succeed; nil = it can
 }
 
-func (u *underWay) begin(ctx context.Context, d *Delivery) {
+func (u *underWay) begin(ctx context.Context, d *Delivery, inheritTags bool) {
+	h := &handling{d: d, ctx: ctx}
+	if inheritTags {
+		h.tags = slices.Clone(d.Event.Tags)
+	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.open == nil {
 		u.open = make(map[event.Settlement]*handling)
 	}
-	u.open[d.Settlement()] = &handling{d: d, ctx: ctx}
+	u.open[d.Settlement()] = h
 }
 
 // end forgets a delivery. It reports whether an append has settled it, and why one never can.
@@ -134,6 +140,26 @@ func (u *underWay) answered(all []event.Settlement) (d *Delivery) {
 		u.each(all, func(h *handling) { d = h.d })
 	}
 	return d
+}
+
+// tagged returns the events of an append with the tags that they inherit. They are the same in each attempt, so events with
+// an id get them, too. The slice is a copy if there are such tags.
+func (u *underWay) tagged(a *event.Append) []event.Event {
+	var tags []string
+	u.each(a.Settles, func(h *handling) { tags = append(tags, h.tags...) })
+	if len(tags) == 0 {
+		return a.Events
+	}
+	events := slices.Clone(a.Events)
+	for i := range events {
+		e := &events[i]
+		for _, tag := range tags {
+			if !slices.Contains(e.Tags, tag) {
+				e.Tags = append(slices.Clip(e.Tags), tag)
+			}
+		}
+	}
+	return events
 }
 
 // checkSettles returns an error if the cluster has another log now, which lacks a delivery that an append

@@ -22,6 +22,9 @@ type WorkOptions struct {
 	// Erased has the handler get events whose data were erased, too. Without it they are done at once, and
 	// Failed is told: the handler could take the missing data for zeros.
 	Erased bool
+	// InheritTags adds the tags of an event to the events that answer it with [Settles], so that an erasure by tag
+	// finds these, too. So do queries and groups: a group that selects events only by tags gets its own answers.
+	InheritTags bool
 	// Failed, if set, is called when an event was not handled: with the error of its handler, or with one
 	// for which IsLeaseLost holds if the outcome no longer counted.
 	Failed func(d *Delivery, err error)

@@ -72,7 +72,7 @@ func (w *work) begin() {
 		ctx, cancel := context.WithCancelCause(w.handlers)
 		r.begun, r.cancel = now, cancel
 		d := r.events[0]
-		w.c.underWay.begin(ctx, d)
+		w.c.underWay.begin(ctx, d, w.o.InheritTags)
 		go caught.Run(func() error {
 			if w.skips(d) {
 				return nil

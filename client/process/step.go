@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -56,11 +57,14 @@ type undoStep struct {
 	do  func(context.Context, *Step) (any, error)
 }
 
+// classNames follow the message of a failure if a worker in Python or TypeScript has stored it with its class.
+var classNames = regexp.MustCompile(` \[class [^\s,\[\]]+(, [^\s,\[\]]+)*\]$`)
+
 // decode returns what a step has returned. It reads the JSON also if the step was done just now, so that the function gets the
 // same each time.
 func decode[T any](p *Process, o *api.ProcessOutcome) (result T, err error) {
 	if o.Failure != nil {
-		return result, Failure(*o.Failure)
+		return result, Failure(classNames.ReplaceAllString(*o.Failure, ""))
 	}
 	if err := json.Unmarshal(o.Data, &result); err != nil {
 		p.park("the result of %s, the event at position %d, is not what the program reads: %v", o.Step, o.At, err)

@@ -43,6 +43,9 @@ func (d Definition) Work(ctx context.Context, c *client.Client, o client.WorkOpt
 
 // Define defines the group, or adds the types to it that it lacks, and the projection with the list of processes. Changes of the
 // group's other settings stay. Run may be nil here.
+//
+// Events from before the first definition begin nothing. So call Define before the program takes requests, if it starts
+// [Definition.Work] in a goroutine.
 func (d Definition) Define(ctx context.Context, c *client.Client) error {
 	if err := d.check(false); err != nil {
 		return err

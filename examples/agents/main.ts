@@ -6,7 +6,7 @@ import { Cairn } from "cairn-events";
 import { followAnswer } from "cairn-events/live";
 import { model } from "./model.js";
 import { approve, servePage } from "./page.js";
-import { planTrips } from "./planner.js";
+import { definePlanner, planTrips } from "./planner.js";
 import { saidIn, type TripWanted } from "./trip.js";
 
 const cairn = new Cairn();
@@ -14,9 +14,9 @@ const stop = new AbortController();
 const trip = Date.now().toString(36);
 const ended = (work: Promise<unknown>) => work.catch((error) => stop.signal.aborted || Promise.reject(error));
 
-// Groups hand out only what happens from now on. If a worker dies, another one gets its task after 3 s.
-const types = ["TripWanted", "planner.Woken", "TaskDone", "PaymentApproved", "PaymentRefused"];
-await cairn.defineGroup("planner", { match: { types }, key: "tag:trip" });
+// Events from before a definition begin nothing. The workers have a group with a short lease: if one dies, another one
+// gets its task after 3 s.
+await definePlanner(cairn);
 await cairn.defineGroup("worker", { match: { types: ["TaskAdded", "worker.Woken"] }, key: "tag:task", lease: "3s" });
 await cairn.expire("answer", "1h");
 

@@ -11,6 +11,11 @@ const options: ProcessOptions<TripWanted, Heard> = {
   hears: ["TaskDone", "PaymentApproved", "PaymentRefused"],
 };
 
+/** From here on each trip that is wanted gets planned, also if no planner runs yet. */
+export function definePlanner(cairn: Cairn): Promise<void> {
+  return cairn.defineProcess("planner", options);
+}
+
 /** Plans trips. The function goes on where it was, whenever the program is killed: each step is an event. */
 export function planTrips(cairn: Cairn, signal: AbortSignal): Promise<never> {
   return cairn.process("planner", plan, { ...options, parallel: 5, signal });

@@ -14,7 +14,7 @@ def complain(cairn: Cairn, desk: str, customer: str, amount: int, text: str) -> 
     """Open a ticket at a desk, and return it when it is closed."""
     number = f"{customer}{desk}"
     ticket, key = f"ticket-{number}", f"{desk}:{number}"
-    # If a worker dies, another one gets its ticket after 2 s.
+    # A ticket from before the definition would begin nothing. If a worker dies, another one gets its ticket after 2 s.
     cairn.define_group(desk, {"match": {"types": ["TicketOpened", f"{desk}.Woken", "RefundDecided"]}, "key": f"tag:{desk}", "lease": "2s"})
     cairn.append(ticket, Event("TicketOpened", {"customer": customer, "amount": amount, "text": text}, tags=[key, f"customer:{customer}"],
                                correlation_id=ticket))

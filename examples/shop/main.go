@@ -46,8 +46,12 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 		return err
 	}
 	defer c.Close()
-	s := &shop{*address, *wait}
-	return s.orders().Work(ctx, c, client.WorkOptions{Parallel: 20, Failed: func(d *client.Delivery, err error) {
+	orders := (&shop{*address, *wait}).orders()
+	if err := orders.Define(ctx, c); err != nil { // earlier orders begin nothing
+		return err
+	}
+	fmt.Fprintln(stdout, "the shop takes orders")
+	return orders.Work(ctx, c, client.WorkOptions{Parallel: 20, Failed: func(d *client.Delivery, err error) {
 		fmt.Fprintf(stdout, "%s: %v\n", d.Key, err)
 	}})
 }

@@ -5,13 +5,14 @@ from ._client import AsyncCairn, Cairn
 from ._decide import Decision
 from ._event import Delivery, Event, reaction_id
 from ._process import AsyncProcess, Process
-from ._process_run import Failure, Step
-from ._process_test import ProcessTest
+from ._process_failure import Failure
+from ._process_run import Step
+from ._process_test import AsyncProcessTest, ProcessTest
 from ._verdicts import Park, RetryIn
 from .errors import CairnError, Closed, Conflict, OutcomeUnknown, Problem, Unavailable
 
 __all__ = [
-    "AsyncCairn", "AsyncProcess", "Cairn", "CairnError", "Checkpoint", "CheckpointFile", "Closed", "Conflict", "Decision", "Delivery",
-    "Event", "Failure", "OutcomeUnknown", "Park", "Problem", "Process", "ProcessTest", "RetryIn", "Step", "Unavailable",
-    "reaction_id",
+    "AsyncCairn", "AsyncProcess", "AsyncProcessTest", "Cairn", "CairnError", "Checkpoint", "CheckpointFile", "Closed", "Conflict",
+    "Decision", "Delivery", "Event", "Failure", "OutcomeUnknown", "Park", "Problem", "Process", "ProcessTest", "RetryIn", "Step",
+    "Unavailable", "reaction_id",
 ]

@@ -36,6 +36,8 @@ class Held:
     until: float
     ends: Callable[[], bool]
     """Tells whether the worker ends."""
+    tags: Sequence[str] = ()
+    """What the events inherit that answer it. They are the same in each attempt, so events with an id get them, too."""
     lost: bool = False
     """Another worker may have it."""
     settled: bool = False
@@ -113,6 +115,8 @@ class Appends(Reads):
                 await held.settle_earlier()
             if not key:
                 events = answers(settles, events)
+            if held and held.tags:
+                events = [replace(event, tags=[*dict.fromkeys([*texts(event.tags), *held.tags])]) for event in events]
             ids = [event.id or (f"{key}/{i}" if key else new_id()) for i, event in enumerate(events)]  # as the cluster would make them
             members = self._members(streams, events, ids, conditions, settles)
             request = self._request(members, conditions, settles, log, position)

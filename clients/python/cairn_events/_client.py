@@ -112,6 +112,7 @@ class Cairn:
     stream_state = _blocking(Client.stream_state)
     position = _blocking(Client.position)
     define_group = _blocking(Client.define_group)
+    define_process = _blocking(Client.define_process)
     cluster = _blocking(Client.cluster)
     request = _blocking(Client.request)
     read = _iterating(Client.read)
@@ -131,7 +132,7 @@ class Cairn:
 
     def work(
         self, group: str, handle: Callable[[Delivery], Answer], *, parallel: int = 1, worker: str = "", stop: Stop | None = None,
-        erased: bool = False,
+        erased: bool = False, inherit_tags: bool = False,
     ) -> None:
         """Handle the events of a group, together with all other workers of the group.
 
@@ -139,6 +140,9 @@ class Cairn:
         once. Those without a stream go to that of the event. If they can never be stored, the event is parked at once
         with the reason: a guard or a schema refuses them, for example. If handle returns nothing, or anything else,
         the event is done.
+
+        With inherit_tags, the events that answer an event get its tags, so that an erasure by tag finds them, too. So do
+        queries and groups: a group that selects events only by tags gets its own answers.
 
         Whatever else handle does may happen again; redelivered says whether an earlier attempt may have begun. If
         handle raises an error, the event is handed out again later, and parked after the last attempt; Park and
@@ -159,7 +163,7 @@ class Cairn:
                 raise TypeError("the handler is an async function, which only AsyncCairn can call")
             return answer
 
-        run(self._client.work(group, call, parallel=parallel, worker=worker, stop=stop, erased=erased))
+        run(self._client.work(group, call, parallel=parallel, worker=worker, stop=stop, erased=erased, inherit_tags=inherit_tags))
 
     def process(
         self, name: str, function: Callable[[Process], None], *, key: str, begins: str, hears: str | Iterable[str] = (),
@@ -177,7 +181,7 @@ class Cairn:
         error it runs again, later each time, and at last waits for a person.
 
         The group that hands out the events is defined, or gets the types that it lacks. If the token may not do that, Forbidden
-        has the command for an admin. parallel, worker and stop are those of work.
+        has the command for an admin. Earlier events begin nothing: see define_process. parallel, worker and stop are those of work.
         """
 
         async def call(process: AsyncProcess) -> None:

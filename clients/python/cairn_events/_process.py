@@ -93,8 +93,8 @@ class Process:
         """Do a step, and append what it returns as an event of this type. If the step has an event already, only return its
         data. They are as JSON has them: a tuple becomes a list.
 
-        If step raises a Failure, do raises a Failure, now and when the function runs again. After any other error the step is done
-        again, later each time. RetryIn names the pause, and Park leaves the process to a person.
+        If step raises a Failure, do raises one with the same class and text, now and when the function runs again. After any other
+        error the step is done again, later each time. RetryIn names the pause, and Park leaves the process to a person.
 
         If a guard or a schema refuses the result, the process waits for a person, because the step was done. A step that returns None
         has no other effect than its events of also: if a guard refuses these, do raises a Failure."""
@@ -169,15 +169,14 @@ def _limit(within: timedelta | None) -> str:
 
 
 class Processes(Works):
-    """The method about processes."""
+    """The methods about processes."""
 
-    async def process(
-        self, name: str, function: Callable[[AsyncProcess], Awaitable[None]], *, key: str, begins: str, hears: str | Iterable[str] = (),
-        parallel: int = 1, worker: str = "", stop: Stop | None = None,
-    ) -> None:
-        """Run processes, as Cairn.process does. function is an async function, and gets an AsyncProcess."""
-        itself = Worker(name, begins, texts(hears), lambda run: function(AsyncProcess(run)), self._caller.io, self._caller.options.schemas)
-        body = encode({"key": key, "begins": begins, "hears": itself.hears}).encode()
+    async def define_process(self, name: str, *, key: str, begins: str, hears: str | Iterable[str] = ()) -> None:
+        """Define processes, and return. From then on each event of the type begins has its process, also if no worker runs yet.
+
+        process does that too, but it doesn't return, and earlier events begin nothing. So call this before the program takes
+        requests, if it runs process in a task or a thread. The arguments are those of process."""
+        body = encode({"key": key, "begins": begins, "hears": texts(hears)}).encode()
         try:
             await self._caller.fetch(Request(path("processes", name), "PUT", body, leader=True, write=True, limit=CHANGE_LIMIT))
         except InvalidRequest as refused:
@@ -185,6 +184,14 @@ class Processes(Works):
         except NotFound as refused:
             detail = f"node {refused.node} is too old to run the processes of this client: upgrade the nodes first"
             raise NotFound({**refused.document, "detail": detail}, refused.node, refused.as_of) from None
+
+    async def process(
+        self, name: str, function: Callable[[AsyncProcess], Awaitable[None]], *, key: str, begins: str, hears: str | Iterable[str] = (),
+        parallel: int = 1, worker: str = "", stop: Stop | None = None,
+    ) -> None:
+        """Run processes, as Cairn.process does. function is an async function, and gets an AsyncProcess."""
+        itself = Worker(name, begins, texts(hears), lambda run: function(AsyncProcess(run)), self._caller.io, self._caller.options.schemas)
+        await self.define_process(name, key=key, begins=begins, hears=itself.hears)
 
         async def handle(event: Delivery) -> None:
             held = self._handled[lease_of(event)]

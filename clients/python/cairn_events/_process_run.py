@@ -12,6 +12,7 @@ from typing import Any, NoReturn, TypeAlias, TypeVar
 from ._appends import form_of
 from ._event import Delivery, Event, new_id, reaction_id
 from ._io import IO
+from ._process_failure import Failure, restored, stored
 from ._process_way import Ways
 from ._reads import read_event
 from ._verdicts import Park, RetryIn, answer_of, reason_of
@@ -21,10 +22,6 @@ from .errors import InvalidEvent, InvalidRequest, TooLarge
 T = TypeVar("T")
 
 Document: TypeAlias = "dict[str, Any]"
-
-
-class Failure(Exception):
-    """An error that no other attempt would change: the card is blocked. It is stored, and the process decides what follows."""
 
 
 @dataclass(slots=True)
@@ -185,7 +182,7 @@ class Run:
         each time."""
         outcome = await self._step(type, do, once=once)
         if "failure" in outcome:
-            raise Failure(outcome["failure"])
+            raise restored(outcome["failure"])
         return outcome.get("data")
 
     async def _step(self, type: str, do: Effect, once: bool = False, undoes: bool = False) -> Document:
@@ -204,7 +201,7 @@ class Run:
         try:
             data = await answer_of(do(step))
         except Failure as failure:
-            return self._got((await self._tell({"did": which | {"failure": reason_of(failure, False)}}))["outcome"])
+            return self._got((await self._tell({"did": which | {"failure": stored(failure)}}))["outcome"])
         except Exception as error:
             if once:
                 await self._tell({"did": which | {"error": reason_of(error), "again": isinstance(error, RetryIn)}})

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
 import inspect
 import os
 import subprocess
 import weakref
 from collections import Counter
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta
 from typing import Any, TypeAlias, cast
 
@@ -34,16 +36,8 @@ class _Crash(Exception):
     """The worker crashes, and the event comes again."""
 
 
-class ProcessTest:
-    """Runs processes without a cluster, for tests. It has the arguments of Cairn.process.
-
-    It starts the program cairn, from the variable CAIRN_BIN or else from PATH, and ends it when the test is collected. That program
-    keeps events in memory, and has a clock of its own. The worker crashes after each step and each wait, and goes on from there.
-    So a function that depends on the time or on chance outside of steps is found here.
-
-    crash is called with the type of each step that was done, before its event is stored. If it returns True, the worker crashes
-    there, and the step is done again with the same key. It is called once for each step.
-    """
+class _Test:
+    """What ProcessTest and AsyncProcessTest share."""
 
     def __init__(
         self, name: str, function: Function, *, key: str, begins: str, hears: str | Iterable[str] = (),
@@ -71,31 +65,6 @@ class ProcessTest:
         else:
             self._worker = Worker(self._name, begins, hears, lambda run: call(Process(AsyncProcess(run))), BlockingIO(), {})
 
-    def append(self, *events: Event) -> None:
-        """Append events, and run the processes that they wake until all wait or have ended. Events need no stream.
-
-        If a step fails, or a process needs a person, that error is raised. The next call tries again."""
-        for event in events:
-            self._rules.ask({"append": [form_of(event, event.stream or "test", {})]})
-        self.retry()
-
-    def advance(self, time: timedelta) -> None:
-        """Move the clock on. Processes whose time is up meanwhile go on, as in append."""
-        self._run(self._hand_out(duration(time)))
-        self.retry()
-
-    def set_row(self, projection: str, key: str, state: object) -> None:
-        """Have a row fulfil the condition of each wait for it, from now on. Processes that wait for it go on, as in append."""
-        self._rules.ask({"row": {"projection": projection, "key": key, "state": state}})
-        self.retry()
-
-    def retry(self) -> None:
-        """Run the processes again whose step has failed, or that need a person, as in append."""
-        self._unpark()
-        self._run(self._hand_out("0s"))
-        if self._errors:
-            raise self._errors[0]
-
     def now(self) -> datetime:
         """Return the time of the test's clock."""
         return datetime_of(self._rules.now)
@@ -104,11 +73,24 @@ class ProcessTest:
         """Return the events of a stream, such as fulfil-7 for the process of order:7."""
         return [*self._rules.streams.get(stream, ())]
 
-    def _run(self, work: Coroutine[Any, Any, None]) -> None:
-        if isinstance(self._worker.io, AsyncIO):
-            asyncio.run(work)
-        else:
-            run(work)
+    async def _append(self, events: Iterable[Event]) -> None:
+        for event in events:
+            self._rules.ask({"append": [form_of(event, event.stream or "test", {})]})
+        await self._retry()
+
+    async def _advance(self, time: timedelta) -> None:
+        await self._hand_out(duration(time))
+        await self._retry()
+
+    async def _set_row(self, projection: str, key: str, state: object) -> None:
+        self._rules.ask({"row": {"projection": projection, "key": key, "state": state}})
+        await self._retry()
+
+    async def _retry(self) -> None:
+        self._unpark()
+        await self._hand_out("0s")
+        if self._errors:
+            raise self._errors[0]
 
     def _unpark(self) -> None:
         if self._errors:
@@ -150,6 +132,74 @@ class ProcessTest:
             self._failed[delivery.position] += 1
             return {"how": "park", "reason": reason_of(error)}
         return {"how": "done"}
+
+
+class ProcessTest(_Test):
+    """Runs processes without a cluster, for tests. It has the arguments of Cairn.process.
+
+    It starts the program cairn, from the variable CAIRN_BIN or else from PATH, and ends it when the test is collected. That program
+    keeps events in memory, and has a clock of its own. The worker crashes after each step and each wait, and goes on from there.
+    So a function that depends on the time or on chance outside of steps is found here.
+
+    crash is called with the type of each step that was done, before its event is stored. If it returns True, the worker crashes
+    there, and the step is done again with the same key. It is called once for each step.
+
+    An async function runs in an event loop of its own, also inside an async test. If its steps use what belongs to the test's loop,
+    such as a connection, use AsyncProcessTest.
+    """
+
+    def append(self, *events: Event) -> None:
+        """Append events, and run the processes that they wake until all wait or have ended. Events need no stream.
+
+        If a step fails, or a process needs a person, that error is raised. The next call tries again."""
+        self._run(self._append(events))
+
+    def advance(self, time: timedelta) -> None:
+        """Move the clock on. Processes whose time is up meanwhile go on, as in append."""
+        self._run(self._advance(time))
+
+    def set_row(self, projection: str, key: str, state: object) -> None:
+        """Have a row fulfil the condition of each wait for it, from now on. Processes that wait for it go on, as in append."""
+        self._run(self._set_row(projection, key, state))
+
+    def retry(self) -> None:
+        """Run the processes again whose step has failed, or that need a person, as in append."""
+        self._run(self._retry())
+
+    def _run(self, work: Coroutine[Any, Any, None]) -> None:
+        if not isinstance(self._worker.io, AsyncIO):
+            run(work)
+        elif _has_loop():  # a thread can run only one
+            context = contextvars.copy_context()
+            with ThreadPoolExecutor(1) as other:
+                other.submit(lambda: context.run(lambda: asyncio.run(work))).result()
+        else:
+            asyncio.run(work)
+
+
+class AsyncProcessTest(_Test):
+    """ProcessTest for async tests: the function runs in the test's event loop. Await append, advance, set_row and retry, one after the other."""
+
+    async def append(self, *events: Event) -> None:
+        await self._append(events)
+
+    async def advance(self, time: timedelta) -> None:
+        await self._advance(time)
+
+    async def set_row(self, projection: str, key: str, state: object) -> None:
+        await self._set_row(projection, key, state)
+
+    async def retry(self) -> None:
+        await self._retry()
+
+
+def _has_loop() -> bool:
+    """Tell whether an event loop runs in this thread."""
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return False
+    return True
 
 
 class _Rules:

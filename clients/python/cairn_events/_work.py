@@ -16,7 +16,7 @@ from ._appends import MAX_PAUSE, PASSING, Appends, Held, lease_of
 from ._calls import Caller
 from ._event import Delivery, Event, new_id
 from ._json import encode
-from ._reads import read_event
+from ._reads import read_event, texts
 from ._requests import Request, path, with_query
 from ._trace import in_trace_of
 from ._verdicts import Park, RetryIn, answer_of, events_of, reason_of
@@ -80,18 +80,18 @@ class Works(Appends):
 
     async def work(
         self, group: str, handle: Callable[[Delivery], Awaitable[Answer]], *, parallel: int = 1, worker: str = "",
-        stop: Stop | None = None, erased: bool = False,
+        stop: Stop | None = None, erased: bool = False, inherit_tags: bool = False,
     ) -> None:
         """Handle the events of a group, as Cairn.work does. handle is an async function.
 
         A handler that blocks the event loop for longer than the lease loses its event to another worker. Cancel the
         task, or set stop, to end the work.
         """
-        await self._work(group, handle, parallel, worker, stop, erased, _MOST)
+        await self._work(group, handle, parallel, worker, stop, erased, _MOST, inherit_tags)
 
     async def _work(
         self, group: str, handle: Callable[[Delivery], Awaitable[Answer]], parallel: int, worker: str, stop: Stop | None, erased: bool,
-        most: int,
+        most: int, inherit_tags: bool = False,
     ) -> None:
         """Handle the events of a group. Each lane asks for up to most events at once."""
 
@@ -99,7 +99,7 @@ class Works(Appends):
             await self._append([one.stream or event.stream for one in events], events, [], settles=event)
 
         work = _Work(self._caller, group, handle, answer, self._handled, worker or f"{socket.gethostname()}/{os.getpid()}", stop,
-                     max(parallel, 1), erased, most)
+                     max(parallel, 1), erased, most, inherit_tags)
         await self._caller.io.together([work.lane() for _ in range(work.lanes)] + [work.keep()])
 
 
@@ -109,7 +109,7 @@ class _Work:
     def __init__(
         self, caller: Caller, group: str, handle: Callable[[Delivery], object],
         answer: Callable[[Delivery, list[Event]], Awaitable[None]], handled: dict[tuple[str, int, int], Held], worker: str,
-        stop: Stop | None, lanes: int, erased: bool, most: int,
+        stop: Stop | None, lanes: int, erased: bool, most: int, inherit_tags: bool,
     ) -> None:
         self._caller = caller
         self._group = group
@@ -121,6 +121,7 @@ class _Work:
         self.lanes = lanes
         self._erased = erased
         self._most = most
+        self._inherit_tags = inherit_tags
         self._counting = threading.Lock()
         self._ending = False
         self._warned: set[str] = set()
@@ -179,7 +180,7 @@ class _Work:
                                attempt=delivery["attempt"], fence=delivery["fence"], redelivered=redelivered)
             left = seconds(delivery["expires_in"])
             self._lease_time = max(self._lease_time, left)
-            self._held[lease_of(event)] = Held(event, self._lease_time, now + left, self._ends)
+            self._held[lease_of(event)] = Held(event, self._lease_time, now + left, self._ends, texts(event.tags) if self._inherit_tags else ())
             events.append(event)
         return events
 

@@ -178,6 +178,12 @@ export declare abstract class Client {
      */
     work<E extends AnyEvent = AnyEvent>(group: string, handle: Handler<E>, options?: WorkOptions<E>): Promise<never>;
     /**
+     * Defines processes, and returns. From then on each event of the type `begins` has its process, also if no worker
+     * runs yet. `process` does that too, but it doesn't return, and earlier events begin nothing. So await this before
+     * the program takes requests. It takes the options of `process`.
+     */
+    defineProcess<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent>(name: string, options: ProcessOptions<B, H>): Promise<void>;
+    /**
      * Runs a function for each tag such as `order:7`, together with all other workers. It survives crashes: the
      * result of each step is an event, and when something happens that the process waits for, the function runs
      * from its beginning, while steps that have an event only return it. So outside of steps it must not depend on

@@ -8,9 +8,9 @@ import { complete, newId } from "./ids.js";
 import { parse, stringify } from "./json.js";
 import { checkNames } from "./names.js";
 import { address } from "./nodes.js";
-import { work } from "./process.js";
+import { define, work } from "./process.js";
 import { Found, FoundInStream, FoundRows, pageSize, pages, withQuery } from "./reading.js";
-import { answering, latest, settling } from "./settling.js";
+import { answering, latest, settling, tagged } from "./settling.js";
 import { currentTrace } from "./trace.js";
 import { Work } from "./work.js";
 /**
@@ -58,7 +58,7 @@ export class Client {
         const positions = all.map((condition) => ("query" in condition ? part(condition.after).position : 0));
         const place = latest(this.#cluster.history, { position: Math.max(0, ...positions), log: "" }, settles);
         // The node makes the ids of the key.
-        const answers = key === undefined ? answering(settles, [events].flat()) : [events].flat();
+        const answers = (key === undefined ? answering : tagged)(settles, [events].flat());
         const list = complete(this.#cluster, answers, stream, key === undefined);
         const append = { events: list, ...(all.length > 0 && { conditions: all }), ...settling(settles) };
         return { append, key, place, signal, settles };
@@ -208,6 +208,14 @@ export class Client {
      */
     work(group, handle, options = {}) {
         return new Work(this.#cluster, this.#appends, group, handle, options).run();
+    }
+    /**
+     * Defines processes, and returns. From then on each event of the type `begins` has its process, also if no worker
+     * runs yet. `process` does that too, but it doesn't return, and earlier events begin nothing. So await this before
+     * the program takes requests. It takes the options of `process`.
+     */
+    defineProcess(name, options) {
+        return define(this, name, options);
     }
     /**
      * Runs a function for each tag such as `order:7`, together with all other workers. It survives crashes: the

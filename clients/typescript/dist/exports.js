@@ -1,4 +1,5 @@
 export * from "./errors.js";
 export { reactionId } from "./ids.js";
+export { Failure } from "./processfailure.js";
 export { ProcessTest } from "./processtest.js";
-export { Failure, Park, RetryIn } from "./settling.js";
+export { Park, RetryIn } from "./settling.js";

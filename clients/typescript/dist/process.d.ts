@@ -75,7 +75,7 @@ export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
      */
     restart(state: B["data"]): Promise<never>;
 }
-export interface ProcessOptions<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent> extends Omit<WorkOptions<B | H>, "erased"> {
+export interface ProcessOptions<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent> extends Omit<WorkOptions<B | H>, "erased" | "inheritTags"> {
     /** What the tags of the processes begin with: `order` for `order:7`. Each tag has one process, for good. */
     key: string;
     /** The type of the event that begins a process. */
@@ -83,7 +83,9 @@ export interface ProcessOptions<B extends AnyEvent = AnyEvent, H extends AnyEven
     /** The types of events that a process can wait for. Those that no wait names any more stay here. */
     hears?: readonly H["type"][];
 }
-/** Makes sure that the group hands out what the processes hear, and runs them. */
+/** Makes sure that the group hands out what the processes hear. */
+export declare function define<B extends AnyEvent, H extends AnyEvent>(cairn: Client, name: string, options: ProcessOptions<B, H>): Promise<void>;
+/** Defines processes, and runs them. */
 export declare function work<B extends AnyEvent, H extends AnyEvent>(cairn: Client, cluster: Cluster, name: string, run: (p: Process<B, H>) => unknown, options: ProcessOptions<B, H>): Promise<never>;
-export declare function workerOf<B extends AnyEvent, H extends AnyEvent>(name: string, run: (p: Process<B, H>) => unknown, { key, begins, hears }: ProcessOptions<B, H>): Worker;
+export declare function workerOf<B extends AnyEvent, H extends AnyEvent>(name: string, run: (p: Process<B, H>) => unknown, options: ProcessOptions<B, H>): Worker;
 export {};

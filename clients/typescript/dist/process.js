@@ -9,15 +9,20 @@ import { Ways } from "./processways.js";
 import { withQuery } from "./reading.js";
 import { noteSettled } from "./settling.js";
 import { currentTrace } from "./trace.js";
-/** Makes sure that the group hands out what the processes hear, and runs them. */
-export async function work(cairn, cluster, name, run, options) {
-    const worker = workerOf(name, run, options);
-    const path = `/v1/processes/${encodeURIComponent(name)}`;
-    await cairn.request("PUT", path, worker.definition).catch((cause) => {
+const pathOf = (name) => `/v1/processes/${encodeURIComponent(name)}`;
+/** Makes sure that the group hands out what the processes hear. */
+export async function define(cairn, name, options) {
+    await cairn.request("PUT", pathOf(name), definitionOf(name, options)).catch((cause) => {
         if (!(cause instanceof NotFound))
             throw cause;
         throw new Error(`process ${name}: the nodes are older than this client: upgrade them first`, { cause });
     });
+}
+/** Defines processes, and runs them. */
+export async function work(cairn, cluster, name, run, options) {
+    const worker = workerOf(name, run, options);
+    await define(cairn, name, options);
+    const path = pathOf(name);
     const handle = async (_, delivery) => {
         const how = await new Run(worker, delivery, (report) => send(cluster, `${path}/report`, delivery, report)).run();
         if (how === "settled")
@@ -25,14 +30,16 @@ export async function work(cairn, cluster, name, run, options) {
     };
     return cairn.work(name, handle, { ...options, erased: true });
 }
-export function workerOf(name, run, { key, begins, hears = [] }) {
+export function workerOf(name, run, options) {
+    return { name, definition: definitionOf(name, options), run: run, id: newId(), ways: new Ways() };
+}
+function definitionOf(name, { key, begins, hears = [] }) {
     for (const [what, text] of Object.entries({ name, key, begins }))
         if (!text)
             throw new TypeError(`process ${name}: ${what} is missing`);
     if (name.includes("-"))
         throw new TypeError(`process ${name}: a name can't have a "-"`);
-    const definition = { key, begins, hears: [...hears] };
-    return { name, definition, run: run, id: newId(), ways: new Ways() };
+    return { key, begins, hears: [...hears] };
 }
 /** Sends a report. While the cluster can't decide, it tries again: the effect of a step would be repeated otherwise. */
 async function send(cluster, path, { fence, log, signal: lost }, report) {

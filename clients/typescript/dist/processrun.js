@@ -1,7 +1,8 @@
 import { InvalidEvent, InvalidRequest, TooLarge } from "./errors.js";
 import { reactionId } from "./ids.js";
 import { stringify } from "./json.js";
-import { Failure, milliseconds, Park, RetryIn, reasonOf, textOf } from "./settling.js";
+import { Failure, restored, stored } from "./processfailure.js";
+import { milliseconds, Park, RetryIn, reasonOf, textOf } from "./settling.js";
 /** The node has the worker leave the function, and nothing went wrong. */
 class Leave extends Error {
     how;
@@ -212,7 +213,7 @@ export class Run {
         const known = this.#past[this.#steps.get(`${which.n} ${which.type}`) ?? -1];
         const { data = null, failure } = this.#take(known ?? (await this.#do(which, effect)).outcome);
         if (failure !== undefined)
-            throw new Failure(failure);
+            throw restored(failure);
         return data;
     }
     /** Does a step that has no outcome, and reports what came of it. */
@@ -233,7 +234,7 @@ export class Run {
         }
         catch (error) {
             if (error instanceof Failure)
-                return this.#report({ did: { ...which, failure: textOf(error) } });
+                return this.#report({ did: { ...which, failure: stored(error) } });
             if (once)
                 await this.#report({ did: { ...which, error: reasonOf(error), again: error instanceof RetryIn } });
             if (error instanceof Park || error instanceof RetryIn)

@@ -34,7 +34,7 @@ export declare function settling(deliveries: readonly Delivery[]): {
     settles?: api.Settlement[];
 };
 /** Notes the event of a delivery. */
-export declare function deliver(delivery: Delivery, event: Recorded): Delivery;
+export declare function deliver(delivery: Delivery, event: Recorded, inheritTags?: boolean): Delivery;
 /** Notes that a worker is done with a delivery. */
 export declare function end(delivery: Delivery): void;
 /** Notes that a node has settled a delivery, so that its worker does not. */
@@ -42,9 +42,11 @@ export declare function noteSettled(delivery: Delivery): void;
 export declare function isSettled(delivery: Delivery): boolean;
 /** Reports whether a worker still has a delivery, and may go on with it. */
 export declare function isUnderWay(delivery: Delivery): boolean;
+/** Adds the tags that answers inherit. They are the same in each attempt, so events with an id get them, too. */
+export declare function tagged<E extends NewEvent>(settles: readonly Delivery[], events: readonly E[]): readonly E[];
 /**
- * Gives the events that answer a delivery their cause and correlation. Those with an id stay as they
- * are: they may be in the log already, and the same id with another cause is refused.
+ * Gives the events that answer a delivery their tags, cause and correlation. Those with an id get only the
+ * tags: they may be in the log already, and the same id with another cause is refused.
  */
 export declare function answering<E extends NewEvent>(settles: readonly Delivery[], events: readonly E[]): readonly E[];
 /**
@@ -62,12 +64,6 @@ export declare class RetryIn extends Error {
 }
 /** Thrown by a handler: the event is left to a person, who reads the reason. */
 export declare class Park extends Error {
-}
-/**
- * Thrown by a step of a process, or by its function: no other attempt would change it, for example because a card is
- * blocked. It is stored, and the process goes on with it.
- */
-export declare class Failure extends Error {
 }
 type Result = NonNullable<api.SettleRequest["results"]>[number];
 /** What became of an event. */

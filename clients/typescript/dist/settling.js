@@ -10,9 +10,13 @@ export function settling(deliveries) {
 }
 /** The events of the deliveries that workers have. */
 const delivered = new WeakMap();
+/** The tags that the answers to deliveries inherit. */
+const inherited = new WeakMap();
 /** Notes the event of a delivery. */
-export function deliver(delivery, event) {
+export function deliver(delivery, event, inheritTags = false) {
     delivered.set(delivery, event);
+    if (inheritTags)
+        inherited.set(delivery, [...(event.tags ?? [])]);
     return delivery;
 }
 /** Notes that a worker is done with a delivery. */
@@ -31,16 +35,23 @@ export function isSettled(delivery) {
 export function isUnderWay(delivery) {
     return delivered.has(delivery) && !delivery.signal.aborted;
 }
+/** Adds the tags that answers inherit. They are the same in each attempt, so events with an id get them, too. */
+export function tagged(settles, events) {
+    const tags = settles.flatMap((delivery) => inherited.get(delivery) ?? []);
+    if (tags.length === 0)
+        return events;
+    return events.map((event) => ({ ...event, tags: [...new Set([event.tags ?? [], tags].flat())] }));
+}
 /**
- * Gives the events that answer a delivery their cause and correlation. Those with an id stay as they
- * are: they may be in the log already, and the same id with another cause is refused.
+ * Gives the events that answer a delivery their tags, cause and correlation. Those with an id get only the
+ * tags: they may be in the log already, and the same id with another cause is refused.
  */
 export function answering(settles, events) {
     const [delivery] = settles;
     const cause = delivery && settles.length === 1 && delivered.get(delivery);
     if (!cause)
-        return events;
-    return events.map((event) => event.id !== undefined
+        return tagged(settles, events);
+    return tagged(settles, events).map((event) => event.id !== undefined
         ? event
         : {
             ...event,
@@ -76,12 +87,6 @@ export class RetryIn extends Error {
 }
 /** Thrown by a handler: the event is left to a person, who reads the reason. */
 export class Park extends Error {
-}
-/**
- * Thrown by a step of a process, or by its function: no other attempt would change it, for example because a card is
- * blocked. It is stored, and the process goes on with it.
- */
-export class Failure extends Error {
 }
 const longestPause = 24 * 3_600_000;
 /** Returns the result that tells the group about the exception of a handler. */

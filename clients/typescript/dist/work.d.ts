@@ -26,8 +26,13 @@ export interface WorkOptions<E extends AnyEvent> {
      */
     erased?: boolean | undefined;
     /**
+     * The events that answer an event get its tags, so that an erasure by tag finds them, too. So do queries and groups:
+     * a group that selects events only by tags gets its own answers.
+     */
+    inheritTags?: boolean | undefined;
+    /**
      * Called when an event was not handled: with the exception of its handler, or because the outcome
-     * no longer counted.
+     * no longer counted. If it throws, the work ends with that exception.
      */
     failed?: ((event: Recorded<E>, error: unknown) => void) | undefined;
     /** Called when no node responds, before the work goes on. */

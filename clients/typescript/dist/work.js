@@ -165,7 +165,10 @@ export class Work {
                 log: answer.log,
                 signal: run.lost.signal,
             };
-            run.deliveries.push({ event: event, delivery: deliver(delivery, event) });
+            run.deliveries.push({
+                event: event,
+                delivery: deliver(delivery, event, this.#options.inheritTags),
+            });
         }
         return [...runs.values()];
     }
@@ -228,7 +231,7 @@ export class Work {
         this.#running--;
         this.#wake();
         if ("error" in handled) {
-            this.#options.failed?.(event, handled.error);
+            this.#failed(event, handled.error);
             const result = outcomeOf(handled.error);
             const isInterrupted = this.#asks.signal.aborted && delivery.signal.aborted;
             if (isInterrupted && result.result === "retry")
@@ -251,7 +254,7 @@ export class Work {
                 this.#tell(event, "the events that the handler returned were not appended, because an append of its own had settled the event", "settled", refusal);
             return true;
         }
-        this.#options.failed?.(event, refusal);
+        this.#failed(event, refusal);
         if (refusal instanceof LeaseLost || refusal instanceof AlreadySettled)
             this.#lose(run, refusal);
         else if (handled.length > 0)
@@ -281,10 +284,20 @@ export class Work {
             this.#warn(`a handler of group ${this.#group} returned ${nameOfValue(other)}, which is no event, so its event is done: return events such as [{ type: "MailSent" }], or nothing`, "returned");
         return events;
     }
+    /** Calls `failed`. Its exception ends the work: nobody awaits this call, so it would end the whole program otherwise. */
+    #failed(event, error) {
+        try {
+            this.#options.failed?.(event, error);
+        }
+        catch (thrown) {
+            this.#asks.abort(thrown);
+            this.#wake();
+        }
+    }
     /** Tells `failed` what became of an event that is done, or else warns. */
     #tell(event, what, reason, cause) {
         if (this.#options.failed)
-            this.#options.failed(event, new Error(what, { cause }));
+            this.#failed(event, new Error(what, { cause }));
         else
             this.#warn(`event ${event.position} of group ${this.#group}: ${what}`, reason);
     }

@@ -24,9 +24,9 @@ import { complete, newId } from "./ids.js";
 import { parse, stringify } from "./json.js";
 import { checkNames } from "./names.js";
 import { address } from "./nodes.js";
-import { type Process, type ProcessOptions, work } from "./process.js";
+import { define, type Process, type ProcessOptions, work } from "./process.js";
 import { type DeletedRows, Found, FoundInStream, FoundRows, type Note, pageSize, pages, withQuery } from "./reading.js";
-import { answering, type Delivery, latest, settling } from "./settling.js";
+import { answering, type Delivery, latest, settling, tagged } from "./settling.js";
 import { currentTrace } from "./trace.js";
 import type { Transport } from "./transport.js";
 import { type Handler, Work, type WorkOptions } from "./work.js";
@@ -161,8 +161,7 @@ export abstract class Client {
     const positions = all.map((condition) => ("query" in condition ? part(condition.after).position : 0));
     const place = latest(this.#cluster.history, { position: Math.max(0, ...positions), log: "" }, settles);
     // The node makes the ids of the key.
-    const answers =
-      key === undefined ? answering(settles, [events].flat() as NewEvent[]) : ([events].flat() as NewEvent[]);
+    const answers = (key === undefined ? answering : tagged)(settles, [events].flat() as NewEvent[]);
     const list = complete(this.#cluster, answers, stream, key === undefined);
     const append = { events: list, ...(all.length > 0 && { conditions: all }), ...settling(settles) };
     return { append, key, place, signal, settles };
@@ -404,6 +403,18 @@ export abstract class Client {
    */
   work<E extends AnyEvent = AnyEvent>(group: string, handle: Handler<E>, options: WorkOptions<E> = {}): Promise<never> {
     return new Work(this.#cluster, this.#appends, group, handle, options).run();
+  }
+
+  /**
+   * Defines processes, and returns. From then on each event of the type `begins` has its process, also if no worker
+   * runs yet. `process` does that too, but it doesn't return, and earlier events begin nothing. So await this before
+   * the program takes requests. It takes the options of `process`.
+   */
+  defineProcess<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent>(
+    name: string,
+    options: ProcessOptions<B, H>,
+  ): Promise<void> {
+    return define(this, name, options);
   }
 
   /**

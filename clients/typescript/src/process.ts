@@ -95,7 +95,7 @@ export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
 }
 
 export interface ProcessOptions<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent>
-  extends Omit<WorkOptions<B | H>, "erased"> {
+  extends Omit<WorkOptions<B | H>, "erased" | "inheritTags"> {
   /** What the tags of the processes begin with: `order` for `order:7`. Each tag has one process, for good. */
   key: string;
   /** The type of the event that begins a process. */
@@ -104,7 +104,21 @@ export interface ProcessOptions<B extends AnyEvent = AnyEvent, H extends AnyEven
   hears?: readonly H["type"][];
 }
 
-/** Makes sure that the group hands out what the processes hear, and runs them. */
+const pathOf = (name: string) => `/v1/processes/${encodeURIComponent(name)}`;
+
+/** Makes sure that the group hands out what the processes hear. */
+export async function define<B extends AnyEvent, H extends AnyEvent>(
+  cairn: Client,
+  name: string,
+  options: ProcessOptions<B, H>,
+): Promise<void> {
+  await cairn.request("PUT", pathOf(name), definitionOf(name, options)).catch((cause: unknown) => {
+    if (!(cause instanceof NotFound)) throw cause;
+    throw new Error(`process ${name}: the nodes are older than this client: upgrade them first`, { cause });
+  });
+}
+
+/** Defines processes, and runs them. */
 export async function work<B extends AnyEvent, H extends AnyEvent>(
   cairn: Client,
   cluster: Cluster,
@@ -113,11 +127,8 @@ export async function work<B extends AnyEvent, H extends AnyEvent>(
   options: ProcessOptions<B, H>,
 ): Promise<never> {
   const worker = workerOf(name, run, options);
-  const path = `/v1/processes/${encodeURIComponent(name)}`;
-  await cairn.request("PUT", path, worker.definition).catch((cause: unknown) => {
-    if (!(cause instanceof NotFound)) throw cause;
-    throw new Error(`process ${name}: the nodes are older than this client: upgrade them first`, { cause });
-  });
+  await define(cairn, name, options);
+  const path = pathOf(name);
   const handle = async (_: Recorded, delivery: Delivery) => {
     const how = await new Run(worker, delivery, (report) => send(cluster, `${path}/report`, delivery, report)).run();
     if (how === "settled") noteSettled(delivery);
@@ -128,13 +139,19 @@ export async function work<B extends AnyEvent, H extends AnyEvent>(
 export function workerOf<B extends AnyEvent, H extends AnyEvent>(
   name: string,
   run: (p: Process<B, H>) => unknown,
-  { key, begins, hears = [] }: ProcessOptions<B, H>,
+  options: ProcessOptions<B, H>,
 ): Worker {
+  return { name, definition: definitionOf(name, options), run: run as Worker["run"], id: newId(), ways: new Ways() };
+}
+
+function definitionOf<B extends AnyEvent, H extends AnyEvent>(
+  name: string,
+  { key, begins, hears = [] }: ProcessOptions<B, H>,
+): api.ProcessDefinition {
   for (const [what, text] of Object.entries({ name, key, begins }))
     if (!text) throw new TypeError(`process ${name}: ${what} is missing`);
   if (name.includes("-")) throw new TypeError(`process ${name}: a name can't have a "-"`);
-  const definition = { key, begins, hears: [...hears] };
-  return { name, definition, run: run as Worker["run"], id: newId(), ways: new Ways() };
+  return { key, begins, hears: [...hears] };
 }
 
 /** Sends a report. While the cluster can't decide, it tries again: the effect of a step would be repeated otherwise. */

@@ -4,8 +4,9 @@ import type { Recorded } from "./events.js";
 import { reactionId } from "./ids.js";
 import { stringify } from "./json.js";
 import type { Process, Step } from "./process.js";
+import { Failure, restored, stored } from "./processfailure.js";
 import type { Ways } from "./processways.js";
-import { type Delivery, Failure, milliseconds, Park, RetryIn, reasonOf, textOf } from "./settling.js";
+import { type Delivery, milliseconds, Park, RetryIn, reasonOf, textOf } from "./settling.js";
 
 /** What runs the processes of one definition. */
 export interface Worker {
@@ -239,7 +240,7 @@ export class Run implements Process {
     const which = { ...kind, n: this.#count(`step ${kind.type}`) };
     const known = this.#past[this.#steps.get(`${which.n} ${which.type}`) ?? -1];
     const { data = null, failure } = this.#take(known ?? (await this.#do(which, effect)).outcome);
-    if (failure !== undefined) throw new Failure(failure);
+    if (failure !== undefined) throw restored(failure);
     return data;
   }
 
@@ -257,7 +258,7 @@ export class Run implements Process {
     try {
       data = (await effect(step)) ?? null;
     } catch (error) {
-      if (error instanceof Failure) return this.#report({ did: { ...which, failure: textOf(error) } });
+      if (error instanceof Failure) return this.#report({ did: { ...which, failure: stored(error) } });
       if (once) await this.#report({ did: { ...which, error: reasonOf(error), again: error instanceof RetryIn } });
       if (error instanceof Park || error instanceof RetryIn) throw error;
       throw new Error(`${type}: ${reasonOf(error)}`, { cause: error });

@@ -44,9 +44,13 @@ export function settling(deliveries: readonly Delivery[]): { settles?: api.Settl
 /** The events of the deliveries that workers have. */
 const delivered = new WeakMap<Delivery, Recorded>();
 
+/** The tags that the answers to deliveries inherit. */
+const inherited = new WeakMap<Delivery, readonly string[]>();
+
 /** Notes the event of a delivery. */
-export function deliver(delivery: Delivery, event: Recorded): Delivery {
+export function deliver(delivery: Delivery, event: Recorded, inheritTags = false): Delivery {
   delivered.set(delivery, event);
+  if (inheritTags) inherited.set(delivery, [...(event.tags ?? [])]);
   return delivery;
 }
 
@@ -71,15 +75,22 @@ export function isUnderWay(delivery: Delivery): boolean {
   return delivered.has(delivery) && !delivery.signal.aborted;
 }
 
+/** Adds the tags that answers inherit. They are the same in each attempt, so events with an id get them, too. */
+export function tagged<E extends NewEvent>(settles: readonly Delivery[], events: readonly E[]): readonly E[] {
+  const tags = settles.flatMap((delivery) => inherited.get(delivery) ?? []);
+  if (tags.length === 0) return events;
+  return events.map((event) => ({ ...event, tags: [...new Set([event.tags ?? [], tags].flat())] }));
+}
+
 /**
- * Gives the events that answer a delivery their cause and correlation. Those with an id stay as they
- * are: they may be in the log already, and the same id with another cause is refused.
+ * Gives the events that answer a delivery their tags, cause and correlation. Those with an id get only the
+ * tags: they may be in the log already, and the same id with another cause is refused.
  */
 export function answering<E extends NewEvent>(settles: readonly Delivery[], events: readonly E[]): readonly E[] {
   const [delivery] = settles;
   const cause = delivery && settles.length === 1 && delivered.get(delivery);
-  if (!cause) return events;
-  return events.map((event) =>
+  if (!cause) return tagged(settles, events);
+  return tagged(settles, events).map((event) =>
     event.id !== undefined
       ? event
       : {
@@ -120,12 +131,6 @@ export class RetryIn extends Error {
 
 /** Thrown by a handler: the event is left to a person, who reads the reason. */
 export class Park extends Error {}
-
-/**
- * Thrown by a step of a process, or by its function: no other attempt would change it, for example because a card is
- * blocked. It is stored, and the process goes on with it.
- */
-export class Failure extends Error {}
 
 type Result = NonNullable<api.SettleRequest["results"]>[number];
 

@@ -50,8 +50,13 @@ export interface WorkOptions<E extends AnyEvent> {
    */
   erased?: boolean | undefined;
   /**
+   * The events that answer an event get its tags, so that an erasure by tag finds them, too. So do queries and groups:
+   * a group that selects events only by tags gets its own answers.
+   */
+  inheritTags?: boolean | undefined;
+  /**
    * Called when an event was not handled: with the exception of its handler, or because the outcome
-   * no longer counted.
+   * no longer counted. If it throws, the work ends with that exception.
    */
   failed?: ((event: Recorded<E>, error: unknown) => void) | undefined;
   /** Called when no node responds, before the work goes on. */
@@ -232,7 +237,10 @@ export class Work<E extends AnyEvent> {
         log: answer.log,
         signal: run.lost.signal,
       };
-      run.deliveries.push({ event: event as Recorded<E>, delivery: deliver(delivery, event) });
+      run.deliveries.push({
+        event: event as Recorded<E>,
+        delivery: deliver(delivery, event, this.#options.inheritTags),
+      });
     }
     return [...runs.values()];
   }
@@ -296,7 +304,7 @@ export class Work<E extends AnyEvent> {
     this.#running--;
     this.#wake();
     if ("error" in handled) {
-      this.#options.failed?.(event, handled.error);
+      this.#failed(event, handled.error);
       const result = outcomeOf(handled.error);
       const isInterrupted = this.#asks.signal.aborted && delivery.signal.aborted;
       if (isInterrupted && result.result === "retry") result.in ??= "0s"; // which is no attempt
@@ -322,7 +330,7 @@ export class Work<E extends AnyEvent> {
         );
       return true;
     }
-    this.#options.failed?.(event, refusal);
+    this.#failed(event, refusal);
     if (refusal instanceof LeaseLost || refusal instanceof AlreadySettled) this.#lose(run, refusal);
     else if (handled.length > 0) await this.#notDone(run, delivery, outcomeOf(refusal));
     return false;
@@ -355,9 +363,19 @@ export class Work<E extends AnyEvent> {
     return events;
   }
 
+  /** Calls `failed`. Its exception ends the work: nobody awaits this call, so it would end the whole program otherwise. */
+  #failed(event: Recorded<E>, error: unknown): void {
+    try {
+      this.#options.failed?.(event, error);
+    } catch (thrown) {
+      this.#asks.abort(thrown);
+      this.#wake();
+    }
+  }
+
   /** Tells `failed` what became of an event that is done, or else warns. */
   #tell(event: Recorded<E>, what: string, reason: string, cause?: unknown): void {
-    if (this.#options.failed) this.#options.failed(event, new Error(what, { cause }));
+    if (this.#options.failed) this.#failed(event, new Error(what, { cause }));
     else this.#warn(`event ${event.position} of group ${this.#group}: ${what}`, reason);
   }
 
