@@ -106,6 +106,9 @@ func socketOf(address string) string {
 // localTarget returns a target that a node named without the path of the node's address. A proxy with
 // such a path adds it to what its nodes say, but other nodes don't have it.
 func localTarget(node, target string) string {
+	if target == "" {
+		return ""
+	}
 	if u, err := url.Parse(node); err == nil {
 		return strings.TrimPrefix(target, u.EscapedPath())
 	}

@@ -31,9 +31,10 @@ type readSharing struct {
 
 // sharedReads returns the open connection for reads to a node. If there is none it returns nil, and opens one in
 // the background if there are enough reads.
-func (c *Client) sharedReads(node string) *sharedConn {
+func (c *Client) sharedReads(node string, r *call) *sharedConn {
 	h := &c.reading
-	if n := h.redirected.Load(); n > 0 {
+	// A read that names a position mostly asks for the few events since then, however long the stream is.
+	if n := h.redirected.Load(); n > 0 && r.position == 0 {
 		h.redirected.CompareAndSwap(n, n-1) // if another read was faster, one more goes alone
 		return nil
 	}
@@ -50,7 +51,7 @@ func (c *Client) sharedReads(node string) *sharedConn {
 
 // exchangeShared is exchange for a read that may use a shared connection.
 func (c *Client) exchangeShared(ctx context.Context, node string, r *call) (*response, error) {
-	if s := c.sharedReads(node); s != nil {
+	if s := c.sharedReads(node, r); s != nil {
 		if a, err := s.read(ctx, r); !errors.Is(err, errNotShared) {
 			return a, err
 		}
@@ -82,7 +83,9 @@ func (s *sharedConn) read(ctx context.Context, r *call) (*response, error) {
 	case http.StatusOK:
 		return &response{status: answer.Status, header: header, body: answer.Body, memory: answer.memory, node: s.node}, nil
 	case http.StatusSeeOther:
-		s.c.reading.redirected.Add(aloneAfterRedirect)
+		if r.position == 0 {
+			s.c.reading.redirected.Add(aloneAfterRedirect)
+		}
 		return nil, errNotShared
 	}
 	header.Set(headerNode, s.name)

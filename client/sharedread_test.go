@@ -87,6 +87,9 @@ func TestSharedReads_LikeAlone(t *testing.T) {
 		}
 	}
 	before := readsAlone(f)
+	if _, err := shared.ReadStream(testContext(t), "a", ReadOptions{MinPosition: 2}); err != nil || readsAlone(f) != before {
+		t.Errorf("a read that goes on from a position did not share: %v", err)
+	}
 	for range 2 * aloneAfterRedirect {
 		if _, err := shared.ReadStream(testContext(t), "a", ReadOptions{}); err != nil {
 			t.Fatal(err)

@@ -116,7 +116,7 @@ func (w *wire) read(body io.Reader, limit time.Duration, buffer []byte) ([]byte,
 			return b, causeOf(w, fmt.Errorf("read the response of %s: %w", w.node, err))
 		}
 		if len(b) == cap(b) {
-			b = append(b, 0)[:len(b)]
+			b = slices.Grow(b, min(len(b), 1<<20)) // append would copy a long page many more times
 		}
 	}
 }
