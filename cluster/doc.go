@@ -9,6 +9,12 @@
 // It never decides about an append: the state machine does, in log order. It does not retry an
 // append whose outcome is unknown.
 //
+// A refusal is as true as an acknowledgement. The state machine may refuse an append before it is
+// proposed, by what this node has applied. That may be outdated, also on a node that believes it
+// leads: a deletion undoes a conflict, and a new schema a violation. So such a refusal counts only if
+// the check gives it again after ReadIndex. What Apply decides is in the order of the log, and needs no
+// read round.
+//
 // If the log or the term may not be on disk, or a committed entry can't be applied, the node calls
 // Config.OnFatal, once. The process must then end at once and stop serving. From then on nothing is
 // stored or applied. OnFatal may run on Raft's own goroutine, so it must not wait for this package.

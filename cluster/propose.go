@@ -38,7 +38,8 @@ func (n *Node) Propose(ctx context.Context, a *event.Append) (event.Outcome, err
 // ProposeAll is Propose for several appends. They are decided in their order, each by itself. Those
 // without conditions are written together or not at all, if their commands have at most 512 KiB: then
 // none overtakes another, even if the leader changes. So there is one error for all of them, which
-// means the same as that of Propose.
+// means the same as that of Propose. An append that Precheck may refuse belongs into a call of its own:
+// if that refusal was outdated, the append is tried again after the others.
 //
 // link says how each append depends on the one before it: KindAppend means by its streams alone. If
 // Chains returns true it may be KindFollowing or KindDependent; then the commands must not have more
@@ -196,7 +197,8 @@ func (n *Node) prepare(ctx context.Context, r *request, leads bool) (ready []int
 			r.results[i].outcome.Code = event.NotAttempted
 			continue
 		}
-		ok := r.commands[i] != nil || n.check(ctx, r.appends[i], &r.results[i])
+		a, got := r.appends[i], &r.results[i]
+		ok := r.commands[i] != nil || n.confirmed(ctx, got, func() bool { return n.check(a, got) })
 		if ok && r.commands[i] == nil {
 			c := event.Command{Kind: event.KindAppend, Seed: event.NewSeed(), Append: *r.appends[i]}
 			if len(ready) > 0 {
@@ -206,7 +208,7 @@ func (n *Node) prepare(ctx context.Context, r *request, leads bool) (ready []int
 			r.commands[i] = event.EncodeCommand(make([]byte, 0, commandSize(r.appends[i])), &c)
 		}
 		if ok && leads {
-			ok = n.precheck(ctx, r.appends[i], r.commands[i], &r.results[i])
+			ok = n.confirmed(ctx, got, func() bool { return n.precheck(ctx, a, r.commands[i], got) })
 		}
 		if err := r.results[i].err; err != nil {
 			r.fail(err)
@@ -227,16 +229,23 @@ func (n *Node) authorNumber(a *event.Append) uint64 {
 	return a.ByNumber
 }
 
-// check lets the state machine refuse an append whose data does not fit its schemas. Before a refusal
-// counts, this node applies all that was committed when the append came in: the client may know a
-// schema that this node has not applied yet.
-func (n *Node) check(ctx context.Context, a *event.Append, r *result) (ok bool) {
-	refused, err := n.sm.Check(a)
-	if refused != nil && err == nil {
-		if err = n.ReadIndex(ctx); err == nil {
-			refused, err = n.sm.Check(a)
-		}
+// confirmed makes a check that the state machine does outside of Apply, and reports whether the append
+// has passed. A refusal counts only when this node is current; see the package comment.
+func (n *Node) confirmed(ctx context.Context, r *result, check func() bool) (ok bool) {
+	if ok = check(); ok || r.err != nil {
+		return ok
 	}
+	*r = result{}
+	if r.err = n.ReadIndex(ctx); r.err != nil {
+		return false
+	}
+	return check()
+}
+
+// check lets the state machine refuse an append whose data does not fit its schemas, as of what is
+// applied here.
+func (n *Node) check(a *event.Append, r *result) (ok bool) {
+	refused, err := n.sm.Check(a)
 	switch {
 	case err != nil:
 		r.err = fmt.Errorf("check schemas: %w", err)
@@ -269,13 +278,6 @@ func commandSize(a *event.Append) int {
 // If it does not refuse it, the command says up to which position its conditions were checked.
 func (n *Node) precheck(ctx context.Context, a *event.Append, command []byte, r *result) (ok bool) {
 	verifiedTo, refused, err := n.sm.Precheck(ctx, a)
-	compensates := func(e event.Event) bool { return e.Compensates != "" }
-	if err == nil && refused != nil && refused.Code == event.Refused && slices.ContainsFunc(a.Events, compensates) {
-		// The event that it compensates may be committed, and known to the client, but not applied.
-		if err = n.ReadIndex(ctx); err == nil {
-			verifiedTo, refused, err = n.sm.Precheck(ctx, a)
-		}
-	}
 	switch {
 	case err != nil && ctx.Err() != nil: // nothing was proposed
 		r.err = n.tooLate(context.Cause(ctx), err)

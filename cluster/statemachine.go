@@ -33,7 +33,7 @@ type StateMachine interface {
 	Check(a *event.Append) (refused *event.Outcome, err error)
 	// Precheck decides, on the leader and as of what is applied, whether an append must be refused
 	// now. Otherwise Apply may assume that the append's query conditions were checked up to
-	// verifiedTo.
+	// verifiedTo. A later state may undo a refusal of Check or Precheck, so the node confirms it.
 	Precheck(ctx context.Context, a *event.Append) (verifiedTo uint64, refused *event.Outcome, err error)
 	// Own says of an event of a '$' stream whether nodes may send it to the leader, and whether it may use the reserve of a
 	// full disk.

@@ -70,8 +70,9 @@ func violation(on versions, types *schema.Registry, c *event.Condition, verified
 
 // Precheck evaluates the query conditions of an append as of the last applied entry, so that Apply
 // needs to check only later events. It returns the position up to which no query matches, or a
-// refusal. A refusal is final, because the conflicting event is committed. If the append is a retry,
-// only Apply decides: its own events must not refuse it.
+// refusal. A refusal is true only as of that entry, because a later one may delete the conflicting event.
+// So the caller must know that the machine is current before it passes a refusal on. If the append is a
+// retry, only Apply decides: its own events must not refuse it.
 //
 // Precheck also refuses an event that compensates an event which does not exist here, and an append
 // whose conditions would take too many steps in the index.
