@@ -6,6 +6,7 @@
 //   - nothing was written by a request whose response has a 4xx status or 503
 //   - a response about data names the position that it is as of, and all pages of one read are as of
 //     the same one
+//   - a node that is behind refuses nothing by its outdated state; package request has the rule
 //   - a subscriber gets each matching event once, in order
 //   - a position of another log is not taken for one of this log, unless it means the same event
 //

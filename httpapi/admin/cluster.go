@@ -145,6 +145,9 @@ func (s *Service) transfer(x *request.Exchange) error {
 		return err
 	}
 	ctx := x.Within(request.ClusterTimeout)
+	if err := s.AwaitCurrent(ctx); err != nil {
+		return err
+	}
 	if err := s.Cluster.Transfer(ctx, to); err != nil {
 		return s.NotFound(err, fmt.Sprintf("there is no member %q", request.Clip(to)))
 	}
@@ -158,6 +161,9 @@ func (s *Service) removeMember(x *request.Exchange) error {
 		return err
 	}
 	ctx := x.Within(request.ClusterTimeout)
+	if err := s.AwaitCurrent(ctx); err != nil {
+		return err
+	}
 	server, err := s.Cluster.Remove(ctx, id)
 	if err != nil {
 		return s.ChangeError(s.NotFound(err, fmt.Sprintf("there is no member %q", request.Clip(id))))
@@ -173,6 +179,9 @@ func (s *Service) resize(x *request.Exchange) error {
 		return err
 	}
 	ctx := x.Within(request.ClusterTimeout)
+	if err := s.AwaitCurrent(ctx); err != nil {
+		return err
+	}
 	if err := s.Cluster.Resize(ctx, int(size)); err != nil {
 		return s.ChangeError(err)
 	}
@@ -186,6 +195,9 @@ func (s *Service) upgrade(x *request.Exchange) error {
 		return err
 	}
 	ctx := x.Within(request.ClusterTimeout)
+	if err := s.AwaitCurrent(ctx); err != nil {
+		return err
+	}
 	if err := s.Cluster.Upgrade(ctx, hold); err != nil {
 		return s.ChangeError(err)
 	}

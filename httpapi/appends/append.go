@@ -90,7 +90,7 @@ func (s *Service) appendNothing(x *request.Exchange, conditions []event.Conditio
 	if err := checkConditions(x, x.Request.Context(), conditions); err != nil {
 		return err
 	}
-	if err := s.Cluster.ReadIndex(x.Request.Context()); err != nil {
+	if err := s.AwaitCurrent(x.Request.Context()); err != nil {
 		return err
 	}
 	v := s.Reads.View(0)
@@ -264,7 +264,7 @@ func (s *Service) decided(ctx context.Context, a *event.Append, o *event.Outcome
 	case err != nil:
 		p = s.appendProblem(a, err)
 	case o.Code == event.NotOpen:
-		p = s.groups.SettleProblem(a, o)
+		p = s.groups.SettleProblem(ctx, a, o)
 	case o.Code == event.CallerUnknown && access.Of(ctx).Unasked:
 		p = request.TokenNowRequired()
 	case !o.OK():

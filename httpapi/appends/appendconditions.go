@@ -65,7 +65,7 @@ func oneOf(x *request.Exchange, stream string, versions []uint64) (uint64, error
 	if len(versions) == 1 {
 		return versions[0], nil
 	}
-	if err := x.Node.Cluster.ReadIndex(x.Request.Context()); err != nil {
+	if err := x.Node.AwaitCurrent(x.Request.Context()); err != nil {
 		return 0, err
 	}
 	v := x.Node.Reads.View(0)

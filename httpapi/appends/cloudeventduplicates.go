@@ -25,7 +25,7 @@ func restoreOriginals(x *request.Exchange, ctx context.Context, events []event.E
 			continue
 		}
 		if v == nil {
-			if err := x.Node.Cluster.ReadIndex(ctx); err != nil {
+			if err := x.Node.AwaitCurrent(ctx); err != nil {
 				return err
 			}
 			v = x.Node.Reads.View(0)

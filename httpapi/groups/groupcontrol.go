@@ -69,7 +69,7 @@ func (s *Service) seekGroup(x *request.Exchange, name string) error {
 	}
 	ctx := x.Within(drainTime + request.AppendTimeout)
 	// This node may not know yet that somebody has paused the group, or the newest events.
-	if err := s.Cluster.ReadIndex(ctx); err != nil {
+	if err := s.AwaitCurrent(ctx); err != nil {
 		return err
 	}
 	g, err := s.Named(ctx, name)
@@ -154,9 +154,9 @@ func (s *Service) resumeWork(x *request.Exchange) error {
 	if err := x.ReadEmpty(); err != nil {
 		return err
 	}
-	if err := s.CheckInForce(); err != nil {
+	ctx := x.Within(request.AppendTimeout)
+	if err := s.CheckInForce(ctx); err != nil {
 		return err
 	}
-	ctx := x.Within(request.AppendTimeout)
 	return s.AnswerChange(ctx, x, event.StreamLog, event.TypeWorkResumed, struct{}{})
 }

@@ -70,10 +70,10 @@ func (s *Service) decideParked(x *request.Exchange, name string) error {
 		return err
 	}
 	ctx := x.Within(request.ClusterTimeout)
-	g, err := s.Named(ctx, name)
-	if err == nil {
-		err = s.Cluster.ReadIndex(ctx)
+	if err := s.AwaitCurrent(ctx); err != nil { // first, because the group may have begun anew
+		return err
 	}
+	g, err := s.Named(ctx, name)
 	if err == nil {
 		err = s.CheckPositions(ctx, named...)
 	}

@@ -29,31 +29,30 @@ const (
 )
 
 // CheckInForce returns an error while nodes may not know groups.
-func (s *Service) CheckInForce() error {
-	return s.needsVersion("groups need", event.ClusterVersionGroups)
+func (s *Service) CheckInForce(ctx context.Context) error {
+	return s.needsVersion(ctx, "groups need", event.ClusterVersionGroups)
 }
 
 // needsVersion returns an error while the cluster has a lower version than something needs.
-func (s *Service) needsVersion(what string, version uint32) error {
-	if now := s.Machine.ClusterVersion(); now < version {
-		return &fsm.RefusedError{Reason: fmt.Sprintf("%s cluster version %d, and this cluster has version %d: see 'cairn cluster upgrade'", what, version, now)}
-	}
-	return nil
+func (s *Service) needsVersion(ctx context.Context, what string, version uint32) error {
+	return s.Confirmed(ctx, func() error {
+		if now := s.Machine.ClusterVersion(); now < version {
+			return &fsm.RefusedError{Reason: fmt.Sprintf("%s cluster version %d, and this cluster has version %d: see 'cairn cluster upgrade'", what, version, now)}
+		}
+		return nil
+	})
 }
 
 // Named returns a group. Before it says that there is none, this node applies everything that is
 // committed.
-func (s *Service) Named(ctx context.Context, name string) (*group.Group, error) {
-	if g := s.Machine.Groups().Find(name); g != nil {
-		return g, nil
-	}
-	if err := s.Cluster.ReadIndex(ctx); err != nil {
-		return nil, err
-	}
-	if g := s.Machine.Groups().Find(name); g != nil {
-		return g, nil
-	}
-	return nil, request.Problemf(api.CodeNotFound, "there is no group %s: define it with PUT /v1/groups/%s, or 'cairn group put'", name, name)
+func (s *Service) Named(ctx context.Context, name string) (g *group.Group, err error) {
+	err = s.Confirmed(ctx, func() error {
+		if g = s.Machine.Groups().Find(name); g == nil {
+			return request.Problemf(api.CodeNotFound, "there is no group %s: define it with PUT /v1/groups/%s, or 'cairn group put'", name, name)
+		}
+		return nil
+	})
+	return g, err
 }
 
 // defineGroup is PUT /v1/groups/{name}.
@@ -82,10 +81,11 @@ func (s *Service) Put(ctx context.Context, name string, given []byte, log string
 	if err != nil {
 		return false, err
 	}
-	if err := s.Cluster.ReadIndex(ctx); err != nil {
+	if err := s.AwaitCurrent(ctx); err != nil {
 		return false, err
 	}
-	if err := s.needsVersion(def.Needs()); err != nil {
+	what, version := def.Needs()
+	if err := s.needsVersion(ctx, what, version); err != nil {
 		return false, err
 	}
 	g := s.Machine.Groups().Find(name)
@@ -132,7 +132,7 @@ func (s *Service) Put(ctx context.Context, name string, given []byte, log string
 		}
 	}
 	_, err = s.Change(ctx, event.StreamGroups, event.TypeGroupDefined, body)
-	if errors.As(err, new(*fsm.RefusedError)) && s.Cluster.ReadIndex(ctx) == nil {
+	if errors.As(err, new(*fsm.RefusedError)) && s.AwaitCurrent(ctx) == nil {
 		err = cmp.Or(overtaken(name, s.Machine.Groups().Find(name), start.Replaces), err)
 	}
 	return known, err

@@ -52,10 +52,10 @@ func (s *Service) settleWork(x *request.Exchange, name string) error {
 	for i := range given {
 		results[i], last = given[i].result, max(last, given[i].result.Fence)
 	}
-	if err := s.mayExtendBy(results); err != nil {
+	ctx := x.Within(request.AppendTimeout)
+	if err := s.mayExtendBy(ctx, results); err != nil {
 		return err
 	}
-	ctx := x.Within(request.AppendTimeout)
 	if err := s.HasFence(ctx, last, x.Log); err != nil {
 		return err
 	}
@@ -83,11 +83,11 @@ func (s *Service) settleWork(x *request.Exchange, name string) error {
 }
 
 // mayExtendBy returns an error if a worker names how much time it needs, and older nodes would not understand it.
-func (s *Service) mayExtendBy(results []event.Result) error {
+func (s *Service) mayExtendBy(ctx context.Context, results []event.Result) error {
 	if !slices.ContainsFunc(results, func(r event.Result) bool { return r.Result == event.ResultExtend && r.In != nil }) {
 		return nil
 	}
-	return s.needsVersion("extend with in needs", event.ClusterVersionRedelivered)
+	return s.needsVersion(ctx, "extend with in needs", event.ClusterVersionRedelivered)
 }
 
 // givenResult is what became of an event, and why.
@@ -229,7 +229,7 @@ func settleCode(status event.SettleStatus) request.Code {
 
 // SetSettledKeys sets the keys of the events that an append settles.
 func (s *Service) SetSettledKeys(ctx context.Context, a *event.Append, log string) error {
-	if err := s.CheckInForce(); err != nil {
+	if err := s.CheckInForce(ctx); err != nil {
 		return err
 	}
 	if err := s.HasFence(ctx, lastFence(a), log); err != nil {
@@ -270,16 +270,17 @@ func (s *Service) HasSettledKeys(x *request.Exchange, a *event.Append) bool {
 }
 
 // SettleProblem returns the problem of an append that settles what is not open.
-func (s *Service) SettleProblem(a *event.Append, o *event.Outcome) *request.Problem {
+func (s *Service) SettleProblem(ctx context.Context, a *event.Append, o *event.Outcome) *request.Problem {
 	for i, status := range o.Settled() {
 		code := settleCode(status)
 		if code == "" || i >= len(a.Settles) {
 			continue
 		}
 		settles := &a.Settles[i]
+		var missing *request.Problem
 		why := "was handed out again, or taken back, since the delivery with fence %d: nothing was written, leave the event to its new worker"
-		switch {
-		case s.Machine.Groups().Find(settles.Group) == nil:
+		switch _, err := s.Named(ctx, settles.Group); {
+		case errors.As(err, &missing) && missing.Code == api.CodeNotFound:
 			return request.Problemf(api.CodeNotFound, "settles[%d]: there is no group %q", i, request.Clip(settles.Group)).Text("group", settles.Group)
 		case code == api.CodeAlreadySettled:
 			why = "is settled already, and can't be by the delivery with fence %d: nothing was written"

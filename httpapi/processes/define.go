@@ -25,10 +25,10 @@ func (s *Service) define(x *request.Exchange, name string) error {
 	if err := flow.Check(name, &d); err != nil {
 		return request.Problemf(api.CodeInvalidRequest, "definition of process %s: %v", name, err)
 	}
-	if err := s.groups.CheckInForce(); err != nil {
+	ctx := x.Within(request.AppendTimeout)
+	if err := s.groups.CheckInForce(ctx); err != nil {
 		return err
 	}
-	ctx := x.Within(request.AppendTimeout)
 	for overtaken := true; overtaken; { // by another version of the program
 		err := s.defineGroup(ctx, x, name, &d)
 		p, _ := errors.AsType[*request.Problem](err)
@@ -51,7 +51,7 @@ func (s *Service) define(x *request.Exchange, name string) error {
 
 // defineGroup defines the group, or adds the types to it that it lacks.
 func (s *Service) defineGroup(ctx context.Context, x *request.Exchange, name string, d *api.ProcessDefinition) error {
-	if err := s.Cluster.ReadIndex(ctx); err != nil {
+	if err := s.AwaitCurrent(ctx); err != nil {
 		return err
 	}
 	next := api.GroupDefinition{Key: "tag:" + d.Key, Replaces: new(uint64)}

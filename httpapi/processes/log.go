@@ -91,11 +91,15 @@ func (l *nodeLog) Heard(ctx context.Context, tag string, after uint64) (all []ev
 	return all, nil
 }
 
-func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow) ([]byte, error) {
+func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow) (state []byte, err error) {
 	if !l.x.Caller.MayReadProjection(row.Projection) {
 		return nil, &flow.Refusal{Reason: l.x.Missing("projection " + row.Projection).Detail}
 	}
-	return l.fulfilling(ctx, row)
+	err = l.Confirmed(ctx, func() (err error) { // the projection may have been defined after the delivery
+		state, err = l.fulfilling(ctx, row)
+		return err
+	})
+	return state, err
 }
 
 func (l *nodeLog) IsOpen(e *event.Event) (bool, error) {

@@ -55,9 +55,16 @@ func (s *Service) report(x *request.Exchange, name string) error {
 	if err != nil {
 		return err
 	}
-	all := s.processesOf(g)
-	if all == nil {
-		return request.Problemf(api.CodeInvalidRequest, "group %s hands out no processes: define them with PUT /v1/processes/%[1]s", name)
+	var all *flow.Group
+	err = s.Confirmed(ctx, func() error {
+		g = s.Machine.Groups().Find(name)
+		if all = s.processesOf(g); all == nil {
+			return request.Problemf(api.CodeInvalidRequest, "group %s hands out no processes: define them with PUT /v1/processes/%[1]s", name)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	cache, err := s.cacheFor(x.Schemas) // before anything is read, so that it is never newer than what it keeps
 	if err != nil {

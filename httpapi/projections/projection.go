@@ -65,7 +65,7 @@ const defineTries = 3
 func (s *Service) Define(ctx context.Context, name string, body []byte) (event.Outcome, error) {
 	for try := 1; ; try++ {
 		// It is compiled against the newest schemas.
-		if err := s.Cluster.ReadIndex(ctx); err != nil {
+		if err := s.AwaitCurrent(ctx); err != nil {
 			return event.Outcome{}, err
 		}
 		c, err := s.Machine.DefineCommand(name, body)
@@ -111,7 +111,7 @@ func (s *Service) deleteProjection(x *request.Exchange, name string) error {
 
 func (s *Service) deleteDefinition(ctx context.Context, name string) error {
 	_, err := s.Change(ctx, event.StreamProjections, event.TypeProjectionDeleted, event.ProjectionDeleted{Name: name})
-	if refused, ok := errors.AsType[*fsm.RefusedError](err); !ok || refused.Transient || s.Cluster.ReadIndex(ctx) != nil {
+	if refused, ok := errors.AsType[*fsm.RefusedError](err); !ok || refused.Transient || s.AwaitCurrent(ctx) != nil {
 		return err
 	}
 	if live, next := s.Machine.Catalog().Find(name); live == nil && next == nil {

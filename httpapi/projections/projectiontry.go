@@ -114,7 +114,7 @@ func (s *Service) foldAttempt(ctx context.Context, a *trial.Attempt, most time.D
 // tryDefinition folds existing events by a definition that is not in force yet. Unless forced, it
 // refuses one that fails for all of them, and one whose guards would refuse every append.
 func (s *Service) tryDefinition(ctx context.Context, name string, body []byte, force bool) (*api.Trial, error) {
-	if err := s.Cluster.ReadIndex(ctx); err != nil {
+	if err := s.AwaitCurrent(ctx); err != nil {
 		return nil, err
 	}
 	t, err := trial.Definition(ctx, s.Machine, name, body)

@@ -45,7 +45,7 @@ func (s *Service) register(ctx context.Context, typ string, number uint32, body 
 func (s *Service) registration(ctx context.Context, typ string, number uint32, body []byte) (*schema.Registration, event.Command, error) {
 	r, err := schema.Parse(typ, number, body)
 	if err == nil {
-		err = s.Cluster.ReadIndex(ctx)
+		err = s.AwaitCurrent(ctx)
 	}
 	if err == nil {
 		err = s.Machine.Prepare(r)

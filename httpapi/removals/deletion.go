@@ -77,7 +77,7 @@ type deletion struct {
 // planDeletion finds the committed events that a deletion would delete. version is that of the stream; 0 = all of it is
 // deleted.
 func (s *Service) planDeletion(ctx context.Context, r *deletion) (plan fsm.DeletePlan, version uint64, err error) {
-	if err := s.Cluster.ReadIndex(ctx); err != nil {
+	if err := s.AwaitCurrent(ctx); err != nil {
 		return plan, 0, err
 	}
 	if version := s.Machine.ClusterVersion(); version < event.ClusterVersionDeletions {

@@ -192,7 +192,7 @@ func (s *Service) erasing(position uint64) func(fsm.ErasedPart) bool {
 
 // planErasure finds the committed events whose payloads an erasure would remove.
 func (s *Service) planErasure(ctx context.Context, r api.ErasureRequest) (fsm.ErasePlan, error) {
-	if err := s.Cluster.ReadIndex(ctx); err != nil {
+	if err := s.AwaitCurrent(ctx); err != nil {
 		return fsm.ErasePlan{}, err
 	}
 	if version := s.Machine.ClusterVersion(); version < event.ClusterVersionErasure {
@@ -354,10 +354,10 @@ func (s *Service) erasures(wanted func(fsm.ErasedPart) bool) ([]api.Erasure, err
 }
 
 // erasure returns an erasure and its progress on all nodes, or only on this one if self is true.
-// Without a leader it may be older than the committed state.
+// Then it may be older than the committed state.
 func (s *Service) erasure(ctx context.Context, id string, self bool) (api.Erasure, error) {
 	if !self {
-		if err := s.Cluster.ReadIndex(ctx); err != nil && ctx.Err() != nil {
+		if err := s.AwaitCurrent(ctx); err != nil {
 			return api.Erasure{}, err
 		}
 	}

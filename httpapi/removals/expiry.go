@@ -44,7 +44,7 @@ func (s *Service) setExpiry(x *request.Exchange) error {
 		return request.RequestError(err)
 	}
 	ctx := x.Within(request.ClusterTimeout)
-	if err := s.Cluster.ReadIndex(ctx); err != nil {
+	if err := s.AwaitCurrent(ctx); err != nil {
 		return err
 	}
 	if version := s.Machine.ClusterVersion(); version < event.ClusterVersionDeletions {
@@ -75,7 +75,7 @@ func (s *Service) endExpiry(x *request.Exchange) error {
 		return err
 	}
 	ctx := x.Within(request.AppendTimeout)
-	if err := s.Cluster.ReadIndex(ctx); err != nil {
+	if err := s.AwaitCurrent(ctx); err != nil {
 		return err
 	}
 	if _, ok := s.Machine.Expiry().Rule(category); !ok {

@@ -169,9 +169,12 @@ func (x *Exchange) PathPosition() (Position, error) {
 		return Position{}, err
 	}
 	if len(text) == len(event.NewID()) && strings.Count(text, "-") == 4 {
-		v := x.Node.Reads.View(0)
-		defer v.Close()
-		n, err := v.PositionOf(text)
+		n, err := x.Node.positionOf(text)
+		if IsNotFound(err) { // the event may be newer than what this node has applied
+			if _, err = x.AwaitRead(x.Params()); err == nil {
+				n, err = x.Node.positionOf(text)
+			}
+		}
 		return Position{N: n}, x.Node.NotFound(err, "no event has this id, or a client chose it: then it is found in its stream")
 	}
 	at, ok := ParsePosition(text, x.Log)
@@ -179,4 +182,11 @@ func (x *Exchange) PathPosition() (Position, error) {
 		return Position{}, Problemf(api.CodeInvalidRequest, "position: must be a position, 1 or more, with or without @ and a log id")
 	}
 	return at, nil
+}
+
+// positionOf returns the position of the event with an id that a server created, as far as this node knows.
+func (n *Node) positionOf(id string) (uint64, error) {
+	v := n.Reads.View(0)
+	defer v.Close()
+	return v.PositionOf(id)
 }

@@ -50,10 +50,15 @@ func (x *Exchange) MayAppendEvent(e *event.Event) error {
 	if x.Caller.MayAppendType(e.Stream, e.Type) {
 		return nil
 	}
-	for _, name := range x.Node.Machine.Catalog().Types().Names(e.Type) {
-		if x.Caller.MayAppendType(e.Stream, name) {
-			return nil
-		}
+	if !access.NamesTypes(&x.Caller.Rights) {
+		return x.Missing(x.Caller.MissingAppend(e.Stream, e.Type))
 	}
-	return x.Missing(x.Caller.MissingAppend(e.Stream, e.Type))
+	return x.Node.Confirmed(x.Request.Context(), func() error {
+		for _, name := range x.Node.Machine.Catalog().Types().Names(e.Type) {
+			if x.Caller.MayAppendType(e.Stream, name) {
+				return nil
+			}
+		}
+		return x.Missing(x.Caller.MissingAppend(e.Stream, e.Type))
+	})
 }

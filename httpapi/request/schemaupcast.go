@@ -90,21 +90,17 @@ func (n SchemaNumbers) Stamp(events []event.Event) {
 
 // SchemaReader returns the upcasts for a program that names schemas. Before it says that one does not exist,
 // this node applies everything that is committed.
-func (n *Node) SchemaReader(ctx context.Context, numbers SchemaNumbers) (*schema.Reader, error) {
-	for confirmed := false; ; confirmed = true {
+func (n *Node) SchemaReader(ctx context.Context, numbers SchemaNumbers) (reader *schema.Reader, err error) {
+	err = n.Confirmed(ctx, func() (err error) {
 		catalog := n.Machine.Catalog()
-		reader, err := catalog.Types().Reader(numbers)
-		if err == nil || confirmed {
-			var missing *schema.MissingError
-			if pending, _, _ := catalog.Pending(); errors.As(err, &missing) && pending != nil && pending.Type == missing.Type && pending.Number == missing.Schema {
-				err = Problemf(api.CodeOverloaded, "schema %d of type %q is not in force yet: projections are being built for it", missing.Schema, missing.Type)
-			}
-			return reader, err
+		reader, err = catalog.Types().Reader(numbers)
+		var missing *schema.MissingError
+		if pending, _, _ := catalog.Pending(); errors.As(err, &missing) && pending != nil && pending.Type == missing.Type && pending.Number == missing.Schema {
+			return Problemf(api.CodeOverloaded, "schema %d of type %q is not in force yet: projections are being built for it", missing.Schema, missing.Type)
 		}
-		if err := n.Cluster.ReadIndex(ctx); err != nil {
-			return nil, err
-		}
-	}
+		return err
+	})
+	return reader, err
 }
 
 // SentEvent is an event as it is sent.

@@ -69,19 +69,23 @@ func (m *Moment) Due(now time.Time) (time.Time, error) {
 // Set has an append wait until at, which is when.Due. The append is complete, and the caller in ctx may make it. A second call with
 // the same idempotency key finds the timer of the first one; "" = there is no key.
 func (s *Service) Set(ctx context.Context, a *event.Append, when *Moment, at time.Time, key string) (api.TimerSet, error) {
-	if err := s.groups.CheckInForce(); err != nil {
+	if err := s.groups.CheckInForce(ctx); err != nil {
 		return api.TimerSet{}, err
 	}
 	id := ""
 	if key != "" {
 		id = idempotency.ID(key, 0)
 	}
-	c, refusal, err := s.Machine.TimerCommand(a, id, at)
+	var c event.Command
+	err := s.Confirmed(ctx, func() (err error) {
+		var refusal *event.Outcome
+		if c, refusal, err = s.Machine.TimerCommand(a, id, at); refusal != nil {
+			return request.OutcomeProblem(refusal, len(a.Events), http.StatusConflict)
+		}
+		return err
+	})
 	if err != nil {
 		return api.TimerSet{}, err
-	}
-	if refusal != nil {
-		return api.TimerSet{}, request.OutcomeProblem(refusal, len(a.Events), http.StatusConflict)
 	}
 	o, err := s.Commit(ctx, c)
 	if err != nil && key == "" {
@@ -153,7 +157,7 @@ func (s *Service) listTimers(x *request.Exchange) error {
 	if p.Err != nil {
 		return p.Err
 	}
-	if err := s.Cluster.ReadIndex(x.Request.Context()); err != nil {
+	if err := s.AwaitCurrent(x.Request.Context()); err != nil {
 		return err
 	}
 	x.SetPosition(s.Applied())
@@ -201,7 +205,7 @@ func (s *Service) timerNamed(ctx context.Context, x *request.Exchange) (fsm.Time
 	if err != nil {
 		return fsm.Timer{}, err
 	}
-	if err := s.Cluster.ReadIndex(ctx); err != nil {
+	if err := s.AwaitCurrent(ctx); err != nil {
 		return fsm.Timer{}, err
 	}
 	t, err := s.Machine.TimerByID(id)

@@ -32,10 +32,10 @@ func (s *Service) createToken(x *request.Exchange) error {
 	if err != nil {
 		return request.RequestError(err)
 	}
-	if err := s.checkRightsVersion(&t.Rights); err != nil {
+	ctx := x.Within(request.AppendTimeout)
+	if err := s.Confirmed(ctx, func() error { return s.checkRightsVersion(&t.Rights) }); err != nil {
 		return err
 	}
-	ctx := x.Within(request.AppendTimeout)
 	if t, err = s.makeToken(ctx, t); err != nil {
 		return s.ChangeError(err)
 	}
@@ -143,7 +143,7 @@ func (s *Service) revokeToken(x *request.Exchange) error {
 		return err
 	}
 	ctx := x.Within(request.AppendTimeout)
-	if err := s.Cluster.ReadIndex(ctx); err != nil {
+	if err := s.AwaitCurrent(ctx); err != nil {
 		return s.ChangeError(err)
 	}
 	c := s.Reads.Access().Find(name)
