@@ -1,7 +1,6 @@
 package eventlog
 
 import (
-	"bytes"
 	"errors"
 	"slices"
 	"sync"
@@ -72,8 +71,9 @@ func (p *packedFile) loadDictionary() (*dictionary, error) {
 	return p.dictionary.Load(), nil
 }
 
-// sampleDictionary returns the dictionary for the segment as it will be, without the payloads that are left out.
-func (p *packer) sampleDictionary() (*dictionary, error) {
+// sampleDictionary returns the dictionary for the segment as it will be, without the payloads that are left out. earlier is
+// the content of its present one, or nil. It stands in for pieces in damaged blocks, so that these don't hold up an erasure elsewhere.
+func (p *packer) sampleDictionary(earlier []byte) (*dictionary, error) {
 	frames := p.end - segmentHeaderSize
 	size := min(frames/dictionaryShare, maxDictionary)
 	pieces := max(size/dictionaryPiece, 1)
@@ -81,16 +81,15 @@ func (p *packer) sampleDictionary() (*dictionary, error) {
 	n := int64(0)
 	for piece := range slices.Chunk(content, int(size/pieces)) {
 		// From the middle of its share: trial blocks begin where the shares do, and must not find themselves here.
-		if err := p.read(piece, segmentHeaderSize+(2*n+1)*frames/(2*pieces)); err != nil {
+		at := segmentHeaderSize + (2*n+1)*frames/(2*pieces)
+		err := p.read(piece, at)
+		_, lost := errors.AsType[*lostBlock](err)
+		if untouched := len(p.holesIn(at, at+int64(len(piece)))) == 0; lost && untouched && len(earlier) == len(content) {
+			copy(piece, earlier[n*int64(len(piece)):])
+		} else if err != nil {
 			return nil, err
 		}
 		n++
 	}
 	return &dictionary{content: content}, nil
-}
-
-// hasDictionary reports whether the blocks of a file refer to this dictionary.
-func (p *packedFile) hasDictionary(d *dictionary) (bool, error) {
-	own, err := p.loadDictionary()
-	return err == nil && bytes.Equal(own.content, d.content), err
 }

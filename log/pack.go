@@ -53,7 +53,7 @@ func (l *Log) pack(ctx context.Context, name string, gone []uint64, pace Pace) (
 	case len(gone) > 0 && s.codec != codecNone:
 		most = math.MaxInt64
 	case s.codec == codecLarge && l.codec() == codecSmall:
-		most = s.size
+		most = min(s.stored+s.stored/3, s.size)
 	}
 	size, err := l.repack(ctx, s, gone, pace, most)
 	switch {
@@ -125,7 +125,7 @@ func (l *Log) repack(ctx context.Context, s segment, gone []uint64, pace Pace, m
 		}
 	}
 	if err != nil {
-		return 0, fmt.Errorf("pack %s: %w", name, err)
+		return 0, fmt.Errorf("pack %s: %w", name, corrupt(l.path(s.base), 0, err))
 	}
 	err = l.dir.replace(name, func(to vfs.File) error {
 		if err := p.writeTo(to); err != nil {
@@ -141,7 +141,7 @@ func (l *Log) repack(ctx context.Context, s segment, gone []uint64, pace Pace, m
 		if left := l.dir.remove(name + tempSuffix); left != nil && !errors.Is(left, fs.ErrNotExist) {
 			return 0, l.poison(errors.Join(err, left))
 		}
-		return 0, fmt.Errorf("pack %s: %w", name, err)
+		return 0, fmt.Errorf("pack %s: %w", name, corrupt(l.path(s.base), 0, err))
 	}
 	l.handles.drop(s.base)
 	if err := l.dir.sync(); err != nil {

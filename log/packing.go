@@ -79,7 +79,7 @@ func (p *packer) choose(c codec, block, most int64) error {
 	if err != nil || c == codecLarge {
 		return err
 	}
-	d, err := p.sampleDictionary()
+	d, err := p.sampleDictionary(nil)
 	if err != nil {
 		return err
 	}
@@ -115,17 +115,16 @@ func (p *packer) try(c codec, block int64, d *dictionary, part int64) (size int6
 
 // keep makes the packer pack the segment as its file is packed already. The blocks of that file can be used again,
 // unless the dictionary has a payload that is left out.
-func (p *packer) keep(old *packedFile) (err error) {
-	d, same := &noDictionary, true
-	if old.codec == codecSmall {
-		if d, err = p.sampleDictionary(); err == nil {
-			same, err = old.hasDictionary(d)
-		}
-		if err != nil {
-			return err
-		}
+func (p *packer) keep(old *packedFile) error {
+	earlier, err := old.loadDictionary()
+	d := earlier
+	if err == nil && old.codec == codecSmall {
+		d, err = p.sampleDictionary(earlier.content)
 	}
-	if same {
+	if err != nil {
+		return err
+	}
+	if bytes.Equal(d.content, earlier.content) {
 		p.old = old
 	}
 	return p.use(old.codec, old.block, d)

@@ -332,3 +332,29 @@ func TestTableCache(t *testing.T) {
 	lineIDs.Store(first + tableLines - 1) // the new file gets the same places, but its blocks are elsewhere
 	readAll()
 }
+
+// A damaged block holds up no erasure in another one. A segment that can't be packed again because of it is not tried for ever.
+func TestPacking_Damage(t *testing.T) {
+	for _, small := range []bool{false, true} {
+		fs := vfs.NewMem()
+		l := writtenLog(t, fs, newWriter().kinds()["item"], 256<<10, 1)
+		h, _ := packFirst(t, l, small)
+		file := bytes.Clone(readFile(t, fs, l.path(1)))
+		for at := h.table / 2; at < h.table; at += 100 { // so also blocks with pieces of the dictionary
+			file[at] ^= 1
+		}
+		writeFile(t, fs, l.path(1), file)
+		l.handles.drop(1)
+		if err := l.Wipe([]uint64{1}); err != nil {
+			t.Errorf("small %t: %v", small, err)
+		}
+		if e, err := l.Read(1); err != nil || !e.Erased {
+			t.Errorf("small %t: erased %t, %v", small, e.Erased, err)
+		}
+		allowSmall(l, true)
+		if _, err := l.Pack(t.Context(), SegmentName(1), nil); !isCorrupt(err) || l.Outdated(l.Last()) != nil {
+			t.Errorf("small %t: Pack() = %v, and %s would be tried again", small, err, l.Outdated(l.Last()))
+		}
+		closeTest(t, l)
+	}
+}
