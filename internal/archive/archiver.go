@@ -65,7 +65,8 @@ type Archiver struct {
 	// otherDir is the directory of this log if another cluster has taken over the one with its id; nil = that
 	// one. It is set under mu.
 	otherDir   atomic.Pointer[string]
-	unanswered atomic.Pointer[time.Time] // when an upload last got no answer, so that it may still arrive; nil = never
+	cold       atomic.Int64 // how many files with events were in cold storage at the last look
+	unanswered sync.Map     // uploads that got no answer, and may still arrive: the time.Time of their end by the whole name of the file
 
 	slow sync.Mutex      // held by the methods that move large files; it is locked before mu
 	sums map[File]string // MD5 of the contents of files, while an erasure is under way
@@ -248,7 +249,7 @@ func (a *Archiver) put(ctx context.Context, p part, send sender) error {
 
 // replaceDamaged stores a file again if the one in the store is damaged. It returns the size of the one that is there then.
 func (a *Archiver) replaceDamaged(ctx context.Context, p part, e *eventlog.Excerpt, send sender) (size int64, err error) {
-	has, err := list(ctx, a.Store, a.dir())
+	has, err := a.list(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -278,7 +279,7 @@ func (a *Archiver) sendAside(ctx context.Context, name string, data Contents, fr
 func (a *Archiver) sendTo(ctx context.Context, name string, data Contents, fresh bool) error {
 	err := a.Store.Put(ctx, name, data, fresh)
 	if errors.Is(err, ErrUnknown) {
-		a.unanswered.Store(new(time.Now()))
+		a.unanswered.Store(name, time.Now())
 	}
 	if err != nil {
 		return fmt.Errorf("store %s: %w", a.Store.String(name), err)
@@ -312,7 +313,7 @@ func (a *Archiver) discard(ctx context.Context, name string) {
 func (a *Archiver) read(ctx context.Context) error {
 	a.reads++
 	log := a.Log.LogID()
-	m, err := readMark(ctx, a.Store, a.dir())
+	m, err := a.readMark(ctx)
 	if err == nil && m.Format != Format {
 		err = errors.New("it has a backup of another kind")
 	}

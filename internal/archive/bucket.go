@@ -4,13 +4,12 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/base64"
-	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -20,6 +19,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 	_ "golang.org/x/crypto/x509roots/fallback" // certificates of authorities for the container image, which has none
+
+	"cairn/internal/sleep"
 )
 
 // Bucket is a bucket of object storage as a Store. It needs only that a PUT counts completely or not
@@ -33,8 +34,15 @@ type Bucket struct {
 	prefix string // "" or ends with '/'
 }
 
-// bucketTries is how often a request is sent. Repeating one does no harm.
-const bucketTries = 3
+const (
+	// bucketTries is how often a request is sent. A PUT is only repeated if the store has asked for that.
+	bucketTries = 3
+	// slowDown is the pause before such a PUT.
+	slowDown = 200 * time.Millisecond
+)
+
+// ErrCold means that a file can't be read until somebody has the store bring it back.
+var ErrCold = errors.New("the file is in cold storage: have the store bring it back, and end the rule of the bucket that moves files there")
 
 // The rights that requests need, as Amazon calls them. deploy/README.md lists them.
 const (
@@ -87,18 +95,46 @@ func (b *Bucket) Put(ctx context.Context, name string, data Contents, fresh bool
 		if fresh {
 			o.SetMatchETagExcept("*") // servers that don't know it replace the file
 		}
-		body := io.NewSectionReader(watchedContents{data, moved}, 0, data.Size())
+		// The client would repeat a PUT whose body it can rewind, and not tell that the first one may still arrive.
+		body := struct{ io.Reader }{io.NewSectionReader(watchedContents{data, moved}, 0, data.Size())}
 		_, err := minio.Core{Client: b.client}.PutObject(ctx, b.bucket, b.prefix+name, body, data.Size(), base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", o)
 		return err
 	}
 	err := put(fresh)
-	if fresh && minio.ToErrorResponse(err).StatusCode == http.StatusNotImplemented {
-		err = put(false)
+	if fresh && notImplemented(err) {
+		fresh = false
+		err = put(fresh)
 	}
-	if err != nil && minio.ToErrorResponse(err).StatusCode == 0 {
+	for try := 1; try < bucketTries && tooFast(err) && sleep.For(ctx, slowDown) == nil; try++ {
+		err = put(fresh)
+	}
+	if mayArrive(err) {
 		return fmt.Errorf("%w: %w", ErrUnknown, b.explain(ctx, err, rightWrite))
 	}
 	return b.explain(ctx, err, rightWrite)
+}
+
+// notImplemented reports whether the store doesn't know a part of a request.
+func notImplemented(err error) bool {
+	r := minio.ToErrorResponse(err)
+	return r.StatusCode == http.StatusNotImplemented || r.Code == "NotImplemented"
+}
+
+// tooFast reports whether the store has refused a request because it gets too many.
+func tooFast(err error) bool {
+	r := minio.ToErrorResponse(err)
+	return r.StatusCode == http.StatusTooManyRequests || strings.HasPrefix(r.Code, "SlowDown")
+}
+
+// mayArrive reports whether a PUT that has ended with an error may still take effect. A gateway that gives up answers with 502, 503
+// or 504, while the store behind it may go on.
+func mayArrive(err error) bool {
+	if op, ok := errors.AsType[*net.OpError](err); err == nil || ok && op.Op == "dial" {
+		return false
+	}
+	status := minio.ToErrorResponse(err).StatusCode
+	refused := notImplemented(err) || tooFast(err) || status == http.StatusInsufficientStorage
+	return status == 0 || status >= http.StatusInternalServerError && !refused
 }
 
 // Get implements Store.
@@ -135,6 +171,9 @@ func (b *Bucket) GetSame(ctx context.Context, f File, offset, size int64) ([]byt
 	return data, errors.Join(b.explain(ctx, err, rightRead), body.Close())
 }
 
+// coldClasses are the storage classes whose files must be brought back before they can be read.
+var coldClasses = []string{"GLACIER", "DEEP_ARCHIVE"}
+
 // List implements Store.
 func (b *Bucket) List(ctx context.Context, dir string) ([]File, error) {
 	ctx, moved, stop := withIdleTimeout(ctx)
@@ -145,8 +184,11 @@ func (b *Bucket) List(ctx context.Context, dir string) ([]File, error) {
 			return nil, b.explain(ctx, o.Err, rightList)
 		}
 		if name := strings.TrimPrefix(o.Key, b.prefix); name != dir {
-			files = append(files, File{Name: name, Size: o.Size, MD5: strings.Trim(o.ETag, `"`)})
+			files = append(files, File{Name: name, Size: o.Size, MD5: strings.Trim(o.ETag, `"`), Cold: slices.Contains(coldClasses, o.StorageClass)})
 		}
+	}
+	if ctx.Err() != nil { // the client ends the list without an error
+		return nil, context.Cause(ctx)
 	}
 	return files, nil
 }
@@ -156,83 +198,6 @@ func (b *Bucket) Delete(ctx context.Context, name string) error {
 	ctx, _, stop := withIdleTimeout(ctx)
 	defer stop()
 	return b.refused(ctx, b.client.RemoveObject(ctx, b.bucket, b.prefix+name, minio.RemoveObjectOptions{}), rightDelete)
-}
-
-// Purge implements Store. What says that a file was deleted goes last, and only if no older version
-// stays: otherwise that one would be the file again.
-func (b *Bucket) Purge(ctx context.Context, dir string, wanted func(name string) bool) error {
-	var markers []minio.ObjectInfo
-	var until time.Time
-	var errs error
-	kept := map[string]bool{}
-	listing, moved, stop := withIdleTimeout(ctx)
-	defer stop()
-	for o := range b.client.ListObjectsIter(listing, b.bucket, minio.ListObjectsOptions{Prefix: b.prefix + dir, Recursive: true, WithVersions: true}) {
-		moved()
-		switch {
-		case minio.ToErrorResponse(o.Err).StatusCode == http.StatusNotImplemented:
-			return nil // a server without versions
-		case o.Err != nil:
-			return b.explain(listing, o.Err, rightListVersions)
-		case !wanted(strings.TrimPrefix(o.Key, b.prefix)):
-		case o.IsDeleteMarker:
-			markers = append(markers, o)
-		case !o.IsLatest:
-			locked, err := b.removeVersion(ctx, &o)
-			if locked.After(until) {
-				until = locked
-			}
-			errs = errors.Join(errs, err)
-			kept[o.Key] = kept[o.Key] || err != nil || !locked.IsZero()
-		}
-	}
-	for _, o := range markers {
-		if !kept[o.Key] {
-			_, err := b.removeVersion(ctx, &o)
-			errs = errors.Join(errs, err)
-		}
-	}
-	if errs == nil && !until.IsZero() {
-		return &LockedError{until}
-	}
-	return errs
-}
-
-// removeVersion removes a version of a file. If a lock keeps it, it returns until when.
-func (b *Bucket) removeVersion(ctx context.Context, o *minio.ObjectInfo) (locked time.Time, err error) {
-	ctx, _, stop := withIdleTimeout(ctx)
-	defer stop()
-	err = b.refused(ctx, b.client.RemoveObject(ctx, b.bucket, o.Key, minio.RemoveObjectOptions{VersionID: o.VersionID}), rightDeleteVersions)
-	if !errors.Is(err, ErrReadOnly) {
-		return time.Time{}, err
-	}
-	if until := b.lockedUntil(ctx, o); until.After(time.Now()) {
-		return until, nil
-	}
-	return time.Time{}, err
-}
-
-// lockedUntil returns until when a version is locked; zero = it isn't, or the server doesn't say. The
-// client's own method knows only one of the names that servers give to the answer.
-func (b *Bucket) lockedUntil(ctx context.Context, o *minio.ObjectInfo) time.Time {
-	to, err := b.client.Presign(ctx, http.MethodGet, b.bucket, o.Key, idleTime, url.Values{"retention": {""}, "versionId": {o.VersionID}})
-	if err != nil {
-		return time.Time{}
-	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, to.String(), nil)
-	if err != nil {
-		return time.Time{}
-	}
-	resp, err := b.http.Do(r)
-	if err != nil {
-		return time.Time{}
-	}
-	defer resp.Body.Close()
-	var lock struct{ RetainUntilDate time.Time }
-	if err := xml.NewDecoder(io.LimitReader(resp.Body, maxMarker)).Decode(&lock); err != nil {
-		return time.Time{}
-	}
-	return lock.RetainUntilDate
 }
 
 // explain gives errors of a request the meaning that Store promises. ctx is the request's: the client
@@ -249,6 +214,8 @@ func (b *Bucket) explain(ctx context.Context, err error, right string) error {
 		return fmt.Errorf("%w: %w", fs.ErrNotExist, err)
 	case r.StatusCode == http.StatusPreconditionFailed:
 		return fmt.Errorf("%w: %w", fs.ErrExist, err)
+	case r.Code == "InvalidObjectState":
+		return fmt.Errorf("%w: %w", ErrCold, err)
 	default:
 		if do := b.advice(r.Code, r.StatusCode, right); do != "" {
 			err = fmt.Errorf("%s: %w", do, err)
@@ -282,9 +249,13 @@ func (b *Bucket) advice(code string, status int, right string) string {
 	return ""
 }
 
-// refused is explain for a deletion.
+// refused is explain for a deletion. Unlike Amazon, Google calls it an error if there is no such file.
 func (b *Bucket) refused(ctx context.Context, err error, right string) error {
-	switch minio.ToErrorResponse(err).StatusCode {
+	r := minio.ToErrorResponse(err)
+	if r.Code == minio.NoSuchKey {
+		return nil
+	}
+	switch r.StatusCode {
 	case http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusNotImplemented:
 		return fmt.Errorf("%w, which needs the right %s: %w", ErrReadOnly, right, err)
 	}

@@ -174,7 +174,7 @@ func (f *Folder) List(_ context.Context, dir string) ([]File, error) {
 		case info.IsDir():
 			files = append(files, File{Name: dir + name + "/"})
 		default:
-			files = append(files, File{Name: dir + name, Size: info.Size()})
+			files = append(files, File{Name: dir + name, Size: info.Size(), Modified: info.ModTime().UnixNano()})
 		}
 	}
 	return files, err

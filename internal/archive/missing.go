@@ -38,7 +38,7 @@ func (a *Archiver) Complete(ctx context.Context) (bool, error) {
 
 // firstMissing returns the name of a file that the store lacks, "" if it has all.
 func (a *Archiver) firstMissing(ctx context.Context) (string, error) {
-	if _, err := readMark(ctx, a.Store, a.dir()); errors.Is(err, fs.ErrNotExist) {
+	if _, err := a.readMark(ctx); errors.Is(err, fs.ErrNotExist) {
 		return marker, nil
 	} else if err != nil {
 		return "", err
@@ -61,7 +61,7 @@ func (a *Archiver) restoreHead(ctx context.Context) error {
 		return nil
 	}
 	has, err := a.Store.Get(ctx, a.dir()+"/"+HeadFile, 0, maxMarker)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) || bytes.Equal(has, a.head) {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, ErrCold) || bytes.Equal(has, a.head) {
 		return err
 	}
 	a.warnMissing(HeadFile)
@@ -72,7 +72,7 @@ func (a *Archiver) restoreHead(ctx context.Context) error {
 // that don't look like their events: they are damaged, or have other events, which is ErrHistory.
 func (a *Archiver) inspect(ctx context.Context) (map[string]File, error) {
 	place := a.Place()
-	has, err := list(ctx, a.Store, a.dir())
+	has, err := a.list(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list the archive %s: %w", place, err)
 	}
@@ -93,6 +93,7 @@ func (a *Archiver) inspect(ctx context.Context) (map[string]File, error) {
 		before = nil // of another directory
 	}
 	a.stored, a.last = map[part]int64{}, 0
+	a.noteCold(has)
 	sealed, own := uint64(0), map[uint64]snapshot.Segment{}
 	for _, s := range segments {
 		sealed, own[s.Base] = s.Last, s
@@ -148,6 +149,9 @@ func (a *Archiver) looksLike(ctx context.Context, f File, s snapshot.Segment) (b
 	if damage := (*eventlog.CorruptError)(nil); errors.As(err, &damage) {
 		return false, nil
 	}
+	if errors.Is(err, ErrCold) {
+		return true, nil
+	}
 	return hex.EncodeToString(info.Hash[:]) == s.Hash, err
 }
 
@@ -186,7 +190,10 @@ func (a *Archiver) compareNewest(ctx context.Context, files map[string]File) err
 			return nil
 		}
 		f := files[newest.name()]
-		if same, err := a.same(ctx, f, newest); same || err != nil {
+		switch same, err := a.same(ctx, f, newest); {
+		case errors.Is(err, ErrCold): // the names of the files fit, and nothing else can be known
+			return nil
+		case same || err != nil:
 			return err
 		}
 		a.warnDamaged(f)

@@ -127,18 +127,21 @@ func (a *Archiver) borrow(ctx context.Context, old []snapshot.Segment) error {
 	var best loan
 	for _, ancestor := range slices.Backward(a.Log.Ancestors()) {
 		has, err := list(ctx, a.Store, ancestor.Log)
+		if errors.Is(err, ErrCold) {
+			continue
+		}
 		if err != nil {
 			return err
 		}
 		n := 0
-		for n < min(len(old), len(has.finished)) && old[n].Last <= ancestor.Position && has.finished[n] == finishedPart(old[n]) {
+		for n < min(len(old), len(has.finished)) && old[n].Last <= ancestor.Position && has.finished[n] == finishedPart(old[n]) && !has.files[has.finished[n].name()].Cold {
 			n++
 		}
 		if n == 0 || old[n-1].Last <= best.Through {
 			continue
 		}
 		same, rewritten, err := a.sameEnd(ctx, has.files[has.finished[n-1].name()], old[n-1])
-		if err != nil && !errors.As(err, new(*eventlog.CorruptError)) {
+		if err != nil && !errors.As(err, new(*eventlog.CorruptError)) && !errors.Is(err, ErrCold) {
 			return err
 		}
 		if err == nil && same {

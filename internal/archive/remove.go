@@ -48,6 +48,7 @@ func (a *Archiver) Remove(ctx context.Context, r Removal) error {
 	for _, segment := range segments {
 		s.finished[finishedDir+segment.Name] = finishedPart(segment)
 	}
+	begun := time.Now() // what arrives later may be missed
 	err = a.aside(func() error {
 		return s.replace(ctx, func(f File, p part) error { return a.storeAgain(ctx, f, p, r.Erased) })
 	})
@@ -57,13 +58,26 @@ func (a *Archiver) Remove(ctx context.Context, r Removal) error {
 	if err := s.purge(ctx); err != nil {
 		return err
 	}
-	if at := a.unanswered.Load(); at != nil {
-		if wait := cmp.Or(a.Late, late) - time.Since(*at); wait > 0 {
-			return fmt.Errorf("an upload that was cut off may still arrive within %s", wait.Round(time.Second))
-		}
+	if last := a.lastArrival(s, begun); last.After(begun) {
+		return fmt.Errorf("an upload that was cut off may still arrive within %s", max(0, time.Until(last)).Round(time.Second))
 	}
 	a.sums = nil
 	return nil
+}
+
+// lastArrival returns until when uploads that got no answer may bring payloads of a sweep back. It forgets those that
+// can't arrive after a time.
+func (a *Archiver) lastArrival(s *sweep, after time.Time) (last time.Time) {
+	a.unanswered.Range(func(name, ended any) bool {
+		switch until := ended.(time.Time).Add(cmp.Or(a.Late, late)); {
+		case !until.After(after):
+			a.unanswered.CompareAndDelete(name, ended)
+		case until.After(last) && s.mayHave(name.(string)):
+			last = until
+		}
+		return true
+	})
+	return last
 }
 
 // sweep is a Removal in the directory of one log.
@@ -83,6 +97,12 @@ func (s *sweep) affected(name string) (p part, affected bool) {
 	}
 	next, some := s.Events.Next(p.first)
 	return p, known && some && next <= p.last
+}
+
+// mayHave reports whether a file may have one of the payloads, or rows that were made of them.
+func (s *sweep) mayHave(name string) bool {
+	_, affected := s.affected(name)
+	return affected || hasOldRows(s.dir, name, s.Through)
 }
 
 // replace removes the rows of older states, and calls visit with each segment that may have the payloads.
@@ -110,11 +130,7 @@ func (s *sweep) replace(ctx context.Context, visit func(File, part) error) error
 func (s *sweep) purge(ctx context.Context) error {
 	var kept error
 	for _, dir := range []string{s.dir + "/" + finishedDir, s.dir + "/" + recentDir, s.dir + "/" + stateDir} {
-		err := s.store.Purge(ctx, dir, func(name string) bool {
-			_, affected := s.affected(name)
-			return affected || hasOldRows(s.dir, name, s.Through)
-		})
-		if err != nil {
+		if err := s.store.Purge(ctx, dir, s.mayHave); err != nil {
 			kept = errors.Join(kept, fmt.Errorf("remove older versions in %s: %w", s.store.String(dir), err))
 		}
 	}

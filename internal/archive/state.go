@@ -150,7 +150,7 @@ func (a *Archiver) StoredState(ctx context.Context) (*State, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s, err := readState(ctx, a.Store, a.dir())
-	if errors.Is(err, ErrState) {
+	if errors.Is(err, ErrState) || errors.Is(err, ErrCold) {
 		return nil, nil
 	}
 	return s, err

@@ -65,6 +65,9 @@ type File struct {
 	Name string
 	Size int64
 	MD5  string // of its contents, in hexadecimal; "" or another value = the store does not say
+
+	Modified int64 // when it was written, in nanoseconds; 0 = MD5 tells when it changes
+	Cold     bool  // it is in cold storage, so reading it may end with ErrCold
 }
 
 // ErrUnknown means that the outcome of a Put is not known: the file may still appear.

@@ -81,7 +81,7 @@ func (a *Archiver) takeOver(ctx context.Context) error {
 
 // ownMark returns what BACKUP must say of this log. It has the writer that the file names.
 func (a *Archiver) ownMark(ctx context.Context) (mark, error) {
-	m, err := readMark(ctx, a.Store, a.dir())
+	m, err := a.readMark(ctx)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
@@ -104,7 +104,7 @@ func (a *Archiver) beginWriting(ctx context.Context) error {
 
 // checkWriter has the next step look what the store has, if another process has begun to store.
 func (a *Archiver) checkWriter(ctx context.Context) error {
-	m, err := readMark(ctx, a.Store, a.dir())
+	m, err := a.readMark(ctx)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		a.warnMissing(marker)

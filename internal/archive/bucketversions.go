@@ -1,0 +1,169 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// maxAnswer is far more than a page of a list takes.
+const maxAnswer = 16 << 20
+
+// version is a version of a file that is not the current one, or says that the file was deleted.
+type version struct {
+	key    string
+	id     string
+	marker bool // it says that the file was deleted
+	google bool // id is what Google calls a generation
+}
+
+// Purge implements Store. What says that a file was deleted goes last, and only if no older version
+// stays: otherwise that one would be the file again.
+func (b *Bucket) Purge(ctx context.Context, dir string, wanted func(name string) bool) error {
+	versions, err := b.versions(ctx, dir)
+	if err != nil {
+		return err
+	}
+	var until time.Time
+	var errs error
+	kept := map[string]bool{}
+	for _, markers := range []bool{false, true} {
+		for _, v := range versions {
+			if v.marker != markers || v.marker && kept[v.key] || !wanted(strings.TrimPrefix(v.key, b.prefix)) {
+				continue
+			}
+			locked, err := b.removeVersion(ctx, v)
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
+			if locked.After(until) {
+				until = locked
+			}
+			errs = errors.Join(errs, err)
+			kept[v.key] = kept[v.key] || err != nil || !locked.IsZero()
+		}
+	}
+	if errs == nil && !until.IsZero() {
+		return &LockedError{until}
+	}
+	return errs
+}
+
+// versions lists the versions in a directory.
+func (b *Bucket) versions(ctx context.Context, dir string) (all []version, err error) {
+	ctx, moved, stop := withIdleTimeout(ctx)
+	defer stop()
+	for o := range b.client.ListObjectsIter(ctx, b.bucket, minio.ListObjectsOptions{Prefix: b.prefix + dir, Recursive: true, WithVersions: true}) {
+		moved()
+		switch {
+		case o.Err == nil && (o.IsDeleteMarker || !o.IsLatest):
+			all = append(all, version{key: o.Key, id: o.VersionID, marker: o.IsDeleteMarker})
+		case o.Err == nil:
+		case notImplemented(o.Err):
+			return nil, nil // a server without versions
+		case strings.HasPrefix(o.Err.Error(), "unrecognized option"): // the client has no type for it
+			return b.generations(ctx, dir, moved)
+		default:
+			return nil, b.explain(ctx, o.Err, rightListVersions)
+		}
+	}
+	if ctx.Err() != nil { // the client ends the list without an error
+		return nil, context.Cause(ctx)
+	}
+	return all, nil
+}
+
+// generations is versions for Google Cloud Storage, which lists them in a form of its own.
+func (b *Bucket) generations(ctx context.Context, dir string, moved func()) (all []version, err error) {
+	query := url.Values{"versions": {""}, "prefix": {b.prefix + dir}}
+	for {
+		var page struct {
+			XMLName                          xml.Name `xml:"ListBucketResult"`
+			IsTruncated                      bool
+			NextMarker, NextGenerationMarker string
+			Version, Contents                []struct{ Key, Generation, IsLatest, DeletedTime string }
+		}
+		if err := b.ask(ctx, http.MethodGet, "", query, &page); err != nil {
+			return nil, b.explain(ctx, err, rightListVersions)
+		}
+		moved()
+		unknown := fmt.Errorf("the store lists the versions of %s in a form that is not known", b.String(dir))
+		for _, v := range slices.Concat(page.Version, page.Contents) {
+			switch older := v.IsLatest == "false" || v.IsLatest == "" && v.DeletedTime != ""; {
+			case older && v.Generation == "": // without it the current file would be deleted
+				return nil, unknown
+			case older:
+				all = append(all, version{key: v.Key, id: v.Generation, google: true})
+			}
+		}
+		if !page.IsTruncated {
+			return all, nil
+		}
+		if page.NextMarker == query.Get("marker") && page.NextGenerationMarker == query.Get("generation-marker") {
+			return nil, unknown
+		}
+		query.Set("marker", page.NextMarker)
+		if query.Del("generation-marker"); page.NextGenerationMarker != "" {
+			query.Set("generation-marker", page.NextGenerationMarker)
+		}
+	}
+}
+
+// removeVersion removes a version of a file. If a lock keeps it, it returns until when.
+func (b *Bucket) removeVersion(ctx context.Context, v version) (locked time.Time, err error) {
+	ctx, _, stop := withIdleTimeout(ctx)
+	defer stop()
+	query := url.Values{"versionId": {v.id}}
+	if v.google {
+		query = url.Values{"generation": {v.id}}
+		err = b.ask(ctx, http.MethodDelete, v.key, query, nil)
+	} else {
+		err = b.client.RemoveObject(ctx, b.bucket, v.key, minio.RemoveObjectOptions{VersionID: v.id})
+	}
+	if minio.ToErrorResponse(err).StatusCode != 0 { // Amazon refuses a locked version with 403, MinIO with 400
+		query.Set("retention", "")
+		var lock struct{ RetainUntilDate time.Time } // the client knows only one of the names that servers give to the answer
+		if b.ask(ctx, http.MethodGet, v.key, query, &lock) == nil && lock.RetainUntilDate.After(time.Now()) {
+			return lock.RetainUntilDate, nil
+		}
+	}
+	return time.Time{}, b.refused(ctx, err, rightDeleteVersions)
+}
+
+// ask sends a request that the client has no method for, and decodes the XML of the answer, unless that is nil. A refusal is a
+// minio.ErrorResponse.
+func (b *Bucket) ask(ctx context.Context, method, key string, query url.Values, answer any) error {
+	to, err := b.client.Presign(ctx, method, b.bucket, key, idleTime, query)
+	if err != nil {
+		return err
+	}
+	r, err := http.NewRequestWithContext(ctx, method, to.String(), nil)
+	if err != nil {
+		return err
+	}
+	resp, err := b.http.Do(r)
+	if err != nil {
+		return cmp.Or(errors.Unwrap(err), err) // without the URL, which has the signature
+	}
+	defer resp.Body.Close()
+	body := xml.NewDecoder(io.LimitReader(resp.Body, maxAnswer))
+	if resp.StatusCode >= http.StatusMultipleChoices {
+		refusal := minio.ErrorResponse{StatusCode: resp.StatusCode, Message: resp.Status}
+		_ = body.Decode(&refusal) // a gateway answers without XML
+		return refusal
+	}
+	if answer == nil {
+		return nil
+	}
+	return body.Decode(answer)
+}
