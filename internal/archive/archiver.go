@@ -47,7 +47,7 @@ type Log interface {
 	Header(position uint64) ([]byte, error)
 }
 
-// Archiver stores a log. Its methods wait for each other, with one exception. StoreOld, StoreState, Remove and EraseEarlier
+// Archiver stores a log. Its methods wait for each other, with one exception. StoreOld, StoreState, Audit, Remove and EraseEarlier
 // move large files that can wait, and the other methods may run meanwhile. So new events don't wait for these files.
 type Archiver struct {
 	Log   Log
@@ -60,7 +60,11 @@ type Archiver struct {
 	// Inherited returns the last position before the log's restore or recovery; nil = the last one that it has in common with an ancestor.
 	// A recovery may keep later events, too, of which nobody knows whether they were committed.
 	Inherited func() (uint64, error)
-	Logger    *slog.Logger
+	// Removed reports whether the log does not have the payload of an event any more, or is removing it; nil = it has all.
+	Removed func(position uint64) bool
+	// Missing is called by Upload and Complete when they find that the store has lost something; nil = nobody cares.
+	Missing func()
+	Logger  *slog.Logger
 
 	// otherDir is the directory of this log if another cluster has taken over the one with its id; nil = that
 	// one. It is set under mu.
@@ -72,16 +76,17 @@ type Archiver struct {
 	sums map[File]string // MD5 of the contents of files, while an erasure is under way
 
 	mu       sync.Mutex
-	reads    int            // how often this process has begun to read what the store has
-	log      string         // of which the files are known; "" = nothing is known yet
-	matched  string         // log that the store had when this process looked first; "" = it had another history
-	writer   string         // what BACKUP says while no other node has begun to store
-	stored   map[part]int64 // sizes of files in the store; 0 = it is damaged, not needed, or it may have arrived although Put returned an error
-	last     uint64         // last position in the store
-	head     []byte         // the signed tree head in the store; nil = this node has stored none
-	loan     *loan          // what the store says of old segments that it lacks; nil = this node has not looked
-	repaid   bool           // this node has deleted that note, because the store has all old segments
-	noDelete bool           // the store allows no deletion
+	reads    int             // how often this process has begun to read what the store has
+	log      string          // of which the files are known; "" = nothing is known yet
+	matched  string          // log that the store had when this process looked first; "" = it had another history
+	writer   string          // what BACKUP says while no other node has begun to store
+	stored   map[part]int64  // sizes of files in the store; 0 = it is damaged, not needed, or it may have arrived although Put returned an error
+	looks    map[string]look // by the whole name of the file
+	last     uint64          // last position in the store
+	head     []byte          // the signed tree head in the store; nil = this node has stored none
+	loan     *loan           // what the store says of old segments that it lacks; nil = this node has not looked
+	repaid   bool            // this node has deleted that note, because the store has all old segments
+	noDelete bool            // the store allows no deletion
 }
 
 // lockSlow begins a method that moves large files.
@@ -133,6 +138,16 @@ func (a *Archiver) Forget() {
 // Upload stores what the store lacks, up to the last applied position, which it returns. It leaves the segments from before a restore or
 // a recovery to StoreOld. After an error it can be called again.
 func (a *Archiver) Upload(ctx context.Context) (position uint64, err error) {
+	return a.upload(ctx, true)
+}
+
+// UploadLast is Upload for a node that stops. It only adds events, and neither merges nor replaces files. That is faster, and it
+// can't bring payloads back which other nodes have erased already.
+func (a *Archiver) UploadLast(ctx context.Context) (position uint64, err error) {
+	return a.upload(ctx, false)
+}
+
+func (a *Archiver) upload(ctx context.Context, tidy bool) (position uint64, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	segments, position, err := a.Log.Sealed()
@@ -166,11 +181,14 @@ func (a *Archiver) Upload(ctx context.Context) (position uint64, err error) {
 		return 0, err
 	}
 	if a.last == 0 { // readers choose this log as soon as it has an event
-		if err := a.borrow(ctx, old); err != nil { // new events don't wait for it; StoreOld tries again, and reports the error
+		if err := a.borrow(ctx, old, func() bool { return false }); err != nil { // new events don't wait for it; StoreOld tries again, and reports the error
 			a.Logger.Debug("old segments are not borrowed yet", "error", err)
 		}
 	}
 	for _, s := range segments {
+		if !tidy && !a.lacks(s) {
+			continue
+		}
 		if err := a.put(ctx, finishedPart(s), a.send); err != nil {
 			return 0, err
 		}
@@ -179,13 +197,19 @@ func (a *Archiver) Upload(ctx context.Context) (position uint64, err error) {
 	if n := len(recent); n > 0 {
 		sealed = recent[n-1].last
 	}
-	if sealed < position {
-		if recent, err = a.putRecent(ctx, recent, part{first: sealed + 1, last: position}); err != nil {
-			return 0, err
-		}
+	switch next := (part{first: sealed + 1, last: position}); {
+	case sealed >= position:
+	case tidy:
+		recent, err = a.putRecent(ctx, recent, next)
+	default:
+		err = a.put(ctx, next, a.send)
 	}
-	a.last = position
-	a.deleteUnneeded(ctx, recent)
+	if err != nil {
+		return 0, err
+	}
+	if a.last = position; tidy {
+		a.deleteUnneeded(ctx, recent)
+	}
 	return position, nil
 }
 
@@ -243,6 +267,7 @@ func (a *Archiver) put(ctx context.Context, p part, send sender) error {
 	}
 	if err == nil {
 		a.stored[p] = size
+		delete(a.looks, a.dir()+"/"+p.name())
 	}
 	return err
 }
@@ -331,7 +356,7 @@ func (a *Archiver) read(ctx context.Context) error {
 	return nil
 }
 
-// same returns false if a file in the store is damaged, and ErrHistory if it has other events.
+// same returns false if a file in the store is damaged or was found to lack something, and ErrHistory if it has other events.
 func (a *Archiver) same(ctx context.Context, f File, p part) (bool, error) {
 	place := a.Store.String(f.Name)
 	has, err := check(ctx, a.Store, f, p)
@@ -352,7 +377,7 @@ func (a *Archiver) same(ctx context.Context, f File, p part) (bool, error) {
 	if err == nil && has != want.Hash {
 		err = other
 	}
-	return err == nil, err
+	return err == nil && !a.lacking(f), err
 }
 
 // check verifies a file, and returns the hash of its events.

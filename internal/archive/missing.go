@@ -36,6 +36,12 @@ func (a *Archiver) Complete(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
+// Last returns the last position that the store has of this log, as far as the names of the files tell.
+func (a *Archiver) Last(ctx context.Context) (uint64, error) {
+	has, err := a.list(ctx)
+	return has.last, err
+}
+
 // firstMissing returns the name of a file that the store lacks, "" if it has all.
 func (a *Archiver) firstMissing(ctx context.Context) (string, error) {
 	if _, err := a.readMark(ctx); errors.Is(err, fs.ErrNotExist) {
@@ -53,6 +59,9 @@ func (a *Archiver) firstMissing(ctx context.Context) (string, error) {
 
 func (a *Archiver) warnMissing(name string) {
 	a.Logger.Warn("files of the archive are missing or damaged, and are stored again", "first", a.Store.String(a.dir()+"/"+name))
+	if a.Missing != nil {
+		a.Missing()
+	}
 }
 
 // restoreHead stores the signed tree head again, unless the store has it.
@@ -157,7 +166,7 @@ func (a *Archiver) looksLike(ctx context.Context, f File, s snapshot.Segment) (b
 
 // inspectFile notes whether a file is intact. It reads one that does not look so.
 func (a *Archiver) inspectFile(ctx context.Context, f File, p part, intact bool) error {
-	if !intact {
+	if !intact || a.lacking(f) {
 		var err error
 		if intact, err = a.same(ctx, f, p); err != nil {
 			return err

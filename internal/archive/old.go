@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"cairn/event"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 )
@@ -86,7 +87,7 @@ func (a *Archiver) restorable(old []snapshot.Segment) bool {
 	return !slices.ContainsFunc(old[a.lent(old):], a.lacks)
 }
 
-// StoreOld stores old segments that the store lacks, first those that no other directory has. It stores at least one, and begins
+// StoreOld stores old segments that the store lacks, first those that no other directory has. It stores or reads at least one, and begins
 // no other after a deadline. Upload must have succeeded before: otherwise the error is ErrNotRead. The Backlog is valid after an error, too.
 func (a *Archiver) StoreOld(ctx context.Context, deadline time.Time) (Backlog, error) {
 	defer a.lockSlow()()
@@ -94,7 +95,11 @@ func (a *Archiver) StoreOld(ctx context.Context, deadline time.Time) (Backlog, e
 	if err != nil || len(old) == 0 {
 		return Backlog{err == nil, err == nil}, err
 	}
-	if err := a.borrow(ctx, old); err != nil {
+	read := 0
+	switch err := a.borrow(ctx, old, func() bool { read++; return read == 1 || time.Now().Before(deadline) }); {
+	case errors.Is(err, errUnread):
+		return Backlog{}, nil
+	case err != nil:
 		return Backlog{}, err
 	}
 	lent, sent := a.lent(old), false
@@ -120,7 +125,8 @@ func finishedPart(s snapshot.Segment) part { return part{s.Base, s.Last, true} }
 func (a *Archiver) lacks(s snapshot.Segment) bool { return a.stored[finishedPart(s)] == 0 }
 
 // borrow finds the directory that has most of the old segments, and notes it for readers, unless that is done or none is missing.
-func (a *Archiver) borrow(ctx context.Context, old []snapshot.Segment) error {
+// It asks mayRead before it reads a whole file, for which the caller must hold both locks. After a no the error is errUnread.
+func (a *Archiver) borrow(ctx context.Context, old []snapshot.Segment, mayRead func() bool) error {
 	if a.loan != nil || !slices.ContainsFunc(old, a.lacks) {
 		return nil
 	}
@@ -144,7 +150,13 @@ func (a *Archiver) borrow(ctx context.Context, old []snapshot.Segment) error {
 		if err != nil && !errors.As(err, new(*eventlog.CorruptError)) && !errors.Is(err, ErrCold) {
 			return err
 		}
-		if err == nil && same {
+		if err != nil || !same {
+			continue
+		}
+		if n, err = a.unwiped(ctx, ancestor, has, n, mayRead); err != nil {
+			return err
+		}
+		if n > 0 && old[n-1].Last > best.Through {
 			best = loan{ancestor.Log, old[n-1].Last, rewritten}
 		}
 	}
@@ -157,6 +169,33 @@ func (a *Archiver) borrow(ctx context.Context, old []snapshot.Segment) error {
 		a.loan = &best
 	}
 	return err
+}
+
+// errUnread means that more files must be read until it is known what can be borrowed.
+var errUnread = errors.New("files of the earlier log are not read yet")
+
+// unwiped returns how many of the first n finished segments of an earlier log have all payloads that this log has. That log may have
+// deleted or erased some after both have parted, and another one that continues it may have erased there.
+func (a *Archiver) unwiped(ctx context.Context, ancestor event.Ancestor, has listing, n int, mayRead func() bool) (int, error) {
+	m, err := readMark(ctx, a.Store, ancestor.Log)
+	if delete(m.Erased, a.Log.LogID()); err == nil && len(m.Erased) == 0 && has.last <= ancestor.Position {
+		return n, nil
+	}
+	for i, p := range has.finished[:n] {
+		f := has.files[p.name()]
+		if a.packedAlike(f, p) {
+			continue
+		}
+		if !a.wasRead(f) && !mayRead() {
+			return 0, errUnread
+		}
+		if err := a.lookAt(ctx, f, p); errors.Is(err, ErrCold) || err == nil && a.lacking(f) {
+			return i, nil
+		} else if err != nil {
+			return 0, err
+		}
+	}
+	return n, nil
 }
 
 // sameEnd reports whether a file ends with the same event as a segment of the log. Then all earlier events are the same, too. The

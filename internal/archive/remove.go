@@ -146,20 +146,24 @@ func (a *Archiver) storeAgain(ctx context.Context, f File, p part, erased bool) 
 	if err != nil || !erased && now.Packed() && now.Size() == f.Size {
 		return err
 	}
-	sum := md5.New()
-	if _, err := now.WriteTo(newPacedWriter(ctx, sum)); err != nil {
+	if want, err := md5Of(ctx, now); err != nil || f.MD5 == want || a.contents(ctx, f) == want {
 		return err
-	}
-	if want := hex.EncodeToString(sum.Sum(nil)); f.MD5 == want || a.contents(ctx, f) == want {
-		return nil
 	}
 	err = a.sendTo(ctx, f.Name, now, false)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if err == nil && a.stored[p] > 0 {
 		a.stored[p] = now.Size()
+		delete(a.looks, f.Name)
 	}
 	return err
+}
+
+// md5Of returns what File.MD5 would be for contents.
+func md5Of(ctx context.Context, data Contents) (string, error) {
+	sum := md5.New()
+	_, err := data.WriteTo(newPacedWriter(ctx, sum))
+	return hex.EncodeToString(sum.Sum(nil)), err
 }
 
 // contents returns the MD5 of a file's contents, which is not f.MD5 if the store encrypts files: Amazon with

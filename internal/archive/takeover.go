@@ -32,12 +32,15 @@ func (a *Archiver) dir() string {
 // Place returns where the log is stored. It waits for nothing.
 func (a *Archiver) Place() string { return a.Store.String(a.dir()) }
 
+// OtherCluster is how a Notice begins.
+const OtherCluster = "another cluster stores other events of the same log"
+
 // Notice says that another cluster stores the same log, "" if none is known. It waits for nothing.
 func (a *Archiver) Notice() string {
 	if a.otherDir.Load() == nil {
 		return ""
 	}
-	return fmt.Sprintf("another cluster stores other events of the same log in %s: perhaps a copy of a machine runs with the same -archive. Stop the copy, or give it another place. This cluster's log is in %s",
+	return fmt.Sprintf(OtherCluster+" in %s: perhaps a copy of a machine runs with the same -archive. Stop the copy, or give it another place. This cluster's log is in %s",
 		a.Store.String(a.Log.LogID()), a.Place())
 }
 
