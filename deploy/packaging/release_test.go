@@ -87,6 +87,9 @@ func checkSettings(t *testing.T, file, root string) {
 	if first := install(); !strings.Contains(first, "#CAIRN_ID=") {
 		t.Errorf("the settings are %s", first)
 	}
+	if info, err := os.Stat(settings); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("others can read the settings, which may have keys: %v, %v", info, err)
+	}
 	if err := os.WriteFile(settings, []byte("CAIRN_ID=node-1\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}

@@ -9,8 +9,12 @@ if command -v systemd-tmpfiles >/dev/null; then
   systemd-tmpfiles ${DPKG_ROOT:+--root="$DPKG_ROOT"} --create cairn.conf
 fi
 # The settings belong to the machine's operator: an upgrade neither changes them nor asks about them.
-if [ ! -e "$DPKG_ROOT/etc/cairn/node.env" ]; then
-  install -D -m 644 "$DPKG_ROOT/usr/share/cairn/node.env" "$DPKG_ROOT/etc/cairn/node.env"
+# They may have the keys of the archive, so only root reads them.
+settings=$DPKG_ROOT/etc/cairn/node.env
+if [ ! -e "$settings" ]; then
+  install -D -m 600 "$DPKG_ROOT/usr/share/cairn/node.env" "$settings"
+elif [ -n "$(find -L "$settings" -perm -004)" ] && grep -q '^ *AWS_SECRET_ACCESS_KEY=' "$settings"; then
+  echo "cairn: every user can read the key in /etc/cairn/node.env: run 'sudo chmod 600 /etc/cairn/node.env'" >&2
 fi
 if [ -z "$DPKG_ROOT" ] && [ -d /run/systemd/system ]; then
   systemctl daemon-reload
