@@ -26,8 +26,10 @@ type memberships interface {
 	Settled(ctx context.Context) bool
 	// LogID returns the id of the log that this node belongs to, "" if it belongs to none yet.
 	LogID() string
-	// Emptied reports whether the data directory is empty, though there was a log in its place before.
+	// Emptied reports whether the data directory is empty, though there was a log in its place before, or the archive has one.
 	Emptied() bool
+	// Unjoined returns why a restored node takes no appends yet, nil if it takes them.
+	Unjoined() error
 	// Bind binds this node, which belongs to no log, to a log, durably.
 	Bind(logID string) error
 	// Contacts: none of its methods blocks, except Handshake.

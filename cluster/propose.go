@@ -295,6 +295,12 @@ func (n *Node) precheck(ctx context.Context, a *event.Append, command []byte, r 
 // proposeLocal has commands decided on this node, which leads, if the voters' disks have space for
 // them and the state machine keeps up. It sets the results of the commands whose indexes are ready.
 func (n *Node) proposeLocal(ctx context.Context, commands [][]byte, ready []int, results []result) {
+	if err := n.members.Unjoined(); err != nil {
+		for _, i := range ready {
+			results[i].err = err
+		}
+		return
+	}
 	if full := n.members.DiskFull(); full != nil {
 		var small []int
 		for _, i := range ready {

@@ -186,6 +186,9 @@ func (e *trial) open() error {
 				c.Binary = old // until the nemesis upgrades it
 			}
 			c.Env = append(c.Env, "CAIRN_FAULT_BUG="+e.bug)
+			if e.archiveDir() != "" {
+				c.Env = append(c.Env, "CAIRN_KEEP_DELETED=0") // deleted data must be gone at the end
+			}
 		})
 		if !fuse {
 			continue

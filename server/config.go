@@ -49,6 +49,7 @@ type Config struct {
 func defaultConfig() Config {
 	c := Config{HTTP: "127.0.0.1:7070", Drain: 5 * time.Second, LogFormat: "text", origin: map[string]string{}}
 	c.Dir, c.DiskReserve = "./data", space.DefaultReserve
+	c.KeepDeleted = 24 * time.Hour
 	c.Cluster.Raft.Bind, c.Cluster.Gossip.Bind = "127.0.0.1:7071", "127.0.0.1:7072"
 	c.Cluster.Expect, c.Cluster.UpgradeAfter = 1, time.Hour
 	return c
@@ -158,6 +159,9 @@ func (c *Config) Validate() error {
 	if c.API.Auth && !node.Private(c.HTTPURL()) {
 		fault("auth", "tokens that are sent to %s can be read on the network: use -tls-cert, or give the https URL of a proxy as -advertise-http",
 			c.HTTPURL())
+	}
+	if c.KeepDeleted < 0 {
+		fault("keep-deleted", "%s is negative", c.KeepDeleted)
 	}
 	if scheme, bucket, ok := strings.Cut(c.Archive, "://"); ok && (scheme != "s3" || bucket == "" || bucket[0] == '/') {
 		fault("archive", "%q is neither a directory nor s3://BUCKET/PREFIX", c.Archive)

@@ -55,6 +55,8 @@ func (c *Config) settings() []setting {
 			text(&c.SecretFile)},
 		{"auth", "", "require tokens from clients, in the whole cluster and for good", parsed(&c.API.Auth, strconv.ParseBool, "neither true nor false")},
 		{"archive", "PLACE", "keep a copy of the log in a mounted directory, or in s3://BUCKET/PREFIX", text(&c.Archive)},
+		{"keep-deleted", "TIME", "with -archive, keep deleted data for so long, so that a restore can undo a mistake (default 1d, 0 = not at all)",
+			duration(&c.KeepDeleted, 0)},
 		{"witness-file", "FILE", "C2SP policy file with witnesses that also sign tree heads", text(&c.WitnessFile)},
 		{"node-cert", "FILE", "certificate to show to other nodes (PEM; default: one made from the secret)",
 			text(&c.Cluster.Certificates.Cert)},

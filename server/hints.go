@@ -61,7 +61,7 @@ var hints = map[string]string{
 	"node refused: its id belongs to another live node":                         "change the -id of one of them",
 	"member ignored: its profile is not that of a Cairn node":                   "another program uses the same address, so change one of them",
 
-	"the gossip connects two clusters: this node keeps its log; if it is meant to join the other cluster, start it with an empty data directory": "correct -join: docs/recovery.md#two-clusters-met",
+	"the gossip connects two clusters: this node keeps its log; if it is meant to join the other cluster, start it with an empty data directory": "correct -join; if you have restored or recovered several nodes, keep one and empty the others: docs/recovery.md#two-clusters-met",
 
 	"another node has applied other events than this one: no votes and no entries go between them": "see docs/recovery.md#a-disk-was-rolled-back",
 
@@ -130,7 +130,7 @@ var hints = map[string]string{
 	"the archive keeps erased payloads; removing them is tried again":               mayNotDelete,
 	"the archive keeps deleted data; removing it is tried again":                    mayNotDelete,
 	"the archive gets no new state, so a restore takes longer; this is tried again": "no event is at risk; if the error names a damaged file, run 'cairn check' on this node",
-	"the archive does not respond: the node stops without waiting for it":           "the rest is stored later, by this node or another one",
+	"the archive lacks what another node has stored":                                "give all nodes the same -archive: a bucket, or a directory that is mounted on all",
 	"a backup could not be noted in the log":                                        "the backup is complete anyway",
 	"archives of earlier logs keep erased payloads; removing them is tried again":   mayNotDelete + "; if another cluster goes on with such a log, erase there, too",
 

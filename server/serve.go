@@ -48,7 +48,10 @@ func serve(ctx context.Context, c *Config, stderr io.Writer) error {
 		time.Sleep(c.Drain)
 	}
 	if err := n.Stop(); err != nil {
-		return explain(fmt.Errorf("stop: %w", err), c)
+		return errors.Join(explain(fmt.Errorf("stop: %w", err), c), n.Unarchived())
+	}
+	if err := n.Unarchived(); err != nil {
+		return fmt.Errorf("stopped, but %w", err)
 	}
 	logger.Info("stopped")
 	return nil

@@ -286,11 +286,21 @@ func (m *Membership) writeConfiguration(ctx context.Context, r *Raft, first []ra
 	return nil
 }
 
+// ErrArchived is a reason of Config.MayFound.
+var ErrArchived = errors.New("this data directory is empty, but the archive is not")
+
 // Emptied reports whether this node's data directory is empty, though there was a log in its place
-// before. Such nodes found no new one.
+// before, or its archive has one. Such nodes found no new one.
 func (m *Membership) Emptied() bool {
 	former, _ := m.cfg.Memory.Former()
-	return former != "" && m.LogID() == "" && m.expect() > 1
+	return m.LogID() == "" && (former != "" && m.expect() > 1 || errors.Is(m.mayFound(), ErrArchived))
+}
+
+func (m *Membership) mayFound() error {
+	if m.cfg.MayFound == nil {
+		return nil
+	}
+	return m.cfg.MayFound()
 }
 
 // bootstrapList returns the members that would form a cluster now, by id, or why
@@ -321,6 +331,9 @@ func (m *Membership) bootstrapList() ([]listedServer, error) {
 			return nil, fmt.Errorf("%s expects %d nodes, this one %d: start all with the same -expect", i.ID, i.Expect, expect)
 		}
 		list = append(list, listedServer{ID: i.ID, Addr: i.Raft})
+	}
+	if err := m.mayFound(); err != nil {
+		return nil, err
 	}
 	if len(m.roster.duplicates()) > 0 {
 		return nil, errors.New("two nodes seem to have the same id")

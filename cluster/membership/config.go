@@ -34,6 +34,11 @@ type Config struct {
 	Archive func() *Archive   // what this node knows of the log's archive; nil = nothing
 	Logger  *slog.Logger
 
+	// MayFound returns why this node must form no new cluster; nil = it may. It does not block.
+	MayFound func() error
+	// JustRestored reports whether the log was restored, and no client has appended since; nil = it was not.
+	JustRestored func() (bool, error)
+
 	// Replacements for TCP, UDP and the wall clock in a simulation; nil = the real ones.
 	GossipNet   func() (memberlist.NodeAwareTransport, error)
 	ClockOffset func() time.Duration // how far this node's wall clock is off

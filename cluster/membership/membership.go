@@ -62,6 +62,7 @@ type Membership struct {
 	joinTried chan struct{} // closed when each address of -join was tried once
 
 	removed  atomic.Bool  // other nodes say that this node was removed permanently
+	joinedUp atomic.Bool  // Unjoined has returned nil, and always will
 	removals atomic.Int32 // calls of Remove in progress
 
 	mu     sync.Mutex

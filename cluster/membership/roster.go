@@ -65,6 +65,7 @@ type roster struct {
 type rosterState struct {
 	byID       map[string]instance   // the instance that counts; one that died stays, as not alive
 	duplicates map[string][]instance // all live instances of ids that have several, or only instances that don't count
+	strangers  []instance            // live instances of other logs
 }
 
 func newRoster(self string, log *slog.Logger, changed func()) *roster {
@@ -212,6 +213,7 @@ func (r *roster) publishLocked() (strangers []instance) {
 			v.duplicates[id] = list
 		}
 	}
+	v.strangers = strangers
 	r.state.Store(v)
 	return strangers
 }

@@ -27,7 +27,7 @@ type Status struct {
 	Survives   int      `json:"survives"` // how many voters may fail before nothing can be written
 	Members    []Member `json:"members"`  // by node
 
-	Reason string `json:"reason,omitzero"` // why there is no cluster yet, or no majority, if that won't pass by itself
+	Reason string `json:"reason,omitzero"` // why there is no cluster yet, no majority, or no appends after a restore, if that won't pass by itself
 
 	DiskFull bool `json:"disk_full,omitzero"` // appends are refused because too few voters have free disk space
 
@@ -276,6 +276,9 @@ func (m *Membership) Status(ctx context.Context) Status {
 	st.describe(m, list, freshness)
 	if why := m.formless.Load(); why != nil && st.Size == 0 {
 		st.Reason = *why
+	}
+	if err := m.Unjoined(); err != nil {
+		st.Reason = err.Error()
 	}
 	var missing []string
 	all := voters(list)

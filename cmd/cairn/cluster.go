@@ -303,7 +303,7 @@ func healthText(s *client.Cluster) string {
 	}
 	text += ": "
 	switch survives := able - voters/2 - 1; {
-	case survives < 0 && s.Reason != "":
+	case s.Reason != "" && (survives < 0 || s.Leader != ""): // the latter: a restored node waits for the others
 		return text + printable(s.Reason)
 	case survives < 0:
 		text += "too few to write"

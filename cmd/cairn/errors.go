@@ -56,6 +56,9 @@ func (e *unreachableError) Error() string {
 			return each.Unwrap()[i].Error()
 		}
 	}
+	if p, ok := errors.AsType[*client.Problem](e.err); ok && p.Code != "" { // the address is right
+		return fmt.Sprintf("node %s can't serve requests: %s", p.Node, detail(p))
+	}
 	if e.context != "" {
 		return fmt.Sprintf("no node of context %s responds at %s (%s); check the address, or choose another context ('cairn context list')", e.context, strings.Join(e.nodes, ", "), lastLine(e.err))
 	}
@@ -76,6 +79,9 @@ type timeoutError struct {
 
 // mostMustRun says what to do about a cluster without a leader.
 const mostMustRun = "more than half of its voters must run: see 'cairn cluster status', or 'cairn recover' if their disks are lost"
+
+// restoredLog is how a node begins to say that it has a leader, but waits for other nodes after a restore.
+const restoredLog = "this restored log"
 
 func (e *timeoutError) Error() string {
 	if e.leaderless {
@@ -201,6 +207,9 @@ func explainUnavailable(e *client.UnavailableError) string {
 	if p, ok := errors.AsType[*client.Problem](e.Err); ok {
 		switch p.Code {
 		case client.CodeNoLeader:
+			if strings.HasPrefix(p.Detail, restoredLog) {
+				return "nothing was written: " + p.Detail
+			}
 			return "nothing was written: the cluster has no leader; " + mostMustRun
 		case client.CodeOverloaded:
 			return "nothing was written: the cluster is overloaded; try again later"

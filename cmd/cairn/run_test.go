@@ -230,6 +230,8 @@ func TestReport(t *testing.T) {
 		{problem("", 418), 1, "cairn: node-1 responded with status 418: details; it may not be a Cairn node"},
 		{&client.UnavailableError{Err: problem(client.CodeNoLeader, 503)}, 1,
 			"cairn: nothing was written: the cluster has no leader; " + mostMustRun},
+		{&unreachableError{context: "shop", err: &client.UnavailableError{Err: problem(client.CodeNoLeader, 503)}}, 1, "cairn: node node-1 can't serve requests: details"},
+		{&client.UnavailableError{Err: &client.Problem{Code: client.CodeNoLeader, Detail: restoredLog + " waits"}}, 1, "cairn: nothing was written: this restored log waits"},
 		{&client.UnavailableError{Err: problem(client.CodeOverloaded, 503)}, 1, "cairn: nothing was written: the cluster is overloaded; try again later"},
 		{problem(client.CodeDiskFull, 507), 1, "cairn: disk full: details"},
 		{&client.UnavailableError{Err: problem(client.CodeDiskFull, 507)}, 1, "cairn: disk full: details"},

@@ -18,7 +18,7 @@ import (
 func TestCopies_DeletedErasedPacked(t *testing.T) {
 	t.Parallel()
 	place, dir := t.TempDir(), filepath.Join(t.TempDir(), "backup")
-	c := newCluster(t, 3, append([]string{"-archive", place}, small...)...)
+	c := newCluster(t, 3, append([]string{"-archive", place, "-keep-deleted", "0"}, small...)...)
 	c.up()
 	first, away := c.nodes[0], c.nodes[2]
 	do := func(want string, args ...string) string {

@@ -210,6 +210,18 @@ tests:
       - {expr: 'ALERTS', eval_time: 26h, exp_samples: []}
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 40h, exp_samples: [{labels: '{alertname="CairnBackupOld"}', value: 1}]}
 
+  - name: one node keeps the archive up to date, and then none does
+    interval: 1m
+    input_series:
+      - {series: 'cairn_leader{job="a",instance="1"}', values: '1x30'}
+      - {series: 'up{job="a",instance="1"}', values: '1x30'}
+      - {series: 'cairn_archive_age_seconds{job="a",instance="1"}', values: '60+60x30'}
+      - {series: 'cairn_archive_age_seconds{job="a",instance="2"}', values: '5x20 65+60x9'}
+      - {series: 'cairn_archive_age_seconds{job="a",instance="3"}', values: '0x30'}
+    promql_expr_test:
+      - {expr: 'ALERTS', eval_time: 20m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 26m, exp_samples: [{labels: '{alertname="CairnArchiveBehind"}', value: 1}]}
+
   - name: a node can't reach the archive for a minute, then for an hour
     interval: 1m
     input_series:

@@ -209,6 +209,17 @@ groups:
             nodes don't count.
           runbook: docs/watch.md#cairnbackupold
 
+      - alert: CairnArchiveBehind
+        expr: min by (job) (cairn_archive_age_seconds > 0) > 120
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: The events of the last minutes can't be restored from the archive. 'cairn cluster status' says why.
+          description: >-
+            No node has brought the archive up to date for five minutes, so newer events are only on the nodes. `cairn cluster status`
+            says why. The alert also fires while a new archive is filled.
+          runbook: docs/watch.md#cairnarchivebehind
+
       - alert: CairnArchiveFails
         expr: min_over_time(cairn_archive_failing[10m]) == 1
         for: 30m

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -103,20 +104,28 @@ func statusOf(s cluster.Status) api.Cluster {
 	return status
 }
 
-// archiveOf returns the newest state of the archive that a node tells, or nil if no node has one.
+// archiveOf returns the state of the archive, or nil if no node has one. Only a live node whose turn it is would notice if the archive
+// lost something. So what others have stored earlier does not count.
 func archiveOf(s *cluster.Status) *api.Archive {
 	var newest *api.Archive
+	var notices []string
 	for _, m := range s.Members {
 		if m.Archive == nil {
 			continue
 		}
-		a := api.Archive{Position: m.Archive.Position, Node: nodeid.Of(m.ID), Notice: m.Archive.Notice}
-		if m.Archive.Moment > 0 {
-			a.Restorable = time.Unix(0, m.Archive.Moment).UTC()
+		if notice := m.Archive.Notice; m.Alive && notice != "" && !slices.Contains(notices, notice) {
+			notices = append(notices, notice)
+		}
+		a := api.Archive{Node: nodeid.Of(m.ID)}
+		if m.Alive && m.Archive.Active && m.Archive.Moment > 0 {
+			a.Position, a.Restorable = m.Archive.Position, time.Unix(0, m.Archive.Moment).UTC()
 		}
 		if newest == nil || a.Position > newest.Position || a.Position == newest.Position && a.Restorable.After(newest.Restorable) {
 			newest = &a
 		}
+	}
+	if newest != nil {
+		newest.Notice = strings.Join(notices, "; ")
 	}
 	return newest
 }

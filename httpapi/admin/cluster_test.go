@@ -12,11 +12,28 @@ import (
 // the highest position, whatever the times.
 func TestArchiveOf_HighestPosition(t *testing.T) {
 	now := time.Now()
-	former := membership.Member{ID: "n1", Archive: &membership.Archive{Position: 7, Moment: now.Add(time.Hour).UnixNano()}}
-	keeper := membership.Member{ID: "n2", Archive: &membership.Archive{Position: 9, Moment: now.UnixNano()}}
+	former := membership.Member{ID: "n1", Alive: true, Archive: &membership.Archive{Active: true, Position: 7, Moment: now.Add(time.Hour).UnixNano()}}
+	keeper := membership.Member{ID: "n2", Alive: true, Archive: &membership.Archive{Active: true, Position: 9, Moment: now.UnixNano()}}
 	for _, members := range [][]membership.Member{{former, keeper}, {keeper, former}} {
 		if a := archiveOf(&cluster.Status{Members: members}); a == nil || a.Position != 9 || a.Node != "n2" || !a.Restorable.Equal(now) {
 			t.Errorf("the archive is %+v, want position 9 of n2 at %s", a, now)
 		}
+	}
+}
+
+// The archive has lost files, and the node whose turn it is stores them again. What other nodes stored before is no promise.
+func TestArchiveOf_OnlyWhoWouldNotice(t *testing.T) {
+	keeper := &membership.Archive{Active: true}
+	s := cluster.Status{Members: []membership.Member{
+		{ID: "dead", Archive: &membership.Archive{Active: true, Moment: 9, Position: 90, Notice: "long ago"}},
+		{ID: "former", Alive: true, Archive: &membership.Archive{Moment: 8, Position: 80, Notice: "look"}},
+		{ID: "keeper", Alive: true, Archive: keeper},
+	}}
+	if got := archiveOf(&s); !got.Restorable.IsZero() || got.Position != 0 || got.Notice != "look" {
+		t.Errorf("while it stores: %+v", got)
+	}
+	keeper.Moment, keeper.Position = 10, 70
+	if got := archiveOf(&s); got.Restorable.UnixNano() != 10 || got.Position != 70 || got.Node != "keeper" {
+		t.Errorf("afterwards: %+v", got)
 	}
 }

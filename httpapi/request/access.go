@@ -100,6 +100,9 @@ func (n *Node) CallerOf(ctx context.Context, token string) (*access.Caller, erro
 	c, err := n.callerByToken(token)
 	if number, _, ok := access.Split(token); err != nil && ok && number > applied {
 		if n.CheckEndSoon(ctx, number) == nil && number > n.Applied() {
+			if why := n.Cluster.Ready(); why != nil && n.Applied() == 0 {
+				return nil, Problemf(api.CodeNoLeader, "this node knows no tokens yet: it %v", why)
+			}
 			return nil, Problemf(api.CodeNoLeader, "this node is still behind, and can't tell yet whether the token holds")
 		}
 		c, err = n.callerByToken(token)

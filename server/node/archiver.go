@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -33,7 +34,7 @@ const (
 	archiveRest = time.Minute
 	// archiveHang is how long no data may move until another node tries.
 	archiveHang = 2 * time.Minute
-	// archiveLeave is how long a stopping node waits for the store: a mounted directory may hang.
+	// archiveLeave is how long a stopping node waits for the work under way: a mounted directory may hang.
 	archiveLeave = 3 * time.Second
 )
 
@@ -46,12 +47,13 @@ type archiver struct {
 	snapshots *snapshot.Store
 	cluster   func() *cluster.Node // nil while it starts
 	id        string
+	place     string // as in Options
 	head      func(ctx context.Context, size uint64) ([]byte, error)
 	note      func(time.Time) // for the metric of backups
 	logger    *slog.Logger
 	every     time.Duration // between two uploads of new events
 
-	wanted     atomic.Uint64               // erasures up to here must reach the archive
+	wanted     atomic.Pointer[cleaned]     // erasures up to here must reach the archive; nil = none
 	erasedTo   atomic.Uint64               // newest erasure whose payloads are gone from the archive
 	eraseError atomic.Pointer[error]       // why they are not
 	again      atomic.Uint64               // how often the node may have got payloads again
@@ -60,17 +62,29 @@ type archiver struct {
 	state atomic.Pointer[membership.Archive] // a copy of own
 	begun atomic.Int64                       // when the work under way began or data last moved, in nanoseconds; 0 = there is none
 
+	occupied atomic.Pointer[error]     // why no new log may begin beside what the archive has; nil = it has not looked yet
+	ready    atomic.Bool               // the node has been up to date since it started
+	archived atomic.Uint64             // the events up to here can be restored, as this node or another one has said
+	safeAt   atomic.Pointer[time.Time] // the last moment that this node has announced, by its own clock; at first its start
+	stopped  atomic.Bool               // the node has left the cluster
+	hangs    bool                      // the loop has not ended in time; only close and finish use it
+
 	// Only the loop uses the rest.
 	own       membership.Archive // what the others learn of this node
-	ready     bool               // the node has been up to date since it started
 	through   uint64             // last position in the archive, while it is this node's turn
 	saved     int64              // bytes that packing had freed at the last upload
 	uploaded  time.Time          // when the last upload began
+	nextLook  time.Time          // for logs in the archive, while this node has none
 	nextCheck time.Time          // for missing files
 	headed    uint64             // events that the signed tree head in the archive covers
 	nextHead  time.Time          // when the nodes are asked for the next one
 	removed   uint64             // deletions that were released up to here have left the archive since the node's turn began
+	removedAt uint64             // fsm.Machine.Wiped at that time
 	nextSweep time.Time          // when more of them may leave it
+
+	unreadable error // of the last audit
+	sharing    sharing
+	lockedFor  uint64 // the erasures up to here wait for a lock of the store
 
 	backlog     archive.Backlog // of old segments; each upload has them looked at again
 	unfinished  bool            // some were left at the last look
@@ -100,11 +114,17 @@ func newArchiver(n *Node, place string) (*archiver, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &archiver{machine: n.machine, snapshots: n.store, cluster: n.started.Load, id: n.dir.Server(), head: n.heads.Head, logger: n.options.Logger, every: cmp.Or(n.options.ArchiveEvery, archiveEvery)}
+	a := &archiver{machine: n.machine, snapshots: n.store, cluster: n.started.Load, id: n.dir.Server(), place: place, head: n.heads.Head, logger: n.options.Logger, every: cmp.Or(n.options.ArchiveEvery, archiveEvery)}
 	a.archive = &archive.Archiver{
 		Log: n.machine, Logger: a.logger,
 		Store: archive.Watch(cmp.Or(n.options.archiveStore, store), func() { a.begun.Store(time.Now().UnixNano()) }),
-		Sync:  func(ctx context.Context) error { return a.cluster().ReadIndex(ctx) },
+		Sync: func(ctx context.Context) error {
+			if a.stopped.Load() {
+				return errStopped
+			}
+			return a.cluster().ReadIndex(ctx)
+		},
+		Removed: a.lacksPayload, Missing: a.retract,
 		Inherited: func() (uint64, error) {
 			position, _, err := a.restored()
 			return max(position, 1) - 1, err
@@ -115,6 +135,7 @@ func newArchiver(n *Node, place string) (*archiver, error) {
 			s.NoteBackup(at)
 		}
 	}
+	a.safeAt.Store(new(time.Now()))
 	a.publish()
 	return a, noteArchive(n, place)
 }
@@ -134,34 +155,25 @@ func noteArchive(n *Node, place string) error {
 // publish sets what tell returns: a copy, which nobody writes any more.
 func (a *archiver) publish() {
 	state := a.own
+	state.Notice = a.notice()
 	a.state.Store(&state)
+}
+
+// retract takes back what this node has said can be restored.
+func (a *archiver) retract() {
+	a.own.Moment, a.own.Position = 0, 0
+	a.archived.Store(0)
+	a.publish()
 }
 
 func (a *archiver) start() {
 	a.loop = startLoop(min(archivePoll, a.every), func(ctx context.Context) bool {
 		a.begun.Store(time.Now().UnixNano())
 		a.step(ctx)
+		a.publish()
 		a.begun.Store(0)
 		return true
 	})
-}
-
-// close does not wait longer than archiveLeave.
-func (a *archiver) close() {
-	if a == nil || a.loop == nil {
-		return
-	}
-	ended := make(chan struct{})
-	go func() {
-		a.loop.close()
-		a.dropState()
-		close(ended)
-	}()
-	select {
-	case <-ended:
-	case <-time.After(archiveLeave):
-		a.logger.Warn("the archive does not respond: the node stops without waiting for it")
-	}
 }
 
 // tell returns what the other nodes learn of this one; nil = it has no archive.
@@ -188,10 +200,14 @@ func (a *archiver) failing() float64 {
 
 // step does what is due.
 func (a *archiver) step(ctx context.Context) {
-	if !a.ready && (a.cluster().Ready() != nil || a.machine.LogID() == "") {
+	if a.machine.LogID() == "" {
+		a.lookForLogs(ctx)
 		return
 	}
-	a.ready = true
+	if !a.ready.Load() && a.cluster().Ready() != nil {
+		return
+	}
+	a.ready.Store(true)
 	if a.stateOutdated() {
 		a.dropState()
 	}
@@ -199,7 +215,8 @@ func (a *archiver) step(ctx context.Context) {
 	if a.own.Reached { // it is known which directory has this log
 		a.eraseEarlier(ctx)
 	}
-	if a.takeTurn(ctx) {
+	keeper, turn := a.takeTurn(ctx)
+	if turn {
 		if err := a.update(ctx); err != nil {
 			a.dropState()
 			a.failed(ctx, err)
@@ -209,6 +226,7 @@ func (a *archiver) step(ctx context.Context) {
 	if a.own.Active {
 		a.archive.Forget()
 		a.through, a.headed, a.own.Active = 0, 0, false
+		a.own.Moment, a.own.Position = 0, 0 // this node would not notice any more if the archive lost something
 		a.removed, a.nextSweep = 0, time.Time{}
 		if a.storingOld.failures >= archiveTries { // after a pause, a probe ends the failure
 			a.storing, a.own.Reached = a.storingOld, false
@@ -224,18 +242,31 @@ func (a *archiver) step(ctx context.Context) {
 			a.reached()
 		}
 	}
+	a.checkShared(ctx, keeper)
 }
 
-// takeTurn reports whether it is this node's turn.
-func (a *archiver) takeTurn(ctx context.Context) bool {
-	turn := archivist(a.cluster().Status(ctx).Members) == a.id
-	a.own.Active = a.own.Active || turn // step ends it
-	return turn
+// takeTurn reports whether it is this node's turn. If it is another one's, it returns that.
+func (a *archiver) takeTurn(ctx context.Context) (keeper *membership.Member, turn bool) {
+	members := a.cluster().Status(ctx).Members
+	id := archivist(members)
+	if id == a.id {
+		a.own.Active = true // step ends it
+		return nil, true
+	}
+	if i := slices.IndexFunc(members, func(m membership.Member) bool { return m.ID == id }); i >= 0 {
+		if keeper = &members[i]; keeper.Archive.Active && keeper.Archive.Position > 0 {
+			a.archived.Store(keeper.Archive.Position)
+		}
+	}
+	return keeper, false
 }
 
 // update brings the archive up to date.
 func (a *archiver) update(ctx context.Context) error {
 	if at := time.Now(); a.through > 0 && at.After(a.nextCheck) && a.storing.due() {
+		var unreadable error // new events must be stored even so
+		a.beside(ctx, func() { unreadable = a.archive.Audit(ctx, a.deadline()) })
+		a.unreadable = unreadable
 		complete, err := a.archive.Complete(ctx)
 		if err != nil {
 			return err
@@ -244,8 +275,6 @@ func (a *archiver) update(ctx context.Context) error {
 		if !complete {
 			a.backlog = archive.Backlog{}
 			a.through, a.headed, a.uploaded = 0, 0, time.Time{}
-			a.own.Moment, a.own.Position = 0, 0
-			a.publish()
 		}
 	}
 	moment, upToDate := a.catchUp(ctx)
@@ -305,6 +334,8 @@ func (a *archiver) announce(ctx context.Context, moment int64, restorable bool) 
 		a.own.Moment, a.own.Position = moment, a.through
 		a.publish()
 		a.note(time.Unix(0, moment))
+		a.archived.Store(a.through)
+		a.safeAt.Store(new(time.Now().Add(-time.Duration(max(0, a.cluster().Clock()-moment)))))
 	}
 	return nil
 }
@@ -323,7 +354,10 @@ func (a *archiver) beside(ctx context.Context, work func()) {
 			return
 		case <-time.After(min(archivePoll, a.every)):
 		}
-		if ctx.Err() != nil || !a.takeTurn(ctx) {
+		if ctx.Err() != nil {
+			continue
+		}
+		if _, turn := a.takeTurn(ctx); !turn {
 			continue
 		}
 		moment, upToDate := a.catchUp(ctx)
@@ -360,7 +394,7 @@ func (a *archiver) reached() {
 		a.own.Failure = ""
 		a.logger.Info("the archive can be reached again", "place", a.archive.Place())
 	}
-	a.own.Reached, a.own.Notice = true, a.archive.Notice()
+	a.own.Reached = true
 	a.storing = retries{}
 	a.publish()
 }
@@ -372,6 +406,9 @@ func (a *archiver) failed(ctx context.Context, err error) {
 	}
 	a.storing.failed()
 	a.uploaded, a.nextCheck, a.headed = time.Time{}, time.Time{}, 0 // another disk may be there afterwards
+	if errors.Is(err, archive.ErrHistory) {
+		a.retract()
+	}
 	if a.storing.failures >= archiveTries || errors.Is(err, archive.ErrHistory) {
 		a.own.Reached = false
 		a.report(err)

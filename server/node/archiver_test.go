@@ -91,8 +91,11 @@ func TestArchive_NodesTakeTurns(t *testing.T) {
 func TestArchive_StoreIsAway(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "mount")
-	w := newWhole(t, "n1", archiving(dir))
+	w := newWhole(t, "n1", onFiles)
 	w.append(100)
+	w.stop()
+	archiving(dir)(&w.options)
+	w.start()
 	var s api.Cluster
 	eventually.True(t, "an error in the status", func() bool {
 		s = api.Cluster{}

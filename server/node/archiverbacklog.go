@@ -50,7 +50,7 @@ func (a *archiver) storeOld(ctx context.Context) {
 		if a.backlog.Restorable && err == nil { // the directory of the earlier log has lost them
 			a.logger.Warn("files of the archive are missing or damaged, and are stored again", "place", a.archive.Place())
 		}
-		a.own.Moment, a.own.Position = 0, 0
+		a.retract()
 	}
 	a.backlog, a.unfinished = backlog, !backlog.Done
 	a.backlog.Done = backlog.Done && a.uploaded.Equal(uploaded) // otherwise segments may have been packed meanwhile
@@ -138,7 +138,7 @@ func (a *archiver) stateDue(ctx context.Context) (due bool, err error) {
 
 // beginState pins the newest snapshot, unless it may have rows of payloads that are being removed.
 func (a *archiver) beginState() error {
-	wiped := a.machine.Wiped()
+	wiped := a.wiped()
 	pin := a.snapshots.Pin()
 	if pin == nil {
 		return nil
@@ -173,7 +173,7 @@ func (a *archiver) beginState() error {
 // snapshot to be unpinned.
 func (a *archiver) stateOutdated() bool {
 	through, _ := a.machine.Removable()
-	return a.sending != nil && (a.sending.Wiped < through || a.sending.Wiped != a.machine.Wiped())
+	return a.sending != nil && (a.sending.Wiped < through || a.sending.Wiped != a.wiped())
 }
 
 // dropState ends the upload of a state, if there is one.

@@ -14,13 +14,41 @@ import (
 
 var errArchived = errors.New("the archive still has erased payloads")
 
+// cleaned says that the node's own files have no payloads of erasures and deletions up to a position. A snapshot of another node
+// makes a new image, and may bring them back.
+type cleaned struct {
+	through uint64
+	image   string
+}
+
+// wiped is fsm.Machine.Wiped, which waits for the archive, for the node's own files alone. A lock of the store may hold an erasure
+// up for months, and the state and deletions must go on meanwhile.
+func (a *archiver) wiped() uint64 {
+	noted := a.machine.Wiped()
+	if own := a.wanted.Load(); own != nil && own.image == a.snapshots.Image() {
+		return max(noted, own.through)
+	}
+	return noted
+}
+
+// lacksPayload is archive.Archiver.Removed.
+func (a *archiver) lacksPayload(position uint64) bool {
+	if a.machine.Erasures().Erased(position) || a.machine.Deletions().Gone(position) {
+		return true
+	}
+	v := a.machine.View(0)
+	defer v.Close()
+	e, err := v.Stored(position)
+	return err != nil || e.Erased // what this node can't read, it can't store either
+}
+
 // erased returns nil when the payloads of erasures up to a position are gone from the archive, also
 // if there is none. Otherwise it has them removed.
-func (a *archiver) erased(through uint64) error {
-	if a == nil || a.erasedTo.Load() >= through {
+func (a *archiver) erased(own cleaned) error {
+	if a == nil || a.erasedTo.Load() >= own.through {
 		return nil
 	}
-	a.wanted.Store(through)
+	a.wanted.Store(&own)
 	if reason := a.eraseError.Load(); reason != nil {
 		return errors.Join(errArchived, *reason)
 	}
@@ -31,7 +59,7 @@ func (a *archiver) erased(through uint64) error {
 func (a *archiver) erasedAgain() {
 	if a != nil {
 		a.again.Add(1)
-		a.wanted.Store(0)
+		a.wanted.Store(nil)
 		a.erasedTo.Store(0)
 	}
 }

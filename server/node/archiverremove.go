@@ -39,13 +39,24 @@ func (a *archiver) remove(ctx context.Context, stream string, after, through uin
 // removeErased removes erased payloads as soon as the eraser asks. Every node does that, not only the one whose turn it is, because
 // each may have been interrupted in an upload.
 func (a *archiver) removeErased(ctx context.Context) {
-	again, wanted := a.again.Load(), a.wanted.Load()
-	if wanted <= a.erasedTo.Load() || !a.erasing.due() {
+	again, own := a.again.Load(), a.wanted.Load()
+	if own == nil || own.through <= a.erasedTo.Load() {
 		return
 	}
+	wanted := own.through
 	// wanted may be a later release of deletions. A state that another node has stored since the erasure must not go for that.
 	released, _ := a.machine.Erasures().Released()
-	_, done, err := a.remove(ctx, event.StreamErasures, a.machine.Wiped(), min(wanted, released), &a.erasing)
+	through := min(wanted, released)
+	if a.lockedFor > 0 && a.lockedFor != through { // a new erasure doesn't wait for the lock of an earlier one
+		a.lockedFor, a.erasing = 0, retries{}
+	}
+	if !a.erasing.due() {
+		return
+	}
+	_, done, err := a.remove(ctx, event.StreamErasures, a.machine.Wiped(), through, &a.erasing)
+	if until := archive.KeptUntil(err); !until.IsZero() { // each try reads all these files again
+		a.lockedFor, a.erasing.next = through, time.Now().Add(min(time.Until(until), archiveChecks*a.every))
+	}
 	if err != nil && a.eraseError.Swap(&err) == nil {
 		a.logger.Warn("the archive keeps erased payloads; removing them is tried again", "error", err)
 	}
@@ -61,9 +72,9 @@ func (a *archiver) removeErased(ctx context.Context) {
 
 // removeDeleted removes the payloads of deleted events, at most once a day. Only the node whose turn it is does that.
 func (a *archiver) removeDeleted(ctx context.Context) {
-	wiped := a.machine.Wiped()
-	if wiped < a.removed { // the node may have got some again, and stored them
-		a.removed, a.nextSweep = 0, time.Time{}
+	noted, wiped := a.machine.Wiped(), a.wiped()
+	if noted < a.removedAt { // the node may have got some again, and stored them
+		a.removed, a.removedAt, a.nextSweep = 0, 0, time.Time{}
 	}
 	through, _ := a.machine.Removable()
 	if through <= a.removed || wiped < through || time.Now().Before(a.nextSweep) || !a.removing.due() {
@@ -74,7 +85,7 @@ func (a *archiver) removeDeleted(ctx context.Context) {
 		a.logger.Warn("the archive keeps deleted data; removing it is tried again", "error", err)
 	}
 	if done {
-		a.removed = through
+		a.removed, a.removedAt = through, noted
 	}
 	if events > 0 { // otherwise only erasures are new
 		a.nextSweep = time.Now().Add(archiveSweeps * a.every)

@@ -43,7 +43,8 @@ type eraser struct {
 	peers   *peerClient
 	logger  *slog.Logger
 
-	archiver *archiver // nil = there is no archive
+	archiver    *archiver     // nil = there is no archive
+	keepDeleted time.Duration // how old a deletion must be to be released
 
 	wiped atomic.Uint64 // newest erasure whose payloads are gone from the segments, since the start
 	own   atomic.Uint64 // newest erasure whose payloads are gone from this node's files, until that is noted there
@@ -121,7 +122,7 @@ func (r *eraser) remove(ctx context.Context, released, since uint64) error {
 		r.own.Store(released)
 		r.logger.Info("erased payloads are gone from this node", "through", released)
 	}
-	if err := r.archiver.erased(released); err != nil {
+	if err := r.archiver.erased(cleaned{released, r.image}); err != nil {
 		return err
 	}
 	if r.copies.Load() != r.machine.Replaced() {

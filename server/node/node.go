@@ -56,6 +56,7 @@ type Options struct {
 	ScrubRate      int64         // bytes of sealed segments that are checked for damage a second; 0 = 2 MiB, < 0 = none
 	Archive        string        // where the log is kept besides the nodes: a directory or s3://BUCKET/PREFIX; "" = nowhere
 	ArchiveEvery   time.Duration // between two uploads of new events; 0 = 10 s
+	KeepDeleted    time.Duration // how long a restore can undo a deletion; only with Archive
 	Witnesses      string        // a C2SP witness policy: servers that also sign tree heads; "" = none
 
 	// API has what users can set of the HTTP server; Start sets the rest. With Auth the whole cluster is
@@ -97,7 +98,8 @@ type Node struct {
 	packer        *packer
 	release       func() error // closes Options.Stores
 	heads         *heads
-	archiver      *archiver // nil without an archive
+	archiver      *archiver        // nil without an archive
+	unarchived    *UnarchivedError // set by Stop
 	cluster       *cluster.Node
 	started       atomic.Pointer[cluster.Node]   // cluster, for goroutines that started before it
 	server        *httpapi.Server                // nil without HTTP
@@ -208,11 +210,14 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 	c.Calls = map[string]func(context.Context, []byte) ([]byte, error){
 		callTree: n.heads.serve, callDispatch: n.dispatcher.serve, callSave: saves.serve,
 	}
+	c.JustRestored = n.justRestored
+	keepDeleted := time.Duration(0)
 	if o.Archive != "" {
+		keepDeleted = o.KeepDeleted
 		if n.archiver, err = newArchiver(n, o.Archive); err != nil {
 			return err
 		}
-		c.Archive = n.archiver.tell
+		c.Archive, c.MayFound = n.archiver.tell, n.archiver.mayFound
 	}
 	if n.cluster, err = cluster.Start(ctx, c, n.machine, snapshots{n.store}); err != nil {
 		return err
@@ -232,6 +237,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 	n.peerClient = newPeerClient(n.cluster.DialPeer)
 	n.eraser = startEraser(&eraser{
 		machine: n.machine, cluster: n.cluster, store: n.store, saves: saves, id: n.dir.Server(), peers: n.peerClient, archiver: n.archiver, logger: o.Logger,
+		keepDeleted: keepDeleted,
 	})
 	n.leases = startLeaseQueue(&leaseQueue{machine: n.machine, cluster: n.cluster, dispatcher: n.dispatcher, id: n.dir.Server(), logger: o.Logger})
 	n.packer = startPacker(&packer{machine: n.machine, cluster: n.cluster, room: n.disk.Room, logger: o.Logger})
@@ -397,6 +403,7 @@ func (n *Node) Stop() error {
 		defer cancel()
 		errs = append(errs, n.cluster.Close(leave))
 	}
+	n.unarchived = n.archiver.finish()
 	errs = append(errs, n.release())
 	// Nothing is applied any more. The last savepoint has everything, so the next start need not replay
 	// the log.
@@ -407,6 +414,14 @@ func (n *Node) Stop() error {
 		errs = append(errs, n.dir.Close())
 	}
 	return errors.Join(errs...)
+}
+
+// Unarchived returns an *UnarchivedError if the archive may lack events of the node after Stop, otherwise nil.
+func (n *Node) Unarchived() error {
+	if n.unarchived == nil {
+		return nil
+	}
+	return n.unarchived
 }
 
 // acceptManifest refuses a snapshot of another log, or one that is older than what this node has

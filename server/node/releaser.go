@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"cairn/event"
@@ -26,6 +27,10 @@ type releaser struct {
 	// What was there when it looked last. Without a change there is nothing to find.
 	deletions *fsm.Deletions
 	catalog   *projection.Catalog
+	through   uint64
+
+	ripe   uint64 // the deletions up to here are old enough to be released
+	ripens int64  // log time before which no other one is
 }
 
 // rest sets when to look again, after work that began at a time.
@@ -108,19 +113,45 @@ func (r *eraser) propose(ctx context.Context, commands ...event.Command) error {
 	return nil
 }
 
+// ripe returns the position up to which deletions are old enough to be released. Until then all nodes and the archive keep the
+// payloads, and a restore of an earlier moment undoes the deletion.
+func (r *eraser) ripe(ctx context.Context) (uint64, error) {
+	if r.keepDeleted == 0 {
+		return math.MaxUint64, nil
+	}
+	s, now := &r.releaser, r.cluster.LogTime()
+	if _, more := r.machine.Deletions().Next(s.ripe + 1); !more || now < s.ripens {
+		return s.ripe, nil
+	}
+	_, ripe := r.machine.Applied()
+	v := r.machine.View(0)
+	defer v.Close()
+	young := event.Filter{Stream: event.StreamDeletions, FromTime: max(0, now-int64(r.keepDeleted))}
+	err := v.Each(ctx, fsm.Selection{Filter: young, After: s.ripe}, func(e *event.Event) (more bool, _ error) {
+		ripe, s.ripens = min(ripe, e.Position-1), e.Time+int64(r.keepDeleted)
+		return false, nil
+	})
+	if err == nil {
+		s.ripe = ripe
+	}
+	return s.ripe, err
+}
+
 // findFree looks for deletions that no projection needs, if something has changed. It writes into the log what projections read of
 // their events.
 func (r *eraser) findFree(ctx context.Context) error {
 	s, deletions, catalog := &r.releaser, r.machine.Deletions(), r.machine.Catalog()
-	if s.looked == 0 && deletions == s.deletions && catalog == s.catalog || time.Now().Before(s.next) {
-		return nil
+	ripe, err := r.ripe(ctx)
+	unchanged := deletions == s.deletions && catalog == s.catalog && ripe == s.through
+	if err != nil || s.looked == 0 && unchanged || time.Now().Before(s.next) {
+		return err
 	}
 	if s.looked == 0 {
-		s.deletions, s.catalog = deletions, catalog
+		s.deletions, s.catalog, s.through = deletions, catalog, ripe
 	}
 	begun := time.Now()
 	_, applied := r.machine.Applied()
-	found, err := r.machine.Unreleased(ctx, s.looked, applied, eraseTimeout/2)
+	found, err := r.machine.Unreleased(ctx, s.looked, min(applied, ripe), eraseTimeout/2)
 	s.rest(begun) // what follows may only wait for a leader
 	var commands []event.Command
 	if err == nil {

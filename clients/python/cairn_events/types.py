@@ -148,8 +148,8 @@ class Cluster(_Cluster, total=False):
     time: str
     """The cluster's time, near the median of its voters' clocks. Durations begin at it."""
     reason: str
-    """Why there is no cluster yet, or why most voters are missing, if it isn't enough to start them. Left out
-    otherwise, and while nodes are still finding each other."""
+    """Why there is no cluster yet, or why most voters are missing, if it isn't enough to start them. Or why a
+    restored log takes no appends yet. Left out otherwise, and while nodes are still finding each other."""
     disk_full: bool
     """Appends are refused with `disk-full`, because too few voters have room. Left out when they are not."""
     held: bool

@@ -50,8 +50,8 @@ export type Cluster = {
   survives: number;
   members: Member[];
   /**
-   * Why there is no cluster yet, or why most voters are missing, if it isn't enough to start them. Left out
-   * otherwise, and while nodes are still finding each other.
+   * Why there is no cluster yet, or why most voters are missing, if it isn't enough to start them. Or why a
+   * restored log takes no appends yet. Left out otherwise, and while nodes are still finding each other.
    */
   reason?: string;
   /** Appends are refused with `disk-full`, because too few voters have room. Left out when they are not. */

@@ -1,0 +1,77 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"cairn/cluster/membership"
+	"cairn/event"
+	"cairn/fsm"
+	"cairn/internal/archive"
+)
+
+// Services start by themselves after a disaster, on empty disks. If they formed a new log, clients would go on as if nothing had ever
+// happened. So nodes form a cluster only when they have seen that their archive has no log.
+
+// mayFound is membership.Config.MayFound.
+func (a *archiver) mayFound() error {
+	if reason := a.occupied.Load(); reason != nil {
+		return *reason
+	}
+	return fmt.Errorf("looks whether the archive %s has a log", a.place)
+}
+
+// lookForLogs finds out what mayFound says, if that is due.
+func (a *archiver) lookForLogs(ctx context.Context) {
+	if time.Now().Before(a.nextLook) {
+		return
+	}
+	var reason error
+	switch logs, err := archivedLogs(ctx, a.place); {
+	case err != nil:
+		reason = fmt.Errorf("it is not known whether the archive %s has a log, so no new one begins until it can be read: %w", a.place, err)
+	case len(logs) > 0:
+		reason = fmt.Errorf("%w: %s has log %s up to position %d. Start the nodes that have it, or restore it on one node with 'cairn restore'; "+
+			"to begin a new log, give -archive an empty place", membership.ErrArchived, a.place, logs[0].Log, logs[0].Position)
+		a.nextLook = time.Now().Add(a.every)
+	}
+	a.occupied.Store(&reason)
+}
+
+// archivedLogs returns the logs at a place. A directory that is missing is an error, because its disk may not be mounted yet.
+func archivedLogs(ctx context.Context, place string) ([]archive.Summary, error) {
+	store, err := archive.NewStore(place)
+	if err != nil {
+		return nil, err
+	}
+	if files, err := store.List(ctx, ""); err != nil || len(files) == 0 {
+		return nil, err
+	}
+	logs, err := archive.Logs(ctx, place)
+	if errors.Is(err, archive.ErrNone) {
+		return nil, nil
+	}
+	return logs, err
+}
+
+// justRestored is membership.Config.JustRestored.
+func (n *Node) justRestored() (just bool, err error) {
+	if len(n.machine.Ancestors()) == 0 {
+		return false, nil
+	}
+	v := n.machine.View(0).WithDeleted()
+	defer v.Close()
+	err = v.Each(context.Background(), fsm.Selection{Backward: true}, func(e *event.Event) (more bool, err error) {
+		if e.Stream != event.StreamLog || e.Type != event.TypeLogRestored {
+			return event.IsSystem(e.Stream), nil
+		}
+		var r event.LogRestored
+		err = json.Unmarshal(e.Data, &r)
+		just = !r.Recovered
+		return false, err
+	})
+	return just, err
+}

@@ -1,0 +1,73 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"cairn/cluster/membership"
+	"cairn/internal/archive"
+	"cairn/internal/nodeid"
+)
+
+// notice returns what somebody should know about the archive, although new events are stored.
+func (a *archiver) notice() string {
+	all := []string{a.archive.Notice(), a.sharing.notice}
+	if reason := a.eraseError.Load(); reason != nil {
+		all = append(all, "an erasure is not complete in the archive: "+(*reason).Error())
+	}
+	if a.own.Active && a.unreadable != nil {
+		all = append(all, "a restore may fail: "+a.unreadable.Error())
+	}
+	if n := a.archive.Cold(); a.own.Active && n > 0 {
+		all = append(all, fmt.Sprintf("%d files of the archive are in cold storage: a restore needs the store to bring them back first", n))
+	}
+	return strings.Join(slices.DeleteFunc(all, func(text string) bool { return text == "" }), "; ")
+}
+
+// sharing is what a node knows of whether its place is that of the node whose turn it is.
+type sharing struct {
+	next   time.Time // when to look again
+	found  uint64    // position that was found there last
+	missed uint64    // position that was not there at the last look; 0 = none
+	notice string
+}
+
+// checkShared looks for what another node has stored. Directories with one name need not be the same, and then each has a part of
+// the log. A mount may show new files late, so they are only missed at the second look.
+func (a *archiver) checkShared(ctx context.Context, keeper *membership.Member) {
+	s := &a.sharing
+	if keeper == nil || !a.own.Reached || time.Now().Before(s.next) || keeper.Archive.Position <= s.found && s.missed == 0 {
+		return
+	}
+	if strings.HasPrefix(keeper.Archive.Notice, archive.OtherCluster) { // it has moved to a directory that this node doesn't know
+		*s = sharing{}
+		return
+	}
+	s.next = time.Now().Add(archiveHeads * a.every)
+	last, err := a.archive.Last(ctx)
+	switch {
+	case err != nil:
+		a.logger.Debug("the archive was not compared with that of another node", "error", err)
+	case s.missed == 0 && last < keeper.Archive.Position:
+		s.missed = keeper.Archive.Position
+	case last < s.missed:
+		if s.notice == "" {
+			a.logger.Warn("the archive lacks what another node has stored", "place", a.archive.Place(), "other", nodeid.Of(keeper.ID))
+		}
+		s.notice = fmt.Sprintf("%s doesn't find in %s what %s has stored: all nodes need the same place, such as a directory that is mounted on all",
+			nodeid.Of(a.id), a.archive.Place(), nodeid.Of(keeper.ID))
+	default:
+		*s = sharing{found: last, next: time.Now().Add(archiveChecks * a.every)}
+	}
+}
+
+// age returns how many seconds of events this node has not seen safe in the archive; 0 = it has none.
+func (a *archiver) age() float64 {
+	if a == nil {
+		return 0
+	}
+	return time.Since(*a.safeAt.Load()).Seconds()
+}

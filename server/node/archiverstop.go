@@ -1,0 +1,105 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"cairn/internal/sleep"
+)
+
+const (
+	// archiveLast is how long a stopping node may take for its last upload.
+	archiveLast = 15 * time.Second
+	// archiveLastTries is how often it tries: other nodes may stop at the same time, and store the same events.
+	archiveLastTries = 3
+)
+
+// errStopped means that the archive has later events than this node, which can't catch up any more.
+var errStopped = errors.New("the node has left the cluster")
+
+// UnarchivedError says that a node has stopped with events that the archive may lack.
+type UnarchivedError struct {
+	Place       string
+	First, Last uint64 // positions of these events
+	Err         error
+}
+
+func (e *UnarchivedError) Error() string {
+	return fmt.Sprintf("the archive %s may lack the events at positions %d to %d, so keep the data directory until a node has stored them: %v", e.Place, e.First, e.Last, e.Err)
+}
+
+func (e *UnarchivedError) Unwrap() error { return e.Err }
+
+// close ends the loop. It does not wait longer than archiveLeave.
+func (a *archiver) close() {
+	if a == nil || a.loop == nil {
+		return
+	}
+	a.hangs = !endsWithin(archiveLeave, func() {
+		a.loop.close()
+		a.dropState()
+	})
+}
+
+// endsWithin runs work on another goroutine, and gives up waiting for it after a time: a mounted directory may hang.
+func endsWithin(limit time.Duration, work func()) bool {
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		work()
+	}()
+	select {
+	case <-ended:
+		return true
+	case <-time.After(limit):
+		return false
+	}
+}
+
+// finish stores what the archive lacks. It is called after close, when nothing is applied any more. Every node does that, because
+// none knows whether the others go on, and the leader has events that the node whose turn it is may never get.
+func (a *archiver) finish() *UnarchivedError {
+	if a == nil || a.loop == nil || !a.ready.Load() { // then it has acknowledged nothing
+		return nil
+	}
+	_, position := a.machine.Applied()
+	stored := a.archived.Load()
+	if position <= stored {
+		return nil
+	}
+	a.stopped.Store(true)
+	result := make(chan error, 1)
+	err := errors.New("it does not respond")
+	if !a.hangs && endsWithin(archiveLast+time.Second, func() { result <- a.storeLast() }) {
+		err = <-result
+	}
+	if err == nil {
+		return nil
+	}
+	return &UnarchivedError{a.archive.Place(), stored + 1, position, err}
+}
+
+func (a *archiver) storeLast() (err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), archiveLast)
+	defer cancel()
+	for range archiveLastTries {
+		_, err = a.archive.UploadLast(ctx)
+		for err == nil && !a.archive.Restorable() {
+			_, err = a.archive.StoreOld(ctx, time.Time{})
+			err = cmp.Or(err, ctx.Err())
+		}
+		if errors.Is(err, errStopped) && a.own.Failure != "" { // these events may be another history
+			return errors.New(a.own.Failure)
+		}
+		if err == nil || errors.Is(err, errStopped) {
+			return nil
+		}
+		if sleep.For(ctx, archivePoll/10) != nil {
+			break
+		}
+	}
+	return err
+}
