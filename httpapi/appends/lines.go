@@ -103,11 +103,12 @@ func (s *Service) appendLines(x *request.Exchange) error {
 		return l.answerAll()
 	}
 	// Proxies give up on a server that sends nothing, although the lines are being appended.
-	late := time.AfterFunc(linesTimeout, func() {
+	late := request.NewAlarm(func() {
 		l.late.Store(true)
 		l.lines.stop()
 	})
-	defer late.Stop()
+	defer late.Close()
+	late.Reset(linesTimeout)
 	return l.answerAtEnd(x)
 }
 

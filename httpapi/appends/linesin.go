@@ -16,16 +16,16 @@ import (
 type lineReader struct {
 	x       *request.Exchange
 	buf     *request.Buffer
-	start   int           // of the bytes in buf that are not returned yet
-	scanned int           // bytes from start that contain no line end
-	begun   bool          // there is a deadline for the line that has begun
-	late    *time.Timer   // ends an endless body whose current line does not end in time
-	full    bool          // the last Read filled the buffer, so that there may be more
-	endless bool          // the client may wait as long as it likes between two lines
-	left    time.Duration // otherwise: time that the client has for the rest
-	long    int           // size of the last line that was too long
-	err     error         // of the last Read
-	whole   atomic.Bool   // the body was read to its end
+	start   int            // of the bytes in buf that are not returned yet
+	scanned int            // bytes from start that contain no line end
+	begun   bool           // there is a deadline for the line that has begun
+	late    *request.Alarm // ends an endless body whose current line does not end in time
+	full    bool           // the last Read filled the buffer, so that there may be more
+	endless bool           // the client may wait as long as it likes between two lines
+	left    time.Duration  // otherwise: time that the client has for the rest
+	long    int            // size of the last line that was too long
+	err     error          // of the last Read
+	whole   atomic.Bool    // the body was read to its end
 	stopped atomic.Bool
 }
 
@@ -41,8 +41,7 @@ var errLineTooLong = errors.New("line is too long")
 
 func newLineReader(x *request.Exchange, endless bool) *lineReader {
 	l := &lineReader{x: x, buf: x.Node.Budget.NewBuffer(), endless: endless, left: 10 * x.Node.BodyTimeout}
-	l.late = time.AfterFunc(time.Hour, l.expire)
-	l.late.Stop()
+	l.late = request.NewAlarm(l.expire)
 	return l
 }
 
@@ -213,6 +212,6 @@ func (l *lineReader) stop() {
 }
 
 func (l *lineReader) release() {
-	l.late.Stop()
+	l.late.Close()
 	l.buf.Release()
 }

@@ -17,7 +17,7 @@ const usualAnswer = 256
 // that these responses are sent together.
 type lineWriter struct {
 	x     *request.Exchange
-	stall *time.Timer // runs while a piece is being written; the client does not read if it fires
+	stall *request.Alarm // runs while a piece is being written; the client does not read if it fires
 
 	mu      sync.Mutex
 	taken   sync.Cond       // of mu; waiting was written
@@ -31,8 +31,7 @@ type lineWriter struct {
 func newLineWriter(x *request.Exchange) *lineWriter {
 	w := &lineWriter{x: x, waiting: x.Node.Budget.NewBuffer(), spare: x.Node.Budget.NewBuffer(), leader: x.Header().Get("Cairn-Leader")}
 	w.taken.L = &w.mu
-	w.stall = time.AfterFunc(time.Hour, func() { _ = x.Controller.SetWriteDeadline(time.Unix(1, 0)) })
-	w.stall.Stop()
+	w.stall = request.NewAlarm(func() { _ = x.Controller.SetWriteDeadline(time.Unix(1, 0)) })
 	return w
 }
 
@@ -94,7 +93,7 @@ func (w *lineWriter) write(b []byte) error {
 
 // release gives the buffers back when no goroutine adds anything any more.
 func (w *lineWriter) release() {
-	w.stall.Stop()
+	w.stall.Close()
 	w.waiting.Release()
 	w.spare.Release()
 }

@@ -155,8 +155,8 @@ func (l *lineReads) sendAll() error {
 	out := l.s.Budget.NewBuffer()
 	defer out.Release()
 	// A timer is cheaper than a deadline of HTTP/2, which wakes its connection.
-	stalled := time.AfterFunc(time.Hour, func() { _ = l.x.Controller.SetWriteDeadline(time.Unix(1, 0)) })
-	stalled.Stop()
+	stalled := request.NewAlarm(func() { _ = l.x.Controller.SetWriteDeadline(time.Unix(1, 0)) })
+	defer stalled.Close()
 	send := func(b []byte) error {
 		stalled.Reset(l.s.StallTimeout)
 		defer stalled.Stop()
