@@ -23,6 +23,8 @@ type sharedConn struct {
 	open    atomic.Bool  // the response has begun
 	callers atomic.Int32 // how many wait for a line, or are about to add one
 	over    chan struct{}
+
+	received atomic.Int64 // bytes of answers to reads
 }
 
 func (c *Client) newSharedConn(h *sharing, node string) *sharedConn {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync/atomic"
+	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -20,6 +21,12 @@ const (
 	// aloneAfterRedirect is how many reads are requests of their own after a node has redirected one. So a program
 	// whose pages are all too long for a line asks twice for few of them.
 	aloneAfterRedirect = 8
+
+	// On a slow link a small answer waits for all large ones before it, while connections of their own would share the link. Sharing
+	// saves nothing there. A link is slow if a read has waited slowWait, while at least slowBytes came at less than slowRate.
+	slowWait  = 250 * time.Millisecond
+	slowBytes = 64 << 10
+	slowRate  = 2 << 20 // bytes a second
 )
 
 // readSharing lets reads of streams use one connection, as sharing does for appends. The node begins each
@@ -70,7 +77,13 @@ func (s *sharedConn) read(ctx context.Context, r *call) (*response, error) {
 	if l.b = w.B; w.Err != nil || len(l.b) > sharedTarget {
 		return nil, errNotShared
 	}
-	if err := s.await(ctx, l); err != nil {
+	begun, before := time.Now(), s.received.Load()
+	err := s.await(ctx, l)
+	if isSlow(time.Since(begun), s.received.Load()-before) {
+		s.sharing.avoid(s.node, sharedAgain)
+		s.retire()
+	}
+	if err != nil {
 		return nil, err
 	}
 	answer, err := l.read, l.err
@@ -96,6 +109,11 @@ func (s *sharedConn) read(ctx context.Context, r *call) (*response, error) {
 	return nil, err
 }
 
+// isSlow reports whether a link is slow on which so many bytes came while a read waited.
+func isSlow(waited time.Duration, bytes int64) bool {
+	return waited >= slowWait && bytes >= slowBytes && float64(bytes) < slowRate*waited.Seconds()
+}
+
 // receiveReads passes answers to the callers until the connection ends.
 func (s *sharedConn) receiveReads() error {
 	for {
@@ -103,6 +121,7 @@ func (s *sharedConn) receiveReads() error {
 		if err != nil {
 			return err
 		}
+		s.received.Add(int64(len(line)))
 		a, err := decodeReadAnswer(line)
 		if err != nil {
 			return fmt.Errorf("%s: answer to a read: %w", s.node, err)

@@ -208,6 +208,39 @@ func TestSharedReads_CancelAndIdle(t *testing.T) {
 	})
 }
 
+// On a slow link reads stop sharing the connection, so that small ones don't wait for large ones.
+func TestSharedReads_SlowLink(t *testing.T) {
+	for perAnswer, shares := range map[time.Duration]bool{time.Millisecond: true, 100 * time.Millisecond: false} {
+		synctest.Test(t, func(t *testing.T) {
+			n := 0
+			c, _ := bubble(t, readingNode(func(w http.ResponseWriter) bool {
+				time.Sleep(perAnswer)
+				fmt.Fprintf(w, `{"request":%d,"status":200,"body":{"events":[],%s"version":10}}`+"\n", n, strings.Repeat(" ", 40<<10))
+				n++
+				return true
+			}))
+			shareReads(t, c)
+			read := func() (shared bool) {
+				p, err := c.ReadStream(t.Context(), "a", ReadOptions{})
+				if err != nil {
+					t.Error(err)
+				}
+				return p.Version == 10
+			}
+			var callers sync.WaitGroup
+			for range 8 {
+				callers.Go(func() { read() })
+			}
+			callers.Wait()
+			for i := range 2 * sharedAfter {
+				if synctest.Wait(); read() != shares {
+					t.Fatalf("%s for each answer: read %d shares the connection: %t", perAnswer, i, !shares)
+				}
+			}
+		})
+	}
+}
+
 // If a line is JSON and has a valid body, decodeReadAnswer reads it as encoding/json does.
 func FuzzDecodeReadAnswer(f *testing.F) {
 	for _, line := range []string{
