@@ -83,7 +83,7 @@ func Decide[S any](ctx context.Context, c *Client, d Decider[S]) (Decision[S], e
 	if d.Tries == 0 {
 		r.Tries, r.patience = defaultTries, time.Now().Add(c.cfg.RetryFor)
 	}
-	defer func() { c.turns.leave(r.place) }()
+	defer func() { c.turns.leave(r.places) }()
 	r.begin()
 	err := r.run(ctx)
 	return r.made, err
@@ -98,7 +98,7 @@ type deciding[S any] struct {
 	model    *model
 	changed  bool   // the state is not the one of the last decision
 	restarts int    // with a new state
-	place    *place // in a queue of turns; nil = it has been in none
+	places   places // in queues of turns; none = it has been in none
 }
 
 // begin begins with a new state.
@@ -126,9 +126,9 @@ func (d *deciding[S]) run(ctx context.Context) error {
 		if err != nil || len(events) == 0 {
 			return err
 		}
-		if d.place == nil && d.mayTryAgain() {
+		if len(d.places) == 0 && d.mayTryAgain() {
 			if key := d.c.turns.contested(d.Streams, d.Query, events); key != "" { // it must not overtake those that wait
-				if d.place, _, err = d.c.turns.take(ctx, key, nil); err != nil {
+				if _, err = d.c.turns.take(ctx, key, &d.places); err != nil {
 					return err
 				}
 				continue
@@ -194,13 +194,12 @@ const crowd = 16
 // among the decisions of this client. A decision that loses again although it has the turn competes with other
 // programs. Then it pauses for a random time, so that they spread out. The pause shrinks with each conflict: if it
 // grew, newer decisions would win for ever.
-func (d *deciding[S]) contend(ctx context.Context, conflict error, conflicts int, took time.Duration) (err error) {
+func (d *deciding[S]) contend(ctx context.Context, conflict error, conflicts int, took time.Duration) error {
 	key := queryKey(d.Query)
 	if p, ok := errors.AsType[*Problem](conflict); ok && slices.Contains(d.Streams, p.Stream) {
 		key = p.Stream
 	}
-	var waited bool
-	if d.place, waited, err = d.c.turns.take(ctx, key, d.place); err != nil || waited || conflicts == 1 {
+	if waited, err := d.c.turns.take(ctx, key, &d.places); err != nil || waited || conflicts == 1 {
 		return cmp.Or(err, ctx.Err())
 	}
 	most := took * time.Duration(max(crowd/conflicts, 1))

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -15,7 +16,8 @@ import (
 // work: the conditions of the appends still decide.
 //
 // A queue begins with a conflict, and ends when it is empty. So decisions without competition never wait. A decision
-// has at most one turn, so no two wait for each other.
+// that competes in several places needs all their turns at once. It takes them in the order of their keys, so no two
+// decisions wait for each other.
 type turns struct {
 	// limit is how long one turn may take. Then the queue ends and all its decisions go on, so that they don't
 	// depend on a function that blocks, or that decides about the same stream itself.
@@ -69,27 +71,47 @@ func (t *turns) contested(streams []string, query event.Query, events []event.Ev
 	return ""
 }
 
-// take waits for the turn in the queue with that key, and reports whether others were before it. old is the place that
-// the decision has had so far, or nil. The decision must leave the new place, also after an error.
-func (t *turns) take(ctx context.Context, key string, old *place) (p *place, waited bool, err error) {
-	if p, waited = t.join(key, old); waited {
-		select {
-		case <-p.ready:
-		case <-ctx.Done():
-			err = context.Cause(ctx)
+// places are those of one decision, in the order of their keys. The decision must leave them, also after an error.
+type places []*place
+
+// take waits for the turn in the queue with that key, and reports whether others were before it. The turns that the
+// decision has had so far are its own again afterwards.
+func (t *turns) take(ctx context.Context, key string, own *places) (waited bool, err error) {
+	at, had := slices.BinarySearchFunc(*own, key, func(p *place, key string) int { return strings.Compare(p.queue.key, key) })
+	if had && t.isQueued((*own)[at]) {
+		return false, nil
+	}
+	keys := []string{key}
+	for _, p := range (*own)[at:] {
+		keys = append(keys, p.queue.key)
+	}
+	t.leave((*own)[at:])
+	*own = (*own)[:at]
+	for _, key := range slices.Compact(keys) {
+		p, mustWait := t.join(key)
+		*own, waited = append(*own, p), waited || mustWait
+		if mustWait {
+			select {
+			case <-p.ready:
+			case <-ctx.Done():
+				return true, context.Cause(ctx)
+			}
 		}
 	}
-	return p, waited, err
+	return waited, nil
 }
 
-func (t *turns) join(key string, old *place) (p *place, mustWait bool) {
+// isQueued reports whether the queue of a place has not ended.
+func (t *turns) isQueued(p *place) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(p.queue.places) > 0
+}
+
+func (t *turns) join(key string) (p *place, mustWait bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	q := t.queues[key]
-	if old != nil && old.queue == q {
-		return old, false
-	}
-	t.leaveLocked(old)
 	if q == nil {
 		q = &turnQueue{key: key}
 		t.queues[key] = q
@@ -101,19 +123,16 @@ func (t *turns) join(key string, old *place) (p *place, mustWait bool) {
 	return p, len(q.places) > 1
 }
 
-// leave gives up a place, which may be nil.
-func (t *turns) leave(p *place) {
-	if p != nil {
+// leave gives up places.
+func (t *turns) leave(own places) {
+	for _, p := range own {
 		t.mu.Lock()
-		defer t.mu.Unlock()
 		t.leaveLocked(p)
+		t.mu.Unlock()
 	}
 }
 
 func (t *turns) leaveLocked(p *place) {
-	if p == nil {
-		return
-	}
 	q := p.queue
 	i := slices.Index(q.places, p)
 	if i < 0 {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -149,6 +150,48 @@ func TestTurns_Nested(t *testing.T) {
 		b.free()
 		b.work.Wait()
 		b.hasAmounts("0", "1", "2", "3")
+	})
+}
+
+// Transfers between two streams, in both directions, get their turn although each stream is always busy.
+func TestTurns_TwoBusyStreams(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := memserver.Open(t, nil)
+		c := newClient(t, func(c *Config) { c.Transport, c.MaxBackoff, c.RetryFor = direct(f.ServeHTTP), time.Hour, time.Second }, "localhost")
+		decide := func(takes time.Duration, streams ...string) (Decision[funds], error) {
+			return Decide(t.Context(), c, Decider[funds]{Streams: streams, Fold: (*funds).add, Decide: func(*funds) (events []event.Event, _ error) {
+				time.Sleep(takes)
+				for _, s := range streams {
+					events = append(events, moved(s, "Deposited", 1))
+				}
+				return events, nil
+			}})
+		}
+		var others, transfers sync.WaitGroup
+		var done atomic.Bool
+		for _, stream := range []string{"a", "a", "b", "b"} {
+			others.Go(func() {
+				for !done.Load() {
+					if _, err := decide(10*time.Millisecond, stream); err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		for _, streams := range [][]string{{"a", "b"}, {"b", "a"}} {
+			transfers.Go(func() {
+				time.Sleep(55 * time.Millisecond)
+				if made, err := decide(25*time.Millisecond, streams...); err != nil || made.Tries > 10 {
+					t.Errorf("%v: %d tries, %v", streams, made.Tries, err)
+				}
+			})
+		}
+		transfers.Wait()
+		done.Store(true)
+		others.Wait()
+		if len(c.turns.queues) > 0 {
+			t.Errorf("queues are left: %v", c.turns.queues)
+		}
 	})
 }
 

@@ -2,7 +2,8 @@
 
 Otherwise they would refuse each other, and the same one could lose each time. Turns only save work: the conditions of
 the appends still decide. A queue begins with a conflict, and ends when it is empty. So decisions without competition
-never wait. A decision has at most one turn, so no two wait for each other.
+never wait. A decision that competes in several places needs all their turns at once. It takes them in the order of
+their keys, so no two decisions wait for each other.
 """
 
 from __future__ import annotations
@@ -38,23 +39,28 @@ class Turns:
 
 
 class Place:
-    """The place of one decision, in at most one queue. The decision must leave it at its end."""
+    """The places of one decision in queues. The decision must leave them at its end."""
 
     def __init__(self, turns: Turns) -> None:
         self._turns = turns
-        self._in: tuple[_Queue, Waiter] | None = None
+        self._in: dict[str, tuple[_Queue, Waiter]] = {}
         self.has_queued = False
 
     async def take_turn(self, key: str) -> bool:
-        """Wait for the turn in the queue with that key. Tell whether others were before it."""
-        turns = self._turns
-        if self._in and self._in[0] is turns.queues.get(key):
+        """Wait for the turn in the queue with that key, and for those that it had so far. Tell whether others were before it."""
+        if key in self._in and self._in[key][0] is self._turns.queues.get(key):
             return False
-        self.leave()
+        keys = sorted({key, *(held for held in self._in if held > key)})
+        for held in keys:
+            self._leave(held)
+        return any([await self._join(wanted) for wanted in keys])
+
+    async def _join(self, key: str) -> bool:
+        turns = self._turns
         waiter = turns.io.waiter()
         with turns.lock:
             queue = turns.queues.setdefault(key, _Queue(key, time.monotonic()))
-            self._in, self.has_queued = (queue, waiter), True
+            self._in[key], self.has_queued = (queue, waiter), True
             queue.waiters.append(waiter)
             if len(queue.waiters) == 1:
                 return False
@@ -68,9 +74,13 @@ class Place:
         return True
 
     def leave(self) -> None:
-        if not self._in:
+        for key in list(self._in):
+            self._leave(key)
+
+    def _leave(self, key: str) -> None:
+        if key not in self._in:
             return
-        (queue, waiter), self._in = self._in, None
+        queue, waiter = self._in.pop(key)
         with self._turns.lock:
             if waiter not in queue.waiters:
                 return

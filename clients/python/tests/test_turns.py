@@ -102,6 +102,23 @@ class TakingTurns(unittest.TestCase):
         self.assertEqual(1, queued(self.turns))
         place.leave()
 
+    def test_all_turns_of_several_busy_streams(self) -> None:
+        async def main() -> None:
+            async with AsyncCairn(**self.options) as client:
+                self.turns = client._caller.turns
+                first, second = Place(self.turns), Place(self.turns)
+                await first.take_turn("a")
+                await second.take_turn("b")
+                one, other = asyncio.create_task(first.take_turn("b")), asyncio.create_task(second.take_turn("a"))
+                self.assertTrue(await one)
+                self.assertEqual({"a": 2, "b": 1}, {key: len(queue.waiters) for key, queue in self.turns.queues.items()})
+                first.leave()
+                self.assertTrue(await other)
+                self.assertEqual({"a", "b"}, set(self.turns.queues))
+                second.leave()
+
+        asyncio.run(main())
+
     def test_a_cancelled_task_leaves_the_queue(self) -> None:
         async def main() -> None:
             async with AsyncCairn(**self.options) as client:

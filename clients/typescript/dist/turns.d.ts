@@ -11,15 +11,19 @@ interface Queue {
  * same one could lose each time. Turns only save work: the conditions of the appends still decide.
  *
  * A queue begins with a conflict, and ends when it is empty. So decisions without competition never
- * wait. A decision has at most one turn, so no two wait for each other.
+ * wait. A decision that competes in several places needs all their turns at once. It takes them in the
+ * order of their keys, so no two decisions wait for each other.
  */
 export type Turns = Map<string, Queue>;
-/** The place of one decision, in at most one queue. The decision must leave it at its end. */
+/** The places of one decision in queues. The decision must leave them at its end. */
 export declare class QueuePlace {
     #private;
     hasQueued: boolean;
     constructor(turns: Turns);
-    /** Waits for the turn in the queue with that key. Reports whether others were before it. */
+    /**
+     * Waits for the turn in the queue with that key, and for those that it had so far. Reports whether
+     * others were before it.
+     */
     takeTurn(key: string, signal: AbortSignal | undefined): Promise<boolean>;
     leave(): void;
 }

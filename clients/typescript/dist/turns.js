@@ -4,23 +4,35 @@ import { abortable } from "./attempt.js";
  * they don't depend on a function that hangs, or that decides about the same stream itself.
  */
 const turnLimit = 1_000;
-/** The place of one decision, in at most one queue. The decision must leave it at its end. */
+/** The places of one decision in queues. The decision must leave them at its end. */
 export class QueuePlace {
     hasQueued = false;
     #turns;
-    #in;
+    #in = new Map();
     constructor(turns) {
         this.#turns = turns;
     }
-    /** Waits for the turn in the queue with that key. Reports whether others were before it. */
+    /**
+     * Waits for the turn in the queue with that key, and for those that it had so far. Reports whether
+     * others were before it.
+     */
     async takeTurn(key, signal) {
-        const queue = this.#turns.get(key) ?? { key, waiters: [] };
-        if (this.#in?.queue === queue)
+        const own = this.#in.get(key);
+        if (own && own.queue === this.#turns.get(key))
             return false;
-        this.leave();
+        const keys = [key, ...[...this.#in.keys()].filter((held) => held > key).sort()];
+        for (const held of keys)
+            this.#leave(held);
+        let waited = false;
+        for (const wanted of keys)
+            waited = (await this.#join(wanted, signal)) || waited;
+        return waited;
+    }
+    async #join(key, signal) {
+        const queue = this.#turns.get(key) ?? { key, waiters: [] };
         this.#turns.set(key, queue);
         const ready = new Promise((waiter) => {
-            this.#in = { queue, waiter };
+            this.#in.set(key, { queue, waiter });
             queue.waiters.push(waiter);
         });
         this.hasQueued = true;
@@ -31,10 +43,15 @@ export class QueuePlace {
         return waits;
     }
     leave() {
-        if (!this.#in)
+        for (const key of this.#in.keys())
+            this.#leave(key);
+    }
+    #leave(key) {
+        const own = this.#in.get(key);
+        if (!own)
             return;
-        const { queue, waiter } = this.#in;
-        this.#in = undefined;
+        const { queue, waiter } = own;
+        this.#in.delete(key);
         const at = queue.waiters.indexOf(waiter);
         if (at >= 0)
             queue.waiters.splice(at, 1);

@@ -20,28 +20,40 @@ interface Queue {
  * same one could lose each time. Turns only save work: the conditions of the appends still decide.
  *
  * A queue begins with a conflict, and ends when it is empty. So decisions without competition never
- * wait. A decision has at most one turn, so no two wait for each other.
+ * wait. A decision that competes in several places needs all their turns at once. It takes them in the
+ * order of their keys, so no two decisions wait for each other.
  */
 export type Turns = Map<string, Queue>;
 
-/** The place of one decision, in at most one queue. The decision must leave it at its end. */
+/** The places of one decision in queues. The decision must leave them at its end. */
 export class QueuePlace {
   hasQueued = false;
   readonly #turns: Turns;
-  #in: { queue: Queue; waiter: () => void } | undefined;
+  readonly #in = new Map<string, { queue: Queue; waiter: () => void }>();
 
   constructor(turns: Turns) {
     this.#turns = turns;
   }
 
-  /** Waits for the turn in the queue with that key. Reports whether others were before it. */
+  /**
+   * Waits for the turn in the queue with that key, and for those that it had so far. Reports whether
+   * others were before it.
+   */
   async takeTurn(key: string, signal: AbortSignal | undefined): Promise<boolean> {
+    const own = this.#in.get(key);
+    if (own && own.queue === this.#turns.get(key)) return false;
+    const keys = [key, ...[...this.#in.keys()].filter((held) => held > key).sort()];
+    for (const held of keys) this.#leave(held);
+    let waited = false;
+    for (const wanted of keys) waited = (await this.#join(wanted, signal)) || waited;
+    return waited;
+  }
+
+  async #join(key: string, signal: AbortSignal | undefined): Promise<boolean> {
     const queue: Queue = this.#turns.get(key) ?? { key, waiters: [] };
-    if (this.#in?.queue === queue) return false;
-    this.leave();
     this.#turns.set(key, queue);
     const ready = new Promise<void>((waiter) => {
-      this.#in = { queue, waiter };
+      this.#in.set(key, { queue, waiter });
       queue.waiters.push(waiter);
     });
     this.hasQueued = true;
@@ -52,9 +64,14 @@ export class QueuePlace {
   }
 
   leave(): void {
-    if (!this.#in) return;
-    const { queue, waiter } = this.#in;
-    this.#in = undefined;
+    for (const key of this.#in.keys()) this.#leave(key);
+  }
+
+  #leave(key: string): void {
+    const own = this.#in.get(key);
+    if (!own) return;
+    const { queue, waiter } = own;
+    this.#in.delete(key);
     const at = queue.waiters.indexOf(waiter);
     if (at >= 0) queue.waiters.splice(at, 1);
     if (at === 0) this.#nextTurn(queue);

@@ -73,9 +73,25 @@ test("no queue is left", async () => {
   const [first, second] = [new QueuePlace(turns), new QueuePlace(turns)];
   assert.equal(await first.takeTurn("a", undefined), false);
   const waited = second.takeTurn("a", undefined);
-  await first.takeTurn("b", undefined);
-  assert.equal(await waited, true);
   first.leave();
+  assert.equal(await waited, true);
+  second.leave();
+  assert.equal(turns.size, 0);
+});
+
+test("a decision has the turns of all its busy streams, and no two wait for each other", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] }); // no turn ends by itself
+  const turns: Turns = new Map();
+  const [first, second] = [new QueuePlace(turns), new QueuePlace(turns)];
+  const queued = () => ["a", "b"].map((key) => turns.get(key)?.waiters.length);
+  await first.takeTurn("a", undefined);
+  await second.takeTurn("b", undefined);
+  const [one, other] = [first.takeTurn("b", undefined), second.takeTurn("a", undefined)];
+  assert.equal(await one, true);
+  assert.deepEqual(queued(), [2, 1]);
+  first.leave();
+  assert.equal(await other, true);
+  assert.deepEqual(queued(), [1, 1]);
   second.leave();
   assert.equal(turns.size, 0);
 });
