@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"errors"
 	"os"
 	"strings"
 	"syscall"
@@ -68,9 +69,29 @@ func TestReserve(t *testing.T) {
 		if _, err := fs.Stat("/srv/data"); made != os.IsNotExist(err) {
 			t.Errorf("the folder was made: %v, and then: %v", made, err)
 		}
-		newDir(t, fs, fake(fs))
-		if _, err := Reserve(fs, "/srv/data"); err == nil || !strings.Contains(err.Error(), "is not empty") {
-			t.Errorf("a node's directory: %v", err)
+	}
+}
+
+// The directory of a node that never had a log counts as empty, unless the node runs. Any other is taken, and stays as it is.
+func TestReserve_ANodesDirectory(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(vfs.FS, *Dir) error
+		free   bool
+	}{
+		"it has waited":    {func(_ vfs.FS, d *Dir) error { return errors.Join(d.SetArchive(Archive{Place: "/a"}), d.Close()) }, true},
+		"it runs":          {func(vfs.FS, *Dir) error { return nil }, false},
+		"it has a log":     {func(_ vfs.FS, d *Dir) error { return errors.Join(d.SetLogID("log"), d.Close()) }, false},
+		"it has a segment": {func(fs vfs.FS, d *Dir) error { return errors.Join(write(fs, d.Log()+"/1.seg", "x"), d.Close()) }, false},
+		"a photo is there": {func(fs vfs.FS, d *Dir) error { return errors.Join(write(fs, "/srv/data/photo", "x"), d.Close()) }, false},
+	} {
+		fs := vfs.NewMem()
+		d, err := Open(fs, "/srv/data", fake(fs))
+		must(t, err)
+		must(t, c.change(fs, d))
+		_, err = Reserve(fs, "/srv/data")
+		left, _ := fs.List("/srv/data")
+		if (err == nil) != c.free || (len(left) == 1) != c.free {
+			t.Errorf("%s: %v, and %q are left", name, err, left)
 		}
 	}
 }

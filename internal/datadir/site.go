@@ -4,7 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -25,11 +28,11 @@ type Site struct {
 var ErrTaken = errors.New("is not empty")
 
 // Reserve locks the place of a future data directory, and creates the directory if it is missing.
-// It removes the remains of an earlier restore, except for Copied. dir is a result of Canonical.
+// It removes the remains of an earlier restore, except for Copied, and a node that never had a log. dir is a result of Canonical.
 func Reserve(fs vfs.FS, dir string) (*Site, error) {
 	free := func() error {
 		st, err := stateOf(fs, dir)
-		if errors.As(err, new(*ForeignError)) || err == nil && (st == begun || st == ready) {
+		if errors.As(err, new(*ForeignError)) || err == nil && (st == begun && !withoutLog(fs, dir) || st == ready) {
 			return fmt.Errorf("%s %w", dir, ErrTaken)
 		}
 		return err
@@ -46,10 +49,61 @@ func Reserve(fs vfs.FS, dir string) (*Site, error) {
 		return nil, inDir(dir, "data directory", err)
 	}
 	s := &Site{fs: fs, path: dir, lock: lock, Made: errors.Is(missing, os.ErrNotExist)}
-	if err := errors.Join(free(), s.clear()); err != nil {
+	if err = free(); err == nil {
+		err = errors.Join(s.clear(), s.removeNode())
+	}
+	if err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
 	return s, nil
+}
+
+// withoutLog reports whether a directory is that of a node which has only waited for a cluster, for example because its service started
+// on an empty disk. If anything can't be read, the answer is no.
+func withoutLog(fs vfs.FS, dir string) bool {
+	n, err := readNode(fs, dir, math.MaxUint32)
+	if err != nil || n.LogID != "" {
+		return false
+	}
+	names, err := fs.List(dir)
+	if err != nil || slices.ContainsFunc(names, func(name string) bool { return !fromSystem(name) && !ofNode(name) }) {
+		return false
+	}
+	return !hasSegment(fs, fs.PathJoin(dir, "logs"))
+}
+
+// nodeParts are the files and directories of a node, except for the lock. node.json is the last, because without it the others are damage.
+var nodeParts = []string{"raft", "logs", "ballast", runsFile, metFile, upgradeFile, signerFile, archiveFile, nodeFile}
+
+// ofNode reports whether a node or a restore has made something with a name in a data directory.
+func ofNode(name string) bool {
+	return slices.Contains(nodeParts, strings.TrimSuffix(name, ".tmp")) || slices.Contains([]string{lockFile, buildingName, restoringName, readyName}, name)
+}
+
+// hasSegment reports whether there may be a file with events in a directory or below it.
+func hasSegment(fs vfs.FS, path string) bool {
+	st, err := fs.Stat(path)
+	if err != nil || !st.IsDir() {
+		return !errors.Is(err, os.ErrNotExist) && (err != nil || strings.HasSuffix(path, ".seg"))
+	}
+	names, err := fs.List(path)
+	return err != nil || slices.ContainsFunc(names, func(name string) bool { return hasSegment(fs, fs.PathJoin(path, name)) })
+}
+
+// removeNode removes a node without a log, if there is one. After a crash in between it is still one.
+func (s *Site) removeNode() error {
+	if _, err := s.fs.Stat(s.fs.PathJoin(s.path, nodeFile)); errors.Is(err, os.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	for _, name := range nodeParts {
+		path := s.fs.PathJoin(s.path, name)
+		if err := errors.Join(s.fs.RemoveAll(path+".tmp"), s.fs.RemoveAll(path), snapshot.SyncDir(s.fs, s.path)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Staged returns the directory in which to create the data.
