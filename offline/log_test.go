@@ -57,7 +57,7 @@ func TestOpenLog(t *testing.T) {
 	}
 	saved, err := backup.Run(context.Background(), backup.Options{FS: fs, Dir: "/saved", Nodes: []backup.Node{l}, Now: time.Now})
 	must(t, errors.Join(err, l.Close()))
-	c, err := backup.Check(t.Context(), fs, "/saved", func(uint64, uint64) {})
+	c, err := backup.Check(t.Context(), backup.RestoreOptions{FS: vfs.Default, Data: t.TempDir(), FromFS: fs, From: "/saved", Now: time.Now})
 	if err != nil || len(c.Findings) > 0 || saved.Position != uint64(len(s.before)) || saved.Log != testLogID || c.Position != saved.Position {
 		t.Errorf("saved %+v, which is %+v, %v", saved, c, err)
 	}

@@ -12,23 +12,55 @@ import (
 
 	"cairn/internal/archive"
 	"cairn/internal/archive/archivetest"
+	eventlog "cairn/log"
 	"cairn/offline"
 	"cairn/offline/backup"
 )
 
-// After a rollback of disks the archive alone has the lost events. So the check of a damaged one
-// never asks to delete files, and names the condition under which the nodes store them again.
-func TestCheck_DamagedArchive(t *testing.T) {
-	dir, n := t.TempDir(), archivetest.New(t)
-	n.Add(40, 1, "a")
-	a := &archive.Archiver{Log: n, Store: archive.NewFolder(nil, dir), Sync: func(context.Context) error { return nil }, Logger: slog.New(slog.DiscardHandler)}
+// archiveOfNode makes an archive with the events of a new node, and returns the id of its log.
+func archiveOfNode(t *testing.T, place string) string {
+	t.Helper()
+	data, _ := nodeData(t)
+	saved := filepath.Join(t.TempDir(), "backup")
+	if code, out, errs := offlineRun(t.Context(), "backup", saved, "--data", data); code != 0 {
+		t.Fatalf("exit %d\n%s%s", code, out, errs)
+	}
+	log, err := backup.OpenLog(eventlog.Disk, saved)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	n := &archivetest.Log{Log: log.Log, ID: log.ID}
+	a := &archive.Archiver{Log: n, Store: archive.NewFolder(nil, place), Sync: func(context.Context) error { return nil }, Logger: slog.New(slog.DiscardHandler)}
 	if _, err := a.Upload(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if code, out, errs := offlineRun(t.Context(), "check", dir, "-o", "text"); code != 0 {
+	return log.ID
+}
+
+// If two logs could be meant, the commands show them with the flag that chooses.
+func TestRestore_AsksWhichLog(t *testing.T) {
+	dir, data := t.TempDir(), filepath.Join(t.TempDir(), "data")
+	one, other := archiveOfNode(t, dir), archiveOfNode(t, dir)
+	for _, command := range [][]string{{"check", dir, "-o", "text"}, {"restore", dir, "--data", data, "-o", "text"}} {
+		if code, out, errs := offlineRun(t.Context(), command...); code == 0 || !strings.Contains(errs, "--log "+one) || !strings.Contains(errs, "--log "+other) {
+			t.Errorf("exit %d\n%s%s", code, out, errs)
+		}
+		if code, out, errs := offlineRun(t.Context(), append(command, "--log", one)...); code != 0 || !strings.Contains(out, "log "+one) {
+			t.Errorf("exit %d\n%s%s", code, out, errs)
+		}
+	}
+}
+
+// After a rollback of disks the archive alone has the lost events. So the check of a damaged one
+// never asks to delete files, and names the condition under which the nodes store them again.
+func TestCheck_DamagedArchive(t *testing.T) {
+	dir := t.TempDir()
+	log := archiveOfNode(t, dir)
+	if code, out, errs := offlineRun(t.Context(), "check", dir, "-o", "text"); code != 0 || !strings.Contains(out, "a restore comes up to position ") {
 		t.Fatalf("exit %d\n%s%s", code, out, errs)
 	}
-	files, err := filepath.Glob(filepath.Join(dir, archivetest.ID, "log", "*.seg"))
+	files, err := filepath.Glob(filepath.Join(dir, log, "log", "*.seg"))
 	if err != nil || len(files) < 2 {
 		t.Fatal(files, err)
 	}

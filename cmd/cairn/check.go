@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -19,7 +21,7 @@ import (
 var errDamage = &reportedError{errors.New("damage was found")}
 
 func (a *app) newCheck() *cobra.Command {
-	var dir string
+	var dir, log string
 	cmd := &cobra.Command{
 		Use:   "check [BACKUP]",
 		Short: "Check the data of a stopped node, or a backup, for damage",
@@ -31,8 +33,10 @@ For each problem it says what to do.
 To compare the rows of projections, it builds them again in a temporary directory, which
 needs as much disk space as they do. TMPDIR sets its place.
 
-With the directory of a backup, or the place of an archive, check that instead: it must
-be what the nodes sent, and complete enough to restore.
+With the directory of a backup, or the place of an archive, check that instead. The check
+is a restore that keeps nothing, and says up to which position and time it has come. It
+takes the log that 'cairn restore' would take. It needs temporary space for the state,
+and for the events only if a restore must write them anew.
 
 It exits with 0 if all is well, 1 if there is damage, 2 if the check was not possible.`,
 		Example: `  cairn check
@@ -44,16 +48,20 @@ It exits with 0 if all is well, 1 if there is damage, 2 if the check was not pos
 			if len(args) > 1 || len(args) == 1 && (args[0] == "" || cmd.Flags().Changed("data")) {
 				return usagef(cmd, "check takes the directory of one backup, or a node's data directory with --data")
 			}
+			if len(args) == 0 && log != "" {
+				return usagef(cmd, "--log chooses among the logs of an archive, whose place is missing")
+			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
-				return a.checkBackup(cmd.Context(), args[0])
+				return a.checkBackup(cmd.Context(), args[0], log)
 			}
 			return a.check(cmd, dir)
 		},
 	}
 	dataFlag(cmd, &dir)
+	logFlag(cmd, &log)
 	return cmd
 }
 
@@ -101,22 +109,49 @@ func (a *app) printFindings(findings []offline.Finding) error {
 	return t.flush()
 }
 
-func (a *app) checkBackup(ctx context.Context, dir string) error {
-	fs, path, err := backup.Open(ctx, dir)
-	if err != nil {
-		return &notCheckedError{err}
+// rehearse checks a log at a place, in a temporary directory.
+func (a *app) rehearse(ctx context.Context, o *backup.RestoreOptions, place, log string) (*backup.Checked, error) {
+	if err := o.Find(ctx, place, log); err != nil {
+		return nil, a.printLogs(err)
 	}
+	temp, err := os.MkdirTemp("", "cairn-check-")
+	if err != nil {
+		return nil, fmt.Errorf("the check needs a temporary directory, whose place TMPDIR sets: %w", err)
+	}
+	defer os.RemoveAll(temp)
 	bar := newProgress(a.stderr)
-	c, err := backup.Check(ctx, fs, path, func(position, last uint64) {
-		bar.stage(offline.Progress{Stage: "reading segments", Done: position, Total: last, Unit: "events"})
-	})
-	bar.clear()
+	defer bar.clear()
+	o.FS, o.Data, o.Now = eventlog.Disk, temp, time.Now
+	o.Progress = func(step string, position, last uint64) {
+		bar.stage(offline.Progress{Stage: step, Done: position, Total: last, Unit: "events"})
+	}
+	return backup.Check(ctx, *o)
+}
+
+// checkNotes says how far a restore comes, and what was not checked.
+func checkNotes(c *backup.Checked) string {
+	notes := "a restore fails\n"
+	if c.Restorable > 0 {
+		notes = fmt.Sprintf("a restore comes up to position %s (%s)\n", thousands(c.Restorable), c.RestorableTime)
+	}
+	if c.StateUnused != "" && len(c.Findings) == 0 {
+		notes += fmt.Sprintf("it computes the state, because %s\n", printable(c.StateUnused))
+	}
+	for _, place := range c.Others {
+		notes += fmt.Sprintf("not checked: the other log %s\n", printable(place))
+	}
+	return notes
+}
+
+func (a *app) checkBackup(ctx context.Context, dir, log string) error {
+	var o backup.RestoreOptions
+	c, err := a.rehearse(ctx, &o, dir, log)
 	if err != nil {
 		return &notCheckedError{err}
 	}
 	if len(c.Findings) == 0 {
-		return a.print(c, "%s is intact: log %s up to position %s, taken %s, %s of segments\n",
-			printable(dir), printable(c.Log), thousands(c.Position), printable(c.Taken), counted(c.Bytes, "byte"))
+		return a.print(c, "%s is intact: log %s up to position %s, taken %s, %s of segments\n%s",
+			printable(dir), printable(c.Log), thousands(c.Position), printable(c.Taken), counted(c.Bytes, "byte"), checkNotes(c))
 	}
 	if a.text() {
 		var findings []offline.Finding
@@ -126,12 +161,12 @@ func (a *app) checkBackup(ctx context.Context, dir string) error {
 		err = a.printFindings(findings)
 	}
 	do := fmt.Sprintf("'cairn backup %s' repairs the backup", printable(dir))
-	if _, archived := fs.(*archive.Dir); archived {
+	if _, archived := o.FromFS.(*archive.Dir); archived {
 		// After a rollback of disks the archive alone has the lost events: nothing may be deleted.
 		do = "and 'cairn cluster status' does not report another history, move these files elsewhere: nodes with -archive store them again within ten minutes"
 	}
 	if err == nil {
-		err = a.print(c, "\n%s. If the cluster still has this log, %s\n", counted(len(c.Findings), "finding"), do)
+		err = a.print(c, "\n%s. If the cluster still has this log, %s\n%s", counted(len(c.Findings), "finding"), do, checkNotes(c))
 	}
 	return cmp.Or(err, error(errDamage))
 }

@@ -83,7 +83,7 @@ func (a *app) findArchived(ctx context.Context, location, log string) (found []a
 		if one.Log != log {
 			continue
 		}
-		opened, err := openArchived(ctx, one.Place)
+		opened, err := openArchived(ctx, one.Place, one.Name)
 		if err != nil && !errors.Is(err, backup.ErrNone) && !errors.Is(err, archive.ErrNone) {
 			return nil, err
 		}
@@ -97,11 +97,12 @@ func (a *app) findArchived(ctx context.Context, location, log string) (found []a
 	return found, nil
 }
 
-func openArchived(ctx context.Context, location string) (one archivedLog, err error) {
-	one.location = location
-	if one.FS, one.Dir, err = backup.Open(ctx, location); err != nil {
+func openArchived(ctx context.Context, location, name string) (one archivedLog, err error) {
+	var o backup.RestoreOptions
+	if err := o.Find(ctx, location, name); err != nil {
 		return one, err
 	}
+	one.location, one.FS, one.Dir = location, o.FromFS, o.From
 	if one.Manifest, err = backup.Read(one.FS, one.Dir); err != nil {
 		return one, err
 	}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cairn/event"
 	"cairn/internal/archive"
 	"cairn/internal/day"
 	eventlog "cairn/log"
@@ -25,6 +24,7 @@ import (
 type restoreFlags struct {
 	backup.RestoreOptions
 	at, erasures string
+	log          string
 	until        logPosition
 }
 
@@ -39,8 +39,9 @@ damage in the backup. Damage before the end that you ask for stops the restore, 
 message says how far you can restore.
 
 BACKUP may also be the place of an archive, which nodes keep with -archive: a directory,
-or s3://BUCKET/PREFIX. If it has several logs, the newest is restored if it continues all
-others. Otherwise the command lists them with their last times.
+or s3://BUCKET/PREFIX. If it has several logs, the command takes the one that was live at
+the time you ask for, or last. If there is more than one answer, for example because a
+copy ran with the same archive, it lists the logs: choose one with --log.
 
 The files of the log are copied as they are, and so is the state that an archive has. It
 takes several times as long with --erasures, or if events from before the time you ask for
@@ -57,17 +58,18 @@ what they were. If a projection has changed since, that may be impossible. Then 
 refuses, unless you accept with --without-lost that rows lack what is gone.
 
 All erasures that the backup contains apply, even if they are later than the time you
-ask for. For data erased after the backup was taken, give the newer erasures of the
-cluster with --erasures. They count up to the position where their log and that of the
-backup parted. Erasures from before cluster version 4 don't name their log: name it with
---erasures-log.
+ask for. So do those of logs in the archive that have replaced the restored one. For data
+erased after the backup was taken, give the newer erasures of the cluster with
+--erasures. They count up to the position where their log and that of the backup parted.
+Erasures from before cluster version 4 don't name their log: name it with --erasures-log.
 
 The node is a new cluster with a new log id. Subscribers of the old log go on in it, or
 get an error if they have seen events that it lacks. Start the node, then start others
 with empty directories and -join: they copy its data.
 
 Tokens of the old log become invalid, unless you give --keep-tokens: after a disaster, but
-not for a copy to test with. If the old log required tokens, the new one does, too: create
+not for a copy to test with. Tokens that were revoked later stay revoked, if the backup
+knows of that. If the old log required tokens, the new one does, too: create
 some with the secret that its nodes are started with.`,
 		Example: `  cairn restore --data /var/lib/cairn --keep-tokens  # the service's archive
   cairn restore /backup/orders --data /var/lib/cairn/node-1
@@ -87,8 +89,15 @@ some with the secret that its nodes are started with.`,
 	cmd.Flags().StringVar(&f.Raft, "raft", "127.0.0.1:7071", "address for other nodes; may change later")
 	cmd.Flags().StringVar(&f.erasures, "erasures", "", "file with newer events of the stream $erasures, '-' is stdin")
 	cmd.Flags().StringVar(&f.ErasuresLog, "erasures-log", "", "id of the log that --erasures is from, if the file does not say it")
+	logFlag(cmd, &f.log)
 	requireValues(cmd.Flags(), "at", "id", "raft", "erasures", "erasures-log")
 	return cmd
+}
+
+// logFlag adds the flag that chooses one of the logs at a place.
+func logFlag(cmd *cobra.Command, name *string) {
+	cmd.Flags().StringVar(name, "log", "", "which log to take if the archive has several: the name of its directory")
+	requireValues(cmd.Flags(), "log")
 }
 
 // restoreTo completes the options by the settings of the service.
@@ -118,10 +127,10 @@ func (a *app) restoreTo(cmd *cobra.Command, args []string, f *restoreFlags) erro
 	} else if f.ErasuresLog != "" {
 		return usagef(cmd, "--erasures-log says where --erasures is from, which is missing")
 	}
-	return a.restore(cmd.Context(), f.RestoreOptions, service)
+	return a.restore(cmd.Context(), f.RestoreOptions, f.log, service)
 }
 
-func (a *app) restore(ctx context.Context, o backup.RestoreOptions, service bool) error {
+func (a *app) restore(ctx context.Context, o backup.RestoreOptions, log string, service bool) error {
 	bar := newProgress(a.stderr)
 	o.FS, o.Now = eventlog.Disk, time.Now
 	bar.lines = progressLines
@@ -139,7 +148,7 @@ func (a *app) restore(ctx context.Context, o backup.RestoreOptions, service bool
 		return err
 	}
 	o.Own = ownerOf(o.Data)
-	if o.FromFS, o.From, err = backup.Open(ctx, o.From); err != nil {
+	if err := o.Find(ctx, place, log); err != nil {
 		return a.printLogs(err)
 	}
 	r, err := backup.Restore(ctx, o)
@@ -150,7 +159,9 @@ func (a *app) restore(ctx context.Context, o backup.RestoreOptions, service bool
 	if errors.Is(err, backup.ErrUnnamedErasures) {
 		return fmt.Errorf("%w with --erasures-log; 'cairn cluster' shows the id of a cluster's log", err)
 	}
-	if _, ok := errors.AsType[*backup.UncoveredError](err); ok {
+	if uncovered, ok := errors.AsType[*backup.UncoveredError](err); ok && uncovered.WipedBy != "" {
+		return fmt.Errorf("%w, or go on without that data: --without-lost", err)
+	} else if ok {
 		return fmt.Errorf("%w: restore a later moment, or give --without-lost if rows may lack these events", err)
 	}
 	if err != nil {
@@ -213,15 +224,28 @@ func archiveTable(w io.Writer) *table {
 
 // printLogs prints the logs of an archive one below the other, if err says that one must be chosen.
 func (a *app) printLogs(err error) error {
-	several, ok := errors.AsType[*backup.SeveralError](err)
+	several, ok := errors.AsType[*archive.SeveralError](err)
 	if !ok {
 		return err
 	}
-	t := archiveTable(a.stderr)
+	t := newTable(a.stderr, "BEGAN", "LAST EVENT", "LAST ALIVE", "POSITION", "RESTORED FROM", "CHOOSE IT WITH")
+	t.limit = 0
 	for _, log := range several.Logs {
-		t.row(event.FormatTime(log.Time.UnixNano()), amount(thousands(log.Position)), log.Place)
+		from := "-"
+		if n := len(log.Ancestors); n > 0 {
+			from = fmt.Sprintf("%d@%s", log.Ancestors[n-1].Position, log.Ancestors[n-1].Log)
+		}
+		t.row(secondText(log.Began), secondText(log.Time), secondText(log.Alive), amount(thousands(log.Position)), from, "--log "+log.Name)
 	}
-	return errors.Join(t.flush(), fmt.Errorf("%s has several logs, and the newest does not continue all others: name the one to restore", several.Place))
+	return errors.Join(t.flush(), fmt.Errorf("%s: %s. Choose a log with --log", several.Place, several.Reason))
+}
+
+// secondText returns a time to the second, "-" if it is not known.
+func secondText(at time.Time) string {
+	if at.IsZero() {
+		return "-"
+	}
+	return at.UTC().Format(time.RFC3339)
 }
 
 // restoreNotes says what the new node lacks.
@@ -253,6 +277,18 @@ func restoreNotes(r *backup.Restored, o *backup.RestoreOptions) string {
 	}
 	if r.StateUnused != "" {
 		notes += fmt.Sprintf("the state was computed, and the node builds the rows of projections after its start, because %s\n", printable(r.StateUnused))
+	}
+	for _, place := range r.Rivals {
+		notes += fmt.Sprintf("%s may be a copy, so what it has erased or revoked is back. If it is none, restore again with --erasures, and revoke these tokens\n", printable(place))
+	}
+	if r.Unseen != "" {
+		notes += fmt.Sprintf("what later logs have erased or revoked may be back, because they can't be read: %s\n", printable(r.Unseen))
+	}
+	if r.Revoked > 0 {
+		notes += fmt.Sprintf("still revoked: %s, although that happened later\n", counted(r.Revoked, "token"))
+	}
+	if o.KeepTokens && len(r.Damaged) > 0 {
+		notes += "a damaged file may have revoked tokens: look at 'cairn token list'\n"
 	}
 	if r.VoidTokens {
 		notes += "the tokens of the old log are void: create new ones, or restore again with --keep-tokens\n"

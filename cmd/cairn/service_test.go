@@ -104,8 +104,8 @@ func TestRestore_SeveralLogs(t *testing.T) {
 	}
 	code, _, errs := offlineRun(t.Context(), "restore", dir, "--data", filepath.Join(t.TempDir(), "x"), "-o", "text")
 	lines := strings.Split(errs, "\n")
-	if code != 1 || len(lines) != 5 || !strings.HasPrefix(lines[1], "2023-11-14T23:13:20.") || !strings.HasSuffix(lines[1], " 6  "+dir+"/0190a5b6-7c00-7000-8000-0000000000b2") ||
-		!strings.HasPrefix(lines[2], "2023-11-14T22:13:20.") || !strings.HasSuffix(lines[3], ": name the one to restore") {
+	if code != 1 || len(lines) != 5 || !strings.Contains(lines[1], "2023-11-14T23:13:20Z") || !strings.HasSuffix(lines[1], "--log 0190a5b6-7c00-7000-8000-0000000000b2") ||
+		!strings.Contains(lines[2], "2023-11-14T22:13:20Z") || !strings.HasSuffix(lines[3], "Choose a log with --log") {
 		t.Errorf("exit %d\n%s", code, errs)
 	}
 }

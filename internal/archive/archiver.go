@@ -75,6 +75,8 @@ type Archiver struct {
 	slow sync.Mutex      // held by the methods that move large files; it is locked before mu
 	sums map[File]string // MD5 of the contents of files, while an erasure is under way
 
+	silences map[string]silence // of earlier logs, by directory; slow guards it
+
 	mu       sync.Mutex
 	reads    int             // how often this process has begun to read what the store has
 	log      string          // of which the files are known; "" = nothing is known yet

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -15,8 +14,8 @@ import (
 	eventlog "cairn/log"
 )
 
-// Earlier is an archive beside that of a log which has some of the log's events, too: that of a log which it
-// continues after a restore, or that of another cluster with the same log id (takeover.go).
+// Earlier is an archive beside that of a log which has some of the log's events, too: that of a log which
+// began before it, or that of another cluster with the same log id (takeover.go).
 type Earlier struct {
 	Place string
 	Log   string
@@ -29,33 +28,39 @@ type Earlier struct {
 // ErrInUse means that another cluster goes on with a log, so the events in its archive are not changed.
 var ErrInUse = errors.New("another cluster goes on with that log: erase there, too, or delete the directory if nobody needs it")
 
+// silentBeats is how many heartbeats a log must have missed before its events are changed.
+const silentBeats = 5
+
+// ErrNotSilent means that it is too early to say whether the cluster of an earlier log has ended.
+var ErrNotSilent = errors.New("it takes some minutes to make sure that no cluster goes on with an earlier log")
+
+// silence is a heartbeat that has not changed since a time. That is measured by this process, because the clock of a copy may be wrong.
+type silence struct{ beat, since time.Time }
+
 // EraseEarlier removes payloads from the archives beside this one that have the same events. r has
 // all events that this log has erased, and names the newest erasure of them: what is done is
-// noted there. restoredAt is when this log began to continue another one. A log with later events has a cluster of
-// its own.
+// noted there. restoredAt is when this log began to continue another one. If this log may be a copy, no event of another one is changed.
 func (a *Archiver) EraseEarlier(ctx context.Context, r Removal, restoredAt time.Time) ([]Earlier, error) {
 	a.slow.Lock()
 	defer a.slow.Unlock()
 	a.mu.Lock()
 	dir := a.dir()
 	a.mu.Unlock() // Upload changes nothing in the other directories
-	all, err := archives(ctx, a.Store)
-	if err != nil {
+	s, err := SurveyStore(ctx, a.Store, "")
+	if errors.Is(err, ErrNone) {
+		return nil, nil
+	} else if err != nil {
 		return nil, err
 	}
-	own := a.Log.LogID()
-	same := event.Ancestor{Log: own, Position: math.MaxUint64} // of another cluster
-	ancestors := append(slices.Clip(a.Log.Ancestors()), same)
+	own := &Summary{History: event.History{Log: a.Log.LogID(), Ancestors: a.Log.Ancestors()}, Name: dir, Began: restoredAt}
+	earlier := s.earlier(own)
+	hold := a.hold(s, own)
 	var found []Earlier
-	for _, other := range all {
-		i := slices.IndexFunc(ancestors, func(a event.Ancestor) bool { return a.Log == other.Log })
-		if i < 0 || other.dir == dir {
-			continue
-		}
-		e := Earlier{Place: a.Store.String(other.dir), Log: other.Log, Common: ancestors[i].Position}
-		e.Last, e.Err = a.eraseOther(ctx, other, e.Common, r, restoredAt)
-		if other.Log == own {
-			e.Common, err = a.common(ctx, other.dir, e.Last)
+	for _, other := range earlier {
+		e := Earlier{Place: other.Place, Log: other.Log, Common: own.History.Common(other.History)}
+		e.Last, e.Err = a.eraseOther(ctx, other.archived, e.Common, r, hold)
+		if other.Log == own.Log {
+			e.Common, err = a.common(ctx, other.archived.dir, other.Position)
 			e.Err = errors.Join(e.Err, err)
 		}
 		found = append(found, e)
@@ -63,19 +68,37 @@ func (a *Archiver) EraseEarlier(ctx context.Context, r Removal, restoredAt time.
 	return found, ctx.Err()
 }
 
+// hold returns why the events of earlier logs must stay as they are; nil = all these logs are past.
+func (a *Archiver) hold(s *Survey, own *Summary) (reason error) {
+	if a.silences == nil {
+		a.silences = map[string]silence{}
+	}
+	for _, other := range s.earlier(own) {
+		if !a.silences[other.Name].beat.Equal(other.beat.Time) {
+			a.silences[other.Name] = silence{other.beat.Time, time.Now()}
+		}
+		if time.Since(a.silences[other.Name].since) < silentBeats*other.beat.Every {
+			reason = ErrNotSilent
+		}
+	}
+	if original := s.original(own); original != nil {
+		return fmt.Errorf("%s: %w", original.Place, ErrInUse)
+	}
+	return reason
+}
+
 // eraseOther removes payloads from another archive, unless that was done before. It returns the last position there.
-// Events after the position shared are not those of this log.
-func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64, r Removal, restoredAt time.Time) (last uint64, err error) {
+// Events after the position shared are not those of this log. If hold is not nil, that is the error for payloads that are there.
+func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64, r Removal, hold error) (last uint64, err error) {
 	own := a.Log.LogID()
 	has, err := list(ctx, a.Store, other.dir)
 	if err != nil || other.Erased[own] >= r.Through {
 		return has.last, err
 	}
-	end, err := summarize(ctx, a.Store, other)
-	if err != nil {
-		return has.last, err
+	if errors.Is(hold, ErrNotSilent) {
+		return has.last, hold
 	}
-	inUse := other.Log == own || end.Time.After(restoredAt)
+	inUse := hold != nil
 	s := &sweep{Removal{Events: r.Events, Through: allRows}, a.Store, other.dir, map[string]part{}}
 	if inUse { // its state stays as long as its segments have the payloads, which wipe reports
 		s.Through = 0
@@ -83,7 +106,7 @@ func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64
 	for _, p := range slices.Concat(has.finished, has.damaged) { // damaged files may have payloads, too
 		s.finished[p.name()] = p
 	}
-	err = s.replace(ctx, func(f File, p part) error { return a.wipe(ctx, f, p, r.Events, inUse) })
+	err = s.replace(ctx, func(f File, p part) error { return a.wipe(ctx, f, p, r.Events, hold) })
 	if first, some := r.Events.Next(0); err == nil && inUse && some && first <= shared {
 		// If that cluster has deleted the events, their rows may stay for long after the payloads. It stores its state again.
 		err = dropRows(ctx, a.Store, other.dir, allRows)
@@ -101,8 +124,8 @@ func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64
 	return has.last, a.putMark(ctx, other.dir, other.mark)
 }
 
-// wipe replaces a file that still has payloads. If its log is in use, that is an error instead.
-func (a *Archiver) wipe(ctx context.Context, f File, p part, erased *positions.Set, inUse bool) error {
+// wipe replaces a file that still has payloads. If hold is not nil, it returns that instead.
+func (a *Archiver) wipe(ctx context.Context, f File, p part, erased *positions.Set, hold error) error {
 	b, err := a.Store.Get(ctx, f.Name, 0, maxFile)
 	if err != nil {
 		return err
@@ -129,8 +152,8 @@ func (a *Archiver) wipe(ctx context.Context, f File, p part, erased *positions.S
 		return errors.Join(err, failed)
 	case wiped == 0:
 		return nil
-	case inUse:
-		return ErrInUse
+	case hold != nil:
+		return hold
 	case packed:
 		if b, err = eventlog.PackCopy(place, b); err != nil {
 			return err
@@ -145,7 +168,7 @@ func (a *Archiver) common(ctx context.Context, dir string, last uint64) (uint64,
 	if err != nil {
 		return 0, err
 	}
-	log, err := d.log()
+	log, err := d.log(last)
 	if err != nil {
 		return 0, err
 	}

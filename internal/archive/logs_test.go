@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -36,10 +37,13 @@ func TestLogs(t *testing.T) {
 			Place:   filepath.Join(dir, n.LogID()), Position: n.Last(), Time: time.Unix(0, n.Time),
 		}
 	}
-	if all, err := archive.Logs(t.Context(), dir); err != nil || !reflect.DeepEqual(all, []archive.Summary{summary(next), summary(old)}) {
+	same := func(got archive.Summary, n *archivetest.Log) bool {
+		return reflect.DeepEqual(archive.Summary{History: got.History, Place: got.Place, Position: got.Position, Time: got.Time}, summary(n))
+	}
+	if all, err := archive.Logs(t.Context(), dir); err != nil || !slices.EqualFunc(all, []*archivetest.Log{next, old}, same) {
 		t.Errorf("got %+v, %v", all, err)
 	}
-	if all, err := archive.Logs(t.Context(), summary(old).Place+"/"); err != nil || !reflect.DeepEqual(all, []archive.Summary{summary(old)}) {
+	if all, err := archive.Logs(t.Context(), summary(old).Place+"/"); err != nil || !slices.EqualFunc(all, []*archivetest.Log{old}, same) {
 		t.Errorf("one log: got %+v, %v", all, err)
 	}
 	must(t, os.RemoveAll(filepath.Join(summary(old).Place, "recent"))) // what is left ends with a finished segment

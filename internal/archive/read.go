@@ -2,12 +2,15 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -40,6 +43,8 @@ type mark struct {
 	Erased map[string]uint64 `json:"erased,omitempty"`
 	// Writer changes whenever another process begins to store here.
 	Writer string `json:"writer,omitempty"`
+	// Position is only in the BACKUP of a backup by hand: that of its last event.
+	Position uint64 `json:"position,omitempty"`
 }
 
 // ErrNone means that there is no archive.
@@ -55,15 +60,19 @@ func cutLast(place string) (above, last string, ok bool) {
 }
 
 // findMark is readMark for readers. If BACKUP is lost or damaged, but the directory has the name of a
-// log and recent events, it is that log's archive: backups have no such files.
+// log and a heartbeat or recent events, it is that log's archive: backups have no such files.
 func findMark(ctx context.Context, store Store, dir string) (mark, error) {
-	m, err := readMark(ctx, store, dir)
-	if errors.Is(err, fs.ErrNotExist) && uuid.Validate(dir) == nil {
-		if files, lerr := store.List(ctx, dir+"/"+recentDir); lerr == nil && len(files) > 0 {
-			return mark{Format: Format, Log: dir}, nil
-		}
+	m, lost := readMark(ctx, store, dir)
+	if !errors.Is(lost, fs.ErrNotExist) || uuid.Validate(dir) != nil {
+		return m, lost
 	}
-	return m, err
+	if beat, err := readHeartbeat(ctx, store, dir); err != nil || beat.Log != "" {
+		return mark{Format: Format, Log: beat.Log, Ancestors: append([]event.Ancestor{}, beat.Ancestors...)}, err
+	}
+	if files, err := store.List(ctx, dir+"/"+recentDir); err != nil || len(files) > 0 {
+		return mark{Format: Format, Log: dir}, err
+	}
+	return m, lost
 }
 
 func readMark(ctx context.Context, store Store, dir string) (m mark, err error) {
@@ -83,18 +92,19 @@ type Dir struct {
 	dir    string // in the store
 	path   string
 	files  map[string]dirFile // by path
+	loose  []part             // recent files behind a gap or behind damage. No restore comes to them, but they may have erasures
 
 	Log      string   // id of the log
 	Finished []uint64 // positions of the first events of the finished segments
 	Sealed   uint64   // last position of them
-	Last     uint64   // last position of all, as the names of the files say
+	Last     uint64   // last position of all, as the names of the files, the tree head and the heartbeat say
 	// Mixed says that some segments are those of an earlier log. They have the same events, but only the events fit together, not the files.
 	Mixed bool
 
 	Ancestors []event.Ancestor // the logs that it continues, if the archive notes them
 
 	Joined string                 // path of the segment that is put together; "" = there is none
-	Damage *eventlog.CorruptError // of the first damaged file in it; nil = they are intact
+	Damage *eventlog.CorruptError // of the first damaged or missing file after the finished segments; nil = there is none
 }
 
 func newDir(ctx context.Context, store Store, dir string) *Dir {
@@ -116,15 +126,6 @@ type dirFile struct {
 	data     []byte // nil = it is in the store
 }
 
-// OpenPlace opens the archive of a log at a place, as in Summary.
-func OpenPlace(ctx context.Context, place string) (*Dir, error) {
-	store, found, err := find(ctx, place)
-	if err != nil {
-		return nil, err
-	}
-	return Open(ctx, store, found[0].dir)
-}
-
 // Open reads the list of files, and those of the newest segment. ctx must last as long as the Dir.
 func Open(ctx context.Context, store Store, dir string) (*Dir, error) {
 	for try := 1; ; try++ {
@@ -140,43 +141,127 @@ func open(ctx context.Context, store Store, dir string) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	head, err := store.Get(ctx, dir+"/"+HeadFile, 0, maxMarker) // before the list, so that it covers no more than that
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	has, err := listBorrowed(ctx, store, dir, mark)
+	has, claims, err := listClaimed(ctx, store, dir, mark)
 	if err != nil {
 		return nil, err
 	}
 	d := newDir(ctx, store, dir)
-	if len(head) > 0 {
-		d.Add(HeadFile, head)
+	if len(claims.head) > 0 {
+		d.Add(HeadFile, claims.head)
 	}
-	d.Log, d.Sealed, d.Last, d.Mixed = mark.Log, has.sealed, has.last, has.rewritten
+	d.Log, d.Sealed, d.Last, d.Mixed = mark.Log, has.sealed, max(has.last, claims.position(mark.Log)), has.rewritten
 	d.Ancestors = mark.Ancestors
 	for _, p := range has.finished {
-		d.Finished = append(d.Finished, p.first)
-		d.files[d.PathJoin(d.path, p.name())] = dirFile{File: has.files[p.name()], finished: true}
+		d.addFinished(p, has.files[p.name()])
 	}
+	return d, d.addNewest(has)
+}
+
+// listClaimed lists a log's directory for a reader. It looks again if events seem to be missing, because nodes may have finished a
+// segment between the two requests of a list.
+func listClaimed(ctx context.Context, store Store, dir string, m mark) (has listing, c claims, err error) {
+	for try := 1; ; try++ {
+		before := has.files
+		if c, err = readClaims(ctx, store, dir); err == nil {
+			has, err = listBorrowed(ctx, store, dir, m)
+		}
+		reach := has.sealed
+		if parts := chain(has.recent, has.sealed); len(parts) > 0 {
+			reach = parts[len(parts)-1].last
+		}
+		if err != nil || reach >= max(has.last, c.position(m.Log)) || maps.Equal(before, has.files) || try == readTries {
+			return has, c, err
+		}
+	}
+}
+
+func (d *Dir) addFinished(p part, f File) {
+	d.Finished = append(d.Finished, p.first)
+	d.files[d.PathJoin(d.path, p.name())] = dirFile{File: f, finished: true}
+}
+
+// addNewest adds the segment after the finished ones, and notes what is wrong with it.
+func (d *Dir) addNewest(has listing) error {
+	path, reach := d.PathJoin(d.path, part{first: has.sealed + 1, finished: true}.name()), has.sealed
 	var parts [][]byte
 	for _, p := range chain(has.recent, has.sealed) {
-		b, err := store.Get(ctx, dir+"/"+p.name(), 0, maxFile)
+		b, err := d.store.Get(d.ctx, d.dir+"/"+p.name(), 0, maxFile)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		parts = append(parts, b)
-		if d.Damage == nil {
-			_, err := eventlog.CheckExcerpt(store.String(dir+"/"+p.name()), bytes.NewReader(b), int64(len(b)), false)
-			if err != nil && !errors.As(err, &d.Damage) {
-				return nil, err
-			}
+		place := d.store.String(d.dir + "/" + p.name())
+		end, err := eventlog.CheckExcerpt(place, bytes.NewReader(b), int64(len(b)), false)
+		if err == nil && end.Last != p.last {
+			err = &eventlog.CorruptError{File: place, Offset: end.Size, Reason: fmt.Sprintf("it ends before position %d", p.last)}
 		}
+		if errors.As(err, &d.Damage) {
+			break
+		} else if err != nil {
+			return err
+		}
+		reach = p.last
 	}
 	if len(parts) > 0 {
-		d.Joined = d.PathJoin(d.path, finishedDir+eventlog.SegmentName(has.sealed+1))
-		d.files[d.Joined] = newDirFile(eventlog.JoinExcerpts(parts))
+		d.Joined, d.files[path] = path, newDirFile(eventlog.JoinExcerpts(parts))
 	}
-	return d, nil
+	d.loose = slices.DeleteFunc(slices.Clone(has.recent), func(p part) bool { return p.last <= reach })
+	for _, p := range has.damaged { // such a file does not say where it ends, but its intact part is followed by an event
+		f := has.files[p.name()]
+		files, place := onlyFile(d.ctx, d.store, f)
+		intact, err := eventlog.PrefixTo(files, place, math.MaxUint64)
+		if !IsDamage(err) && err != nil {
+			return err
+		}
+		d.Last = max(d.Last, p.first, intact.Last+1)
+		if own := d.PathJoin(d.path, p.name()); own != d.Joined {
+			d.files[own] = dirFile{File: f, finished: true}
+		}
+		d.Damage = cmp.Or(d.Damage, &eventlog.CorruptError{File: place, Offset: intact.Size, Reason: "its end is damaged or cut off"})
+	}
+	if d.Damage == nil && reach < d.Last {
+		d.Damage = &eventlog.CorruptError{
+			File:   d.store.String(d.dir + "/" + strings.TrimSuffix(recentDir, "/")),
+			Reason: fmt.Sprintf("the file with position %d is missing, and the archive went up to position %d", reach+1, d.Last),
+		}
+	}
+	return nil
+}
+
+// Each calls visit with the events from a position on, in order. It leaves out what is damaged or missing. visit must not keep the event.
+func (d *Dir) Each(from uint64, visit func(*event.Event) error) error {
+	read := func(files vfs.FS, path string) error {
+		err := eventlog.Dump(files, path, func(p eventlog.Piece) error {
+			if p.Record == nil || p.Record.Payload != nil || p.Record.Event.Position < from {
+				return d.ctx.Err()
+			}
+			from = p.Record.Event.Position + 1
+			return visit(&p.Record.Event)
+		})
+		if IsDamage(err) {
+			return nil
+		}
+		return err
+	}
+	dir := d.PathJoin(d.path, strings.TrimSuffix(finishedDir, "/"))
+	names, err := d.List(dir)
+	for i, name := range names {
+		if before := i+1 < len(names) && names[i+1] <= eventlog.SegmentName(from); !before && err == nil {
+			err = read(d, d.PathJoin(dir, name))
+		}
+	}
+	for _, p := range d.loose {
+		if err != nil || p.last < from {
+			continue
+		}
+		var b []byte
+		if b, err = d.store.Get(d.ctx, d.dir+"/"+p.name(), 0, maxFile); err == nil {
+			one := newDir(d.ctx, d.store, d.dir)
+			one.Add(p.name(), b)
+			err = read(one, one.PathJoin(one.path, p.name()))
+		}
+	}
+	return err
 }
 
 // Path returns the path of the log's directory.

@@ -92,6 +92,9 @@ func LeafText(header []byte) string {
 // ErrState means that the state in an archive is damaged or incomplete, or has an unknown format.
 var ErrState = errors.New("the archive's state can't be used")
 
+// ErrStateDamaged is the ErrState for which neither an erasure nor a newer program is the reason.
+var ErrStateDamaged = fmt.Errorf("%w", ErrState)
+
 // readState returns the state in a directory, nil if there is none.
 func readState(ctx context.Context, store Store, dir string) (*State, error) {
 	b, err := store.Get(ctx, dir+"/"+stateManifest, 0, snapshot.MaxManifest)
@@ -103,7 +106,7 @@ func readState(ctx context.Context, store Store, dir string) (*State, error) {
 	}
 	b, sum, _ := bytes.Cut(b, []byte("\n"))
 	if string(sum) != fmt.Sprintf("%x\n", sha256.Sum256(b)) {
-		return nil, fmt.Errorf("%w: %s is damaged", ErrState, stateManifest)
+		return nil, fmt.Errorf("%w: %s is damaged", ErrStateDamaged, stateManifest)
 	}
 	s := new(State)
 	if err := json.Unmarshal(b, s); err != nil {
@@ -119,6 +122,9 @@ func readState(ctx context.Context, store Store, dir string) (*State, error) {
 	for _, f := range s.Files {
 		if err := f.Check(); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrState, err)
+		}
+		if size := sizes[s.object(f)]; size != f.Size && (size > 0 || !f.Rows) {
+			return nil, fmt.Errorf("%w: its file %s is missing or cut off", ErrStateDamaged, s.object(f))
 		}
 		if sizes[s.object(f)] != f.Size {
 			return nil, fmt.Errorf("%w: its file %s is missing, for example after an erasure", ErrState, f.Name)

@@ -3,12 +3,16 @@ package backup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
+	"slices"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
+	"cairn/event"
+	"cairn/fsm"
 	"cairn/internal/archive"
+	"cairn/internal/datadir"
 	eventlog "cairn/log"
+	"cairn/snapshot"
 )
 
 // Finding is one problem in a backup.
@@ -26,60 +30,123 @@ type Checked struct {
 	Taken    string    `json:"taken"`
 	Bytes    int64     `json:"bytes"`    // of all segments
 	Findings []Finding `json:"findings"` // none = the whole backup can be restored
+	// Restorable is the position up to which a restore has come, and RestorableTime the time of that event; 0 = it has failed.
+	Restorable     uint64 `json:"restorable_position"`
+	RestorableTime string `json:"restorable_time,omitzero"`
+	// StateUnused is as in Restored.
+	StateUnused string `json:"state_unused,omitzero"`
+	// Others are the places of the other logs beside this one, which were not checked.
+	Others []string `json:"other_logs,omitempty"`
 }
 
-// Check reads a complete backup like Restore, but continues after damage. It verifies every
-// checksum and digest, and compares the hashes of the segments and their log id with the manifest.
-// It may run at the same time as a Run into the same directory. progress is called after each
-// segment with its last position.
+// Check restores a backup, and keeps nothing. After damage it verifies the other files, too, and restores what comes before it. It uses
+// what Find has set, and FS, Data, Now and Progress. Data is a directory that Check creates and removes. It needs space for the state, and
+// for the events only if a restore must write them anew. Check may run at the same time as a Run into the same directory.
 //
 // An error means that the check was not possible: there is no backup, a newer program made it, a
 // file can't be read, or ctx has ended.
-func Check(ctx context.Context, fs vfs.FS, dir string, progress func(position, last uint64)) (*Checked, error) {
-	c := &Checked{Dir: dir, Findings: []Finding{}}
-	m, err := Read(fs, dir)
-	if err != nil {
-		return c, c.found(err)
+func Check(ctx context.Context, o RestoreOptions) (*Checked, error) {
+	c := &Checked{Dir: o.From, Findings: []Finding{}}
+	r, err := rehearse(ctx, o)
+	if r.manifest != nil {
+		c.describe(r)
 	}
-	c.Log, c.Position, c.Taken = m.Log, m.Position, m.Taken
-	for _, s := range m.Segments {
-		if err := ctx.Err(); err != nil {
+	if damaged, ok := errors.AsType[*DamagedError](err); ok {
+		if err := r.verifyAll(ctx); err != nil {
 			return c, err
 		}
-		_, err := verify(fs, fs.PathJoin(dir, logName, s.Name), s)
-		if d, ok := fs.(*archive.Dir); ok && err != nil && d.Damage != nil && d.Joined == fs.PathJoin(dir, logName, s.Name) {
-			err = d.Damage // it names a file that is there
+		if len(r.damaged) == 0 { // each file is intact, but they don't fit together
+			r.noteDamage(o.From, damaged.Cause)
 		}
-		if err := c.found(err); err != nil {
-			return c, err
+		if c.add(r.damaged...); damaged.Position == 0 {
+			return c, nil
 		}
-		c.Bytes += s.Size
-		progress(s.Last, m.Position)
+		o.Position = damaged.Position
+		r, err = rehearse(ctx, o)
 	}
-	if len(c.Findings) > 0 {
+	c.add(r.damaged...)
+	if r.stateDamage != nil {
+		c.add(*r.stateDamage)
+	}
+	switch {
+	case errors.As(err, new(*UncoveredError)), errors.Is(err, errDamagedHistory), archive.IsDamage(err) && r.manifest != nil:
+		c.add(finding(o.From, err))
 		return c, nil
-	}
-	if err := c.found(m.checkLog(fs, dir)); err != nil || len(c.Findings) > 0 {
+	case err != nil && r.manifest == nil && len(c.Findings) > 0: // BACKUP is damaged, and the segments don't replace it
+		return c, nil
+	case err != nil:
 		return c, err
+	case r.lostData > 0:
+		c.add(Finding{File: o.From, What: fmt.Sprintf("the data of %d events is gone, and nothing says why", r.lostData)})
 	}
-	log, err := eventlog.Open(eventlog.Options{FS: fs, Dir: fs.PathJoin(dir, logName), Through: m.Position})
-	if err == nil {
-		err = log.Close()
-	}
-	return c, c.found(err)
+	c.Restorable, c.RestorableTime, c.StateUnused = r.last, event.FormatTime(r.lastTime), r.stateUnused
+	return c, nil
 }
 
-// found adds a finding if err is damage, and returns any other error.
-func (c *Checked) found(err error) error {
-	var damage *eventlog.CorruptError
-	var path *os.PathError
-	switch {
-	case errors.As(err, &damage):
-		c.Findings = append(c.Findings, finding(damage.File, err))
-	case errors.Is(err, os.ErrNotExist) && errors.As(err, &path):
-		c.Findings = append(c.Findings, finding(path.Path, err))
-	default:
-		return err
+// describe notes what a restore knows about the backup before it begins.
+func (c *Checked) describe(r *restore) {
+	c.Log, c.Position, c.Taken = r.manifest.Log, r.manifest.Position, r.manifest.Taken
+	for _, s := range r.manifest.Segments {
+		c.Bytes += s.Size
+	}
+	if r.survey == nil || r.survey.Named != nil {
+		return
+	}
+	for _, other := range r.survey.Logs {
+		if other != r.chosen {
+			c.Others = append(c.Others, other.Place)
+		}
+	}
+}
+
+// add adds findings, one for each file.
+func (c *Checked) add(findings ...Finding) {
+	for _, f := range findings {
+		if !slices.ContainsFunc(c.Findings, func(known Finding) bool { return known.File == f.File }) {
+			c.Findings = append(c.Findings, f)
+		}
+	}
+}
+
+// rehearse is Restore without what makes a node of the log and the state. Finished segments are read where they are.
+func rehearse(ctx context.Context, o RestoreOptions) (r *restore, err error) {
+	r = newRestore(o)
+	r.lent = &lentFS{FS: o.FS, from: r.FromFS, files: map[string]string{}}
+	r.FS, r.KeepTokens = eventlog.Unpacked(r.lent), true
+	r.copied = r.FS.PathJoin(r.Data, "copied")
+	if err := r.prepare(ctx); err != nil {
+		return r, err
+	}
+	defer func() { err = errors.Join(err, o.FS.RemoveAll(r.Data)) }()
+	if err := snapshot.MakeDir(r.FS, r.Data, 0o700); err != nil {
+		return r, err
+	}
+	d, err := datadir.Open(r.FS, r.FS.PathJoin(r.Data, "node"), datadir.Options{Version: fsm.SupportedVersion, Build: r.Build})
+	if err != nil {
+		return r, err
+	}
+	images, err := snapshot.OpenImages(r.FS, d.Log(), d.Snapshots())
+	if err == nil {
+		_, err = r.fill(ctx, d, images)
+	}
+	return r, errors.Join(err, d.Close())
+}
+
+// verifyAll notes the damage in all segments after those that a restore has verified.
+func (r *restore) verifyAll(ctx context.Context) error {
+	for _, s := range r.manifest.Segments {
+		if s.Last <= r.last {
+			continue
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if _, err := verify(r.FromFS, r.path(s), s); archive.IsDamage(err) {
+			r.noteDamage(r.path(s), r.explain(s, err))
+		} else if err != nil {
+			return err
+		}
+		r.Progress("verify", s.Last, r.manifest.Position)
 	}
 	return nil
 }

@@ -21,7 +21,9 @@ func TestCheck(t *testing.T) {
 	for _, s := range m.Segments {
 		total += s.Size
 	}
-	if want := (&Checked{testDir, testLogID, n.last(), m.Taken, total, []Finding{}}); !reflect.DeepEqual(c, want) {
+	if want := (&Checked{
+		Dir: testDir, Log: testLogID, Position: n.last(), Taken: m.Taken, Bytes: total, Findings: []Finding{}, Restorable: n.last(), RestorableTime: c.RestorableTime,
+	}); !reflect.DeepEqual(c, want) || c.RestorableTime == "" {
 		t.Errorf("got %+v, want %+v", c, want)
 	}
 	at := func(i int) string { return mem.PathJoin(testDir, logName, m.Segments[i].Name) }

@@ -135,8 +135,11 @@ func (c *copying) isGone(e *event.Event) (gone bool, err error) {
 	case d.releases[i].at > d.last:
 		uncovered = fsm.Uncovered(d.then, d.releases[i].then, e, d.ended[e.Stream].whole)
 	}
+	if i < 0 && c.wipedBy != "" && !c.WithoutLost {
+		return false, &UncoveredError{Stream: e.Stream, WipedBy: c.wipedBy}
+	}
 	if uncovered != "" && !c.WithoutLost {
-		return false, &UncoveredError{uncovered, e.Stream, i < 0}
+		return false, &UncoveredError{Projection: uncovered, Stream: e.Stream, Unexplained: i < 0}
 	}
 	if uncovered != "" || i < 0 {
 		c.lost = append(c.lost, e.Position)
@@ -151,9 +154,15 @@ type UncoveredError struct {
 	Stream     string // an example
 	// Unexplained says that nothing in the backup tells why the data is gone.
 	Unexplained bool
+	// WipedBy is another log that has removed data here, and whose erasures don't count or are not there. Then Projection is "".
+	WipedBy string
 }
 
 func (e *UncoveredError) Error() string {
+	if e.WipedBy != "" {
+		return fmt.Sprintf("the archive lacks the data of events of stream %s, because log %s has erased it there. "+
+			"That log's archive is gone, or it may be a copy. If it is not, give its erasures with --erasures", e.Stream, e.WipedBy)
+	}
 	if e.Unexplained {
 		return fmt.Sprintf("the backup lacks the data of events of stream %s, which projection %s counts, and doesn't say why. "+
 			"They were probably erased or deleted while it was made: make another one if you can", e.Stream, e.Projection)

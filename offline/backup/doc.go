@@ -14,6 +14,8 @@
 // restore and continue, for example after a node went back to its old program. From version 5 on its segments are packed, as
 // those of nodes are. Open reads both.
 //
+// Find chooses among the logs at a place, by asking its archive.Survey. Check is a Restore that keeps nothing.
+//
 // Begin creates the data of a new node, too, from events of other systems.
 //
 // Run and Restore verify every segment completely, as a node does when it installs a snapshot. They

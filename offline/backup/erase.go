@@ -16,7 +16,7 @@ import (
 // findEnd has checked everything that will be restored.
 func (r *restore) findRemoved(ctx context.Context) error {
 	own, err := readOwn(ctx, r.FromFS, r.From, r.manifest,
-		event.StreamLog, event.StreamErasures, event.StreamDeletions, event.StreamProjections, event.StreamTypes)
+		event.StreamLog, event.StreamErasures, event.StreamDeletions, event.StreamProjections, event.StreamTypes, event.StreamAccess)
 	if err != nil {
 		return err
 	}
@@ -24,6 +24,12 @@ func (r *restore) findRemoved(ctx context.Context) error {
 	for _, e := range own {
 		if e.Stream == event.StreamLog {
 			r.log = append(r.log, e)
+			continue
+		}
+		if e.Stream == event.StreamAccess {
+			if err := r.noteRevoked(&e, r.last); err != nil {
+				return err
+			}
 			continue
 		}
 		others = append(others, e)
@@ -43,6 +49,11 @@ func (r *restore) findRemoved(ctx context.Context) error {
 	r.history.Log = r.manifest.Log
 	if r.history.Ancestors, err = event.Ancestors(r.log); err != nil {
 		return err
+	}
+	for i := range r.erasedLater {
+		if r.erased, err = r.erased.With(&r.erasedLater[i]); err != nil {
+			return err
+		}
 	}
 	return r.addErasures()
 }

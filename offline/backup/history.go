@@ -12,11 +12,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/event"
+	"cairn/internal/archive"
 	eventlog "cairn/log"
 )
 
 // eachEvent calls visit with the events of a backup, in order. It leaves out what is damaged. visit must not keep the event.
 func eachEvent(ctx context.Context, fs vfs.FS, dir string, m *Manifest, visit func(*event.Event) error) error {
+	if d, archived := fs.(*archive.Dir); archived {
+		return d.Each(1, func(e *event.Event) error { return errors.Join(visit(e), ctx.Err()) })
+	}
 	for _, s := range m.Segments {
 		err := eventlog.Dump(fs, fs.PathJoin(dir, logName, s.Name), func(p eventlog.Piece) error {
 			if p.Record == nil || p.Record.Payload != nil || p.Record.Event.Position > m.Position { // the last is left by an interrupted run
@@ -31,14 +35,14 @@ func eachEvent(ctx context.Context, fs vfs.FS, dir string, m *Manifest, visit fu
 	return nil
 }
 
-// eachChange calls visit with the events of an intact segment that change what a copy of the log may have: those of '$log', '$erasures'
-// and '$deletions'. It decodes no others. visit must not keep the event.
+// eachChange calls visit with the events of an intact segment that change what a copy of the log may have: those of '$log', '$erasures',
+// '$deletions' and '$access'. It decodes no others. visit must not keep the event.
 func eachChange(fs vfs.FS, path string, s Segment, visit func(*event.Event) error) error {
 	size := s.Size
 	if s.Hash != "" {
 		size = 0 // all before the footer
 	}
-	return eventlog.EachOf(fs, path, size, []string{event.StreamLog, event.StreamErasures, event.StreamDeletions}, visit)
+	return eventlog.EachOf(fs, path, size, []string{event.StreamLog, event.StreamErasures, event.StreamDeletions, event.StreamAccess}, visit)
 }
 
 // readOwn returns the events of some of the store's own streams in a backup, in order.
@@ -55,20 +59,6 @@ func readOwn(ctx context.Context, fs vfs.FS, dir string, m *Manifest, streams ..
 // ownCopy returns a copy of what matters of an event of the store's own streams.
 func ownCopy(e *event.Event) event.Event {
 	return event.Event{Stream: e.Stream, Type: e.Type, Position: e.Position, Version: e.Version, Time: e.Time, Data: bytes.Clone(e.Data)}
-}
-
-// readAncestors finds the logs that a log continues, by reading all of it: nodes of earlier versions didn't
-// note them in an archive.
-func readAncestors(ctx context.Context, fs vfs.FS, dir string) ([]event.Ancestor, error) {
-	m, err := Read(fs, dir)
-	if err != nil {
-		return nil, err
-	}
-	log, err := readOwn(ctx, fs, dir, m, event.StreamLog)
-	if err != nil {
-		return nil, err
-	}
-	return event.Ancestors(log)
 }
 
 // identity returns the id and the cluster version of a log after events of its stream '$log'.

@@ -50,6 +50,8 @@ var ErrNone = errors.New("there is no complete backup")
 // a disk was rolled back, and other events replaced the lost ones.
 var ErrHistory = errors.New("another history than the cluster")
 
+var errArchive = errors.New("is an archive that running nodes keep (-archive): use another directory")
+
 // Manifest is the contents of BACKUP.
 type Manifest struct {
 	Format   int       `json:"format"`   // 1, 2 or 4
@@ -86,7 +88,7 @@ func Read(fs vfs.FS, dir string) (*Manifest, error) {
 		return nil, &eventlog.CorruptError{File: path, Reason: err.Error()}
 	}
 	if form.Format == archive.Format {
-		return nil, fmt.Errorf("%s is an archive that running nodes keep (-archive): use another directory", dir)
+		return nil, fmt.Errorf("%s %w", dir, errArchive)
 	}
 	if form.Format != manifestFormat && form.Format != successionFormat && form.Format != packedFormat {
 		return nil, fmt.Errorf("%s has format %d, but this program supports formats up to %d: use a newer cairn", path, form.Format, packedFormat)

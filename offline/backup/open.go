@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -19,56 +18,50 @@ import (
 	eventlog "cairn/log"
 )
 
-// Open returns the directory of a backup, and the file system that it is in. The place is that
-// directory, or an archive that running nodes keep (-archive): a directory or s3://BUCKET/PREFIX,
-// with or without the id of the log. Without it, Open takes the newest log, if that continues all others;
-// else the error is a *SeveralError. An archive can only be read, and ctx must last as long.
+// Open returns the directory of a backup, and the file system that it is in. It is Find for those who only read the newest events.
 func Open(ctx context.Context, place string) (fs vfs.FS, dir string, err error) {
+	var o RestoreOptions
+	err = o.Find(ctx, place, "")
+	return o.FromFS, o.From, err
+}
+
+// Find sets From and FromFS to the log at a place that has what Time and Position ask for. The place is the directory of a backup, or an
+// archive that running nodes keep (-archive): a directory or s3://BUCKET/PREFIX, with or without the id of the log. name chooses one of
+// several logs. If it is "" and there is more than one answer, the error is an *archive.SeveralError. An archive can only be read, and ctx
+// must last as long.
+func (o *RestoreOptions) Find(ctx context.Context, place, name string) (err error) {
 	if !archive.IsBucket(place) {
 		if place, err = filepath.Abs(place); err != nil {
-			return nil, "", err
+			return err
 		}
 	}
-	logs, err := archive.Logs(ctx, place)
-	if errors.Is(err, archive.ErrNone) && !archive.IsBucket(place) {
-		return eventlog.Disk, place, nil // an ordinary backup; whoever reads it says what is missing
+	o.FromFS, o.From = eventlog.Disk, place
+	s, err := archive.SurveyPlace(ctx, place)
+	if err != nil && name != "" && name != archive.TopName { // the log can be restored although others can't be read
+		s, err = archive.SurveyPlace(ctx, strings.TrimRight(place, "/")+"/"+name)
+	}
+	if errors.Is(err, archive.ErrNone) && !archive.IsBucket(place) && (name == "" || name == archive.TopName) {
+		return nil // an ordinary backup; whoever reads it says what is missing
 	}
 	if err != nil {
-		return nil, "", err
+		return err
 	}
-	files, err := archive.OpenPlace(ctx, logs[0].Place)
-	if err != nil {
-		return nil, "", err
-	}
-	if fs, dir, err = describe(ctx, files); err == nil && len(logs) > 1 && logs[0].Ancestors == nil {
-		logs[0].Ancestors, err = readAncestors(ctx, fs, dir)
-	}
-	if err == nil && !continuesAll(logs) {
-		err = &SeveralError{place, logs}
-	}
-	return fs, dir, err
+	return o.choose(ctx, s, name)
 }
 
-// SeveralError says that an archive has several logs, and nothing tells which one is meant.
-type SeveralError struct {
-	Place string
-	Logs  []archive.Summary // the one with the latest event first
-}
-
-// Error lists them.
-func (e *SeveralError) Error() string {
-	var all []string
-	for _, log := range e.Logs {
-		all = append(all, fmt.Sprintf("%s (up to position %d, from %s)", log.Place, log.Position, event.FormatTime(log.Time.UnixNano())))
+// choose is Find in a survey. FromFS must be the file system that a backup by hand is in.
+func (o *RestoreOptions) choose(ctx context.Context, s *archive.Survey, name string) (err error) {
+	if o.chosen, err = s.Choose(ctx, archive.Wish{Name: name, Time: o.Time, Position: o.Position, Log: o.PositionLog}); err != nil {
+		return err
 	}
-	return fmt.Sprintf("%s has several logs, and the newest does not continue all others; name one: %s", e.Place, strings.Join(all, ", "))
-}
-
-// continuesAll reports whether the first log continues all others.
-func continuesAll(logs []archive.Summary) bool {
-	return !slices.ContainsFunc(logs[1:], func(other archive.Summary) bool {
-		return !slices.ContainsFunc(logs[0].Ancestors, func(a event.Ancestor) bool { return a.Log == other.Log })
-	})
+	if o.survey, o.From = s, o.chosen.Place; o.chosen.ByHand {
+		return nil
+	}
+	files, err := s.Open(ctx, o.chosen)
+	if err == nil {
+		o.FromFS, o.From, err = describe(ctx, files)
+	}
+	return err
 }
 
 // describeAtOnce is how many footers are read at the same time.

@@ -210,7 +210,7 @@ func TestOpen_NewestLog(t *testing.T) {
 	n.apply(t, testNow().Add(time.Hour), order(1001))
 	upload()
 	_, _, err = Open(t.Context(), place)
-	several, ok := errors.AsType[*SeveralError](err)
+	several, ok := errors.AsType[*archive.SeveralError](err)
 	if !ok || len(several.Logs) != 2 || !strings.Contains(err.Error(), place+"/"+testLogID+" (up to position "+fmt.Sprint(n.last())+", from 2026-06-07T09:09:10") {
 		t.Errorf("got %v", err)
 	}

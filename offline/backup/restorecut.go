@@ -67,7 +67,12 @@ func (r *restore) checkLater(ctx context.Context) error {
 		return err
 	}
 	sort.Slice(later, func(i, j int) bool { return later[i].Position < later[j].Position })
-	if changes, err := changesEarlier(later, r.last); changes || err != nil {
+	for i := range later {
+		if err := r.noteRevoked(&later[i], r.last); err != nil {
+			return err
+		}
+	}
+	if changes, err := changesEarlier(append(later, r.erasedLater...), r.last); changes || err != nil {
 		return errCopyEvents
 	}
 	return nil

@@ -108,22 +108,16 @@ func (r *restore) fetchSegments(ctx context.Context, segments []Segment, dir str
 	var mu sync.Mutex
 	done := uint64(0)
 	err := each(ctx, segments, func(s Segment) error {
-		path := r.FS.PathJoin(r.copied, s.Name)
-		wiped, err := r.fetchSegment(s, path)
+		wiped, err := r.placeSegment(s, r.FS.PathJoin(dir, s.Name))
 		if err != nil {
 			return err
-		}
-		if to := r.FS.PathJoin(dir, s.Name); s.Hash == "" || s.Last > r.last { // it will be changed
-			err = snapshot.CopyPrefix(r.FS, path, to, s.Size)
-		} else {
-			err = snapshot.LinkOrCopy(r.FS, path, to)
 		}
 		mu.Lock()
 		defer mu.Unlock()
 		r.wiped = r.wiped.With(slices.DeleteFunc(wiped, func(p uint64) bool { return p > r.last }))
 		done += min(s.Last, r.last) - s.Base + 1
 		r.Progress("copy", done, r.last)
-		return err
+		return nil
 	})
 	if err != nil {
 		return interrupted(err)
@@ -131,15 +125,34 @@ func (r *restore) fetchSegments(ctx context.Context, segments []Segment, dir str
 	return snapshot.SyncDir(r.FS, dir)
 }
 
+// placeSegment makes a verified segment a file of the new log. It returns the events that lack their payloads.
+func (r *restore) placeSegment(s Segment, to string) (wiped []uint64, err error) {
+	if r.lent != nil && s.Hash != "" && s.Last < r.last {
+		r.lent.add(to, r.path(s))
+		return r.verifyWiped(r.FromFS, r.path(s), s)
+	}
+	path := r.FS.PathJoin(r.copied, s.Name)
+	if wiped, err = r.fetchSegment(s, path); err != nil {
+		return nil, err
+	}
+	if s.Hash == "" || s.Last > r.last { // it will be changed
+		return wiped, snapshot.CopyPrefix(r.FS, path, to, s.Size)
+	}
+	return wiped, snapshot.LinkOrCopy(r.FS, path, to)
+}
+
+// verifyWiped verifies that a file is a segment of the backup. It returns the events that lack their payloads.
+func (r *restore) verifyWiped(fs vfs.FS, path string, s Segment) ([]uint64, error) {
+	has, wiped, err := eventlog.VerifyWiped(fs, path, s.Last, s.Hash != "")
+	if err == nil && s.Hash != "" && hex.EncodeToString(has[:]) != s.Hash {
+		err = &eventlog.CorruptError{File: r.path(s), Reason: "it is not the segment that was backed up"}
+	}
+	return wiped, err
+}
+
 // fetchSegment copies a segment as it is stored, unless it is there already, and verifies it.
 func (r *restore) fetchSegment(s Segment, to string) (wiped []uint64, err error) {
-	verified := func() ([]uint64, error) {
-		has, wiped, err := eventlog.VerifyWiped(r.FS, to, s.Last, s.Hash != "")
-		if err == nil && s.Hash != "" && hex.EncodeToString(has[:]) != s.Hash {
-			err = &eventlog.CorruptError{File: r.path(s), Reason: "it is not the segment that was backed up"}
-		}
-		return wiped, err
-	}
+	verified := func() ([]uint64, error) { return r.verifyWiped(r.FS, to, s) }
 	if wiped, err = verified(); !mustCopyEvents(err) { // otherwise it is missing, or another one
 		return wiped, err
 	}

@@ -87,6 +87,7 @@ type copying struct {
 	// lack some: they stood beside one of an erased event, or were written later.
 	deletions, extracts uint64
 	lacksExtracts       bool
+	access              uint64 // version of stream '$access'
 }
 
 func (c *copying) event(frame *eventlog.Frame, record *eventlog.DumpedRecord) error {
@@ -105,7 +106,14 @@ func (c *copying) event(frame *eventlog.Frame, record *eventlog.DumpedRecord) er
 	}
 	switch e.Stream {
 	case event.StreamAccess:
-		c.tokens = c.tokens || e.Type == event.TypeTokenCreated
+		c.tokens, c.access = c.tokens || e.Type == event.TypeTokenCreated, e.Version
+		if e.Type == event.TypeTokenRevoked && !e.Erased {
+			number, err := revokedToken(e)
+			if err != nil {
+				return err
+			}
+			delete(c.revoked, number)
+		}
 	case event.StreamDeletions:
 		c.deletions = e.Version
 	case event.StreamMembers:
@@ -156,7 +164,10 @@ func (c *copying) append(last uint64) error {
 	return nil
 }
 
-// finish appends the event that begins the new log, and those of releases and erasures that the restored events lack.
+// errDamagedHistory says that the backup lacks events of '$log' which every restore needs.
+var errDamagedHistory = errors.New("the backup is damaged")
+
+// finish appends the event that begins the new log, and those of revocations, releases and erasures that the restored events lack.
 func (c *copying) finish(ctx context.Context) error {
 	n, _ := slices.BinarySearchFunc(c.log, c.last+1, func(e event.Event, position uint64) int { return cmp.Compare(e.Position, position) })
 	log := slices.Clip(c.log[:n]) // of the restored events
@@ -173,7 +184,7 @@ func (c *copying) finish(ctx context.Context) error {
 	}
 	common := min(c.last, c.history.Common(event.History{Log: id}))
 	if common == 0 || newest != c.manifest.Log {
-		return fmt.Errorf("the backup is damaged: the events after position %d that turned log %s into log %s can't be read", c.last, id, c.manifest.Log)
+		return fmt.Errorf("%w: the events after position %d that turned log %s into log %s can't be read", errDamagedHistory, c.last, id, c.manifest.Log)
 	}
 	c.logVersion, c.clusterVersion = log[n-1].Version+1, clusterVersion
 	restored := event.LogRestored{LogID: c.id, From: c.manifest.Log, Position: common, KeepsTokens: c.KeepTokens}
@@ -186,6 +197,9 @@ func (c *copying) finish(ctx context.Context) error {
 		return err
 	}
 	history := event.History{Log: c.id, Ancestors: ancestors}
+	if err := c.appendRevocations(); err != nil {
+		return err
+	}
 	if err := c.appendDeletions(history); err != nil {
 		return err
 	}

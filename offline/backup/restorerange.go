@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/google/uuid"
 
@@ -24,8 +25,11 @@ func (r *restore) findEnd(ctx context.Context) error {
 		}
 		path := r.path(s)
 		has, err := verify(r.FromFS, path, s)
+		if err != nil && !archive.IsDamage(err) && !errors.Is(err, eventlog.ErrFormat) {
+			return unreadable(err)
+		}
 		if err != nil {
-			r.damaged = append(r.damaged, finding(path, err))
+			r.noteDamage(path, r.explain(s, err))
 		}
 		ended = ended || s.Base > r.Position
 		switch {
@@ -36,7 +40,7 @@ func (r *restore) findEnd(ctx context.Context) error {
 			return r.damageBefore(err)
 		default:
 			if ended, err = r.endIn(s); err != nil {
-				return r.damageBefore(err)
+				return r.damageBefore(r.explain(s, err))
 			}
 		}
 		r.Progress("verify", s.Last, r.manifest.Position)
@@ -47,19 +51,68 @@ func (r *restore) findEnd(ctx context.Context) error {
 	return nil
 }
 
+// unreadable returns the error for a file that could not be read. It may well be intact.
+func unreadable(err error) error {
+	return fmt.Errorf("the backup can't be read at the moment, which does not mean that it is damaged: %w", err)
+}
+
+// explain returns what is wrong with the files of an archive from which a damaged segment is put together.
+func (r *restore) explain(s Segment, err error) error {
+	if from, archived := r.FromFS.(*archive.Dir); archived && from.Damage != nil && s.Base > from.Sealed && archive.IsDamage(err) {
+		return from.Damage
+	}
+	return err
+}
+
+// noteDamage notes a damaged file, once.
+func (r *restore) noteDamage(path string, err error) {
+	if damage, ok := errors.AsType[*eventlog.CorruptError](err); ok {
+		path = damage.File
+	}
+	if !slices.ContainsFunc(r.damaged, func(f Finding) bool { return f.File == path }) {
+		r.damaged = append(r.damaged, finding(path, err))
+	}
+}
+
+// DamagedError says that events which were asked for are damaged or missing.
+type DamagedError struct {
+	Cause    error
+	Position uint64 // a restore can end here; 0 = none can
+	Name     string // of the log, if its place has others; see Find
+}
+
+// Error says how far a restore can come.
+func (e *DamagedError) Error() string {
+	if e.Position == 0 {
+		return fmt.Sprintf("the backup is damaged: %v", e.Cause)
+	}
+	text := fmt.Sprintf("the backup is damaged: %v; it can be restored up to position %d, with --at-position %[2]d", e.Cause, e.Position)
+	if e.Name != "" {
+		text += " --log " + e.Name
+	}
+	return text
+}
+
+// Unwrap returns the cause.
+func (e *DamagedError) Unwrap() error { return e.Cause }
+
 // damageBefore returns the error for damage before the requested end.
 func (r *restore) damageBefore(err error) error {
 	if errors.Is(err, eventlog.ErrFormat) {
 		return err
 	}
+	if !archive.IsDamage(err) {
+		return unreadable(err)
+	}
 	if from, archived := r.FromFS.(*archive.Dir); archived && len(from.Ancestors) > 0 { // its old segments may not have arrived
 		earlier := from.Ancestors[len(from.Ancestors)-1]
 		err = fmt.Errorf("%w; up to position %d the events are also in log %s: if that has an archive, you can restore its directory instead", err, earlier.Position, earlier.Log)
 	}
-	if r.last == 0 {
-		return fmt.Errorf("the backup is damaged: %w", err)
+	damaged := &DamagedError{Cause: err, Position: r.last}
+	if r.survey != nil && len(r.survey.Logs) > 1 {
+		damaged.Name = r.chosen.Name
 	}
-	return fmt.Errorf("the backup is damaged: %w; it can be restored up to position %d, with --at-position %d", err, r.last, r.last)
+	return damaged
 }
 
 // endIn reads a segment up to the last requested append, and reports whether a later one follows.

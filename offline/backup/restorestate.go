@@ -27,6 +27,7 @@ func (r *restore) findState() error {
 		return r.stateInterrupted(err)
 	case err != nil:
 		r.stateUnused = err.Error()
+		r.noteState(err)
 	case s == nil:
 	case s.Log != r.manifest.Log:
 		r.stateUnused = "the archive's state is that of log " + s.Log
@@ -36,6 +37,13 @@ func (r *restore) findState() error {
 		r.state = s
 	}
 	return nil
+}
+
+// noteState notes why the state is not used, if that is damage. It is none if an erasure has removed its rows, or nodes have replaced it.
+func (r *restore) noteState(err error) {
+	if errors.As(err, new(*snapshot.CorruptError)) || errors.Is(err, archive.ErrStateDamaged) {
+		r.stateDamage = &Finding{File: r.FromFS.PathJoin(r.From, "state"), What: "a restore must compute the state, which takes longer: " + err.Error()}
+	}
 }
 
 // stateUnusable reports whether an error of fetching the state would come again. Otherwise another try is faster than computing it.
@@ -67,6 +75,7 @@ func (r *restore) makeState(ctx context.Context, images *snapshot.Images, index 
 		if err == nil || ctx.Err() != nil || errors.As(err, new(*InterruptedError)) {
 			return later, folded, err
 		}
+		r.noteState(err)
 		r.state, r.stateUnused = nil, fmt.Sprintf("%v: %v", archive.ErrState, err)
 		if err := r.empty(images.StateDir()); err != nil {
 			return 0, fsm.Folded{}, err

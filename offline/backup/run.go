@@ -104,12 +104,21 @@ func Run(ctx context.Context, o Options) (*Summary, error) {
 	return s, errors.Join(err, l.Close())
 }
 
-// checkOwn refuses a directory with something else in the place of what a backup removes at its end.
+// checkOwn refuses a directory with something else in the place of what a backup removes at its end, and the place of an archive.
 func checkOwn(fs vfs.FS, dir string) error {
 	names, _ := fs.List(fs.PathJoin(dir, incomingName)) // usually there is none
 	for _, name := range names {
 		if uuid.Validate(name) != nil {
 			return fmt.Errorf("%s has files that are no backup's, such as %s: use another directory", dir, fs.PathJoin(incomingName, name))
+		}
+	}
+	if _, err := fs.Stat(fs.PathJoin(dir, manifestName)); err == nil { // it goes on, and a restore sees both
+		return nil
+	}
+	names, _ = fs.List(dir) // it may be missing
+	for _, name := range names {
+		if _, err := Read(fs, fs.PathJoin(dir, name)); uuid.Validate(name) == nil && errors.Is(err, errArchive) {
+			return fmt.Errorf("%s %w", dir, errArchive)
 		}
 	}
 	return nil

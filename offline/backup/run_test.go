@@ -492,7 +492,7 @@ func TestRun_RecoveredLog(t *testing.T) {
 	if s.Format != successionFormat || s.Log != otherLog {
 		t.Errorf("format %d of log %s", s.Format, s.Log)
 	}
-	c, err := Check(t.Context(), fs, testDir, func(uint64, uint64) {})
+	c, err := check(fs, testDir)
 	if err != nil || len(c.Findings) > 0 {
 		t.Errorf("found %+v, %v", c, err)
 	}

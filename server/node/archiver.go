@@ -84,6 +84,7 @@ type archiver struct {
 
 	unreadable error // of the last audit
 	sharing    sharing
+	heartbeats heartbeats
 	lockedFor  uint64 // the erasures up to here wait for a lock of the store
 
 	backlog     archive.Backlog // of old segments; each upload has them looked at again
@@ -323,8 +324,11 @@ func (a *archiver) upload(ctx context.Context) (current bool, err error) {
 	return true, nil
 }
 
-// announce stores a signed tree head, if one is due. If all that was acknowledged before a moment can be restored, it tells the others.
+// announce stores a heartbeat and a signed tree head, if they are due. If all that was acknowledged before a moment can be restored, it tells the others.
 func (a *archiver) announce(ctx context.Context, moment int64, restorable bool) error {
+	if err := a.beat(ctx); err != nil {
+		return err
+	}
 	if a.through > a.headed && time.Now().After(a.nextHead) {
 		if err := a.storeHead(ctx); err != nil {
 			return err

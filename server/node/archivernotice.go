@@ -18,6 +18,9 @@ func (a *archiver) notice() string {
 	if reason := a.eraseError.Load(); reason != nil {
 		all = append(all, "an erasure is not complete in the archive: "+(*reason).Error())
 	}
+	if a.own.Active {
+		all = append(all, a.heartbeats.doubt)
+	}
 	if a.own.Active && a.unreadable != nil {
 		all = append(all, "a restore may fail: "+a.unreadable.Error())
 	}

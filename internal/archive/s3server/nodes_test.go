@@ -114,7 +114,7 @@ func loseAll(t *testing.T, bucket string) (restored, due, last uint64) {
 	end := time.Now()
 	files, dir, err := backup.Open(t.Context(), place)
 	must(t, err)
-	checked, err := backup.Check(t.Context(), files, dir, func(uint64, uint64) {})
+	checked, err := backup.Check(t.Context(), backup.RestoreOptions{FS: vfs.Default, Data: t.TempDir(), FromFS: files, From: dir, Now: time.Now})
 	must(t, err)
 	made, err := backup.Restore(t.Context(), backup.RestoreOptions{
 		FS: vfs.Default, FromFS: files, From: dir, Data: filepath.Join(t.TempDir(), "restored"), Raft: "127.0.0.1:7071", Now: time.Now,

@@ -1,0 +1,284 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"cairn/event"
+)
+
+// A log is live from its beginning until a later one replaces it. That is a related log which began after its last sign of life. Logs
+// that have run side by side don't replace each other: one is a copy, and only a person knows which.
+//
+//	A  ----------|                  A was lost, and B was restored from it. B replaces A.
+//	B              |-------------   C was restored from B while B went on. Before C began, B is the one. Afterwards both are live.
+//	C                    |---|      C may be a copy of B, so its erasures and revocations count neither for B nor for A.
+
+// earlier returns the related archives that began before a log, or have the same id.
+func (s *Survey) earlier(l *Summary) []*Summary {
+	return slices.DeleteFunc(slices.Clone(s.Logs), func(other *Summary) bool {
+		if other.Name == l.Name || other.ByHand || !related(l, other) {
+			return true
+		}
+		return other.Log != l.Log && !other.before(l)
+	})
+}
+
+// before reports whether a log began before a related one.
+func (l *Summary) before(other *Summary) bool {
+	return other.continues(l) || l.Log != other.Log && !l.continues(other) && l.Began.Before(other.Began)
+}
+
+// follows reports whether a log began after the last sign of life of a related one.
+func (l *Summary) follows(other *Summary) bool {
+	return related(l, other) && other.before(l) && !l.Began.IsZero() && !other.Alive.After(l.Began)
+}
+
+// original returns a log of which l may be a copy, nil if all earlier logs had ended when l began.
+func (s *Survey) original(l *Summary) *Summary {
+	for _, other := range s.earlier(l) {
+		if !l.follows(other) {
+			return other
+		}
+	}
+	return nil
+}
+
+// replaces reports whether a restore may take a log for the only continuation of another one. If that loses events, the heartbeats of the
+// other log must have stopped well before. Otherwise it may have been alive, between two of them, when a copy began.
+func (s *Survey) replaces(l, other *Summary) bool {
+	if !l.follows(other) {
+		return false
+	}
+	stopped := other.beat.Every > 0 && l.Began.Sub(other.Alive) > 2*other.beat.Every
+	return stopped || s.Common(l, other) >= other.Stored
+}
+
+// covers reports whether a log makes another one superfluous: one of them is a backup by hand, and both have the same events, but l may have more.
+func (s *Survey) covers(l, other *Summary) bool {
+	switch {
+	case !related(l, other) || s.Common(l, other) < other.Stored || l.Position < other.Stored:
+		return false
+	case other.ByHand:
+		return !l.ByHand && l.Log == other.Log
+	}
+	return l.ByHand && l.Log == other.Log && l.Position > other.Stored
+}
+
+// distinct returns the logs that have something of their own.
+func (s *Survey) distinct() []*Summary {
+	logs := slices.DeleteFunc(slices.Clone(s.Logs), func(l *Summary) bool {
+		empty := l.Stored <= l.inherited && !l.ByHand // its nodes were lost before their first upload
+		return empty || slices.ContainsFunc(s.Logs, func(other *Summary) bool { return s.covers(other, l) })
+	})
+	if len(logs) == 0 {
+		return s.Logs
+	}
+	return logs
+}
+
+// live returns those of some logs that were live at a moment; zero = in the end.
+func (s *Survey) live(logs []*Summary, at time.Time) []*Summary {
+	begun := slices.DeleteFunc(slices.Clone(logs), func(l *Summary) bool { return !at.IsZero() && l.Began.After(at) })
+	return slices.DeleteFunc(slices.Clone(begun), func(l *Summary) bool {
+		return slices.ContainsFunc(begun, func(later *Summary) bool { return s.replaces(later, l) })
+	})
+}
+
+// Wish is what somebody wants to restore. The zero value is everything.
+type Wish struct {
+	Name     string    // of a log, as in Summary; "" = the survey chooses
+	Time     time.Time // of the last event
+	Position uint64    // of the last event
+	Log      string    // id of the log that Position belongs to
+}
+
+// SeveralError says that nothing tells which log is meant.
+type SeveralError struct {
+	Place  string
+	Reason string     // a sentence without its end
+	Logs   []*Summary // from which to choose
+}
+
+// Error lists the logs.
+func (e *SeveralError) Error() string {
+	var all []string
+	for _, log := range e.Logs {
+		all = append(all, fmt.Sprintf("%s (up to position %d, from %s)", log.Place, log.Position, event.FormatTime(log.Time.UnixNano())))
+	}
+	return fmt.Sprintf("%s: %s; name one: %s", e.Place, e.Reason, strings.Join(all, ", "))
+}
+
+// Choose returns the log that has what somebody wants. It never guesses: then the error is a *SeveralError.
+func (s *Survey) Choose(ctx context.Context, w Wish) (*Summary, error) {
+	switch {
+	case s.Named != nil && (w.Name == "" || w.Name == s.Named.Name):
+		return s.Named, nil
+	case s.Named != nil:
+		return nil, fmt.Errorf("%s is the directory of one log, and has no log %s", s.Named.Place, w.Name)
+	case w.Name != "":
+		if i := slices.IndexFunc(s.Logs, func(l *Summary) bool { return l.Name == w.Name }); i >= 0 {
+			return s.Logs[i], nil
+		}
+		return nil, &SeveralError{s.Place, "it has no log with the name " + w.Name, s.Logs}
+	}
+	logs := s.distinct()
+	if named := slices.DeleteFunc(slices.Clone(logs), func(l *Summary) bool { return l.Log != w.Log }); w.Log != "" && len(named) > 0 {
+		return s.only(named, "a copy of a machine has stored other events under the same log id")
+	}
+	having := slices.DeleteFunc(slices.Clone(logs), func(l *Summary) bool { return l.Stored < w.Position })
+	switch {
+	case !w.Time.IsZero():
+		return s.chooseAt(ctx, logs, w.Time)
+	case w.Position > 0 && len(having) > 0:
+		return s.chooseThrough(having, w.Position)
+	}
+	return s.only(s.live(logs, time.Time{}), "it has several logs, and none of them has clearly replaced the others")
+}
+
+// only returns the log if there is just one.
+func (s *Survey) only(logs []*Summary, reason string) (*Summary, error) {
+	if len(logs) != 1 {
+		return nil, &SeveralError{s.Place, reason, logs}
+	}
+	return logs[0], nil
+}
+
+// chooseThrough chooses among logs that have a position. If they have the same events up to it, it takes the one that has appended them.
+func (s *Survey) chooseThrough(logs []*Summary, position uint64) (*Summary, error) {
+	if slices.ContainsFunc(logs[1:], func(l *Summary) bool { return s.Common(logs[0], l) < position }) {
+		return nil, &SeveralError{s.Place, fmt.Sprintf("its logs have different events at position %d", position), logs}
+	}
+	if live := s.live(logs, time.Time{}); len(live) == 1 {
+		return live[0], nil
+	}
+	return s.only(first(logs), fmt.Sprintf("several logs have position %d, and go on in different ways", position))
+}
+
+// first returns the logs before which none of the others began.
+func first(logs []*Summary) []*Summary {
+	return slices.DeleteFunc(slices.Clone(logs), func(l *Summary) bool {
+		return slices.ContainsFunc(logs, func(other *Summary) bool { return other.before(l) })
+	})
+}
+
+// chooseAt chooses the log that was live at a moment. If its directory is gone or ends earlier, a later log may have its events.
+func (s *Survey) chooseAt(ctx context.Context, logs []*Summary, at time.Time) (*Summary, error) {
+	live := s.live(logs, at)
+	if len(live) > 1 || len(live) == 1 && !at.After(live[0].Time) {
+		return s.only(live, "several logs may have been live at that time")
+	}
+	// These logs began later, with events that no earlier directory has, or from a log that has no directory.
+	heirs := first(slices.DeleteFunc(slices.Clone(logs), func(l *Summary) bool {
+		return !l.Began.After(at) || slices.ContainsFunc(logs, func(other *Summary) bool { return s.isSource(other, l) })
+	}))
+	if len(heirs) != 1 {
+		return s.only(append(live, heirs...), "several logs have events of that time")
+	}
+	heir := heirs[0]
+	if len(heir.Ancestors) == 0 { // it was created later
+		return append(live, heir)[0], nil
+	}
+	parent := heir.Ancestors[len(heir.Ancestors)-1].Log
+	if len(live) == 1 && live[0].Log == parent && s.Common(live[0], heir) >= live[0].Stored {
+		return heir, nil
+	}
+	if len(live) == 0 {
+		if inherited, err := s.timeOf(ctx, heir, heir.inherited); err != nil || !at.After(inherited) {
+			return heir, err
+		}
+	}
+	return nil, &SeveralError{s.Place, fmt.Sprintf("log %s may have been live at that time, but it is not there, and other logs may lack some of its events", parent), append(live, heir)}
+}
+
+// isSource reports whether l is the log that another one was restored from, and has all that the other one has got.
+func (s *Survey) isSource(l, other *Summary) bool {
+	n := len(other.Ancestors)
+	return n > 0 && other.Ancestors[n-1].Log == l.Log && s.Common(l, other) >= other.Ancestors[n-1].Position
+}
+
+// timeOf returns the time of an event, zero if it can't be read.
+func (s *Survey) timeOf(ctx context.Context, l *Summary, position uint64) (at time.Time, err error) {
+	d, err := s.Open(ctx, l)
+	if err != nil {
+		return at, err
+	}
+	err = d.Each(position, func(e *event.Event) error {
+		if e.Position == position {
+			at = time.Unix(0, e.Time)
+		}
+		return errFound
+	})
+	if errors.Is(err, errFound) {
+		err = nil
+	}
+	return at, err
+}
+
+// Kin are the logs beside one that is restored which may have erased its events or revoked its tokens.
+type Kin struct {
+	Later     []*Summary // they have gone on in its place, so what they have erased and revoked stays so
+	Ancestors []*Summary // it continues them, so what they have revoked stays so
+	Rivals    []*Summary // they have run beside it or beside another one, so they may be copies, and don't count
+}
+
+// Kin returns the logs that matter for a restore of l.
+func (s *Survey) Kin(l *Summary) (k Kin) {
+	for _, other := range s.Logs {
+		switch {
+		case other == l || !related(l, other) || other.Stored <= other.inherited:
+		case l.continues(other):
+			k.Ancestors = append(k.Ancestors, other)
+		case other.Log == l.Log && (l.ByHand || other.ByHand) && !s.hasTwin(l) && !s.hasTwin(other):
+			k.Later = append(k.Later, other)
+		case other.follows(l) && !s.hasTwin(other) && (s.original(other) == nil || slices.Contains(l.WipedBy, other.Log)):
+			k.Later = append(k.Later, other)
+		case !l.follows(other):
+			k.Rivals = append(k.Rivals, other)
+		}
+	}
+	return k
+}
+
+// Doubt says why a restore of the whole place would not simply give this log; "" = it would.
+func (a *Archiver) Doubt(ctx context.Context) (string, error) {
+	s, err := SurveyStore(ctx, a.Store, "")
+	if err != nil {
+		return "", err
+	}
+	var others []string
+	for _, l := range s.live(s.distinct(), time.Time{}) {
+		if l.Name != a.dir() {
+			others = append(others, l.Place)
+		}
+	}
+	if len(others) == 0 {
+		return "", nil
+	}
+	return fmt.Sprintf("the archive has another log that may be taken for this cluster's, %s: a restore of this one needs '--log %s'. "+
+		"If the other one is a copy, give it another -archive; delete its files if nobody needs them", strings.Join(others, " and "), a.dir()), nil
+}
+
+// Neighbours returns a text that changes when another log appears at the place, or shows that it is alive. It costs less than Doubt.
+func (a *Archiver) Neighbours(ctx context.Context) (string, error) {
+	files, err := a.Store.List(ctx, "")
+	var text strings.Builder
+	for _, f := range files {
+		dir, isDir := strings.CutSuffix(f.Name, "/")
+		if dir == a.dir() || err != nil || uuid.Validate(dir) != nil && f.Name != marker {
+			continue
+		}
+		var beat heartbeat
+		if isDir {
+			beat, err = readHeartbeat(ctx, a.Store, dir)
+		}
+		fmt.Fprintln(&text, f.Name, f.Size, beat.Time)
+	}
+	return text.String(), err
+}

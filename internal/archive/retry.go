@@ -1,0 +1,54 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"time"
+
+	"cairn/internal/sleep"
+)
+
+const (
+	// downloadTries is how often a reader sends a request that fails. The pause between two tries doubles.
+	downloadTries = 6
+	firstPause    = 50 * time.Millisecond
+	// retryFor is the time after which no other try is begun: a store that does not answer takes long to fail.
+	retryFor = 2 * idleTime
+)
+
+// retrying is the store that Retrying returns.
+type retrying struct{ Store }
+
+// Retrying returns a store that tries again if reading fails, for example because a download was cut off.
+func Retrying(store Store) Store { return retrying{store} }
+
+// retry repeats a request, unless its error is an answer of the store.
+func retry[T any](ctx context.Context, request func() (T, error)) (T, error) {
+	begun := time.Now()
+	for try := 1; ; try++ {
+		result, err := request()
+		answered := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, ErrReplaced) || errors.Is(err, ErrCold)
+		if err == nil || answered || try == downloadTries || time.Since(begun) > retryFor {
+			return result, err
+		}
+		if sleep.For(ctx, firstPause<<(try-1)) != nil {
+			return result, errors.Join(err, ctx.Err())
+		}
+	}
+}
+
+// Get implements Store.
+func (r retrying) Get(ctx context.Context, name string, offset, size int64) ([]byte, error) {
+	return retry(ctx, func() ([]byte, error) { return r.Store.Get(ctx, name, offset, size) })
+}
+
+// GetSame implements Store.
+func (r retrying) GetSame(ctx context.Context, f File, offset, size int64) ([]byte, error) {
+	return retry(ctx, func() ([]byte, error) { return r.Store.GetSame(ctx, f, offset, size) })
+}
+
+// List implements Store.
+func (r retrying) List(ctx context.Context, dir string) ([]File, error) {
+	return retry(ctx, func() ([]File, error) { return r.Store.List(ctx, dir) })
+}

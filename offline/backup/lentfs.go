@@ -1,0 +1,70 @@
+package backup
+
+import (
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// lentFS is a file system in which some files are those of a backup, for reading. So a check needs no space for them.
+type lentFS struct {
+	vfs.FS
+	from vfs.FS
+
+	mu    sync.Mutex
+	files map[string]string // paths in from, by those here
+}
+
+func (l *lentFS) add(path, source string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.files[path] = source
+}
+
+// clear forgets all files of the backup. l may be nil.
+func (l *lentFS) clear() {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	clear(l.files)
+}
+
+// find returns where a file is.
+func (l *lentFS) find(path string) (vfs.FS, string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if source, lent := l.files[path]; lent {
+		return l.from, source
+	}
+	return l.FS, path
+}
+
+// Open implements vfs.FS.
+func (l *lentFS) Open(path string, options ...vfs.OpenOption) (vfs.File, error) {
+	fs, path := l.find(path)
+	return fs.Open(path, options...)
+}
+
+// Stat implements vfs.FS.
+func (l *lentFS) Stat(path string) (vfs.FileInfo, error) {
+	fs, path := l.find(path)
+	return fs.Stat(path)
+}
+
+// List implements vfs.FS.
+func (l *lentFS) List(dir string) ([]string, error) {
+	names, err := l.FS.List(dir)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for path := range l.files {
+		if l.PathDir(path) == dir {
+			names = append(names, l.PathBase(path))
+		}
+	}
+	return names, err
+}
+
+// Unwrap implements vfs.FS.
+func (l *lentFS) Unwrap() vfs.FS { return l.FS }

@@ -1,0 +1,79 @@
+package node
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/client/api"
+	"cairn/internal/eventually"
+	"cairn/offline/backup"
+)
+
+// A restored copy runs with the same -archive while production is quiet. Production says so, and an erasure in the copy leaves its files alone.
+func TestArchive_ARestoredCopy(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	real := newWhole(t, "n1", func(o *Options) { onFiles(o); archiving(dir)(o) })
+	real.name("Secretia", "customer:9", 1, 2)
+	log := real.awaitArchive().Log
+	copied, made := restore(t, "r1", dir)
+	copied.stop()
+	archiving(dir)(&copied.options)
+	copied.start()
+	eventually.True(t, "production to warn of the copy", func() bool {
+		var s api.Cluster
+		return real.ask(t, "GET", "/v1/cluster", "", &s) == 200 && s.Archive != nil && strings.Contains(s.Archive.Notice, made.Log)
+	})
+	copied.erase("customer:9")
+	eventually.True(t, "the copy to give up", func() bool {
+		known := copied.archiver.earlier.Load()
+		return known != nil && known.left() != nil && strings.Contains(known.left().Error(), "another cluster goes on with that log")
+	})
+	if _, r := restore(t, "r2", filepath.Join(dir, log)); r.Lost > 0 {
+		t.Errorf("restored %+v", r)
+	}
+}
+
+// A check reads the state, too.
+func TestArchive_CheckFindsADamagedState(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	w := newWhole(t, "n1", func(o *Options) { onFiles(o); archiving(dir)(o) })
+	w.append(100)
+	w.compact()
+	eventually.True(t, "the state to be stored", func() bool { return w.log.count("the archive has the state") > 0 })
+	w.stop()
+	check := func() *backup.Checked {
+		o := backup.RestoreOptions{FS: vfs.Default, Data: t.TempDir(), Now: time.Now}
+		if err := o.Find(t.Context(), dir, ""); err != nil {
+			t.Fatal(err)
+		}
+		c, err := backup.Check(t.Context(), o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	if c := check(); len(c.Findings) > 0 || c.StateUnused != "" {
+		t.Fatalf("before the damage: %+v", c)
+	}
+	tables, _ := filepath.Glob(filepath.Join(dir, "*", "state", "*.sst"))
+	for _, path := range tables {
+		b, err := os.ReadFile(path)
+		if err == nil {
+			b[len(b)/2] ^= 1
+			err = os.WriteFile(path, b, 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if c := check(); len(c.Findings) != 1 || filepath.Base(c.Findings[0].File) != "state" || c.Restorable != c.Position {
+		t.Errorf("got %+v", c)
+	}
+}
