@@ -237,7 +237,7 @@ func TestDeploy_AddedWait(t *testing.T) {
 	d.want(t, "Charged@0 Closed@3")
 }
 
-// A cancellation counts at the next wait, also after a restart, and after a deploy that adds a sleep.
+// A cancellation counts before an event that came earlier, and after a deploy that adds a sleep.
 func TestCancel(t *testing.T) {
 	cancel := about("fulfil.Woken")
 	cancel.Stream, cancel.Data = "fulfil", []byte(`{"cancel":"she has called"}`)
@@ -254,7 +254,7 @@ func TestCancel(t *testing.T) {
 	}
 	d := newDiary(t, shop)
 	ok(t, d.test.Append(about("PaymentReceived"), cancel))
-	d.want(t, "Charged@0 Refunded@0")
+	d.want(t, "")
 	if all := d.test.Events("fulfil-7"); string(all[len(all)-1].Data) != `{"failure":"she has called"}` {
 		t.Errorf("it ended with %s", all[len(all)-1].Data)
 	}

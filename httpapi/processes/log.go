@@ -91,14 +91,17 @@ func (l *nodeLog) Heard(ctx context.Context, tag string, after uint64) (all []ev
 	return all, nil
 }
 
-func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow) (state []byte, err error) {
+func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow, from, through uint64) (state []byte, err error) {
 	if !l.x.Caller.MayReadProjection(row.Projection) {
 		return nil, &flow.Refusal{Reason: l.x.Missing("projection " + row.Projection).Detail}
 	}
 	err = l.Confirmed(ctx, func() (err error) { // the projection may have been defined after the delivery
-		state, err = l.fulfilling(ctx, row)
+		state, err = l.fulfilling(ctx, row, from, through)
 		return err
 	})
+	if errors.As(err, new(*fsm.BuildingError)) && through == 0 { // the process sleeps, and is woken when the row is there
+		return nil, nil
+	}
 	return state, err
 }
 
@@ -106,6 +109,13 @@ func (l *nodeLog) IsOpen(e *event.Event) (bool, error) {
 	v := l.Reads.View(0)
 	defer v.Close()
 	return group.IsOpen(v.GroupRecords(), l.group, l.group.IDOf(e), e.Position)
+}
+
+func (l *nodeLog) WasLost(e *event.Event) (bool, error) {
+	v := l.Reads.View(0)
+	defer v.Close()
+	row, err := group.RowOf(v.GroupRecords(), l.group, l.group.IDOf(e))
+	return row != nil && row.Lost > 0, err
 }
 
 func (l *nodeLog) Append(ctx context.Context, a *event.Append) (event.Outcome, error) {

@@ -2,8 +2,10 @@ package processes
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -11,31 +13,72 @@ import (
 	"cairn/event"
 	"cairn/fsm"
 	"cairn/fsm/projection"
-	"cairn/httpapi/request"
 	"cairn/internal/access"
 	"cairn/internal/flow"
 	"cairn/internal/sleep"
 )
 
-// fulfilling returns the state of a row if it fulfils its condition. A condition that fails for a state, because a member is missing, isn't fulfilled.
-func (s *Service) fulfilling(ctx context.Context, row *api.ProcessRow) ([]byte, error) {
+// fulfilling is Row of [flow.Reader].
+func (s *Service) fulfilling(ctx context.Context, row *api.ProcessRow, from, through uint64) ([]byte, error) {
 	condition, err := projection.CompileCondition(row.Where)
 	if err != nil {
 		return nil, &flow.Refusal{Reason: err.Error()}
 	}
-	r, err := s.Machine.Row(ctx, row.Projection, row.Key, fsm.Moment{}, s.Applied())
+	var found []byte
+	var fault error // of the last state
+	err = s.eachState(ctx, row, from, through, func(state []byte) bool {
+		if fault = nil; state == nil {
+			return true
+		}
+		var holds bool
+		if holds, _, fault = condition.Holds(row.Key, state); holds {
+			found = bytes.Clone(state)
+		}
+		return !holds
+	})
 	switch {
 	case errors.Is(err, fsm.ErrNoProjection):
 		return nil, &flow.Refusal{Reason: "there is no such projection"}
-	case errors.As(err, new(*fsm.BuildingError)), request.IsNotFound(err), err == nil && r.Row.State == nil:
-		return nil, nil
-	case err != nil:
-		return nil, err
+	case err == nil && fault != nil:
+		return nil, &flow.Refusal{Reason: fmt.Sprintf("the condition %s can't be evaluated: %v", row.Where, fault)}
 	}
-	if holds, _, _ := condition.Holds(row.Key, r.Row.State); !holds {
-		return nil, nil
+	return found, err
+}
+
+// These limit how many states of a row are read at once.
+const (
+	pageStates = 1000
+	pageBytes  = 1 << 20
+)
+
+// eachState visits the states that a row had between two positions, until visit returns false. Position 0 is the present, and nil is no row.
+func (s *Service) eachState(ctx context.Context, row *api.ProcessRow, from, through uint64, visit func(state []byte) bool) error {
+	applied := s.Applied()
+	first, err := s.Machine.Row(ctx, row.Projection, row.Key, fsm.Moment{Position: from}, applied)
+	if err != nil && !isNoRow(err) {
+		return err
 	}
-	return bytes.Clone(r.Row.State), nil
+	if !visit(first.Row.State) || from == 0 {
+		return nil
+	}
+	through = cmp.Or(through, applied)
+	for more := true; more; {
+		page, err := s.Machine.History(ctx, row.Projection, row.Key, from, pageStates, pageBytes, applied)
+		if err != nil && !isNoRow(err) {
+			return err
+		}
+		for _, e := range page.Entries {
+			if from = e.Position; from > through || !visit(e.State) {
+				return nil
+			}
+		}
+		more = page.More
+	}
+	return nil
+}
+
+func isNoRow(err error) bool {
+	return errors.Is(err, fsm.ErrNoRow) || errors.Is(err, fsm.ErrDeletedPast)
 }
 
 const (
@@ -45,9 +88,15 @@ const (
 	tidyEvery = 120
 )
 
+// rowSince is a row whose states before a position have not fulfilled the condition.
+type rowSince struct {
+	row  api.ProcessRow
+	from uint64
+}
+
 // rowWait is a process that sleeps until a row fulfils a condition.
 type rowWait struct {
-	row     api.ProcessRow
+	rowSince
 	version uint64 // of the Waiting; the wait is over if its stream has another one
 	by      uint64 // who has appended it
 	woken   event.Event
@@ -90,26 +139,34 @@ func (w *rowWatch) look(ctx context.Context) error {
 		return err
 	}
 	w.rounds++
-	fulfilled := map[api.ProcessRow]bool{}
+	type verdict struct {
+		wakes bool
+		err   error
+	}
+	verdicts := map[rowSince]verdict{}
 	var faults error
 	for stream, wait := range w.waits {
-		if _, known := fulfilled[wait.row]; !known {
-			state, err := w.fulfilling(ctx, &wait.row)
-			_, never := errors.AsType[*flow.Refusal](err) // the wait tells a person why
-			if fulfilled[wait.row] = state != nil || never; !never && err != nil {
-				faults = err
+		v, known := verdicts[wait.rowSince]
+		if !known {
+			state, err := w.fulfilling(ctx, &wait.row, wait.from, 0)
+			if v = (verdict{state != nil, err}); errors.As(err, new(*flow.Refusal)) { // the wait tells a person why
+				v = verdict{wakes: true}
 			}
+			verdicts[wait.rowSince] = v
 		}
-		if !fulfilled[wait.row] && w.rounds%tidyEvery != 0 {
+		if faults = cmp.Or(v.err, faults); v.err == nil && !v.wakes {
+			wait.from = max(wait.from, applied)
+		}
+		if !v.wakes && w.rounds%tidyEvery != 0 {
 			continue
 		}
 		sleeps, err := w.sleeps(stream, wait.version)
-		if err == nil && sleeps && fulfilled[wait.row] {
+		if err == nil && sleeps && v.wakes {
 			err = w.wake(ctx, wait)
 		}
 		if err != nil {
 			faults = err
-		} else if !sleeps || fulfilled[wait.row] {
+		} else if !sleeps || v.wakes {
 			delete(w.waits, stream)
 		}
 	}
@@ -131,7 +188,7 @@ func (w *rowWatch) find(ctx context.Context) error {
 				return false, err
 			}
 			if row, woken := flow.RowWait(g, e); row != nil && version == e.Version {
-				w.waits[e.Stream] = &rowWait{*row, e.Version, e.ByNumber, woken}
+				w.waits[e.Stream] = &rowWait{rowSince{*row, e.Position}, e.Version, e.ByNumber, woken}
 			}
 		}
 		w.through = e.Position

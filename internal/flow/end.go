@@ -14,7 +14,7 @@ import (
 
 // mayFail returns an error if the steps of a function that has failed must not be undone.
 func (t *turn) mayFail(f *api.ProcessFailure) error {
-	if t.cancellation() == nil {
+	if t.cancelled == nil {
 		if err := t.keepsWay(); err != nil {
 			return err
 		}
@@ -64,8 +64,11 @@ func (t *turn) end(e *api.ProcessEnd) error {
 	return t.finish(t.event(TypeEnded, "", endedData{e.Failure}, notes{}))
 }
 
-// restart has the function begin anew. Events that no wait has returned stay, and so does a cancellation.
+// restart has the function begin anew. Events that no wait has returned stay.
 func (t *turn) restart(r *api.ProcessRestart) error {
+	if t.cancelled != nil { // after the restart the function would not know what to undo
+		return t.cancelled.undo()
+	}
 	if err := cmp.Or(t.keepsWay(), t.forgetsNothing("restarts", nil)); err != nil {
 		return err
 	}
@@ -76,7 +79,7 @@ func (t *turn) restart(r *api.ProcessRestart) error {
 	for i := range t.heard {
 		e := &t.heard[i]
 		b.After = max(b.After, e.Position)
-		if !t.taken[e.Position] && (e.Type != t.Own(TypeWoken) || t.cancels(e) != nil) {
+		if !t.taken[e.Position] && e.Type != t.Own(TypeWoken) {
 			b.Early = append(b.Early, e.Position)
 		}
 	}

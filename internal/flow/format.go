@@ -64,7 +64,9 @@ type notes struct {
 
 	// Late is the place of a function that was behind.
 	Late uint64 `json:"late,omitempty"`
-	// From is that place if the process has really slept at a late wait. The function may have left what was ahead for good, so its place moves.
+	// Now is the time that the function gets with a late outcome. Without it, that is the time of the event.
+	Now time.Time `json:"now,omitzero"`
+	// From is the place of a function that was behind if the process has really slept at a late wait. The function may have left what was ahead for good, so its place moves.
 	From   uint64 `json:"from,omitempty"`
 	Undoes bool   `json:"undoes,omitempty"`
 

@@ -42,6 +42,8 @@ type history struct {
 	heard   []event.Event   // that the process can wait for, also those that a wait has returned
 	through uint64          // up to where they were read
 	taken   map[uint64]bool // positions of those that waits have returned
+
+	cancelled *cancellation // the first one that was heard
 }
 
 // outcome is that of a step or a wait.
@@ -63,7 +65,8 @@ type waiting struct {
 	event.Event
 	wait waitingData
 	notes
-	passed bool // a shorter sleep has passed it
+	passed bool   // a shorter sleep has passed it
+	since  uint64 // position of the first Waiting about it
 }
 
 type started struct {
@@ -176,6 +179,7 @@ func (h *history) hear(ctx context.Context, log Reader) error {
 		h.through = e.Position
 		if len(h.Tags(&e)) == 1 && (e.Position > h.after || slices.Contains(h.early, e.Position)) {
 			h.heard, h.size = append(h.heard, e), h.size+e.JSONSize()
+			h.cancelled = cmp.Or(h.cancelled, h.cancellationOf(&e))
 		}
 	}
 	return err
@@ -204,8 +208,11 @@ func (h *history) take(e *event.Event) error {
 		h.addStep(&outcome{Event: *e, notes: n, step: f.Step, failure: &f.Failure})
 		return err
 	case TypeWaiting:
-		w := &waiting{Event: *e, notes: n}
+		w := &waiting{Event: *e, notes: n, since: e.Position}
 		err := decode(e, &w.wait)
+		if before := h.waits[w.wait.ID]; before != nil {
+			w.since = before.since
+		}
 		w.For = w.wait.For
 		h.waits[w.wait.ID], h.pending, h.sleeps = w, w, w
 		return err
@@ -246,7 +253,7 @@ func (h *history) addStep(o *outcome) {
 	o.step, o.n = names[at], h.counts[names[at]]
 	h.counts[o.step]++
 	if s := h.started[o.ID]; s != nil { // a person may have given the outcome
-		o.Late, o.Undoes = cmp.Or(o.Late, s.Late), o.Undoes || s.Undoes
+		o.Late, o.Now, o.Undoes = cmp.Or(o.Late, s.Late), cmp.Or(o.Now, s.Now), o.Undoes || s.Undoes
 		delete(h.started, o.ID)
 	}
 	h.add(o)
@@ -320,7 +327,7 @@ func (h *history) returned(o *outcome) *event.Event {
 
 // form returns an outcome as workers get it. If something is wrong with a wait's, it fits no wait, so that the worker asks.
 func (h *history) form(o *outcome) api.ProcessOutcome {
-	f := api.ProcessOutcome{At: o.Position, Time: timeOf(&o.Event), Step: o.step, N: o.n, Failure: o.failure, Row: []byte(o.waitedData.Row)}
+	f := api.ProcessOutcome{At: o.Position, Time: cmp.Or(o.Now, timeOf(&o.Event)), Step: o.step, N: o.n, Failure: o.failure, Row: []byte(o.waitedData.Row)}
 	switch e := h.returned(o); {
 	case o.step != "" && o.failure == nil:
 		f.Data = o.Data

@@ -3,6 +3,7 @@ package flow
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"cairn/client/api"
 )
@@ -74,12 +75,22 @@ func (t *turn) asleep() *waiting {
 // isBehind reports whether the process has come further than the function.
 func (t *turn) isBehind() bool { return len(t.ahead()) > 0 || t.asleep() != nil }
 
-// lateness returns notes.Late of what the function does now.
-func (t *turn) lateness() uint64 {
+// lateness returns the notes of what the function does now. What it does late moves neither its place nor its time.
+func (t *turn) lateness() notes {
 	if t.isBehind() {
-		return t.place
+		return notes{Late: t.place, Now: t.report.Now}
 	}
-	return 0
+	return notes{}
+}
+
+// sleepBegins returns from when a sleep counts that a deploy has added. After a late step that is when the step was really done.
+func (t *turn) sleepBegins() time.Time {
+	if at, found := t.find(t.report.At); found && t.outcomes[at].step != "" {
+		if done := timeOf(&t.outcomes[at].Event); done.After(t.report.Now) {
+			return done
+		}
+	}
+	return t.report.Now
 }
 
 const advice = "Outside of steps it must not depend on the time, on chance or on settings that change: make these the result of a step"

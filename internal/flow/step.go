@@ -27,6 +27,9 @@ func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 		}
 		return none, t.unsure(s, fmt.Sprintf("it began at %s, and its worker ended", time.Unix(0, before.Time).UTC().Format(time.RFC3339)))
 	}
+	if err := t.obeyCancellation(s); err != nil {
+		return none, err
+	}
 	if undone := t.undoing(); undone != nil && !s.Undoes && len(t.ahead()) == 0 {
 		return none, park("the process has failed before, and has done %s to undo a step. Now the function goes on with %s: correct the program, or end the process", undone.step, s.Type)
 	}
@@ -51,6 +54,9 @@ func (t *turn) checkType(s *api.ProcessStep) error {
 func (t *turn) doubt(s *api.ProcessStep) string {
 	if s.Undoes || !t.isBehind() {
 		return ""
+	}
+	if t.cancelled != nil {
+		return fmt.Sprintf("the process is cancelled, and a new version of the program does %s before it has named all that is to be undone", s.Type)
 	}
 	ahead := t.ahead()
 	var before *outcome // the last step up to the place
@@ -82,7 +88,8 @@ func inLoop(s *api.ProcessStep) string {
 }
 
 func (t *turn) startedEvent(s *api.ProcessStep, n notes) event.Event {
-	n.Fence, n.Late, n.Undoes = t.report.Fence, t.lateness(), s.Undoes
+	late := t.lateness()
+	n.Fence, n.Late, n.Now, n.Undoes = t.report.Fence, late.Late, late.Now, s.Undoes
 	return t.event(TypeStarted, "", startedData{t.stepID(s), s.Type}, n)
 }
 
@@ -128,8 +135,9 @@ func (t *turn) did(s *api.ProcessStep) (none api.ProcessReply, err error) {
 		}
 		data = s.Data
 	}
-	id := t.stepID(s)
-	events := []event.Event{t.eventOf(s.Type, id, data, notes{Late: t.lateness(), Undoes: s.Undoes})}
+	id, n := t.stepID(s), t.lateness()
+	n.Undoes = s.Undoes
+	events := []event.Event{t.eventOf(s.Type, id, data, n)}
 	for i, raw := range s.Also {
 		e, err := event.DecodeNew(raw)
 		if err != nil {
@@ -164,7 +172,7 @@ func (t *turn) fail(s *api.ProcessStep, why string) (api.ProcessReply, error) {
 		reason := fmt.Sprintf("%s was to undo a step, and failed: %s. Do it by hand, and type %s with its --result", s.Type, why, t.retryCommand())
 		return api.ProcessReply{}, t.leaveToPerson(s, notes{Reason: reason, Repeatable: true})
 	}
-	e := t.event(TypeFailed, id, failedData{s.Type, why}, notes{Late: t.lateness()})
+	e := t.event(TypeFailed, id, failedData{s.Type, why}, t.lateness())
 	reply, err := t.storeStep([]event.Event{e}, api.ProcessOutcome{Step: s.Type, N: s.N, Failure: &why})
 	if refusalOf(err) != nil {
 		err = park("an event of the process can't be stored: %v", err)
@@ -178,17 +186,19 @@ func (t *turn) storeStep(events []event.Event, o api.ProcessOutcome) (api.Proces
 	if anew {
 		events = append(events, t.wake(""))
 	}
-	ahead := t.isAhead() && !t.isBehind()
+	ahead, late := t.isAhead() && !t.isBehind(), t.lateness()
 	e, err := t.store(anew, events...)
 	if err == nil && anew {
 		err = settled
 	}
-	o.At, o.Time = e.Position, timeOf(&e)
+	o.At, o.Time = e.Position, cmp.Or(late.Now, timeOf(&e))
 	return api.ProcessReply{Outcome: &o, Ahead: ahead}, err
 }
 
 // isAhead reports whether a function that is not behind may do its next step without asking.
-func (t *turn) isAhead() bool { return len(t.started) == 0 && len(t.left) == 0 }
+func (t *turn) isAhead() bool {
+	return len(t.started) == 0 && len(t.left) == 0 && t.cancelled == nil
+}
 
 // retryCommand returns the command with which a person has the process go on.
 func (t *turn) retryCommand() string { return "cairn process retry " + t.Name + " " + Quote(t.tag) }

@@ -75,7 +75,7 @@ func (t *turn) current(q *question) (*current, error) {
 		if err := t.keepsWay(); err != nil {
 			return nil, err
 		}
-		c.late = t.lateness()
+		c.late = t.lateness().Late
 	}
 	if c.id = t.freeID(q.idName()); c.slept != nil {
 		c.id = p.wait.ID
@@ -87,7 +87,7 @@ func (t *turn) current(q *question) (*current, error) {
 	case !q.date.IsZero():
 		c.until, c.isDate = q.date, true
 	case q.isSleep() && c.late > 0 && q.isRound():
-		c.until, c.isDate = t.report.Now.Add(q.in), true
+		c.until, c.isDate = t.sleepBegins().Add(q.in), true
 	default:
 		c.until, c.isDate = t.clock.Add(q.in), q.in < 0
 	}
@@ -109,15 +109,16 @@ func (t *turn) interrupted(q *question) (newest *waiting) {
 	return newest
 }
 
-// isOver decides a wait by the events that no wait has returned, in the order of the log.
+// isOver decides a wait by the events that no wait has returned, in the order of the log. A cancellation comes before all of them.
 func (t *turn) isOver(c *current) (data waitedData, over bool, err error) {
-	for i := range t.heard {
-		e := &t.heard[i]
-		switch reason := t.cancels(e); {
-		case reason != nil && !t.catchesUp(c):
-			return data, false, &leave{api.ProcessLeave{How: api.LeaveUndo, Reason: *reason}}
+	if t.cancelled != nil && !t.catchesUp(c) {
+		return data, false, t.cancelled.undo()
+	}
+	timeUp := uint64(0) // position of the Woken that says so
+	for i := 0; i < len(t.heard) && timeUp == 0; i++ {
+		switch e := &t.heard[i]; {
 		case e.Type == t.Own(TypeWoken) && e.ID == c.id && c.given:
-			return data, true, nil
+			timeUp = e.Position
 		case t.taken[e.Position] || !slices.Contains(c.For, e.Type):
 		case c.isDate && timeOf(e).After(c.until):
 		case e.Erased:
@@ -127,13 +128,12 @@ func (t *turn) isOver(c *current) (data waitedData, over bool, err error) {
 		}
 	}
 	if c.Row != nil {
-		data.Row, err = t.log.Row(t.ctx, c.Row)
-		if refusalOf(err) != nil {
-			err = park("the function waits for the row %s of %s: %v", c.Row.Key, c.Row.Projection, err)
+		if data.Row, err = t.fulfilling(c, timeUp); err != nil {
+			return data, false, err
 		}
-		if data.Row != nil || err != nil {
-			return data, true, err
-		}
+	}
+	if data.Row != nil || timeUp > 0 {
+		return data, true, nil
 	}
 	if c.given && c.slept == nil && c.date.IsZero() && c.in <= 0 {
 		return data, true, nil
@@ -151,28 +151,28 @@ func (c *current) hasPassed(t *turn) bool {
 	return c.isDate && !c.until.After(t.now) && !c.until.After(t.clock)
 }
 
-// cancels returns why a person has cancelled the process with an event, or nil.
-func (t *turn) cancels(e *event.Event) *string {
-	var woken wokenData
-	if e.Type != t.Own(TypeWoken) || len(e.Data) == 0 || e.Data[0] != '{' || json.Unmarshal(e.Data, &woken) != nil {
-		return nil
+// fulfilling returns the first state that has fulfilled the condition of a wait for a row since the process sleeps there, up to a position.
+func (t *turn) fulfilling(c *current, through uint64) ([]byte, error) {
+	from := through
+	if c.slept != nil {
+		from = c.slept.since
 	}
-	return woken.Cancel
-}
-
-func (t *turn) cancellation() *string {
-	for i := range t.heard {
-		if reason := t.cancels(&t.heard[i]); reason != nil {
-			return reason
-		}
+	state, err := t.log.Row(t.ctx, c.Row, from, through)
+	if refusalOf(err) != nil {
+		err = park("the function waits for the row %s of %s: %v", c.Row.Key, c.Row.Projection, err)
 	}
-	return nil
+	return state, err
 }
 
 // note stores what a wait returns.
 func (t *turn) note(c *current, data waitedData) (api.ProcessReply, error) {
 	id, n := c.id, c.notes()
 	n.Late, n.Passes = c.late, c.passes
+	if c.late > 0 { // it is over at once, so no time has passed but that of a sleep
+		if n.Now = t.report.Now; c.isSleep() && c.until.After(n.Now) {
+			n.Now = c.until
+		}
+	}
 	if c.slept != nil && c.slept.Late > 0 {
 		n.From = t.place
 	}

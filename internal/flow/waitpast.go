@@ -86,7 +86,7 @@ func (t *turn) pastSleep(q *question) *api.ProcessOutcome {
 			continue
 		}
 		stored := limitOf(&o.notes)
-		switch over := t.report.Now.Add(q.in); {
+		switch over := t.sleepBegins().Add(q.in); {
 		case q.same(stored):
 			return found(o)
 		case !beside && (q.isRound() || stored.isRound()), stored.isShorter(q.limit) && over.After(t.clock):

@@ -26,13 +26,19 @@ type Cluster struct {
 
 	group   flow.Group
 	cache   *flow.Cache
-	streams map[string][]uint64 // positions
-	ids     map[[2]string]bool  // by stream and id
-	heard   map[string][]uint64 // positions of events, by the tag of a process
-	timers  []*timer            // that wait, the earliest first
-	set     map[string]*timer   // by key
-	rows    map[[2]string][]byte
+	streams map[string][]uint64      // positions
+	ids     map[[2]string]bool       // by stream and id
+	heard   map[string][]uint64      // positions of events, by the tag of a process
+	timers  []*timer                 // that wait, the earliest first
+	set     map[string]*timer        // by key
+	rows    map[[2]string][]rowState // by projection and key, the oldest first
 	queue
+}
+
+// rowState is what a row is after a position. A nil state fulfils no condition.
+type rowState struct {
+	after uint64
+	state []byte
 }
 
 type timer struct {
@@ -44,7 +50,7 @@ type timer struct {
 func New(name string, d *api.ProcessDefinition) *Cluster {
 	c := &Cluster{
 		Clock: time.Now().UTC(), group: flow.Group{Name: name, Key: d.Key}, cache: &flow.Cache{}, streams: map[string][]uint64{}, ids: map[[2]string]bool{},
-		heard: map[string][]uint64{}, set: map[string]*timer{}, rows: map[[2]string][]byte{},
+		heard: map[string][]uint64{}, set: map[string]*timer{}, rows: map[[2]string][]rowState{},
 	}
 	c.group.Types = flow.Types(name, d, nil)
 	return c
@@ -77,7 +83,8 @@ func (c *Cluster) Add(events ...event.Event) error {
 
 // SetRow has a row fulfil the condition of each wait for it. With a nil state it fulfils none.
 func (c *Cluster) SetRow(projection, key string, state []byte) error {
-	c.rows[[2]string{projection, key}] = state
+	name := [2]string{projection, key}
+	c.rows[name] = append(c.rows[name], rowState{uint64(len(c.Log)), state})
 	var all []event.Event
 	for _, positions := range c.streams {
 		row, woken := flow.RowWait(&c.group, &c.Log[positions[len(positions)-1]-1])
@@ -144,8 +151,17 @@ func (c *Cluster) Heard(_ context.Context, tag string, after uint64) (all []even
 	return all, nil
 }
 
-func (c *Cluster) Row(_ context.Context, row *api.ProcessRow) ([]byte, error) {
-	return c.rows[[2]string{row.Projection, row.Key}], nil
+func (c *Cluster) Row(_ context.Context, row *api.ProcessRow, from, through uint64) ([]byte, error) {
+	present := uint64(len(c.Log) + 1)
+	from, through = cmp.Or(from, present), cmp.Or(through, present)
+	states := c.rows[[2]string{row.Projection, row.Key}]
+	for i, s := range states {
+		replaced := i+1 < len(states) && states[i+1].after < from
+		if s.state != nil && !replaced && s.after < through {
+			return s.state, nil
+		}
+	}
+	return nil, nil
 }
 
 // Append is that of [flow.Writer], as are the next methods.

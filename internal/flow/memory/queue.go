@@ -35,6 +35,7 @@ type work struct {
 	failed bool
 	reason string
 	parked bool
+	lost   bool // a worker has crashed in a step
 }
 
 const (
@@ -55,8 +56,13 @@ func (q *queue) remove(position uint64) {
 	}
 }
 
-// IsOpen is that of [flow.Reader].
+// IsOpen is that of [flow.Queue], as is the next method.
 func (q *queue) IsOpen(e *event.Event) (bool, error) { return q.find(e.Position) >= 0, nil }
+
+func (q *queue) WasLost(e *event.Event) (bool, error) {
+	at := q.find(e.Position)
+	return at >= 0 && q.work[at].lost, nil
+}
 
 // due returns an event that can be handed out: it is the first one of its key, and its time has come. Otherwise it returns when there is one, or end.
 func (q *queue) due(now, end time.Time) (*Delivery, time.Time) {
@@ -90,6 +96,7 @@ func (c *Cluster) Settle(position uint64, how string, in *time.Duration, reason 
 	case reason == Crashed:
 		if in == nil {
 			w.Attempt++
+			w.lost = true
 		}
 		return
 	case how == api.LeavePark:
@@ -107,7 +114,7 @@ func (c *Cluster) Settle(position uint64, how string, in *time.Duration, reason 
 // Retry has all events handed out at once, also those that wait for a person.
 func (c *Cluster) Retry() {
 	for _, w := range c.work {
-		w.parked, w.Attempt, w.at = false, 1, c.Clock
+		w.parked, w.lost, w.Attempt, w.at = false, false, 1, c.Clock
 	}
 }
 
