@@ -155,6 +155,8 @@ const (
 
 	// ClusterVersionSmallBlocks lets nodes pack segments in small blocks with a dictionary, which older programs can't read.
 	ClusterVersionSmallBlocks = 7
+	// ClusterVersionCancellations says that all nodes stop a cancelled process before its next step, and not only at its next wait.
+	ClusterVersionCancellations = 7
 
 	// ClusterVersionNewest is the version of a new log, if all nodes know it.
 	ClusterVersionNewest = 7

@@ -41,4 +41,9 @@ func checkProcesses(t *testing.T, ts *testServer, check func(method, path, targe
 		}
 		check("POST", path+"/report", at+"/report", body, isJSON)
 	}
+	for _, command := range [][2]string{{"wake", ""}, {"retry", ""}, {"cancel", ""}, {"cancel", `,"reason":"late"`}, {"end", ""}, {"end", ""}} {
+		check("POST", path+"/"+command[0], at+"/"+command[0], `{"process":"order:1"`+command[1]+`}`, isJSON)
+	}
+	ts.do("POST", "/v1/streams/fulfil-2/events", `[{"type":"fulfil.Begun","tags":["order:2"]}]`, isJSON).check(t, 201) // no event will wake it
+	check("POST", path+"/retry", at+"/retry", `{"process":"order:2"}`, isJSON)
 }

@@ -129,3 +129,39 @@ type ProcessLeave struct {
 	In     string `json:"in,omitzero"` // Of `retry`: a duration.
 	Reason string `json:"reason,omitzero"`
 }
+
+// These are what a person can tell a process. Each is the end of a route.
+const (
+	CommandCancel = "cancel"
+	CommandEnd    = "end"
+	CommandWake   = "wake"
+	CommandRetry  = "retry"
+)
+
+// These are the states of a process.
+const (
+	ProcessNotBegun    = "not-begun"
+	ProcessRunning     = "running"
+	ProcessRetrying    = "retrying"
+	ProcessSleeping    = "sleeping"
+	ProcessNeedsPerson = "needs-person"
+	ProcessUndoing     = "undoing"
+	ProcessEnded       = "ended"
+)
+
+// ProcessCommand is what a person tells a process.
+type ProcessCommand struct {
+	Process string         `json:"process"`           // Its tag, such as `order:71`.
+	ID      string         `json:"id,omitzero"`       // A random text. A command that is sent again with it counts once.
+	Reason  string         `json:"reason,omitzero"`   // Why it is cancelled or ended. A cancellation needs one.
+	Result  jsontext.Value `json:"result,omitzero"`   // Of `retry`: the step that nobody knows about has happened, with this result.
+	NotDone bool           `json:"not_done,omitzero"` // Of `retry`: that step has not happened.
+}
+
+// ProcessAnswer says what follows from a command.
+type ProcessAnswer struct {
+	Process string `json:"process"` // Its tag.
+	// In which the command found it.
+	State string `json:"state" api:"enum=not-begun|running|retrying|sleeping|needs-person|undoing|ended"`
+	Done  string `json:"done"` // What was done and what will happen, for people. The text follows the tag.
+}

@@ -134,7 +134,7 @@ func TestProcess(t *testing.T) {
 	add("OrderPlaced", "customer:1")
 	soon("needs a person: the event has the tags order:9 and order:10")
 	ok("-", "list", "fulfil", "--parked")
-	ok("order:9 has ended", "end", "fulfil", "order:9")
+	ok("order:9 has not begun", "end", "fulfil", "order:9")
 	add("OrderPlaced", "order:9")
 	soon("waits for Paid")
 	fails("have tags such as order:71", "end", "fulfil", "9")

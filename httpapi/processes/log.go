@@ -111,13 +111,6 @@ func (l *nodeLog) IsOpen(e *event.Event) (bool, error) {
 	return group.IsOpen(v.GroupRecords(), l.group, l.group.IDOf(e), e.Position)
 }
 
-func (l *nodeLog) WasLost(e *event.Event) (bool, error) {
-	v := l.Reads.View(0)
-	defer v.Close()
-	row, err := group.RowOf(v.GroupRecords(), l.group, l.group.IDOf(e))
-	return row != nil && row.Lost > 0, err
-}
-
 func (l *nodeLog) Append(ctx context.Context, a *event.Append) (event.Outcome, error) {
 	o, err := l.appends.Append(ctx, l.x, a, event.NewID(), http.StatusConflict)
 	if err == nil {
@@ -151,7 +144,7 @@ func (l *nodeLog) refusal(err error) *flow.Refusal {
 	if p == nil || !slices.Contains(final, p.Code) {
 		return nil
 	}
-	return &flow.Refusal{Reason: p.Error()}
+	return &flow.Refusal{Reason: p.Error(), Cause: p}
 }
 
 func (l *nodeLog) SetTimer(ctx context.Context, key string, at time.Time, e event.Event) (time.Time, error) {

@@ -1,6 +1,7 @@
 package processes
 
 import (
+	"cairn/client/api"
 	"cairn/httpapi/groups"
 	"cairn/httpapi/request"
 )
@@ -17,6 +18,12 @@ func (s *Service) Routes() []request.Route {
 			Body:    "ProcessReport",
 			Answers: []request.Given{{Status: 200, Form: "ProcessReply", Text: "How the function goes on."}},
 		},
+		s.commandRoute(api.CommandCancel, groups.MayWork, "Have a process fail, so that its steps are undone",
+			"No new step starts, except those that undo others. The caller needs the rights of a worker."),
+		s.commandRoute(api.CommandEnd, groups.MayWork, "End a process for good, and undo nothing", "The caller needs the rights of a worker."),
+		s.commandRoute(api.CommandWake, groups.MayWork, "Wake a process that sleeps", "If its wait has a limit, the time is up. The caller needs the rights of a worker."),
+		s.commandRoute(api.CommandRetry, request.MayAdminister, "Have a process go on that needs a person, or waits after a failure",
+			"If nobody knows whether a step has happened, say so with `result` or `not_done`."),
 		{
 			Method: "PUT", Path: "/v1/processes/{name}", Handle: request.WithName(s.define), May: groups.MayWork, Traits: request.Writes,
 			ID: "defineProcesses", Summary: "Define the group of processes and their list, or add types to it",
@@ -24,5 +31,15 @@ func (s *Service) Routes() []request.Route {
 			Body:    "ProcessDefinition",
 			Answers: []request.Given{{Status: 204, Text: "The group hands out all that the processes hear."}},
 		},
+	}
+}
+
+func (s *Service) commandRoute(to string, may func(*request.Exchange) error, summary, more string) request.Route {
+	return request.Route{
+		Method: "POST", Path: "/v1/processes/{name}/" + to, Handle: s.command(to), May: may, Traits: request.Writes,
+		ID: to + "Process", Summary: summary,
+		More:    more + " A command that doesn't fit the state of the process is 409 `condition-failed`, and changes nothing.",
+		Body:    "ProcessCommand",
+		Answers: []request.Given{{Status: 200, Form: "ProcessAnswer", Text: "What will happen."}},
 	}
 }

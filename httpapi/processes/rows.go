@@ -112,8 +112,8 @@ type rowWatch struct {
 	rounds  int
 }
 
-func (s *Service) watchRows() {
-	w := &rowWatch{Service: s}
+func (s *Service) watch() {
+	w, drops := &rowWatch{Service: s}, &dropWatch{Service: s}
 	for sleep.For(s.Ending, rowsEvery) == nil {
 		s.caches.dropOld()
 		if !s.Reads.Loaded() || len(s.Machine.Groups().All()) == 0 {
@@ -122,6 +122,9 @@ func (s *Service) watchRows() {
 		ctx, cancel := context.WithTimeout(s.Ending, time.Minute)
 		if err := w.look(ctx); err != nil && s.Ending.Err() == nil {
 			s.Logger.Debug("looking at the rows that processes wait for", "error", err)
+		}
+		if err := drops.look(ctx); err != nil && s.Ending.Err() == nil {
+			s.Logger.Debug("looking for dropped events of processes", "error", err)
 		}
 		cancel()
 	}
@@ -216,7 +219,12 @@ func (w *rowWatch) wake(ctx context.Context, wait *rowWait) error {
 	default:
 		return nil // the event would tell it something about the row
 	}
-	o, err := w.Cluster.Propose(ctx, &a)
+	return w.appendOnce(ctx, &a)
+}
+
+// appendOnce makes an append that other nodes may make, too.
+func (s *Service) appendOnce(ctx context.Context, a *event.Append) error {
+	o, err := s.Cluster.Propose(ctx, a)
 	if err == nil && !o.OK() && o.Code != event.IDReused {
 		err = fsm.Refusal(&o)
 	}

@@ -1,5 +1,5 @@
-// Package processes answers the workers of processes. Package flow decides; this package gives it the log of the node, with the rights of
-// the caller. It also wakes processes that wait for rows.
+// Package processes answers the workers of processes, and people. Package flow decides; this package gives it the log of the node, with the rights of
+// the caller. It also wakes processes that wait for rows, and those whose events were dropped.
 //
 // New returns its Service, and Routes says what it answers. Any number of goroutines may use it.
 package processes
@@ -33,7 +33,7 @@ type Service struct {
 // New returns what answers requests about processes. Close ends its goroutine.
 func New(n *request.Node, g *groups.Service, a *appends.Service, t *timers.Service, p *projections.Service) *Service {
 	s := &Service{Node: n, groups: g, appends: a, timers: t, projections: p}
-	s.watching.Go(s.watchRows)
+	s.watching.Go(s.watch)
 	return s
 }
 

@@ -39,13 +39,13 @@ func (t *turn) obeyCancellation(s *api.ProcessStep) error {
 	}
 	// A worker may have begun the step before the cancellation, and ended without a word. A step that can't be repeated would have a Started.
 	if !s.Once && !t.allowed[id] && t.undoing() == nil && t.delivered.Position < t.cancelled.position {
-		lost, err := t.log.WasLost(t.delivered)
+		backlog, err := t.log.Backlog(t.ctx, t.tag)
 		if err != nil {
 			return err
 		}
-		if lost {
+		if backlog.Lost {
 			reason := fmt.Sprintf("the process is cancelled, and nobody knows whether %s has happened, because its worker ended. Find out, and type %s with its --result, or with --not-done",
-				s.Type, t.retryCommand())
+				s.Type, t.retryCommand(t.tag))
 			return t.leaveToPerson(s, notes{Reason: reason})
 		}
 	}

@@ -24,7 +24,7 @@ func (t *turn) mayFail(f *api.ProcessFailure) error {
 	}
 	for _, o := range slices.Backward(t.ahead()) {
 		if o.step != "" && o.failure == nil && !slices.Contains(f.Undo, o.step) {
-			return t.otherVersion(o, "the function fails before %s, which the process has done, so that would not be undone. Nothing was undone: correct the program, and type %s", o.step, t.retryCommand())
+			return t.otherVersion(o, "the function fails before %s, which the process has done, so that would not be undone. Nothing was undone: correct the program, and type %s", o.step, t.retryCommand(t.tag))
 		}
 	}
 	return nil
@@ -42,11 +42,11 @@ func (t *turn) forgetsNothing(does string, next []string) error {
 			what = e.Type
 		}
 		return park("the function %s before it comes to the %s at position %d, which a wait of the process has returned. Nothing was undone: correct the program, and type %s",
-			does, what, o.Heard, t.retryCommand())
+			does, what, o.Heard, t.retryCommand(t.tag))
 	}
 	for _, id := range slices.Sorted(maps.Keys(t.started)) {
 		if s := t.started[id]; !s.Doubt && !slices.Contains(next, s.step) {
-			return park("the function %s without the step %s, which may have happened. Find out, and type %s with its --result, or with --not-done", does, s.step, t.retryCommand())
+			return park("the function %s without the step %s, which may have happened. Find out, and type %s with its --result, or with --not-done", does, s.step, t.retryCommand(t.tag))
 		}
 	}
 	return nil
@@ -87,7 +87,7 @@ func (t *turn) restart(r *api.ProcessRestart) error {
 	if bug.Is(bug.ChanceKeys) {
 		id = event.NewID()
 	}
-	return t.finish(t.event(TypeBegun, id, b, notes{}), t.wake(""))
+	return t.finish(t.event(TypeBegun, id, b, notes{}), t.Woken(t.tag, ""))
 }
 
 // finish stores the events that end a run of the function for good. A wait to which it has not come needs its timer no more.

@@ -75,6 +75,16 @@ type notes struct {
 	Reason     string `json:"reason,omitempty"`     // why a person has to decide; "" = the step is about to be done
 	Repeatable bool   `json:"repeatable,omitempty"` // the step may start again without a NotDone
 	Doubt      bool   `json:"doubt,omitempty"`      // it has not happened, and a person decides whether it should
+
+	Told *told `json:"told,omitempty"` // of an event that a command has appended
+}
+
+// told is a command, and what it was answered.
+type told struct {
+	To    string `json:"to"`
+	ID    string `json:"id,omitempty"`
+	State string `json:"state"`
+	Done  string `json:"done"`
 }
 
 // encode returns the JSON of one of the types above.

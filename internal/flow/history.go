@@ -192,10 +192,7 @@ func (h *history) take(e *event.Event) error {
 		h.damage = cmp.Or(h.damage, erased(e))
 		return nil
 	}
-	var n notes
-	if len(e.Meta) > 0 && json.Unmarshal(e.Meta, &n) != nil {
-		n = notes{} // a person's event may have any meta
-	}
+	n := notesOf(e)
 	what, own := strings.CutPrefix(e.Type, h.Own(""))
 	if !own {
 		h.addStep(&outcome{Event: *e, notes: n, step: e.Type})

@@ -34,7 +34,7 @@ func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 		return none, park("the process has failed before, and has done %s to undo a step. Now the function goes on with %s: correct the program, or end the process", undone.step, s.Type)
 	}
 	if doubt := t.doubt(s); doubt != "" && !t.allowed[id] {
-		reason := fmt.Sprintf("%s. Correct the program, and type %s. To have the step done as it is, add --not-done", doubt, t.retryCommand())
+		reason := fmt.Sprintf("%s. Correct the program, and type %s. To have the step done as it is, add --not-done", doubt, t.retryCommand(t.tag))
 		return none, t.leaveToPerson(s, notes{Reason: reason, Repeatable: true, Doubt: true})
 	}
 	if s.Once {
@@ -109,7 +109,7 @@ func (t *turn) leaveToPerson(s *api.ProcessStep, n notes) error {
 }
 
 func (t *turn) unsure(s *api.ProcessStep, why string) error {
-	return park("nobody knows whether %s has happened: %s. Find out, and type %s with its --result, or with --not-done", s.Type, why, t.retryCommand())
+	return park("nobody knows whether %s has happened: %s. Find out, and type %s with its --result, or with --not-done", s.Type, why, t.retryCommand(t.tag))
 }
 
 // did stores what came of a step.
@@ -161,7 +161,7 @@ func (t *turn) unstorable(s *api.ProcessStep, why string) error {
 	if s.Once {
 		then = "with a --result that can be stored: the step isn't done again"
 	}
-	reason := fmt.Sprintf("%s was done, and its result can't be stored: %s. Correct the program, and type %s %s", s.Type, why, t.retryCommand(), then)
+	reason := fmt.Sprintf("%s was done, and its result can't be stored: %s. Correct the program, and type %s %s", s.Type, why, t.retryCommand(t.tag), then)
 	return t.leaveToPerson(s, notes{Reason: reason, Repeatable: !s.Once})
 }
 
@@ -169,7 +169,7 @@ func (t *turn) unstorable(s *api.ProcessStep, why string) error {
 func (t *turn) fail(s *api.ProcessStep, why string) (api.ProcessReply, error) {
 	id := t.stepID(s)
 	if s.Undoes {
-		reason := fmt.Sprintf("%s was to undo a step, and failed: %s. Do it by hand, and type %s with its --result", s.Type, why, t.retryCommand())
+		reason := fmt.Sprintf("%s was to undo a step, and failed: %s. Do it by hand, and type %s with its --result", s.Type, why, t.retryCommand(t.tag))
 		return api.ProcessReply{}, t.leaveToPerson(s, notes{Reason: reason, Repeatable: true})
 	}
 	e := t.event(TypeFailed, id, failedData{s.Type, why}, t.lateness())
@@ -184,7 +184,7 @@ func (t *turn) fail(s *api.ProcessStep, why string) (api.ProcessReply, error) {
 func (t *turn) storeStep(events []event.Event, o api.ProcessOutcome) (api.ProcessReply, error) {
 	anew := t.report.Attempt > 1
 	if anew {
-		events = append(events, t.wake(""))
+		events = append(events, t.Woken(t.tag, ""))
 	}
 	ahead, late := t.isAhead() && !t.isBehind(), t.lateness()
 	e, err := t.store(anew, events...)
@@ -201,7 +201,9 @@ func (t *turn) isAhead() bool {
 }
 
 // retryCommand returns the command with which a person has the process go on.
-func (t *turn) retryCommand() string { return "cairn process retry " + t.Name + " " + Quote(t.tag) }
+func (g *Group) retryCommand(tag string) string {
+	return "cairn process retry " + g.Name + " " + Quote(tag)
+}
 
 var plain = regexp.MustCompile(`^[\w.:/-]+$`)
 

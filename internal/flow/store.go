@@ -21,9 +21,9 @@ func (t *turn) eventOf(typ, id string, data []byte, n notes) event.Event {
 	return e
 }
 
-// wake returns an event that wakes the process.
-func (t *turn) wake(id string) event.Event {
-	return event.Event{Stream: t.Name, Type: t.Own(TypeWoken), ID: id, Data: []byte("null"), Tags: []string{t.tag}}
+// Woken returns an event that wakes the process with a tag.
+func (g *Group) Woken(tag, id string) event.Event {
+	return event.Event{Stream: g.Name, Type: g.Own(TypeWoken), ID: id, IDChosen: id != "", Data: []byte("null"), Tags: []string{tag}}
 }
 
 // link gives an event its id, and says which matter it belongs to and what caused it.

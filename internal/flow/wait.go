@@ -208,7 +208,7 @@ func (t *turn) sleep(c *current) error {
 	case c.slept != nil && c.slept.wait.Until != nil:
 		data.Until, n.Limit, n.Late = &c.until, c.slept.Limit, c.slept.Late
 	default:
-		woken := t.wake(c.id)
+		woken := t.Woken(t.tag, c.id)
 		t.link(&woken, t.begun.ID) // a repetition has to set the same timer, whatever the process woke from
 		at, err := t.log.SetTimer(t.ctx, c.id, c.until, woken)
 		if refusalOf(err) != nil {

@@ -220,15 +220,8 @@ func (c *Cluster) CancelTimer(_ context.Context, key string) {
 // Next returns the next event to hand out. If there is none now, it moves the clock on until there is one, or up to end.
 func (c *Cluster) Next(end time.Time) (*Delivery, error) {
 	for {
-		for len(c.timers) > 0 && !c.timers[0].at.After(c.Clock) {
-			e := c.timers[0].event
-			c.timers = c.timers[1:]
-			if c.ids[[2]string{e.Stream, e.ID}] { // a person was quicker
-				continue
-			}
-			if err := c.Add(e); err != nil {
-				return nil, err
-			}
+		if err := c.fire(); err != nil {
+			return nil, err
 		}
 		due, next := c.due(c.Clock, end)
 		if due != nil || !c.Clock.Before(end) {
@@ -239,4 +232,32 @@ func (c *Cluster) Next(end time.Time) (*Delivery, error) {
 		}
 		c.Clock = next
 	}
+}
+
+// Pass moves the clock on while no worker runs.
+func (c *Cluster) Pass(d time.Duration) error {
+	end := c.Clock.Add(d)
+	for len(c.timers) > 0 && !c.timers[0].at.After(end) {
+		c.Clock = c.timers[0].at
+		if err := c.fire(); err != nil {
+			return err
+		}
+	}
+	c.Clock = end
+	return nil
+}
+
+// fire appends the events of the timers that are due.
+func (c *Cluster) fire() error {
+	for len(c.timers) > 0 && !c.timers[0].at.After(c.Clock) {
+		e := c.timers[0].event
+		c.timers = c.timers[1:]
+		if c.ids[[2]string{e.Stream, e.ID}] { // a person was quicker
+			continue
+		}
+		if err := c.Add(e); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -1,11 +1,13 @@
 package memory
 
 import (
+	"context"
 	"slices"
 	"time"
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/internal/flow"
 )
 
 // Delivery is an event that the worker has.
@@ -34,6 +36,7 @@ type work struct {
 	at     time.Time // when it is handed out
 	failed bool
 	reason string
+	leased bool
 	parked bool
 	lost   bool // a worker has crashed in a step
 }
@@ -56,13 +59,35 @@ func (q *queue) remove(position uint64) {
 	}
 }
 
-// IsOpen is that of [flow.Queue], as is the next method.
+// IsOpen is that of [flow.Queue], as are the next methods.
 func (q *queue) IsOpen(e *event.Event) (bool, error) { return q.find(e.Position) >= 0, nil }
 
-func (q *queue) WasLost(e *event.Event) (bool, error) {
-	at := q.find(e.Position)
-	return at >= 0 && q.work[at].lost, nil
+func (c *Cluster) Backlog(_ context.Context, tag string) (flow.Backlog, error) {
+	at := slices.IndexFunc(c.work, func(w *work) bool { return w.Key == tag })
+	if at < 0 {
+		return flow.Backlog{Done: uint64(len(c.Log))}, nil
+	}
+	w := c.work[at]
+	if w.parked {
+		return flow.Backlog{Done: w.Position, Parked: []uint64{w.Position}, Why: w.reason}, nil
+	}
+	return flow.Backlog{Done: w.Position - 1, Leased: w.leased, Lost: w.lost, Delayed: w.at.After(c.Clock)}, nil
 }
+
+func (c *Cluster) Release(_ context.Context, positions []uint64, drop bool) error {
+	for _, position := range positions {
+		switch at := c.find(position); {
+		case at < 0:
+		case drop:
+			c.remove(position)
+		default:
+			c.work[at].release(c.Clock)
+		}
+	}
+	return nil
+}
+
+func (w *work) release(now time.Time) { w.parked, w.lost, w.Attempt, w.at = false, false, 1, now }
 
 // due returns an event that can be handed out: it is the first one of its key, and its time has come. Otherwise it returns when there is one, or end.
 func (q *queue) due(now, end time.Time) (*Delivery, time.Time) {
@@ -72,7 +97,7 @@ func (q *queue) due(now, end time.Time) (*Delivery, time.Time) {
 		case w.Key != "" && busy[w.Key] || w.parked:
 		case !w.at.After(now):
 			q.leases++
-			w.Fence = w.Position + q.leases
+			w.Fence, w.leased = w.Position+q.leases, true
 			return new(w.Delivery), now
 		case w.at.Before(end):
 			end = w.at
@@ -89,6 +114,7 @@ func (c *Cluster) Settle(position uint64, how string, in *time.Duration, reason 
 		return
 	}
 	w := c.work[at]
+	w.leased = false
 	switch {
 	case how == api.LeaveDone || how == api.LeaveSettled:
 		c.remove(position)
@@ -114,7 +140,7 @@ func (c *Cluster) Settle(position uint64, how string, in *time.Duration, reason 
 // Retry has all events handed out at once, also those that wait for a person.
 func (c *Cluster) Retry() {
 	for _, w := range c.work {
-		w.parked, w.lost, w.Attempt, w.at = false, false, 1, c.Clock
+		w.release(c.Clock)
 	}
 }
 

@@ -1,0 +1,134 @@
+package main
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"cairn/client"
+	"cairn/client/process"
+	"cairn/event"
+	"cairn/internal/eventually"
+)
+
+func TestProcessTell_BeforeAnyWorker(t *testing.T) {
+	n := newProcessNode(t)
+	n.says("process define fulfil --key order --begins OrderPlaced --hears Paid")
+	n.add("order-7", "OrderPlaced", "order:7", "customer:7")
+	n.add("order-8", "OrderPlaced", "order:8")
+	n.expect(n.says("process cancel fulfil order:7 --reason late"), "order:7 is cancelled before it has begun")
+	n.expect(n.ok(t, "", "process", "end", "fulfil", "order:8"), `"state":"not-begun"`, "has ended")
+	if code, _, errs := n.run(t, "", "process", "end", "fulfil", "order:9"); code != 1 || !strings.Contains(errs, "order:9 has no process") {
+		t.Errorf("exit %d, %s", code, errs)
+	}
+	n.work(n.fulfil())
+	n.place(9)
+	n.soon("read fulfil-7", "fulfil.Ended", `{"failure":"late"}`)
+	n.expectNo(n.says("read fulfil-7")+n.says("read fulfil-8"), "Reserved")
+	n.expect(n.says("read fulfil"), "late", "#customer:7")
+}
+
+// The process doesn't wait for its next attempt.
+func TestProcessTell_WhileRetrying(t *testing.T) {
+	n := newProcessNode(t)
+	var tried atomic.Int32
+	n.work(process.Definition{Name: "fulfil", Key: "order", Begins: "OrderPlaced", Run: func(p *process.Process) error {
+		process.OnFailure(p, "Refunded", nothing)
+		_, err := process.Do(p, "Shipped", func(context.Context, *process.Step) (any, error) {
+			tried.Add(1)
+			return nil, client.RetryIn(time.Hour, "out of stock")
+		})
+		return err
+	}})
+	for _, order := range []string{"7", "8"} {
+		n.add("order-"+order, "OrderPlaced", "order:"+order)
+		n.soon("process list fulfil", "order:"+order, "out of stock")
+	}
+	n.expect(n.says("process cancel fulfil order:7 --reason late"), "it fails, and its steps are undone")
+	n.expect(n.says("process end fulfil order:8"), "order:8 has ended")
+	n.soon("read fulfil-7", "Refunded")
+	n.soon("group show fulfil", "0 under way, 0 waiting, 0 parked")
+	if n.expectNo(n.says("read fulfil-8"), "Refunded"); tried.Load() != 2 {
+		t.Errorf("the step was tried %d times", tried.Load())
+	}
+}
+
+func TestProcess_DroppedEvent(t *testing.T) {
+	n := newProcessNode(t)
+	n.broken.Store(true)
+	n.work(n.fulfil())
+	n.place(7)
+	n.add("order-7", "Paid", "order:7")
+	n.soon("process list", "order:7", "no van")
+	n.broken.Store(false)
+	n.says("group drop fulfil --all")
+	n.soon("read fulfil-7", "Shipped")
+}
+
+// While no worker runs, one row is fulfilled for a moment and another one too late. The condition of a third one is misspelt.
+func TestProcess_RowsFollowTheLog(t *testing.T) {
+	n := newProcessNode(t)
+	n.ok(t, `{"name":"stock","match":{"category":"stock"},"when":{"Come":"{'left': 1}","Gone":"{'left': 0}"}}`, "projection", "apply", "-f", "-")
+	d := process.Definition{Name: "fulfil", Key: "order", Begins: "OrderPlaced", Run: func(p *process.Process) error {
+		order, where := strings.TrimPrefix(p.Begun.Tags[0], "order:"), "state.left > 0"
+		if order == "9" {
+			where = "state.lfet > 0"
+		}
+		return process.Failure("saw [" + string(p.WaitRowFor(time.Hour, "stock", "stock-"+order, where)) + "]")
+	}}
+	stop := n.work(d)
+	for _, order := range []string{"6", "7", "8", "9"} {
+		n.add("order-"+order, "OrderPlaced", "order:"+order)
+		n.soon("process list fulfil", "order:"+order, "waits for stock-")
+	}
+	if _, err := n.client.Append(t.Context(), "stock-6", []event.Event{{Type: "Come"}, {Type: "Gone"}}); err != nil {
+		t.Fatal(err)
+	}
+	n.add("stock-9", "Come")
+	n.soon("read fulfil-6", "fulfil.Ended", "left")
+	n.soon("process list", "order:9", "needs a person", "can't be evaluated", "lfet")
+	stop()
+	n.add("stock-7", "Come")
+	n.add("stock-7", "Gone")
+	n.says("process wake fulfil order:7")
+	n.says("process wake fulfil order:8")
+	n.add("stock-8", "Come")
+	n.work(d)
+	n.soon("read fulfil-7", "fulfil.Ended", "left")
+	n.soon("read fulfil-8", "fulfil.Ended", "saw []")
+}
+
+// Nodes up to release 0.4 have no routes for commands.
+func TestProcessTell_EarlierNode(t *testing.T) {
+	n := newProcessNode(t)
+	target, err := url.Parse(n.url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var refused atomic.Int32
+	earlier := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		if r.SetURL(target); r.In.Method == http.MethodPost && strings.HasPrefix(r.In.URL.Path, "/v1/processes/") {
+			refused.Add(1)
+			r.Out.URL.Path += "-unknown"
+		}
+	}})
+	defer earlier.Close()
+	n.work(n.fulfil())
+	for order := 7; order <= 9; order++ {
+		n.place(order)
+	}
+	n.url = earlier.URL
+	n.expect(n.says("process cancel fulfil order:7 --reason late"), "order:7 is cancelled")
+	n.expect(n.says("process wake fulfil order:8"), "as if the time of its wait were up")
+	n.expect(n.says("process end fulfil order:9"), "order:9 has ended")
+	n.soon("read fulfil-7", "fulfil.Ended", "late")
+	n.soon("read fulfil-8", "fulfil.Ended", "not paid")
+	n.soon("read fulfil-9", "fulfil.Ended")
+	eventually.True(t, "the routes were tried first", func() bool { return refused.Load() == 3 })
+}
