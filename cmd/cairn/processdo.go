@@ -21,6 +21,9 @@ func (a *app) onProcess(cmd *cobra.Command, command *api.ProcessCommand) *cobra.
 			answer.Process = command.Process
 			answer.Done, err = tellEarlier(ctx, c, args[0], cmd.Name(), command)
 		}
+		if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeConditionFailed {
+			return errors.New(oneLine(p.Detail)) // it is no conflict of an append, which has an exit code and advice of its own
+		}
 		if err != nil {
 			return err
 		}
@@ -51,7 +54,7 @@ func (a *app) newProcessCancel() *cobra.Command {
 		Short: "Have a process fail, so that its steps are undone",
 		Long: `Have a process fail for a reason, so that its steps are undone. No new step starts. A step
 that a worker has begun comes to its end, and is undone, too. If that was the last one, the
-process ends as usual. Workers of release 0.3 and earlier take no notice of a cancellation.
+process ends as usual. Workers from before release 0.4 take no notice of a cancellation.
 
 A process that needs a person stays so, and nothing is undone until 'cairn process retry'.
 'cairn process end' ends it at once, and undoes nothing.`,

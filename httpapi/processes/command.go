@@ -21,8 +21,8 @@ func (s *Service) command(to string) func(*request.Exchange) error {
 			return err
 		}
 		ctx := x.Within(request.AppendTimeout)
-		if err := s.Cluster.ReadIndex(ctx); err != nil {
-			return s.ChangeError(err)
+		if err := s.AwaitCurrent(ctx); err != nil {
+			return err
 		}
 		g, err := s.groups.Named(ctx, name)
 		if err != nil {

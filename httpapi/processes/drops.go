@@ -57,7 +57,7 @@ func (w *dropWatch) find(ctx context.Context) (wakes []event.Event, through uint
 					return false, err
 				}
 				if lives {
-					wakes = append(wakes, g.Woken(tag, fmt.Sprintf("%s/dropped/%d", e.ID, i)))
+					wakes = append(wakes, g.Woken(tag, fmt.Sprintf("dropped/%d/%d", e.Position, i)))
 				}
 			}
 			return true, nil

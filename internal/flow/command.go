@@ -175,7 +175,7 @@ func (c *command) store(ctx context.Context, log Log) error {
 		e.ID, e.IDChosen, e.Tags = cmp.Or(e.ID, event.NewID()), true, c.tags()
 	}
 	last := &a.Events[len(a.Events)-1]
-	last.Tags, last.Meta = append(last.Tags, ToldTag), encode(notes{Told: &told{To: c.to, ID: c.ID, State: c.state, Done: c.done}})
+	last.Tags, last.Meta = append(last.Tags, ToldTag), encode(notes{Told: &told{To: c.to, Process: c.tag, ID: c.ID, State: c.state, Done: c.done}})
 	switch stream := c.Stream(c.tag); {
 	case c.version() == 0:
 		a.Conditions = []event.Condition{{Kind: event.StreamMissing, Stream: stream}}
@@ -208,7 +208,7 @@ const unlessLast = "If it has no step or wait left, it ends as usual"
 func (c *command) cancel(done string) error {
 	c.addWoken("", encode(wokenData{Cancel: &c.Reason}))
 	if c.done = done; c.earlier {
-		c.done += ". But a worker of release 0.3 or earlier has run it, and these take no notice of a cancellation: upgrade the workers, or end the process"
+		c.done += ". But a worker from before release 0.4 has run it, and these take no notice of a cancellation: upgrade the workers, or end the process"
 	}
 	return nil
 }

@@ -81,10 +81,11 @@ type notes struct {
 
 // told is a command, and what it was answered.
 type told struct {
-	To    string `json:"to"`
-	ID    string `json:"id,omitempty"`
-	State string `json:"state"`
-	Done  string `json:"done"`
+	To      string `json:"to"`
+	Process string `json:"process"`
+	ID      string `json:"id,omitempty"`
+	State   string `json:"state"`
+	Done    string `json:"done"`
 }
 
 // encode returns the JSON of one of the types above.

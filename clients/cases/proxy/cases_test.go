@@ -85,6 +85,7 @@ type step struct {
 	Timer       *struct{ ID string }
 	CancelTimer *struct{ ID string } `json:"cancel_timer"`
 	Process     *processes
+	TellProcess *processCommand `json:"tell_process"`
 	ReactionID  *struct {
 		Stream, ID, Name string
 		N                int
@@ -351,6 +352,8 @@ func (p *program) call(ctx context.Context, s *step) (any, error) {
 		return p.client.Timer(ctx, s.Timer.ID)
 	case s.CancelTimer != nil:
 		return p.client.CancelTimer(ctx, s.CancelTimer.ID)
+	case s.TellProcess != nil:
+		return s.TellProcess.send(ctx, p.client)
 	case s.Follow != nil:
 		return p.follow(ctx, s.Follow, s.Meanwhile)
 	}

@@ -20,6 +20,7 @@ from ._event import Delivery, Event
 from ._follow import Follows
 from ._io import IO
 from ._process import AsyncProcess, Process, Processes
+from ._process_commands import ProcessCommands
 from ._requests import Options
 from ._shared import Sharing
 from ._timers import Timers
@@ -30,7 +31,7 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 
-class Client(Decides, Deletions, Follows, Processes, Timers):
+class Client(Decides, Deletions, Follows, Processes, ProcessCommands, Timers):
     def __init__(self, io: IO, options: Options) -> None:
         super().__init__(Caller(io, options))
         self._sharing = Sharing(self._caller)
@@ -106,6 +107,10 @@ class Cairn:
     timers = _blocking(Client.timers)
     timer = _blocking(Client.timer)
     cancel_timer = _blocking(Client.cancel_timer)
+    cancel_process = _blocking(Client.cancel_process)
+    end_process = _blocking(Client.end_process)
+    wake_process = _blocking(Client.wake_process)
+    retry_process = _blocking(Client.retry_process)
     delete = _blocking(Client.delete)
     expire = _blocking(Client.expire)
     row = _blocking(Client.row)

@@ -379,6 +379,15 @@ class GroupDefinition(TypedDict, total=False):
     name: str
 
 
+class ProcessAnswer(TypedDict):
+    process: str
+    """Its tag."""
+    state: Literal["not-begun", "running", "retrying", "sleeping", "needs-person", "undoing", "ended"]
+    """In which the command found it."""
+    done: str
+    """What was done and what will happen, for people. The text follows the tag."""
+
+
 class Failure(TypedDict):
     """The row stopped at this event."""
     position: int

@@ -134,6 +134,8 @@ class Runner:
         if name == "decide":
             return client.decide(a["streams"], begin=0, fold=lambda n, _: n + 1,
                                  decide=lambda n: [Event(**a["add"])] if n < a["below"] else [])
+        if name == "tell_process":
+            return getattr(client, a["to"] + "_process")(**{k: v for k, v in a.items() if k != "to"})
         return getattr(client, name)(**a)
 
 

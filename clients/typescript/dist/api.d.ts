@@ -502,6 +502,27 @@ export type Problem = {
     /** already-settled, lease-lost: the group; `position` is that of the event. */
     group?: string;
 };
+export type ProcessAnswer = {
+    /** Its tag. */
+    process: string;
+    /** In which the command found it. */
+    state: "not-begun" | "running" | "retrying" | "sleeping" | "needs-person" | "undoing" | "ended";
+    /** What was done and what will happen, for people. The text follows the tag. */
+    done: string;
+};
+/** What a person tells a process. */
+export type ProcessCommand = {
+    /** Its tag, such as `order:71`. */
+    process: string;
+    /** A random text. A command that is sent again with it counts once. */
+    id?: string;
+    /** Why it is cancelled or ended. A cancellation needs one. */
+    reason?: string;
+    /** Of `retry`: the step that nobody knows about has happened, with this result. */
+    result?: unknown;
+    /** Of `retry`: that step has not happened. */
+    not_done?: boolean;
+};
 export type ProcessDefinition = {
     /** What their tags begin with: `order` for `order:71`. */
     key: string;

@@ -5,6 +5,7 @@ import { type AnyEvent, type Filter, type NewEvent, type OfRow, type ReadOptions
 import { type FollowOptions } from "./follow.js";
 import { type Place } from "./history.js";
 import { type Process, type ProcessOptions } from "./process.js";
+import { type StepVerdict } from "./processcommands.js";
 import { Found, FoundInStream, FoundRows } from "./reading.js";
 import { type Delivery } from "./settling.js";
 import type { Transport } from "./transport.js";
@@ -102,6 +103,17 @@ export declare abstract class Client {
     timer(id: string): Promise<api.Timer>;
     /** Cancels a timer. It is {@link AlreadySettled} if the timer has ended. */
     cancelTimer(id: string): Promise<api.Timer>;
+    /**
+     * Has the process with a tag such as `order:71` fail: no new step starts, and those that were done are undone. The
+     * answer says what will happen. It is {@link ConditionFailed} if this doesn't fit the state of the process.
+     */
+    cancelProcess(name: string, tag: string, reason: string): Promise<api.ProcessAnswer>;
+    /** Ends a process for good, and undoes nothing. */
+    endProcess(name: string, tag: string, reason?: string): Promise<api.ProcessAnswer>;
+    /** Wakes a process that sleeps. If its wait has a limit, the time is up. */
+    wakeProcess(name: string, tag: string): Promise<api.ProcessAnswer>;
+    /** Has a process go on that needs a person, or waits after a failure. */
+    retryProcess(name: string, tag: string, step?: StepVerdict): Promise<api.ProcessAnswer>;
     /**
      * Reads the events of a stream, from version `from` on. It is {@link NotFound} if there is no
      * such stream. `version` of the result is that of the stream.

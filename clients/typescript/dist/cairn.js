@@ -9,6 +9,7 @@ import { parse, stringify } from "./json.js";
 import { checkNames } from "./names.js";
 import { address } from "./nodes.js";
 import { define, work } from "./process.js";
+import { processCommand } from "./processcommands.js";
 import { Found, FoundInStream, FoundRows, pageSize, pages, withQuery } from "./reading.js";
 import { answering, latest, settling, tagged } from "./settling.js";
 import { currentTrace } from "./trace.js";
@@ -92,6 +93,25 @@ export class Client {
     /** Cancels a timer. It is {@link AlreadySettled} if the timer has ended. */
     cancelTimer(id) {
         return this.#ask({ method: "DELETE", path: `/v1/timers/${encodeURIComponent(id)}`, write: true });
+    }
+    /**
+     * Has the process with a tag such as `order:71` fail: no new step starts, and those that were done are undone. The
+     * answer says what will happen. It is {@link ConditionFailed} if this doesn't fit the state of the process.
+     */
+    cancelProcess(name, tag, reason) {
+        return this.#ask(processCommand(name, "cancel", { process: tag, reason }));
+    }
+    /** Ends a process for good, and undoes nothing. */
+    endProcess(name, tag, reason = "") {
+        return this.#ask(processCommand(name, "end", { process: tag, reason }));
+    }
+    /** Wakes a process that sleeps. If its wait has a limit, the time is up. */
+    wakeProcess(name, tag) {
+        return this.#ask(processCommand(name, "wake", { process: tag }));
+    }
+    /** Has a process go on that needs a person, or waits after a failure. */
+    retryProcess(name, tag, step) {
+        return this.#ask(processCommand(name, "retry", { process: tag, ...step }));
     }
     read(what, more = {}) {
         if (typeof what !== "string")

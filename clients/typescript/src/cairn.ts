@@ -25,6 +25,7 @@ import { parse, stringify } from "./json.js";
 import { checkNames } from "./names.js";
 import { address } from "./nodes.js";
 import { define, type Process, type ProcessOptions, work } from "./process.js";
+import { processCommand, type StepVerdict } from "./processcommands.js";
 import { type DeletedRows, Found, FoundInStream, FoundRows, type Note, pageSize, pages, withQuery } from "./reading.js";
 import { answering, type Delivery, latest, settling, tagged } from "./settling.js";
 import { currentTrace } from "./trace.js";
@@ -218,6 +219,29 @@ export abstract class Client {
   /** Cancels a timer. It is {@link AlreadySettled} if the timer has ended. */
   cancelTimer(id: string): Promise<api.Timer> {
     return this.#ask({ method: "DELETE", path: `/v1/timers/${encodeURIComponent(id)}`, write: true });
+  }
+
+  /**
+   * Has the process with a tag such as `order:71` fail: no new step starts, and those that were done are undone. The
+   * answer says what will happen. It is {@link ConditionFailed} if this doesn't fit the state of the process.
+   */
+  cancelProcess(name: string, tag: string, reason: string): Promise<api.ProcessAnswer> {
+    return this.#ask(processCommand(name, "cancel", { process: tag, reason }));
+  }
+
+  /** Ends a process for good, and undoes nothing. */
+  endProcess(name: string, tag: string, reason = ""): Promise<api.ProcessAnswer> {
+    return this.#ask(processCommand(name, "end", { process: tag, reason }));
+  }
+
+  /** Wakes a process that sleeps. If its wait has a limit, the time is up. */
+  wakeProcess(name: string, tag: string): Promise<api.ProcessAnswer> {
+    return this.#ask(processCommand(name, "wake", { process: tag }));
+  }
+
+  /** Has a process go on that needs a person, or waits after a failure. */
+  retryProcess(name: string, tag: string, step?: StepVerdict): Promise<api.ProcessAnswer> {
+    return this.#ask(processCommand(name, "retry", { process: tag, ...step }));
   }
 
   /**

@@ -7,6 +7,7 @@ export type {
   ExpiryRule,
   Group,
   GroupDefinition,
+  ProcessAnswer,
   Query,
   QueryItem,
   Row,
@@ -25,6 +26,7 @@ export type { Place } from "./history.js";
 export { reactionId } from "./ids.js";
 export type { Json } from "./json.js";
 export type { Process, ProcessOptions, Step } from "./process.js";
+export type { StepVerdict } from "./processcommands.js";
 export { Failure } from "./processfailure.js";
 export { ProcessTest } from "./processtest.js";
 export type { DeletedRows, Found, FoundInStream, FoundRows } from "./reading.js";

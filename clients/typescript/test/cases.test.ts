@@ -112,6 +112,13 @@ class Program {
         return cairn.timer(given.id);
       case "cancel_timer":
         return cairn.cancelTimer(given.id);
+      case "tell_process":
+        return {
+          cancel: () => cairn.cancelProcess(given.name, given.tag, given.reason),
+          end: () => cairn.endProcess(given.name, given.tag, given.reason),
+          wake: () => cairn.wakeProcess(given.name, given.tag),
+          retry: () => cairn.retryProcess(given.name, given.tag, given.result && { result: given.result }),
+        }[given.to as "cancel"]();
       case "read":
         return stream !== undefined ? cairn.read(stream, given).toArray() : cairn.read(given).toArray();
       case "query":

@@ -4,6 +4,7 @@ import { ask, Problem, path, send } from "./api.js";
 import { h } from "./dom.js";
 import { parse } from "./json.js";
 import { long } from "./longtext.js";
+import { toldTag } from "./related.js";
 import { count, list, number } from "./words.js";
 
 /**
@@ -16,7 +17,16 @@ import { count, list, number } from "./words.js";
  *   projection?: string, message?: string, node?: string }} Refusal
  */
 
-export const kinds = ["Deletions", "Erasures", "Retries", "Drops", "Definitions", "Refused appends", "Operations"];
+export const kinds = [
+  "Deletions",
+  "Erasures",
+  "Retries",
+  "Drops",
+  "Processes",
+  "Definitions",
+  "Refused appends",
+  "Operations",
+];
 
 const local = { consistency: "local" };
 const looked = 200; // events of a retry whose outcome is asked for
@@ -42,6 +52,7 @@ export async function ownEvents({ after, before }, about, signal) {
       ]
     : [
         ...decided,
+        { tag: toldTag },
         ...["$deletions", "$projections", "$groups", "$types", "$access", "$members", "$log"].map((category) => ({
           category,
         })),
@@ -75,6 +86,7 @@ const final = (text) => async () => ({ text });
 /** The deeds that an event tells of. @param {Event} event @param {About | null} about @returns {Deed[]} */
 export function deedsIn(event, about) {
   const { data, type, position, time } = event;
+  if (event.tags?.includes(toldTag)) return command(event);
   if (!data) return [];
   const who = [data.by, event.by && `token ${event.by}`].filter(Boolean).join(", ");
   const found =
@@ -88,6 +100,18 @@ export function deedsIn(event, about) {
               : !about && setting(event),
         ];
   return found.flatMap((one, i) => (one ? [{ key: `${position} ${i}`, time, who, ...one }] : []));
+}
+
+/** @type {Record<string, string>} */
+const commands = { cancel: "cancelled", end: "ended", wake: "woken", retry: "retried" };
+
+/** What a person has told a process, and what the node has answered. @param {Event} event @returns {Deed[]} */
+function command({ meta, stream, position, time, by }) {
+  const { to, process, done } = meta?.told ?? {};
+  if (!commands[to]) return []; // it was erased
+  const group = stream.split("-", 1)[0] ?? stream;
+  const what = () => [h("a", { href: links.event(position) }, h("bdi", null, process)), ` of ${group} ${commands[to]}`];
+  return [{ key: `${position}`, time, kind: "Processes", who: by ? `token ${by}` : "", what, outcome: final(done) }];
 }
 
 /** @param {{ expired?: string, streams: { stream: string, through: number, whole?: boolean, positions: string }[] }} data @param {About | null} about */

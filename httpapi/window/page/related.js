@@ -16,9 +16,13 @@ const looked = 500; // the newest events of a tag
 /** The tags by which the adapters for LangGraph find the parts of a thread. */
 const ofThread = { types: /^(Checkpoint|Writes|Part)Saved$/, tags: /^(namespace|checkpoint|writes|once):/ };
 
+/** The tag of each event that a command to a process has appended. */
+export const toldTag = "told-by:person";
+const ofProcess = ["waits-for:row", toldTag];
+
 /** The tags that say what an event is about, without those that Cairn adds for its own use. @param {{ type: string, tags?: string[] }} event */
 export const subjectsOf = ({ type, tags = [] }) =>
-  tags.filter((tag) => tag !== "waits-for:row" && !(ofThread.types.test(type) && ofThread.tags.test(tag)));
+  tags.filter((tag) => !ofProcess.includes(tag) && !(ofThread.types.test(type) && ofThread.tags.test(tag)));
 
 /** @param {string} stream */
 export const categoryOf = (stream) => stream.split("-", 1)[0] ?? stream;

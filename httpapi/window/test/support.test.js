@@ -173,9 +173,10 @@ test("processes are woken, retried and ended", async () => {
   const press = (/** @type {string} */ name) => page.getByRole("button", { name }).click();
   await page.getByRole("row", { name: "fulfil.Woken fulfil for trip:1" }).waitFor();
   await press("Wake fulfil-1");
-  await page.getByText("fulfil-1 was woken.").waitFor();
+  await press("Wake it, as if its time were up fulfil-1");
+  await page.getByText("fulfil-1 goes on, as if the time of its wait were up.").waitFor();
   const { type, id, tags } = await lastOf("fulfil");
-  assert.deepEqual({ type, id, tags }, { type: "fulfil.Woken", id: "wait-1", tags: ["trip:1"] });
+  assert.deepEqual({ type, id, tags }, { type: "fulfil.Woken", id: "wait-1", tags: ["trip:1", "told-by:person"] });
 
   await press("It has not happened fulfil-2");
   await press("Do Booked again fulfil-2");
@@ -188,17 +189,27 @@ test("processes are woken, retried and ended", async () => {
   await press("It has happened fulfil-3");
   await page.getByText("fulfil-3 goes on.").waitFor();
   const step = await lastOf("fulfil-3");
-  assert.deepEqual([step.type, step.id, step.data, step.tags], ["Booked", "step-3", "14A", ["trip:3"]]);
+  assert.deepEqual(
+    [step.type, step.id, step.data, step.tags],
+    ["Booked", "step-3", "14A", ["trip:3", "told-by:person"]],
+  );
   assert.equal((await window.ask("/v1/groups/fulfil")).parked, 1);
 
   await page.getByRole("link", { name: "fulfil-4" }).click();
   await page.getByLabel("Why it ends").fill("the customer has called");
+  await press("Cancel fulfil-4");
+  await press("Cancel it, and undo its steps fulfil-4");
+  await page.getByText("fulfil-4 is cancelled, but nothing is undone yet").waitFor();
   await press("End fulfil-4");
   await press("End it, and undo nothing fulfil-4");
   await page.getByText("fulfil-4 has ended.").waitFor();
   assert.deepEqual((await lastOf("fulfil-4")).data, { failure: "the customer has called" });
   assert.equal((await window.ask("/v1/groups/fulfil")).parked, 0);
   assert.doesNotMatch(await window.cairn("process", "list", "fulfil"), /trip:4/);
+
+  const actions = await window.open("#/actions?kind=Processes");
+  for (const name of [/trip:1 of fulfil woken goes on/, /trip:4 of fulfil cancelled/, /trip:4 of fulfil ended/])
+    await actions.getByRole("row", { name }).waitFor();
 });
 
 test("cancelling the timer of a wait wakes its process, and ending the process does not", async () => {
@@ -225,7 +236,7 @@ test("cancelling the timer of a wait wakes its process, and ending the process d
   assert.equal((await window.ask("/v1/timers/wait-6%2F0")).state, "cancelled");
   assert.equal((await lastOf("fulfil")).id, "wait-5");
   const { type, tags } = await lastOf("fulfil-6");
-  assert.deepEqual({ type, tags }, { type: "fulfil.Ended", tags: ["trip:6"] });
+  assert.deepEqual({ type, tags }, { type: "fulfil.Ended", tags: ["trip:6", "told-by:person"] });
 });
 
 test("tags that Cairn adds for its own use relate no streams", async () => {
