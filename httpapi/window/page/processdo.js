@@ -38,7 +38,7 @@ export function processButtons(process, current, changed, withReason) {
     const body = write({ process: tag, ...more?.() });
     const { done } = await ask(path`/v1/processes/${group}/${to}`, { method: "POST", body });
     report(`${about} ${done}.`);
-    changed();
+    Promise.resolve(changed()).catch(() => {}); // the next turn asks again, unless the person has left the page
   };
   const field = (/** @type {string} */ name) =>
     h("input", { name, placeholder: name, "aria-label": `${name}: ${about}`, autocomplete: "off" });
