@@ -39,7 +39,7 @@ func (c *Config) settings() []setting {
 			duration(&c.Cluster.UpgradeAfter, 0)},
 		{"replace-after", "TIME", "replace a voter that is silent for so long by a non-voter (default 10m, 0 = never)",
 			duration(&c.Cluster.ReplaceAfter, never)},
-		{"leaderless-after", "TIME", "send subscribers to other nodes after so long without a leader (default 5s, 0 = never)",
+		{"leaderless-after", "TIME", "send subscribers to other nodes after so long without a leader, or behind it (default 5s, 0 = never)",
 			duration(&c.API.LeaderlessAfter, never)},
 		{"drain", "TIME", "serve on for so long after SIGTERM, with /readyz red for load balancers (default 5s, 0 = not at all)",
 			duration(&c.Drain, 0)},

@@ -32,14 +32,14 @@ type Service struct {
 
 const wakeDelay = 2 * time.Millisecond // least time between two wake-ups of subscribers
 
-// New returns what answers reads and subscriptions. Subscribers are sent to other nodes when this one has been without a leader
-// for that long. api is the whole server. Close ends the goroutines, after the node has ended.
+// New returns what answers reads and subscriptions. Subscribers are sent to other nodes when this one has been without a leader,
+// or behind it, for that long. api is the whole server. Close ends the goroutines, after the node has ended.
 func New(n *request.Node, leaderlessAfter time.Duration, api http.Handler) *Service {
 	s := &Service{
-		Node: n, api: api, leader: &leaderWatch{leaderless: n.Cluster.Leaderless, patience: leaderlessAfter, lost: make(chan struct{})},
+		Node: n, api: api, leader: &leaderWatch{cluster: n.Cluster, node: n.NodeID, patience: leaderlessAfter, lost: make(chan struct{})},
 		hub: startHub(n.Reads, func() uint64 { return n.Machine.Erasures().Newest() }, n.Machine.Deletions, wakeDelay, n.Logger, n.Metrics),
 	}
-	s.background.Go(func() { s.leader.run(n.Ending.Done()) })
+	s.background.Go(func() { s.leader.run(n.Ending) })
 	return s
 }
 

@@ -24,7 +24,7 @@ type subscriber struct {
 	options request.ReadOptions
 	form    request.Converter
 
-	lost <-chan struct{} // closed when the node has been without a leader for too long; nil = never
+	lost <-chan struct{} // closed when the node has been without a leader, or behind it, for too long; nil = never
 
 	seen  request.Position // the client has everything up to here
 	span  span             // the part of the history that is still to be read
@@ -56,6 +56,8 @@ func (s *Service) follow(x *request.Exchange, q request.ReadOptions, from select
 			return s.leader.problem()
 		default:
 		}
+		s.leader.subscribers.Add(1)
+		defer s.leader.subscribers.Add(-1)
 	}
 	s.Metrics.Subscribers.Inc()
 	defer s.Metrics.Subscribers.Dec()
@@ -102,8 +104,8 @@ func (s *Service) follow(x *request.Exchange, q request.ReadOptions, from select
 }
 
 // end tells the client why no more events come, unless it has left or the node stops. If only the
-// leader is missing, or the token ended, the response ends normally. After other errors it is cut
-// off.
+// leader is missing, the node is behind, or the token ended, the response ends normally. After other
+// errors it is cut off.
 func (f *subscriber) end(err error) error {
 	var gone *request.GoneError
 	if errors.Is(err, request.ErrStopped) {
