@@ -382,7 +382,7 @@ func (v *verdict) sample(ctx context.Context, nodes []*nodeHead, n int) error {
 			}
 		}
 	}
-	v.missing(gone, recorded)
+	v.missing(gone, recorded, "in a sample of "+counted(len(chosen), "event")+", ")
 	return nil
 }
 

@@ -121,7 +121,7 @@ func (a *app) verifyEvents(ctx context.Context, v *verdict, logID string, last u
 	}
 	v.setAncestors(ancestors)
 	v.compareHeads(heads)
-	v.missing(gone, recorded)
+	v.missing(gone, recorded, "")
 	proved := v.Events
 	for _, position := range gone {
 		if position <= proved {

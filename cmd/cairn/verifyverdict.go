@@ -227,7 +227,8 @@ func (m *missingData) add(e *event.Event) error {
 }
 
 // missing checks events without data: the log must contain an erasure or a deletion for each.
-func (v *verdict) missing(gone []uint64, recorded missingData) {
+// scope begins the notes, and says which events were checked if not all were.
+func (v *verdict) missing(gone []uint64, recorded missingData, scope string) {
 	slices.Sort(gone)
 	erased, deleted := 0, 0
 	var unknown []uint64
@@ -242,10 +243,10 @@ func (v *verdict) missing(gone []uint64, recorded missingData) {
 		}
 	}
 	if erased > 0 {
-		v.note("%s erased, as recorded in the log; everything but their data is as appended", plural(erased, "event was", "events were"))
+		v.note("%s%s erased, as recorded in the log; everything but their data is as appended", scope, plural(erased, "event was", "events were"))
 	}
 	if deleted > 0 {
-		v.note("%s deleted, as recorded in the log; everything but their data is as appended", plural(deleted, "event was", "events were"))
+		v.note("%s%s deleted, as recorded in the log; everything but their data is as appended", scope, plural(deleted, "event was", "events were"))
 	}
 	if len(unknown) > 0 {
 		v.found("the data of %s are missing without an erasure in the log: the first is at position %s", counted(len(unknown), "event"), thousands(unknown[0]))

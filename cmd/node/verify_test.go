@@ -149,7 +149,7 @@ func TestVerify(t *testing.T) {
 	}, func() string { return "the archive to have a signed head: " + said })
 
 	a.wants(0, `"events":1`, "erase", "6", "--reason", "a test", "--yes", node)
-	a.wants(0, "1 event was erased, as recorded in the log", "verify", node)
+	a.wants(0, " events, 1 event was erased, as recorded in the log", "verify", node)
 	erased := filepath.Join(dir, "6.tlog-proof")
 	must(t, os.WriteFile(erased, []byte(a.wants(0, "tlog-proof", "receipt", "6", node)), 0o600))
 	a.wants(0, `"erased":true`, "verify", "--receipt", erased)
