@@ -112,7 +112,7 @@ func TestErase_WipedAndWholeDecideAlike(t *testing.T) {
 				}
 				dropped, err := other.DropEnded(context.Background(), through)
 				if err == nil && dropped {
-					err = other.NoteWiped(through)
+					err = other.NoteWiped(through, other.Replaced())
 				}
 				if err != nil {
 					t.Fatalf("drop rows: %v", err)

@@ -76,7 +76,7 @@ func wipe(t failer, m *Machine) bool {
 		dropped, err = m.DropEnded(context.Background(), through)
 	}
 	if err == nil && dropped {
-		err = m.NoteWiped(through)
+		err = m.NoteWiped(through, m.Replaced())
 	}
 	if err != nil {
 		t.Fatalf("wipe: %v", err)

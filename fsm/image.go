@@ -27,6 +27,9 @@ type image struct {
 	commits sync.Mutex // held while the index commits or creates a checkpoint
 	upper   upper      // of the Merkle tree
 
+	replacing sync.Mutex    // held while a segment is replaced, and while NoteWiped compares replaced and writes
+	replaced  atomic.Uint64 // what Machine.Replaced returns while this image is in force
+
 	refs       atomic.Int64
 	superseded atomic.Bool // a snapshot replaced it; its directory is removed when it is closed
 	fs         vfs.FS

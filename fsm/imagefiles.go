@@ -142,10 +142,19 @@ func (m *Machine) ReplaceSegment(name, path string) error {
 		return err
 	}
 	defer img.release()
-	defer m.stats.replaced.Add(1)
+	img.replacing.Lock()
+	defer img.replacing.Unlock()
+	defer m.noteReplaced(img)
 	return img.log.Replace(name, path)
 }
 
-// Replaced returns how often ReplaceSegment was called since the start. The copies may have payloads that are
-// erased here.
-func (m *Machine) Replaced() uint64 { return m.stats.replaced.Load() }
+// Replaced returns a number that grows when a segment was replaced or a snapshot was installed. The new files may have payloads
+// that were removed from the old ones.
+func (m *Machine) Replaced() uint64 {
+	m.imageMu.RLock()
+	defer m.imageMu.RUnlock()
+	return m.image.replaced.Load()
+}
+
+// noteReplaced gives an image a number for Replaced that no image has had.
+func (m *Machine) noteReplaced(img *image) { img.replaced.Store(m.stats.replaced.Add(1)) }

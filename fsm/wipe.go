@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -14,7 +15,11 @@ import (
 )
 
 // The payloads of released erasures and deletions are removed from a node's files together, in these steps: Wipe, Dropped,
-// DropEnded, PurgeRows, NoteWiped.
+// DropEnded, PurgeRows, NoteWiped. A snapshot may be installed or a segment replaced at any time in between. Then NoteWiped
+// refuses, and all steps must be done again.
+
+// ErrFilesReplaced says that payloads were removed from other files than those that the node has now.
+var ErrFilesReplaced = errors.New("a snapshot was installed or a segment was replaced meanwhile")
 
 // Removable returns up to which erasure, or event that releases deletions, payloads may be removed from all files, and the
 // position that a savepoint must have before. Both are 0 if there is nothing to remove.
@@ -102,13 +107,19 @@ func (m *Machine) Wiped() uint64 {
 }
 
 // NoteWiped notes durably that no payload is left in this node's files of all erasures, and of all deletions that were
-// released, up to the position through.
-func (m *Machine) NoteWiped(through uint64) error {
+// released, up to the position through. replaced is what Replaced returned before the first step. If that has changed, the
+// error is ErrFilesReplaced.
+func (m *Machine) NoteWiped(through, replaced uint64) error {
 	img, err := m.acquireImage()
 	if err != nil {
 		return err
 	}
 	defer img.release()
+	img.replacing.Lock()
+	defer img.replacing.Unlock()
+	if img.replaced.Load() != replaced {
+		return ErrFilesReplaced
+	}
 	if err := img.log.NoteWiped(through); err != nil {
 		return m.fail(fmt.Errorf("note that erased payloads are overwritten: %w", err))
 	}

@@ -48,7 +48,7 @@ type eraser struct {
 
 	wiped atomic.Uint64 // newest erasure whose payloads are gone from the segments, since the start
 	own   atomic.Uint64 // newest erasure whose payloads are gone from this node's files, until that is noted there
-	// copies is how often segments had been replaced when own was set. Later copies may have payloads.
+	// copies is fsm.Machine.Replaced as of when the removal began. wiped and own say nothing about later files.
 	copies atomic.Uint64
 
 	// Only the loop uses the rest.
@@ -104,20 +104,23 @@ func (r *eraser) step(ctx context.Context) error {
 // remove removes the payloads from this node's files and from the archive. released and since are those of
 // fsm.Machine.Removable.
 func (r *eraser) remove(ctx context.Context, released, since uint64) error {
-	if in := r.store.Image(); r.removing != released || r.image != in { // a snapshot of another node brings the payloads that are in it
+	in, copies := r.store.Image(), r.machine.Replaced()
+	if r.removing != released || r.image != in || r.copies.Load() != copies { // files of another node bring the payloads that are in them
 		r.index, _ = r.machine.Applied()
 		r.removing, r.image, r.renewed, r.purged, r.passed = released, in, false, false, false
 		r.own.Store(0)
 		r.archiver.erasedAgain()
 	}
-	if copies := r.machine.Replaced(); r.copies.Load() != copies {
-		r.own.Store(0)
-		r.archiver.erasedAgain()
+	if r.copies.Load() != copies {
+		r.wiped.Store(0)
 		r.copies.Store(copies)
 	}
 	if r.own.Load() < released {
 		if err := r.removeOwn(ctx, released, since); err != nil {
 			return err
+		}
+		if r.machine.Replaced() != copies {
+			return fsm.ErrFilesReplaced
 		}
 		r.own.Store(released)
 		r.logger.Info("erased payloads are gone from this node", "through", released)
@@ -125,10 +128,7 @@ func (r *eraser) remove(ctx context.Context, released, since uint64) error {
 	if err := r.archiver.erased(cleaned{released, r.image}); err != nil {
 		return err
 	}
-	if r.copies.Load() != r.machine.Replaced() {
-		return errors.New("a segment was replaced meanwhile")
-	}
-	if err := r.machine.NoteWiped(released); err != nil {
+	if err := r.machine.NoteWiped(released, copies); err != nil {
 		return err
 	}
 	r.own.Store(0) // if a segment is replaced, everything is done again
@@ -222,6 +222,6 @@ func (r *eraser) Progress(position uint64) api.ErasureNode {
 		Released: released >= position, Snapshot: r.snapshot(), Gone: noted || r.own.Load() >= position && r.copies.Load() == r.machine.Replaced(),
 		Archive: r.archiver.erasure(position, noted),
 	}
-	n.Segments = n.Gone || r.wiped.Load() >= position
+	n.Segments = n.Gone || r.wiped.Load() >= position && r.copies.Load() == r.machine.Replaced()
 	return n
 }
