@@ -23,7 +23,7 @@ const looking = 5 * time.Second
 // awaitRemoved waits until a new leader finds no deletion to release, and all nodes have removed the data of those that are released. It
 // returns the position of the last release. From then on the files of all nodes are the same.
 func (e *trial) awaitRemoved(ctx context.Context) (released uint64, err error) {
-	if !slices.Contains(e.workloads, workload.Deletion) {
+	if !slices.Contains(e.workloads, workload.Deletion) && !slices.Contains(e.workloads, workload.Reuse) {
 		return 0, nil
 	}
 	c, err := e.anybody()

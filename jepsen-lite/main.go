@@ -84,7 +84,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	f := flag.NewFlagSet("jepsen-lite", flag.ContinueOnError)
 	f.SetOutput(stderr)
 	f.IntVar(&s.nodes, "nodes", 5, "nodes of the cluster, 1 to 9")
-	f.StringVar(&workloads, "workload", "all", "workloads, separated by commas")
+	f.StringVar(&workloads, "workload", "all", "workloads, separated by commas; all leaves out reuse")
 	f.StringVar(&nemeses, "nemesis", "kill,pause,partition", "kinds of faults, separated by commas; all, or none")
 	f.DurationVar(&s.length, "time", time.Minute, "duration of the part with faults")
 	f.Float64Var(&s.rate, "rate", 200, "operations a second")
@@ -124,7 +124,8 @@ Flags:
 		return nil, fmt.Errorf("unexpected argument %q; -help lists the flags", f.Arg(0))
 	}
 	var err error
-	if s.workloads, err = choose("-workload", workloads, workload.All()); err != nil {
+	known := slices.DeleteFunc(workload.All(), func(w string) bool { return w == workload.Reuse && workloads == "all" })
+	if s.workloads, err = choose("-workload", workloads, known); err != nil {
 		return nil, err
 	}
 	all := nemesis.All()

@@ -13,6 +13,7 @@ const (
 	EarlyAck      Name = "early-ack"
 	SkipFsync     Name = "skip-fsync"
 	StaleReads    Name = "stale-reads"
+	StaleRefusals Name = "stale-refusals"
 	NoConditions  Name = "no-conditions"
 	DoubleRetry   Name = "double-retry"
 	SkipAtSegment Name = "skip-at-segment"
@@ -80,6 +81,7 @@ func All() []Description {
 		{FirstType, "what a wait of a process has returned is found only by the first of its types"},
 		{ChanceKeys, "the restart of a process has a random id, so later steps have other keys after a restore"},
 		{NoReadRound, "a leader answers linearizable reads without asking whether it still leads"},
+		{StaleRefusals, "a leader refuses an append for a query condition without asking whether it still leads"},
 		{EarlyCommit, "a leader takes entries for committed that its own disk may still lose"},
 	}
 }

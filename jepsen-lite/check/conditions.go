@@ -118,7 +118,7 @@ func (v *evidence) surelyHeld(op *history.Op, tagged map[string][]int) bool {
 			// The condition failed if an event with the tag may have been in the log by the end.
 			// Events with a tag may have been sent in another order than they are in the log.
 			places := tagged[c.Tag]
-			left := func(place int) bool { return v.deleted[place] == 0 || v.seen[v.deleted[place]-1] >= op.Start }
+			left := func(place int) bool { return !v.deletedBefore(place, op.Start) }
 			if first, ok := firstTagged(places, c.After, left); ok {
 				for _, place := range places[sort.SearchInts(places, first):] {
 					if left(place) && v.sent[place] <= op.End {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"cairn/event"
 	"cairn/internal/positions"
@@ -75,6 +76,19 @@ func (v *evidence) shownAt(stream string, n, known uint64) uint64 {
 		return 0
 	}
 	return version
+}
+
+// deletedBefore reports whether the event at a place was certainly deleted before a time. Either a response was as of
+// its deletion, or a deletion was acknowledged that began when the event was in the log.
+func (v *evidence) deletedBefore(place int, t time.Duration) bool {
+	by, e := v.deleted[place], &v.log[place]
+	if by == 0 {
+		return false
+	}
+	return v.seen[by-1] < t || slices.ContainsFunc(v.requests[e.Stream], func(op *history.Op) bool {
+		covers := uint64(place) < v.least(op) && (op.Delete.Before == 0 || e.Version < op.Delete.Before)
+		return covers && op.Outcome == history.OK && op.End < t
+	})
 }
 
 // deletionTimes adds to sent when deletions were requested.

@@ -134,3 +134,34 @@ func TestDeletions(t *testing.T) {
 		}
 	}
 }
+
+// An append must not be refused because of an event that was deleted before it began.
+func TestConditions_RefusedForDeletedEvent(t *testing.T) {
+	const deletion = 5 // the place of that operation, which lasts from 600 to 650 ms; the read after it ends at 750 ms
+	for _, tt := range []struct {
+		name   string
+		start  time.Duration
+		change func(*history.Op)
+		valid  bool
+	}{
+		{"after the deletion was acknowledged", 660 * ms, func(*history.Op) {}, false},
+		{"during the deletion", 640 * ms, func(*history.Op) {}, true},
+		{"nobody knows of the deletion yet", 660 * ms, func(op *history.Op) { op.Outcome = history.Unknown }, true},
+		{"a read has shown it", 760 * ms, func(op *history.Op) { op.Outcome = history.Unknown }, false},
+		{"earlier versions were acknowledged", 660 * ms, func(op *history.Op) { op.Delete.Before = 2 }, true},
+		{"the deletion may have come before the event", 660 * ms, func(op *history.Op) { op.Start = 150 * ms }, true},
+	} {
+		h := left()
+		for i := range h.Nodes {
+			h.Nodes[i].Events[6].Tags = []string{"name:ann"}
+		}
+		tt.change(&h.Ops[deletion])
+		h.Ops = append(h.Ops, history.Op{
+			ID: len(h.Ops) + 1, Start: tt.start, End: tt.start + 10*ms, Outcome: history.Refused, Code: conditionFailed,
+			Append: &history.Append{Events: []history.Event{{Stream: "b", ID: "again"}}, Conditions: []history.Condition{{Tag: "name:ann"}}},
+		})
+		if v := conditions.alone(h); v.Valid != tt.valid {
+			t.Errorf("%s: valid %t, want %t: %q", tt.name, v.Valid, tt.valid, v.Problems)
+		}
+	}
+}

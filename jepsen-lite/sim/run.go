@@ -134,9 +134,15 @@ func (w *world) live(o Options) *history.History {
 	return h
 }
 
-// workloads chooses about half of the workloads, so that each has enough operations.
+// workloads chooses about half of the workloads, so that each has enough operations. Reuse needs a leader that does not
+// know its successor, so it runs with the fault overstay, and only then.
 func (w *world) workloads() []string {
-	return slices.DeleteFunc(workload.All(), func(string) bool { return w.random(2) == 0 })
+	return slices.DeleteFunc(workload.All(), func(name string) bool {
+		if name == workload.Reuse {
+			return w.slow == nil
+		}
+		return w.random(2) == 0
+	})
 }
 
 // readBack reads everything from every node after the last change.

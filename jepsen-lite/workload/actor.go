@@ -35,6 +35,8 @@ type actor struct {
 	// accounts is what it has added up, by stream.
 	accounts map[string]*statement
 	shares   bool // the group of the workload is defined
+
+	held []heldName // the oldest first
 }
 
 // run takes a step every pause until ctx is done. If a step takes longer, the next one is late.

@@ -25,13 +25,12 @@ func (a *actor) passBy(ctx context.Context) {
 		}
 	}
 	if a.rng.IntN(4) > 0 {
-		a.delete(ctx, history.Delete{Stream: stream})
+		a.delete(ctx, a.anyNode(), history.Delete{Stream: stream})
 	}
 }
 
 // delete deletes a stream or its first versions, and records the result.
-func (a *actor) delete(ctx context.Context, what history.Delete) (done bool) {
-	node := a.anyNode()
+func (a *actor) delete(ctx context.Context, node int, what history.Delete) (done bool) {
 	op := a.begin(node)
 	answer, err := a.of.clients[node].Delete(ctx, what.Stream, client.DeleteOptions{Before: what.Before})
 	what.Events, what.First = answer.Events, answer.First

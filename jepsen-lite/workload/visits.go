@@ -117,7 +117,7 @@ func (a *actor) leave(ctx context.Context, stream string) {
 	if version := a.known[stream]; version > 1 && a.rng.IntN(3) == 0 {
 		what.Before = 2 + a.rng.Uint64N(version-1)
 	}
-	if !a.delete(ctx, what) {
+	if !a.delete(ctx, a.anyNode(), what) {
 		return
 	}
 	if _, ok := a.read(ctx, a.anyNode(), history.Read{Stream: stream, Limit: 1000}); !ok {

@@ -79,6 +79,7 @@ func loads() []load {
 		{Deletion, "streams are deleted, begun anew, read on from earlier versions, and written to by late retries", 4, 4, (*actor).beginVisits, (*actor).stepDeletion},
 		{"work", "workers share the events of a group; some die, sleep or repeat themselves; timers append events later", 6, 4, nil, (*actor).stepWork},
 		{"process", "workers run functions that survive crashes, in three versions of the program; some crash", 8, 4, nil, (*actor).stepProcess},
+		{Reuse, "names are freed by deleting their streams, and taken again at any node, also at a leader that was replaced", 1, 20, nil, (*actor).stepReuse},
 	}
 }
 

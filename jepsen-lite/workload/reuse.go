@@ -1,0 +1,59 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"cairn/event"
+	"cairn/jepsen-lite/history"
+)
+
+// Reuse is the name of the workload that frees names by deleting their streams.
+const Reuse = "reuse"
+
+// holdTime is how long a client keeps a name. It is longer than most faults, so a leader that was replaced
+// meanwhile still knows the name as taken.
+const holdTime = 6 * time.Second
+
+// heldName is a name that a client has taken. It is the tag of an event, and the name of its stream.
+type heldName struct {
+	name  string
+	since time.Duration
+}
+
+// stepReuse takes a new name. It also frees an old one by deleting its stream, and takes that again. No node may
+// refuse that, however far it is behind.
+func (a *actor) stepReuse(ctx context.Context) {
+	name, now := fmt.Sprintf("held-%d-%d", a.number, a.made), a.of.opts.Recorder.Now()
+	first, node := a.take(name, name), a.anyNode()
+	a.beside(func(b *actor) { b.append(ctx, node, first) })
+	if a.held = append(a.held, heldName{name, now}); now-a.held[0].since < holdTime {
+		return
+	}
+	old := a.held[0].name
+	a.held = a.held[1:]
+	again, deleteAt, takeAt := a.take(old+"-again", old), a.anyNode(), a.anyNode()
+	a.beside(func(b *actor) {
+		if b.delete(ctx, deleteAt, history.Delete{Stream: old}) {
+			// Virtual time stands still between two operations, and the checker takes those that touch for concurrent.
+			time.Sleep(time.Millisecond)
+			b.append(ctx, takeAt, again)
+		}
+	})
+}
+
+// beside sends operations without waiting for them. Otherwise a node that is cut off would soon hold up every client, and
+// get nothing that follows from the work of the new leader. The actor that does them can't make random choices.
+func (a *actor) beside(do func(*actor)) {
+	b := &actor{of: a.of, number: a.number, workload: a.workload, known: map[string]uint64{}}
+	a.of.loads.Go(func() { do(b) })
+}
+
+// take returns an append to a stream that takes a name if no event has it.
+func (a *actor) take(stream, name string) event.Append {
+	e := a.event(stream, "Taken", 0, 0)
+	e.Tags = []string{name}
+	free := event.Condition{Kind: event.NoMatch, Query: event.Query{Items: []event.QueryItem{{Tags: e.Tags}}}}
+	return event.Append{Events: []event.Event{e}, Conditions: []event.Condition{free}}
+}
