@@ -20,6 +20,7 @@ func TestWork_Panic(t *testing.T) {
 		var addresses map[string]string
 		switch d.Event.Stream {
 		case "order-0":
+			//lint:ignore SA5000 the handler is to panic as real ones do
 			addresses["Ann"] = "Oslo"
 		case "order-1":
 			panic(RetryIn(0, "no decision"))

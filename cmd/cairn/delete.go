@@ -26,7 +26,7 @@ func (a *app) newDelete() *cobra.Command {
 		Use:   "delete STREAM",
 		Short: "Delete a stream, or its first versions, for good",
 		Long: `Delete a stream, or with --before its first versions. From then on no node returns the
-events. A deletion can't be undone.
+events. Only a restore can bring them back, as long as a backup has their data.
 
 Afterwards the stream is as if it were new, but its versions go on. Rows of the stream
 end with it. Totals keep what they have counted, also when they are built again.
