@@ -55,10 +55,10 @@ func readHeartbeat(ctx context.Context, store Store, dir string) (h heartbeat, e
 	return h, nil
 }
 
-// readOptional returns a small file, or nothing if it is missing.
+// readOptional returns a small file, or nothing if it is missing or in cold storage.
 func readOptional(ctx context.Context, store Store, name string) ([]byte, error) {
 	b, err := store.Get(ctx, name, 0, maxMarker)
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrCold) {
 		return nil, nil
 	}
 	return b, err

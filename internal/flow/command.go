@@ -129,14 +129,14 @@ func (s *standing) now() string {
 	case api.ProcessUndoing:
 		return "it undoes its steps"
 	case api.ProcessSleeping:
-		text := "waits"
+		wait := "waits"
 		if len(s.sleeps.For) > 0 {
-			text += " for " + strings.Join(s.sleeps.For, " or ")
+			wait += " for " + strings.Join(s.sleeps.For, " or ")
 		}
 		if s.sleeps.Until != nil {
-			text += " until " + s.sleeps.Until.UTC().Format(time.RFC3339)
+			wait += " until " + s.sleeps.Until.UTC().Format(time.RFC3339)
 		}
-		return text
+		return wait
 	}
 	return "it is under way"
 }

@@ -160,9 +160,9 @@ func (a *archiver) publish() {
 	a.state.Store(&state)
 }
 
-// retract takes back what this node has said can be restored.
+// retract takes back what this node has said can be restored. The signed tree head may be lost, too.
 func (a *archiver) retract() {
-	a.own.Moment, a.own.Position = 0, 0
+	a.own.Moment, a.own.Position, a.headed = 0, 0, 0
 	a.archived.Store(0)
 	a.publish()
 }
