@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"cairn/internal/eventually"
 )
 
 func TestNode_ProposeAndReadAnywhere(t *testing.T) {
@@ -24,9 +26,7 @@ func TestNode_ProposeAndReadAnywhere(t *testing.T) {
 		}
 	}
 	for i, n := range c.nodes {
-		if err := n.Ready(); err != nil {
-			t.Errorf("%s: not ready: %v", nodeID(i), err)
-		}
+		eventually.True(t, nodeID(i)+" to be ready", func() bool { return n.Ready() == nil }) // a background task finds that out
 	}
 	if got := c.machines[0].births; got != 1 {
 		t.Errorf("the log was born %d times", got)
