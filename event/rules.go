@@ -222,22 +222,27 @@ func (q Query) check(at string) error {
 			}
 		}
 	}
-	return within(at+"items", terms, MaxQueryTerms)
+	if err := within(at+"items", terms, MaxQueryTerms); err != nil {
+		return err
+	}
+	for i, item := range q.Items {
+		if err := checkAllTags("", item.Tags); err != nil {
+			return under(fmt.Sprintf("%sitems[%d].tags", at, i), err)
+		}
+	}
+	return nil
 }
 
 // checkStreams refuses names that no event of a client can have: a condition with one would always hold.
 func (q Query) checkStreams(at string) error {
 	const system = "must not begin with '$': no query matches events of the store's own streams"
+	if IsSystem(q.Category) {
+		return &InvalidError{at + "category", system}
+	}
 	if q.Category != "" {
-		if err := checkStreamName(at+"category", q.Category); err != nil {
+		if err := checkCategory(at+"category", q.Category); err != nil {
 			return err
 		}
-	}
-	switch {
-	case IsSystem(q.Category):
-		return &InvalidError{at + "category", system}
-	case strings.Contains(q.Category, "-"):
-		return &InvalidError{at + "category", "must be the part before the first '-' of the streams' names, such as " + Category(q.Category)}
 	}
 	for i, name := range q.Streams {
 		field := fmt.Sprintf("%sstreams[%d]", at, i)
@@ -247,6 +252,10 @@ func (q Query) checkStreams(at string) error {
 		if IsSystem(name) {
 			return &InvalidError{field, system}
 		}
+	}
+	// A program may add its token's category to any streams, to get those that it may read. So one of them is enough.
+	if q.Category != "" && len(q.Streams) > 0 && !slices.ContainsFunc(q.Streams, func(name string) bool { return Category(name) == q.Category }) {
+		return Names{Category: q.Category}.checkStream(at+"streams[0]", q.Streams[0])
 	}
 	return nil
 }

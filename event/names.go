@@ -1,0 +1,131 @@
+package event
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Names are the names by which a read or a definition chooses events. All that are set must match.
+//
+// There is one rule for them, wherever they are given: a name that no event can ever match is refused. Otherwise a read would find
+// nothing and a guard would guard nothing, and nobody would be told. The rule does not look at the log, so a name that no event
+// has yet is fine.
+type Names struct {
+	Category     string
+	StreamPrefix string
+	Streams      []string // any of them
+	Tags         []string // all of them
+	Types        []string // any of them
+}
+
+// Check returns the first of Faults, or nil.
+func (n Names) Check() error {
+	if faults := n.Faults(); len(faults) > 0 {
+		return faults[0]
+	}
+	return nil
+}
+
+// Faults returns an *InvalidError or a *TooLargeError for each name that can never match, by itself or because of the others.
+// The fields are called category, stream_prefix, streams[i], types[i] and tags[i].
+func (n Names) Faults() (faults []error) {
+	add := func(err error) {
+		if err != nil {
+			faults = append(faults, err)
+		}
+	}
+	if n.Category != "" {
+		err := CheckCategory(n.Category)
+		if invalid, ok := err.(*InvalidError); ok && checkText("", n.Category, MaxStream) == nil {
+			invalid.Reason += fmt.Sprintf(". For streams such as %q, use the stream prefix %q instead", dashed(n.Category)+"7", dashed(n.Category))
+		}
+		add(err)
+	}
+	if n.StreamPrefix != "" {
+		add(checkText("stream_prefix", n.StreamPrefix, MaxStream))
+	}
+	if len(faults) > 0 {
+		n.Category, n.StreamPrefix = "", "" // the other names are not to blame for them
+	}
+	add(n.checkPrefix())
+	for i, name := range n.Streams {
+		add(n.checkStream(fmt.Sprintf("streams[%d]", i), name))
+	}
+	for i, typ := range n.Types {
+		add(checkText(fmt.Sprintf("types[%d]", i), typ, MaxType))
+	}
+	for i, tag := range n.Tags {
+		add(checkText(fmt.Sprintf("tags[%d]", i), tag, MaxTag))
+	}
+	add(checkAllTags("tags", n.Tags))
+	return faults
+}
+
+// dashed returns a name with one '-' at its end.
+func dashed(name string) string { return strings.TrimSuffix(strings.TrimSuffix(name, "*"), "-") + "-" }
+
+// checkPrefix returns an error if no stream of the category begins with the prefix.
+func (n Names) checkPrefix() error {
+	of := n.Category + "-"
+	if n.Category == "" || strings.HasPrefix(of, n.StreamPrefix) || strings.HasPrefix(n.StreamPrefix, of) {
+		return nil
+	}
+	return never("stream_prefix", n.StreamPrefix, "no stream of the category %q begins with it", n.Category)
+}
+
+// checkStream returns an error if there can be no such stream, or if the category or the prefix leaves it out.
+func (n Names) checkStream(field, name string) error {
+	if err := checkStreamName(field, name); err != nil {
+		return err
+	}
+	switch {
+	case n.Category != "" && n.Category != Category(name):
+		return never(field, name, "it is not of the category %q", n.Category)
+	case !strings.HasPrefix(name, n.StreamPrefix):
+		return never(field, name, "it does not begin with the stream prefix %q", n.StreamPrefix)
+	}
+	return nil
+}
+
+// checkAllTags returns an error if no event can have all of the tags.
+func checkAllTags(field string, tags []string) error {
+	if len(tags) <= MaxTags {
+		return nil
+	}
+	if n := len(slices.Compact(slices.Sorted(slices.Values(tags)))); n > MaxTags {
+		return &InvalidError{field, fmt.Sprintf("can never match: an event must have all %d tags, and has at most %d", n, MaxTags)}
+	}
+	return nil
+}
+
+// CheckCategory returns an *InvalidError or a *TooLargeError if no stream can be of that category.
+func CheckCategory(name string) error { return checkCategory("category", name) }
+
+func checkCategory(field, name string) error {
+	if err := checkText(field, name, MaxStream); err != nil {
+		return err
+	}
+	if Category(name) != name {
+		return never(field, name, "a category is the part before the first '-' of the streams' names, such as %s", Category(name))
+	}
+	return nil
+}
+
+// CheckNames returns an *InvalidError or a *TooLargeError for the first name of a filter that can never match. See Names.
+func (f *Filter) CheckNames() error {
+	n := Names{Category: f.Category, StreamPrefix: f.StreamPrefix}
+	if err := n.Check(); err != nil {
+		return err
+	}
+	if f.Stream != "" {
+		if err := n.checkStream("stream", f.Stream); err != nil {
+			return err
+		}
+	}
+	return f.Query.Check()
+}
+
+func never(field, name, why string, args ...any) error {
+	return &InvalidError{field, fmt.Sprintf("%q can never match: ", name) + fmt.Sprintf(why, args...)}
+}
