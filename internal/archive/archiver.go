@@ -55,6 +55,8 @@ type Archiver struct {
 	// Late is how long an upload may still arrive after the connection was lost; 0 = 15 minutes, after
 	// which S3 accepts no signature any more.
 	Late time.Duration
+	// CutOff is when an earlier run of the node may last have left an upload without an answer; zero = it has not.
+	CutOff time.Time
 	// Sync returns nil when the log has all events that were acknowledged before the call.
 	Sync func(context.Context) error
 	// Inherited returns the last position before the log's restore or recovery; nil = the last one that it has in common with an ancestor.

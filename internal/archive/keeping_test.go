@@ -125,6 +125,7 @@ func TestArchiver_EraseWithoutMD5(t *testing.T) {
 		if err := a.Remove(t.Context(), archivetest.Erasure([]uint64{2, 60}, 100)); !errors.Is(err, archive.ErrReadOnly) {
 			t.Fatalf("got %v", err)
 		}
+		store.read = slices.DeleteFunc(store.read, func(name string) bool { return name == "BACKUP" }) // it says who stores, and has no events
 		return len(store.read) + len(slices.DeleteFunc(store.calls, func(call string) bool { return !strings.HasPrefix(call, "put ") }))
 	}
 	for _, what := range []string{"replaced", "read again"} {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"strings"
 	"time"
 
@@ -34,7 +35,11 @@ func (a *Archiver) Remove(ctx context.Context, r Removal) error {
 	if r.Events.Len() == 0 {
 		return nil
 	}
-	if a.log == "" || a.log != a.Log.LogID() { // another history must not be overwritten
+	m, err := a.readMark(ctx)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if a.log != a.Log.LogID() || m.Writer != a.writer { // another history must not be overwritten
 		if err := a.takeOver(ctx); err != nil {
 			return err
 		}
@@ -68,6 +73,9 @@ func (a *Archiver) Remove(ctx context.Context, r Removal) error {
 // lastArrival returns until when uploads that got no answer may bring payloads of a sweep back. It forgets those that
 // can't arrive after a time.
 func (a *Archiver) lastArrival(s *sweep, after time.Time) (last time.Time) {
+	if !a.CutOff.IsZero() {
+		last = a.CutOff.Add(cmp.Or(a.Late, late))
+	}
 	a.unanswered.Range(func(name, ended any) bool {
 		switch until := ended.(time.Time).Add(cmp.Or(a.Late, late)); {
 		case !until.After(after):
@@ -77,6 +85,21 @@ func (a *Archiver) lastArrival(s *sweep, after time.Time) (last time.Time) {
 		}
 		return true
 	})
+	return last
+}
+
+// LastCutOff returns when the last upload ended without an answer, zero if none may arrive any more. It is CutOff for the next start.
+func (a *Archiver) LastCutOff() time.Time {
+	last := a.CutOff
+	a.unanswered.Range(func(_, ended any) bool {
+		if ended.(time.Time).After(last) {
+			last = ended.(time.Time)
+		}
+		return true
+	})
+	if time.Since(last) > cmp.Or(a.Late, late) {
+		return time.Time{}
+	}
 	return last
 }
 

@@ -70,3 +70,29 @@ func TestArchiver_LateUpload(t *testing.T) {
 		}
 	})
 }
+
+// An upload from before a restart may arrive, too.
+func TestArchiver_LateUploadOfAnEarlierRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, store := archivetest.New(t), &delaying{remote: newRemote(t), hold: "recent/", purging: func() {}}
+		before := newArchiver(n, store)
+		n.Add(41, 1, "secret")
+		if _, err := before.Upload(t.Context()); err == nil {
+			t.Fatal("the upload succeeded")
+		}
+		time.Sleep(time.Minute)
+		store.hold = ""
+		a := newArchiver(n, store)
+		a.CutOff = before.LastCutOff()
+		remove(t, n, 41)
+		upload(t, a)
+		erasure := archivetest.Erasure([]uint64{41}, 50)
+		if err := a.Remove(t.Context(), erasure); err == nil || !strings.Contains(err.Error(), "within 14m0s") {
+			t.Fatalf("got %v, want to wait for the upload", err)
+		}
+		time.Sleep(14*time.Minute + time.Second)
+		if must(t, a.Remove(t.Context(), erasure)); !a.LastCutOff().IsZero() {
+			t.Error("the next run would wait, too")
+		}
+	})
+}

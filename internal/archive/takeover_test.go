@@ -98,3 +98,26 @@ func TestArchiver_UploadFindsItDeleted(t *testing.T) {
 		t.Errorf("it says so %d times: %s", got, said.String())
 	}
 }
+
+// The real cluster takes its directory back from a copy of a machine. An erasure in the copy then changes nothing there, although the
+// copy has not uploaded since.
+func TestArchiver_ACopyErases(t *testing.T) {
+	store, real, copied := newRemote(t), archivetest.New(t), archivetest.New(t)
+	for _, n := range []*archivetest.Log{real, copied} {
+		n.Add(90, 1, "a")
+	}
+	own, other := newArchiver(real, store), newArchiver(copied, store)
+	upload(t, own)
+	upload(t, other)
+	real.Add(3, 1, "b")
+	upload(t, own)
+	before := contents(t, store)
+
+	copied.Time++
+	copied.Add(1, 1, "the erasure")
+	remove(t, copied, 7)
+	must(t, other.Remove(t.Context(), archivetest.Erasure([]uint64{7}, 91)))
+	if !maps.Equal(before, contents(t, store)) {
+		t.Error("the archive of the real cluster was changed")
+	}
+}

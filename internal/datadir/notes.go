@@ -3,6 +3,7 @@ package datadir
 import (
 	"encoding/json"
 	"reflect"
+	"time"
 )
 
 // Notes are JSON texts that other parts of the node store here. Their formats belong to them, except
@@ -36,6 +37,10 @@ type Archive struct {
 	// Settings are the variables that the node used for object storage, such as AWS_ENDPOINT_URL, by
 	// name. Credentials are not among them.
 	Settings map[string]string `json:"settings,omitempty"`
+	// An upload to object storage that was cut off may still arrive, also after a restart. Running is true until the node has stopped in good
+	// order. CutOff then says when that last happened.
+	Running bool      `json:"running,omitzero"`
+	CutOff  time.Time `json:"cut_off,omitzero"`
 }
 
 // Archive returns what the last SetArchive has noted. Its Place is "" if there was none. 'cairn recover'

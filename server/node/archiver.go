@@ -67,7 +67,7 @@ type archiver struct {
 	archived atomic.Uint64             // the events up to here can be restored, as this node or another one has said
 	safeAt   atomic.Pointer[time.Time] // the last moment that this node has announced, by its own clock; at first its start
 	stopped  atomic.Bool               // the node has left the cluster
-	hangs    bool                      // the loop has not ended in time; only close and finish use it
+	hangs    bool                      // an upload has not ended in time; only the stop uses it
 
 	// Only the loop uses the rest.
 	own       membership.Archive // what the others learn of this node
@@ -138,13 +138,19 @@ func newArchiver(n *Node, place string) (*archiver, error) {
 	}
 	a.safeAt.Store(new(time.Now()))
 	a.publish()
+	if archive.IsBucket(place) {
+		last := n.dir.Archive()
+		if a.archive.CutOff = last.CutOff; last.Running { // it has crashed, perhaps in an upload
+			a.archive.CutOff = time.Now()
+		}
+	}
 	return a, noteArchive(n, place)
 }
 
 // noteArchive notes in the data directory where the archive is, for 'cairn recover'.
 func noteArchive(n *Node, place string) error {
 	if archive.IsBucket(place) {
-		return n.dir.SetArchive(datadir.Archive{Place: place, Settings: archive.Settings()})
+		return n.dir.SetArchive(datadir.Archive{Place: place, Settings: archive.Settings(), Running: true})
 	}
 	whole, err := filepath.Abs(place)
 	if err != nil {

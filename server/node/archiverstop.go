@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"cairn/internal/datadir"
 	"cairn/internal/sleep"
 )
 
@@ -73,13 +74,27 @@ func (a *archiver) finish() *UnarchivedError {
 	a.stopped.Store(true)
 	result := make(chan error, 1)
 	err := errors.New("it does not respond")
-	if !a.hangs && endsWithin(archiveLast+time.Second, func() { result <- a.storeLast() }) {
+	a.hangs = a.hangs || !endsWithin(archiveLast+time.Second, func() { result <- a.storeLast() })
+	if !a.hangs {
 		err = <-result
 	}
 	if err == nil {
 		return nil
 	}
 	return &UnarchivedError{a.archive.Place(), stored + 1, position, err}
+}
+
+// noteStop tells the next start of the node which uploads may still arrive. It is called after finish.
+func (a *archiver) noteStop(dir *datadir.Dir) error {
+	if a == nil || a.hangs {
+		return nil
+	}
+	note := dir.Archive()
+	if !note.Running {
+		return nil
+	}
+	note.Running, note.CutOff = false, a.archive.LastCutOff()
+	return dir.SetArchive(note)
 }
 
 func (a *archiver) storeLast() (err error) {

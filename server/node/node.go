@@ -404,7 +404,7 @@ func (n *Node) Stop() error {
 		errs = append(errs, n.cluster.Close(leave))
 	}
 	n.unarchived = n.archiver.finish()
-	errs = append(errs, n.release())
+	errs = append(errs, n.archiver.noteStop(n.dir), n.release())
 	// Nothing is applied any more. The last savepoint has everything, so the next start need not replay
 	// the log.
 	if n.machine != nil {

@@ -30,11 +30,12 @@ type cluster struct {
 	*client.Client
 	t     *testing.T
 	nodes map[string]*launch.Process // by id
+	start map[string]func()          // starts a node again
 }
 
 func startCluster(t *testing.T, size int, place string) *cluster {
 	t.Helper()
-	c := &cluster{t: t, nodes: map[string]*launch.Process{}}
+	c := &cluster{t: t, nodes: map[string]*launch.Process{}, start: map[string]func(){}}
 	var gossip, addresses []string
 	for range size {
 		gossip = append(gossip, freeport.Loopback(t))
@@ -42,19 +43,22 @@ func startCluster(t *testing.T, size int, place string) *cluster {
 	for i := range size {
 		id, address := fmt.Sprintf("n%d", i+1), freeport.Loopback(t)
 		addresses = append(addresses, address)
-		output := new(bytes.Buffer)
 		at := launch.Node{ID: id, Data: filepath.Join(t.TempDir(), "data"), HTTP: address, Raft: freeport.Loopback(t), Gossip: gossip[i]}
-		cmd := exec.Command(program, append(at.Args(size, gossip), "-segment-size", "16KiB", "-archive", place)...)
-		cmd.Stdout, cmd.Stderr = output, output
-		node, err := launch.Start(cmd)
-		must(t, err)
-		t.Cleanup(func() {
-			launch.Stop(os.Kill, time.Minute, node)
-			if t.Failed() {
-				t.Logf("%s wrote: %s", id, output)
-			}
-		})
-		c.nodes[id] = node
+		c.start[id] = func() {
+			output := new(bytes.Buffer)
+			cmd := exec.Command(program, append(at.Args(size, gossip), "-segment-size", "16KiB", "-archive", place)...)
+			cmd.Stdout, cmd.Stderr = output, output
+			node, err := launch.Start(cmd)
+			must(t, err)
+			t.Cleanup(func() {
+				launch.Stop(os.Kill, time.Minute, node)
+				if t.Failed() {
+					t.Logf("%s wrote: %s", id, output)
+				}
+			})
+			c.nodes[id] = node
+		}
+		c.start[id]()
 	}
 	var err error
 	c.Client, err = client.New(client.Config{Nodes: addresses})
@@ -201,5 +205,28 @@ func TestNodes_PausedUpload(t *testing.T) {
 	}
 	if _, err := os.Stat(files); err != nil {
 		t.Error(err)
+	}
+}
+
+// After a crash nobody knows whether an upload was under way, so an erasure waits for it. After a stop in good order it does not.
+func TestNodes_ErasureAfterRestart(t *testing.T) {
+	newProxy(t, "restarted")
+	c := startCluster(t, 1, "s3://restarted")
+	for _, signal := range []os.Signal{syscall.SIGTERM, os.Kill} {
+		position := c.append("secret")
+		eventually.True(t, "the node to keep the archive", func() bool { return c.keeper() != "" })
+		launch.Stop(signal, time.Minute, c.nodes["n1"])
+		c.start["n1"]()
+		erasure, err := c.Erase(t.Context(), client.ErasureRequest{Positions: []uint64{position}, Reason: "test"})
+		must(t, err)
+		waits := false
+		eventually.True(t, "the node to clean the archive", func() bool {
+			e, err := c.Erasure(t.Context(), erasure.ID)
+			waits = err == nil && e.Nodes[0].Archive != nil && strings.Contains(e.Nodes[0].Archive.Reason, "may still arrive")
+			return waits || err == nil && e.Gone
+		})
+		if waits != (signal == os.Kill) {
+			t.Errorf("after the signal %v the erasure waits: %t", signal, waits)
+		}
 	}
 }
