@@ -262,7 +262,7 @@ func writeEarlier(w io.Writer, a *client.ErasureArchive) {
 		if e.Last > e.Common {
 			step += fmt.Sprintf("; not searched: events after position %s, which only this archive has", thousands(e.Common))
 		}
-		fmt.Fprintf(w, "\tarchive %s, from before a restore: %s\n", printable(e.Place), step)
+		fmt.Fprintf(w, "\tarchive %s, of another log: %s\n", printable(e.Place), step)
 	}
 }
 

@@ -144,7 +144,7 @@ func TestErase_StatusAndCertificate(t *testing.T) {
 	}
 	out := f.ok(t, "", "erase", "--certificate", "e-1")
 	for _, want := range append([]string{"NOT COMPLETE", "e-1", "2026-01-02T03:04:05Z", "tag x:1", "officer", "archive /b/log-2: gone from all files",
-		"archive /b/log-1, from before a restore: not yet: no right; not searched: events after position 1,005"}, notCovered...) {
+		"archive /b/log-1, of another log: not yet: no right; not searched: events after position 1,005"}, notCovered...) {
 		if !strings.Contains(out, want) {
 			t.Errorf("the statement lacks %q:\n%s", want, out)
 		}

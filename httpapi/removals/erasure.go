@@ -412,7 +412,7 @@ func statement(log string, e *api.Erasure, now time.Time) string {
 		if a := n.Archive; a != nil {
 			fmt.Fprintf(&b, "archive %s, as %s sees it: %s\n", a.Place, n.Node, archiveState(a.Gone, a.KeptUntil, ""))
 			for _, e := range a.EarlierLogs() {
-				fmt.Fprintf(&b, "archive %s of an earlier log, as %s sees it: %s\n", e.Place, n.Node, archiveState(e.Gone, e.KeptUntil, e.Reason))
+				fmt.Fprintf(&b, "archive %s of another log, as %s sees it: %s\n", e.Place, n.Node, archiveState(e.Gone, e.KeptUntil, e.Reason))
 				if e.Last > e.Common {
 					fmt.Fprintf(&b, "archive %s: not covered are its events after position %d, which this log never had\n", e.Place, e.Common)
 				}

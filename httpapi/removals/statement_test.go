@@ -17,8 +17,8 @@ func TestStatement(t *testing.T) {
 	said := statement("log-1", &e, time.Now())
 	for _, want := range []string{"log log-1\n", "\nerasure e-1\n", "position 7\n", "\nevents 2\n", "\ntag \"customer:9\"\n", "\nreason \"request 17\"\n",
 		`by "ann\nnode-1: no"`, "\ncaller \"officer\"\n", "\nn1: no file has the payloads\n", "\nn2: not done\n", "\nn3: not known\n",
-		"/b/log-0 of an earlier log, as n2 sees it: not done: \"another\\ncluster\"\n", "/b/log-0: not covered are its events after position 5,",
-		"/b/log-9 of an earlier log, as n2 sees it: no file has the payloads\n"} {
+		"/b/log-0 of another log, as n2 sees it: not done: \"another\\ncluster\"\n", "/b/log-0: not covered are its events after position 5,",
+		"/b/log-9 of another log, as n2 sees it: no file has the payloads\n"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("the statement lacks %q:\n%s", want, said)
 		}

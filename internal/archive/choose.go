@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -20,14 +21,26 @@ import (
 //	B              |-------------   C was restored from B while B went on. Before C began, B is the one. Afterwards both are live.
 //	C                    |---|      C may be a copy of B, so its erasures and revocations count neither for B nor for A.
 
-// earlier returns the related archives that began before a log, or have the same id.
+// relatives returns the other archives that have events of a log.
+func (s *Survey) relatives(l *Summary) []*Summary {
+	return slices.DeleteFunc(slices.Clone(s.Logs), func(other *Summary) bool { return other.Name == l.Name || other.ByHand || !related(l, other) })
+}
+
+// mayHaveRelatives reports whether a survey could find relatives of a log. It reads only one small file of each archive.
+func mayHaveRelatives(ctx context.Context, store Store, l *Summary) (bool, error) {
+	all, err := archives(ctx, store)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return slices.ContainsFunc(all, func(a archived) bool {
+		unknown := a.Ancestors == nil // earlier versions didn't note them
+		return a.dir != l.Name && (unknown || l.History.Common(event.History{Log: a.Log, Ancestors: a.Ancestors}) > 0)
+	}), err
+}
+
+// earlier returns the relatives that began before a log, or have the same id.
 func (s *Survey) earlier(l *Summary) []*Summary {
-	return slices.DeleteFunc(slices.Clone(s.Logs), func(other *Summary) bool {
-		if other.Name == l.Name || other.ByHand || !related(l, other) {
-			return true
-		}
-		return other.Log != l.Log && !other.before(l)
-	})
+	return slices.DeleteFunc(s.relatives(l), func(other *Summary) bool { return other.Log != l.Log && !other.before(l) })
 }
 
 // before reports whether a log began before a related one.

@@ -14,8 +14,8 @@ import (
 	eventlog "cairn/log"
 )
 
-// Earlier is an archive beside that of a log which has some of the log's events, too: that of a log which
-// began before it, or that of another cluster with the same log id (takeover.go).
+// Earlier is an archive beside that of a log which has some of the log's events, too. Mostly it is that of a log which began before.
+// It may also be that of a copy, which began later or has the same log id (takeover.go).
 type Earlier struct {
 	Place string
 	Log   string
@@ -27,6 +27,9 @@ type Earlier struct {
 
 // ErrInUse means that another cluster goes on with a log, so the events in its archive are not changed.
 var ErrInUse = errors.New("another cluster goes on with that log: erase there, too, or delete the directory if nobody needs it")
+
+// errLater is ErrInUse for a log that began after this one. It may be a copy, or it may have replaced this one, so it never counts as past.
+var errLater = fmt.Errorf("a log that was restored later has these events, and perhaps %w", ErrInUse)
 
 // silentBeats is how many heartbeats a log must have missed before its events are changed.
 const silentBeats = 5
@@ -40,24 +43,32 @@ type silence struct{ beat, since time.Time }
 // EraseEarlier removes payloads from the archives beside this one that have the same events. r has
 // all events that this log has erased, and names the newest erasure of them: what is done is
 // noted there. restoredAt is when this log began to continue another one. If this log may be a copy, no event of another one is changed.
+// Those of later logs are never changed, but the result says if they still have the payloads.
 func (a *Archiver) EraseEarlier(ctx context.Context, r Removal, restoredAt time.Time) ([]Earlier, error) {
 	a.slow.Lock()
 	defer a.slow.Unlock()
 	a.mu.Lock()
 	dir := a.dir()
 	a.mu.Unlock() // Upload changes nothing in the other directories
-	s, err := SurveyStore(ctx, a.Store, "")
-	if errors.Is(err, ErrNone) {
-		return nil, nil
-	} else if err != nil {
+	own := &Summary{History: event.History{Log: a.Log.LogID(), Ancestors: a.Log.Ancestors()}, Name: dir, Began: restoredAt}
+	if some, err := mayHaveRelatives(ctx, a.Store, own); !some || err != nil {
 		return nil, err
 	}
-	own := &Summary{History: event.History{Log: a.Log.LogID(), Ancestors: a.Log.Ancestors()}, Name: dir, Began: restoredAt}
-	earlier := s.earlier(own)
-	hold := a.hold(s, own)
+	s, err := SurveyStore(ctx, a.Store, "")
+	if err != nil {
+		return nil, err
+	}
+	earlier, holdEarlier := s.earlier(own), a.hold(s, own)
 	var found []Earlier
-	for _, other := range earlier {
+	for _, other := range s.relatives(own) {
 		e := Earlier{Place: other.Place, Log: other.Log, Common: own.History.Common(other.History)}
+		hold := holdEarlier
+		if !slices.Contains(earlier, other) {
+			if r.Through <= e.Common { // that log has these erasures itself
+				continue
+			}
+			hold = errLater
+		}
 		e.Last, e.Err = a.eraseOther(ctx, other.archived, e.Common, r, hold)
 		if other.Log == own.Log {
 			e.Common, err = a.common(ctx, other.archived.dir, other.Position)

@@ -97,3 +97,35 @@ func TestArchiver_EraseEarlierRowsInUse(t *testing.T) {
 		}
 	}
 }
+
+// A copy for a test has left its directory. An erasure in production says that the data are there, and changes nothing.
+func TestArchiver_EraseFindsALaterLog(t *testing.T) {
+	store, own, later := newRemote(t), archivetest.New(t), archivetest.New(t)
+	later.ID, later.Continues = restoredID, []event.Ancestor{{Log: own.LogID(), Position: 80}}
+	for _, n := range []*archivetest.Log{own, later} {
+		n.Add(100, 1, "a")
+	}
+	a, other := newArchiver(own, store), newArchiver(later, store)
+	upload(t, a)
+	upload(t, other)
+	remove(t, own, 90)
+	search := func(erasure archive.Removal) []archive.Earlier {
+		found, err := a.EraseEarlier(t.Context(), erasure, time.Time{})
+		must(t, err)
+		return found
+	}
+	if found := search(archivetest.Erasure([]uint64{79}, 80)); len(found) > 0 {
+		t.Errorf("the later log has that erasure itself, but got %+v", found)
+	}
+	store.calls = nil
+	if found := search(archivetest.Erasure([]uint64{90}, 100)); len(found) != 1 || found[0].Place != other.Place() || !errors.Is(found[0].Err, archive.ErrInUse) {
+		t.Errorf("got %+v", found)
+	}
+	if slices.ContainsFunc(store.calls, func(call string) bool { return strings.HasPrefix(call, "put ") }) {
+		t.Errorf("files were changed: %q", store.calls)
+	}
+	must(t, store.mem.RemoveAll("/mnt/"+restoredID))
+	if found := search(archivetest.Erasure([]uint64{90}, 100)); len(found) > 0 {
+		t.Errorf("its directory is deleted, but got %+v", found)
+	}
+}

@@ -81,15 +81,19 @@ func (b *earlierLogs) left() error {
 }
 
 // eraseEarlier removes erased payloads from the archives of the logs that this one continues: their events
-// are there, too, and no other cluster would do it.
+// are there, too, and no other cluster would do it. It also finds out whether the archives of copies have them.
 func (a *archiver) eraseEarlier(ctx context.Context) {
 	released, _ := a.machine.Erasures().Released()
 	known := a.earlier.Load()
 	due := known == nil || known.through < released || known.left() != nil && a.erasingEarlier.due()
-	if !due || released == 0 || !a.continues() {
+	if !due {
 		return
 	}
 	next := earlierLogs{through: released}
+	if released == 0 {
+		a.earlier.Store(&next)
+		return
+	}
 	_, restoredAt, err := a.restored()
 	if err == nil {
 		r := archive.Removal{Events: (*positions.Set)(nil).With(a.machine.Erasures().Through(released)), Through: released}
@@ -114,8 +118,8 @@ func (a *archiver) eraseEarlier(ctx context.Context) {
 	a.earlier.Store(&next)
 }
 
-// continues reports whether other archives have events of this log: those of logs that it continues, or that of
-// a copy.
+// continues reports whether it is known without a search that other archives have events of this log: those of logs
+// that it continues, or that of a copy of a machine.
 func (a *archiver) continues() bool {
 	return len(a.machine.Ancestors()) > 0 || a.archive.Notice() != ""
 }
@@ -147,14 +151,14 @@ func (a *archiver) erasure(position uint64, noted bool) *api.ErasureArchive {
 	if reason := a.eraseError.Load(); !is.Gone && reason != nil {
 		is.Reason, is.KeptUntil = (*reason).Error(), archive.KeptUntil(*reason)
 	}
-	if !a.continues() {
+	known := a.earlier.Load()
+	if known == nil && !a.continues() { // the node has just started, and knows of no other archive
 		return is
 	}
-	known := a.earlier.Load()
 	if known == nil || known.through < position || known.err != nil {
 		is.Gone = false
 		if is.Reason == "" {
-			is.Reason = "the archives of earlier logs are not searched yet"
+			is.Reason = "the archives of other logs are not searched yet"
 			if known != nil && known.err != nil {
 				is.Reason = known.err.Error()
 			}

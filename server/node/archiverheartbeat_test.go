@@ -39,6 +39,36 @@ func TestArchive_ARestoredCopy(t *testing.T) {
 	}
 }
 
+// A copy for a test has left its directory in the archive. An erasure in production is not complete while that has the data.
+func TestArchive_ErasureFindsACopy(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	real := newWhole(t, "n1", func(o *Options) { onFiles(o); archiving(dir)(o) })
+	real.name("Secretia", "customer:9", 1, 2)
+	real.awaitArchive()
+	copied, made := restore(t, "r1", dir)
+	copied.stop()
+	archiving(dir)(&copied.options)
+	copied.start()
+	copied.awaitArchive()
+	copied.stop()
+	e := real.erase("customer:9")
+	eventually.True(t, "the erasure to name the copy", func() bool {
+		real.ask(t, "GET", "/v1/erasures/"+e.ID, "", &e)
+		a := e.Nodes[0].Archive
+		return a != nil && a.Gone && len(a.EarlierLogs()) == 1 && strings.Contains(a.EarlierLogs()[0].Reason, "restored later")
+	})
+	if e.Gone {
+		t.Errorf("it counts as complete: %+v", e)
+	}
+	if err := os.RemoveAll(filepath.Join(dir, made.Log)); err != nil {
+		t.Fatal(err)
+	}
+	real.awaitGone(e.ID, 1)
+	real.stop()
+	expectNowhere(t, dir, "Secretia")
+}
+
 // A check reads the state, too.
 func TestArchive_CheckFindsADamagedState(t *testing.T) {
 	t.Parallel()
