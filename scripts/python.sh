@@ -39,7 +39,7 @@ adapter() {
 	PYTHONPATH=. "$environment/bin/python" -m unittest discover --start-directory tests/agents --pattern "test_$name*.py"
 }
 adapter langgraph langgraph=1.1.3 langgraph-checkpoint=4.0.1
-adapter openai_agents openai-agents=0.10.5
+adapter openai_agents openai-agents=0.10.5 cryptography # for the SDK's EncryptedSession
 
 # The desk of agents has workers in both languages, and a real node.
 if [ -e "$test/langgraph/made-for" ]; then

@@ -36,6 +36,14 @@ def _cut(text: str, most: int) -> str:
     return re.sub("[\ud800-\udfff]", "\ufffd", text)  # half an emoji is no text for a node
 
 
+def words_of(value: Any) -> str:
+    """Return any value as a text for what was said."""
+    try:
+        return value if isinstance(value, str) else encode(value)
+    except (TypeError, ValueError):
+        return str(value)
+
+
 def duration(seconds: float) -> str:
     """Return a duration with about three digits."""
     return f"{seconds * 1000:.0f}ms" if seconds < 1 else f"{float(f'{seconds:.3g}'):g}s"

@@ -8,7 +8,7 @@ from weakref import WeakKeyDictionary
 from ._client import Client
 from ._event import Event
 from .errors import ConditionFailed, Forbidden
-from .types import Condition
+from .types import Appended, Condition
 
 # The cluster notes there what is erased.
 _ERASURES = "$erasures"
@@ -28,13 +28,13 @@ class SinceRead:
 
     async def append(
         self, client: Client, stream: str, events: Event | Sequence[Event], conditions: Iterable[Condition], check: Callable[[], Awaitable[None]],
-    ) -> int:
-        """Append events, and return the position of the last one. check raises an error if something was erased that the agent has read."""
+    ) -> Appended:
+        """Append events. check raises an error if something was erased that the agent has read."""
         required = list(conditions)
         while True:
             none: list[Condition] = [] if self._version is None else [{"stream": _ERASURES, "version": self._version}]
             try:
-                return (await client.append(stream, events, conditions=[*required, *none]))["last_position"]
+                return await client.append(stream, events, conditions=[*required, *none])
             except Forbidden as error:
                 if not none or not error.right.endswith(_ERASURES):
                     raise

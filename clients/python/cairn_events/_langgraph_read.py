@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Mapping, Sequence
+import warnings
+from collections.abc import AsyncGenerator, Collection, Mapping, Sequence
+from contextlib import aclosing
 from typing import Any
 
 from langchain_core.runnables import RunnableConfig
@@ -16,7 +18,7 @@ from ._erasures import SinceRead
 from ._event import Event, new_id
 from ._langgraph_thread import ATTEMPT, RUN, SAVED, WRITTEN, Known, Thread, is_foreign, place_of, remember, stream_of, tag
 from ._langgraph_turn import Way
-from ._langgraph_value import unpack
+from ._langgraph_value import lost_classes, unpack
 from .errors import NotFound
 from .types import QueryItem
 
@@ -116,8 +118,11 @@ class Reads(BaseCheckpointSaver[int]):
         value = self._value(thread, event, events)
         checkpoint: Checkpoint = value["checkpoint"]
         values = dict(checkpoint["channel_values"])
-        earlier = {thread.head(one)["checkpoint"]: self._value(thread, one, events)["checkpoint"]["channel_values"]
-                   for one in events if one.type == SAVED}
+        earlier: dict[str, Any] = {}
+        for one in (one for one in events if one.type == SAVED):
+            source = thread.head(one)["checkpoint"]
+            wanted = [channel for channel, other in head["from"].items() if other == source]
+            earlier[source] = self._value(thread, one, events, wanted)["checkpoint"]["channel_values"]
         for channel, other in head["from"].items():
             if other != id:
                 if channel not in earlier.get(other, {}):
@@ -144,11 +149,17 @@ class Reads(BaseCheckpointSaver[int]):
             pending_writes=pending,
         )
 
-    def _value(self, thread: Thread, event: Event, others: Sequence[Event]) -> Any:
-        try:
-            return unpack(self.serde, thread.head(event), others)
-        except LookupError:
-            raise thread.lost(f"parts of the value at position {event.position} were erased or deleted") from None
+    def _value(self, thread: Thread, event: Event, others: Sequence[Event], channels: Collection[str] | None = None) -> Any:
+        """Return the value of an event. others have its parts. If only some channels of a checkpoint are used, channels names them."""
+        packed = unpack(thread.head(event), others)
+        if not packed:
+            raise thread.lost(f"parts of the value at position {event.position} were erased or deleted")
+        value = self.serde.loads_typed(packed)
+        # It is no error, because the graph may have dropped the channel together with the class.
+        if lost := lost_classes(self.serde, *packed, channels):
+            warnings.warn(f"thread {thread.id} has an object of {lost} that LangGraph reads as None, because the class is gone or its fields "
+                          "have changed. Let the class take the fields that it had, and give new ones a default", RuntimeWarning, stacklevel=1)
+        return value
 
     def _pending(self, thread: Thread, events: Sequence[Event], of: str) -> list[tuple[str, str, Any]]:
         """Return what tasks have written, in its order. A repeated write changes nothing, unless it is an error, an interrupt or
@@ -161,6 +172,41 @@ class Reads(BaseCheckpointSaver[int]):
                     if i < 0 or (value["task"], i) not in found:
                         found[value["task"], i] = value["path"], value["task"], i, channel, one
         return [(task, channel, one) for _, task, _, channel, one in sorted(found.values(), key=lambda one: one[:3])]
+
+    async def _history(self, way: Way, config: RunnableConfig, channels: Sequence[str]) -> dict[str, Any]:
+        """Return what the ancestors of a checkpoint have written to some channels, since the last one that has their values.
+        It reads the thread once, backwards, and no further than is needed. Unlike _get, it begins no run."""
+        if not channels:
+            return {}
+        place = place_of(config)
+        thread, graph, id = self._thread(place["thread_id"]), place.get("checkpoint_ns") or "", place.get("checkpoint_id")
+        found: dict[str, dict[str, Any]] = {channel: {"writes": []} for channel in channels}
+        left = set(channels)
+        later: dict[str, list[Event]] = {}  # writes and their parts by tag, in the order of the log
+        is_ancestor = False
+        async with aclosing(way.client.query({"items": [{"tags": [tag("namespace", graph)]}], "streams": [thread.stream]}, descending=True, raw=True)) as events:
+            async for event in events:
+                for one in (one for one in event.tags if one.startswith("writes:")):
+                    later.setdefault(one, []).insert(0, event)
+                if event.type != SAVED or id and tag("checkpoint", id, graph) not in event.tags:
+                    continue
+                head = thread.head(event)
+                if is_ancestor:
+                    of = tag("writes", head["checkpoint"], graph)
+                    pending = self._pending(thread, later.pop(of, []), of)
+                    for channel in left:
+                        found[channel]["writes"][:0] = [write for write in pending if write[1] == channel]
+                    if seeded := left.intersection(head["from"]):
+                        values = (await self._load(way, thread, event)).checkpoint["channel_values"]
+                        for channel in seeded:
+                            found[channel]["seed"] = values[channel]
+                        left -= seeded
+                id, is_ancestor = head.get("parent"), True
+                if not id or not left:
+                    return found
+        if is_ancestor:
+            raise thread.lost("an earlier checkpoint was deleted")
+        return found
 
     async def _find(self, way: Way, thread: Thread, graph: str, id: str) -> Known | None:
         """Return what is known of a checkpoint that a run goes on from."""

@@ -9,8 +9,7 @@ from typing import Any, cast
 from langchain_core.messages import AIMessage, BaseMessage, ToolMessage, convert_to_messages
 from langgraph.checkpoint.serde.types import INTERRUPT, RESUME
 
-from ._agents import duration
-from ._json import encode
+from ._agents import duration, words_of
 
 # The task in whose name LangGraph notes what it is told.
 _PERSON = "00000000-0000-0000-0000-000000000000"
@@ -34,10 +33,12 @@ class Heard:
         news = News(self._ids)
         for channel, value in values:
             for message in _messages_in(channel, value):
-                # The input has no ids yet. They come with the next checkpoint.
-                words = f"{message.type}: {_text_of(message)}"
-                if news.note(message.id or words, True) and not (message.id and news.note(words, False)):
-                    news.said += _said_by(message, took)
+                # Programs change messages freely, so a field may have anything. What can't be shown is saved all the same.
+                with contextlib.suppress(Exception):
+                    # The input has no ids yet. They come with the next checkpoint.
+                    words = f"{message.type}: {_text_of(message)}"
+                    if news.note(message.id or words, True) and not (message.id and news.note(words, False)):
+                        news.said += [{name: words_of(text or "") for name, text in one.items()} for one in _said_by(message, took)]
         return news
 
     def questions(self, writes: Sequence[tuple[str, Any]], task: str) -> News:
@@ -45,11 +46,11 @@ class Heard:
         news = News(self._ids)
         for channel, value in writes:
             if channel == RESUME and task != _PERSON:  # a task writes all its answers, however they were given
-                news.said += [{"who": "user", "text": _words_of(one)} for i, one in enumerate(listed(value)) if news.note(f"{task} {i}", True)]
+                news.said += [{"who": "user", "text": words_of(one)} for i, one in enumerate(listed(value)) if news.note(f"{task} {i}", True)]
         for channel, value in writes:
             if channel == INTERRUPT:
                 for asked in listed(value):
-                    words = _words_of(getattr(asked, "value", asked))
+                    words = words_of(getattr(asked, "value", asked))
                     if news.note(f"{getattr(asked, 'id', '')} {words}", True):  # a graph around this one asks the same
                         news.said.append({"who": "assistant", "text": words})
         return news
@@ -87,7 +88,7 @@ def _messages_in(channel: str, value: Any) -> Iterator[BaseMessage]:
         return
     for one in [value] if _may_be_message(value) else listed(value):
         if _may_be_message(one):
-            with contextlib.suppress(TypeError, ValueError, NotImplementedError):  # it is something else
+            with contextlib.suppress(Exception):  # it is something else
                 yield from convert_to_messages([one])
         elif isinstance(one, BaseMessage) and one.type != "remove":
             yield one
@@ -116,16 +117,9 @@ def _said_by(message: BaseMessage, took: float | None) -> list[dict[str, str]]:
     how = ({"model": model} if isinstance(model, str) else {}) | how
     calls = message.tool_calls if isinstance(message, AIMessage) else []
     words = [{"who": who, "text": _text_of(message), **how}] if _text_of(message) or not calls else []
-    return words + [{"who": who, "tool": call["name"], "text": _words_of(call["args"]), **how} for call in calls]
+    return words + [{"who": who, "tool": call["name"], "text": words_of(call["args"]), **how} for call in calls]
 
 
 def _text_of(message: BaseMessage) -> str:
     text: Any = message.text
     return str(text) if isinstance(text, str) else str(text())  # a method before langchain-core 1.0
-
-
-def _words_of(value: Any) -> str:
-    try:
-        return value if isinstance(value, str) else encode(value)
-    except (TypeError, ValueError):
-        return str(value)

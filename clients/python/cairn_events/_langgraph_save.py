@@ -10,6 +10,7 @@ from typing import Any
 
 from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import WRITES_IDX_MAP, ChannelVersions, Checkpoint, CheckpointMetadata, get_checkpoint_metadata
+from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 
 from ._agents import append_parts, said_in
 from ._event import Event, new_id
@@ -21,7 +22,7 @@ from ._langgraph_value import inline, pack
 from .errors import ConditionFailed, NotFound
 from .types import Condition
 
-# How long writes wait for their checkpoint. A run that was cancelled never saves it.
+# How long a graph waits for the checkpoint of the graph around it. A run that was cancelled never saves it.
 _PATIENCE = 30.0
 
 
@@ -38,7 +39,10 @@ class Saves(Reads):
                     await way.wait(saving, _PATIENCE)
             async with self._saving(way, thread, place):
                 await self._save(way, thread, place, checkpoint, get_checkpoint_metadata(config, metadata), new_versions)
+                for early in thread.early.pop((graph, id), ()):
+                    await self._write(way, thread, thread.known[graph, id], *early)
         finally:
+            thread.early.pop((graph, id), None)  # if the checkpoint was refused
             thread.settled(graph, id)
         return {"configurable": {"thread_id": thread.id, "checkpoint_ns": graph, "checkpoint_id": id}}
 
@@ -68,29 +72,36 @@ class Saves(Reads):
     async def _put_writes(self, way: Way, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task: str, path: str) -> None:
         place = place_of(config)
         thread, graph, id = self._thread(place["thread_id"]), place.get("checkpoint_ns") or "", place["checkpoint_id"]
-        await self._saved(way, thread, place, graph, id)
         async with self._saving(way, thread, place):
-            checkpoint = await self._find(way, thread, graph, id)
-            if not checkpoint:
+            if checkpoint := await self._find(way, thread, graph, id):
+                await self._write(way, thread, checkpoint, place, writes, task, path)
+            elif RUN in place:
+                # LangGraph may bring the checkpoint later, and may even wait for this call first. Until then the writes are of no use.
+                remember(thread.early, (graph, id), [*thread.early.get((graph, id), ()), (place, [*writes], task, path)])
+            else:
                 raise thread.overtaken()
-            news = thread.heard.questions(writes, task)  # the rest is said with the next checkpoint
-            event = Event(WRITTEN, tags=[tag("namespace", graph), tag("writes", id, graph)])
-            if news.said:
-                event.correlation_id, event.causation_id = thread.case_of(place), checkpoint.run
-            head = {"thread": thread.id, "namespace": graph, "checkpoint": id}
-            value = {"task": task, "path": path, "writes": [[channel, WRITES_IDX_MAP.get(channel, i), one] for i, (channel, one) in enumerate(writes)]}
-            await self._append(way, thread, place, event, head, value, news, thread.alone(place, id, checkpoint))
+
+    async def _write(self, way: Way, thread: Thread, checkpoint: Known, place: Mapping[str, Any], writes: Sequence[tuple[str, Any]], task: str,
+                     path: str) -> None:
+        graph, id = place.get("checkpoint_ns") or "", place["checkpoint_id"]
+        news = thread.heard.questions(writes, task)  # the rest is said with the next checkpoint
+        event = Event(WRITTEN, tags=[tag("namespace", graph), tag("writes", id, graph)])
+        if news.said:
+            event.correlation_id, event.causation_id = thread.case_of(place), checkpoint.run
+        head = {"thread": thread.id, "namespace": graph, "checkpoint": id}
+        value = {"task": task, "path": path, "writes": [[channel, WRITES_IDX_MAP.get(channel, i), one] for i, (channel, one) in enumerate(writes)]}
+        await self._append(way, thread, place, event, head, value, news, thread.alone(place, id, checkpoint))
 
     async def _append(self, way: Way, thread: Thread, place: Mapping[str, Any], event: Event, head: dict[str, Any], value: Any, news: News,
                       conditions: Sequence[Condition]) -> int:
         """Append an event with a value of any size, and return its position."""
         event.tags = [*event.tags, *thread.tags_of(place)]
         if thread.heard.any:
-            event.meta = said_in(news.said)
+            event.meta = said_in([] if isinstance(self.serde, EncryptedSerializer) else news.said)  # meta is not encrypted
         check = self._unerased(way, thread, place)
 
         async def append(one: Event) -> int:
-            return await thread.since_read.append(way.client, thread.stream, one, conditions, check)
+            return (await thread.since_read.append(way.client, thread.stream, one, conditions, check))["last_position"]
 
         try:
             format, blob = pack(self.serde, value)
@@ -119,15 +130,6 @@ class Saves(Reads):
                     raise thread.overtaken()
 
         return check
-
-    async def _saved(self, way: Way, thread: Thread, place: Mapping[str, Any], graph: str, id: str) -> None:
-        """Wait until a checkpoint is saved, or refused. LangGraph may begin with that later than with what tasks have written."""
-        if RUN not in place or (graph, id) in thread.known or not thread.awaited and await self._find(way, thread, graph, id):
-            return
-        waiting = thread.awaited.setdefault((graph, id), Future())
-        if (graph, id) in thread.known or place[RUN] in thread.failed:
-            thread.settled(graph, id)
-        await way.wait(waiting, _PATIENCE)
 
     @contextlib.asynccontextmanager
     async def _saving(self, way: Way, thread: Thread, place: Mapping[str, Any]) -> AsyncGenerator[None, None]:

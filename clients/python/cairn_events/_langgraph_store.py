@@ -15,7 +15,7 @@ from ._blocking import run
 from ._client import AsyncCairn, Cairn, Client
 from ._erasures import SinceRead
 from ._event import Event, datetime_of
-from ._langgraph_filter import matches
+from ._langgraph_filter import as_json, matches
 from ._langgraph_turn import ways
 from .errors import CairnError, Forbidden, NotFound
 
@@ -100,7 +100,7 @@ class CairnStore(BaseStore):
         below = [f"below:{_digest(namespace[:n + 1])}" for n in range(min(len(namespace), _MOST_LABELS))]
         # A namespace keeps its tags, also if another program names none.
         tags = [within, *below, *(last[0].tags if last else ()), *given]
-        data = {"namespace": list(namespace), "key": op.key, "value": op.value} | _created(before)
+        data = {"namespace": list(namespace), "key": op.key, "value": as_json(op.value)} | _created(before)
         await since_read.append(client, stream, Event(_STORED, data, tags=[*dict.fromkeys(tags)]), [], look)
 
     async def _check_threads(self, client: Client, tags: list[str]) -> None:

@@ -24,6 +24,9 @@ from .types import Condition, QueryItem
 K = TypeVar("K")
 V = TypeVar("V")
 
+Early = tuple[Mapping[str, Any], Sequence[tuple[str, Any]], str, str]
+"""The place of some writes, the writes, and the id and the path of their task."""
+
 SAVED = "CheckpointSaved"
 """A checkpoint with the values that it changed."""
 WRITTEN = "WritesSaved"
@@ -83,7 +86,9 @@ class Thread:
     failed: dict[str, Exception] = field(default_factory=dict[str, Exception])
     """Runs of which something could not be saved, or was refused: nothing of them may follow."""
     awaited: dict[tuple[str, str], Future[None]] = field(default_factory=dict[tuple[str, str], Future[None]])
-    """Checkpoints that are being saved, or will be."""
+    """Checkpoints that are being saved."""
+    early: dict[tuple[str, str], list[Early]] = field(default_factory=dict[tuple[str, str], list[Early]])
+    """Writes that came before their checkpoint. They are saved right after it."""
     saving: dict[Future[None], tuple[str, str]] = field(default_factory=dict[Future[None], tuple[str, str]])
     """What is being saved, with its run and graph."""
     heard: Heard = field(default_factory=Heard)
@@ -119,9 +124,9 @@ class Thread:
             conditions.append({"stream": self.stream, "exists": True})
         # If the graph around this one was overtaken, this one must not go on.
         conditions += [self._nothing(other, id, seen) for other, id, seen in around if seen]
-        if looked is None and not last:
-            return conditions  # whoever has not looked begins something of its own
-        return [*conditions, self._nothing(graph, checkpoint if run else None, after)]
+        if not run or looked is None and not last:
+            return conditions  # whoever has not looked begins something of its own, or copies a thread with its forks
+        return [*conditions, self._nothing(graph, checkpoint, after)]
 
     def _nothing(self, graph: str, checkpoint: str | None, after: int) -> Condition:
         items: list[QueryItem] = [{"types": [SAVED], "tags": [tag("namespace", graph)]}]

@@ -4,10 +4,14 @@ from __future__ import annotations
 
 import base64
 import zlib
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, cast
 
+import ormsgpack
 from langgraph.checkpoint.serde.base import SerializerProtocol
+from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
+from langgraph.checkpoint.serde.jsonplus import EXT_NUMPY_ARRAY, EXT_PYDANTIC_V1, EXT_PYDANTIC_V2, JsonPlusSerializer
 
 from ._agents import LARGEST, joined
 from ._event import Event
@@ -21,21 +25,65 @@ def pack(serde: SerializerProtocol, value: Any) -> tuple[str, bytes]:
     """Return the format and the bytes of a value. A TypeError says that it could not be read again."""
     try:
         format, blob = serde.dumps_typed(value)
-        again = len(serde.dumps_typed(serde.loads_typed((format, blob)))[1])
+        serde.loads_typed((format, blob))
     except Exception as error:
         raise TypeError(f"the state has a value that can't be saved: {error}") from error
-    # LangGraph reads objects of classes that it doesn't find as None, or as their members. The length tells, whatever order a set has.
-    if again != len(blob):
-        raise TypeError("the state has a value that can't be read again, such as an object of a class that a function has made")
+    if lost := lost_classes(serde, format, blob):
+        raise TypeError(f"the state has a value that can't be read again: LangGraph would read an object of {lost} as None. "
+                        "Define the class at the top of a module, and let its constructor take all of its fields")
     return format + _PACKED, zlib.compress(blob, 1)
 
 
-def unpack(serde: SerializerProtocol, data: Mapping[str, Any], others: Sequence[Event]) -> Any:
-    """Return the value of an event. others have its parts; LookupError = some are missing."""
+def unpack(data: Mapping[str, Any], others: Sequence[Event]) -> tuple[str, bytes] | None:
+    """Return the format and the bytes of an event's value. others have its parts; None = some are missing."""
     blob = base64.b64decode(data["bytes"]) if "bytes" in data else joined(data["parts"], others)
-    if blob is None:
-        raise LookupError
-    return serde.loads_typed((data["format"].removesuffix(_PACKED), zlib.decompress(blob)))
+    return None if blob is None else (data["format"].removesuffix(_PACKED), zlib.decompress(blob))
+
+
+@dataclass(frozen=True)
+class _Object:
+    """Stands for an object in a value."""
+
+    lost: frozenset[str]
+    """The classes of the objects in it, or of itself, that can't be made."""
+
+
+def lost_classes(serde: SerializerProtocol, format: str, blob: bytes, channels: Collection[str] | None = None) -> str:
+    """Name the classes of the objects in a value that LangGraph's serializer reads as None. It does so without a word if it can't call
+    the constructor. Of a checkpoint, channels says which values count."""
+    if isinstance(serde, EncryptedSerializer) and "+" in format:
+        format, cipher = format.split("+", 1)
+        return lost_classes(serde.serde, format, serde.cipher.decrypt(cipher, blob), channels)
+    if not isinstance(serde, JsonPlusSerializer) or format != "msgpack":
+        return ""
+
+    def read(data: bytes) -> Any:
+        return ormsgpack.unpackb(data, ext_hook=look, option=ormsgpack.OPT_NON_STR_KEYS)
+
+    def look(code: int, data: bytes) -> _Object:
+        if code >= EXT_NUMPY_ARRAY:  # these name no class
+            return _Object(frozenset())
+        module, name, *fields = read(data)
+        lost = frozenset(_lost_in(fields))
+        # A pydantic model that can't be made comes back as its fields.
+        if lost or code in (EXT_PYDANTIC_V1, EXT_PYDANTIC_V2) or serde.loads_typed((format, ormsgpack.packb(ormsgpack.Ext(code, data)))) is not None:
+            return _Object(lost)
+        return _Object(frozenset([f"{module}.{name}"]))
+
+    value = read(blob)
+    if channels is not None:
+        value = [value["checkpoint"]["channel_values"].get(channel) for channel in channels]
+    return " and ".join(sorted({*_lost_in(value)}))
+
+
+def _lost_in(value: Any) -> Iterator[str]:
+    if isinstance(value, _Object):
+        yield from value.lost
+    elif isinstance(value, dict):
+        yield from _lost_in([*cast("dict[object, object]", value).items()])
+    elif isinstance(value, (list, tuple)):
+        for one in cast("Sequence[Any]", value):
+            yield from _lost_in(one)
 
 
 def inline(blob: bytes) -> str | None:

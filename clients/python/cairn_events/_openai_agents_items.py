@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Sequence
+from decimal import Decimal
 from typing import Any, cast
 
 from ._agents import LARGEST
@@ -18,16 +18,27 @@ _DEEPEST = 100
 
 
 def plain(item: Any) -> Any:
-    """Return an item with plain numbers, also if the client reads those with a fraction as Decimal. What JSON lacks is a TypeError or
-    a ValueError."""
-    return json.loads(encode(item))
+    """Return an item as the SDK's own sessions return it, also if the client reads numbers with a fraction as Decimal. What they refuse
+    is a TypeError or a ValueError."""
+    return json.loads(json.dumps(item, default=_number))
 
 
-def fits(item: Any) -> bool:
-    """Tell whether an event can have an item in its data. Half an emoji is no text for a node."""
-    text = encode(item)
-    size = len(text.encode(errors="replace"))
-    return size <= LARGEST and not re.search("[\ud800-\udfff]", text) and _depth(item) <= _DEEPEST
+def _number(value: Any) -> Any:
+    return json.loads(encode(value)) if isinstance(value, Decimal) else json.JSONEncoder().default(value)
+
+
+def field_of(item: Any, name: str) -> Any:
+    """Return a field of an item, or None. An item may be any JSON: EncryptedSession, for example, stores envelopes."""
+    return cast("dict[str, Any]", item).get(name) if isinstance(item, dict) else None
+
+
+def size_in_event(item: Any) -> int | None:
+    """Return the bytes of an item in the data of an event; None = a node doesn't take it there."""
+    try:
+        size = len(encode(item).encode())
+    except ValueError:  # NaN, or half an emoji
+        return None
+    return size if size <= LARGEST and _depth(item) <= _DEEPEST else None
 
 
 def _depth(value: Any) -> int:
@@ -38,20 +49,20 @@ def _depth(value: Any) -> int:
 
 def canonical(item: Any) -> str:
     """Return the same text for equal items, in whatever order their members are."""
-    return json.dumps(plain(item), sort_keys=True)
+    return json.dumps(item, sort_keys=True)
 
 
 def result_of(item: Any) -> str | None:
     """Return the id of the call of a tool whose result an item is; None = it is something else."""
-    call: str | None = item.get("call_id") if str(item.get("type")).endswith("_output") else None
+    call: str | None = field_of(item, "call_id") if str(field_of(item, "type")).endswith("_output") else None
     return call
 
 
 def approved(items: Sequence[Any]) -> list[str]:
     """Return the calls that have a result among the items, but were made before them. A person had to approve these."""
-    return [call for i, item in enumerate(items) if (call := result_of(item)) and all(one.get("call_id") != call for one in items[:i])]
+    return [call for i, item in enumerate(items) if (call := result_of(item)) and all(field_of(one, "call_id") != call for one in items[:i])]
 
 
 def has_result(items: Sequence[Any], call: str) -> bool:
     """Tell whether a call has its result. Some models use an id again, so the last call with it counts."""
-    return next((result_of(item) == call for item in reversed(items) if item.get("call_id") == call), False)
+    return next((result_of(item) == call for item in reversed(items) if field_of(item, "call_id") == call), False)

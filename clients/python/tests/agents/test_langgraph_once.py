@@ -65,7 +65,7 @@ class Once(unittest.TestCase):
         Return the messages, and whether it has crashed."""
         saves, dead, append = 0, False, SinceRead.append
 
-        async def save(*arguments: Any) -> int:
+        async def save(*arguments: Any) -> Any:
             nonlocal saves, dead
             saves += 1
             dead = dead or saves == crash

@@ -1,12 +1,20 @@
 """CairnStore, with LangGraph's own store in memory as the model of what is right."""
 
 import asyncio
+import json
 import random
+import sqlite3
 import unittest
+from contextlib import closing
+from dataclasses import dataclass
+from datetime import date, datetime, time, timezone
+from http import HTTPStatus
 from tempfile import NamedTemporaryFile
 from typing import Any
 from unittest import mock
+from uuid import UUID
 
+import orjson
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.store.base import BaseStore
 from langgraph.store.memory import InMemoryStore
@@ -21,6 +29,12 @@ DEEP = tuple("abcdefgh")
 NAMESPACES = [("a",), ("a", "b"), ("ab",), ("a", "b", "c"), ("b", "é b"), (*DEEP, "i"), (*DEEP, "j")]
 FILTERS: list[Any] = [None, {"n": 1}, {"n": {"$gt": 1}}, {"n": {"$gte": 1, "$lt": 3}}, {"n": {"$lte": "1"}}, {"n": {"$ne": 2}}, {"n": {"$eq": 2}},
                       {"of": {"n": 0}}, {"list": (1, 2)}, {"missing": None}, {"missing": 1}]
+
+
+@dataclass
+class Trip:
+    day: date
+    stops: tuple[str, ...]
 
 
 def contents(items: Any) -> list[Any]:
@@ -63,6 +77,37 @@ class Store(unittest.TestCase):
                              {"limit": 2, "offset": 1}, {"prefix": (*DEEP, "j")}]
         for wish in wishes:
             self.assertEqual(self.store.list_namespaces(**wish), model.list_namespaces(**wish), wish)
+
+    def test_values_like_the_store_for_sqlite(self) -> None:
+        """That store keeps what orjson makes of a value."""
+        values = [datetime(2026, 2, 1, 9, 5, tzinfo=timezone.utc), datetime.fromisoformat("2026-02-01T09:05:00.25"), date(2026, 2, 1), time(9, 5),
+                  UUID(int=7), HTTPStatus.OK, Trip(date(2026, 2, 1), ("Porto",)), float("nan"), 2**63, 1e-7, "\0", [(), {"": None}]]
+        for value in values:
+            with self.subTest(value):
+                self.store.put(ANN, "a", {"of": value})
+                self.assertEqual(contents(self.store.search(ANN, filter={"of": value})), [(ANN, "a", orjson.loads(orjson.dumps({"of": value})))])
+
+    def test_filters_like_the_store_for_sqlite(self) -> None:
+        """That store lets SQLite compare a field of the JSON. The field and the bound are of one kind here."""
+        chance = random.Random(2)
+        kinds: dict[str, list[Any]] = {"day": ["2026-01-31", "2026-02-01", "2026-02-01T09:05:00", "2026-10-01"], "n": [-1, 0, True, 1.5, 2, 10],
+                                       "name": ["", "Ann", "Nan", "Infinity", "ann", "é", "\uff21", "😀"]}
+        signs = {"$gt": ">", "$gte": ">=", "$lt": "<", "$lte": "<=", "$eq": "="}
+        with closing(sqlite3.connect(":memory:")) as model:
+            model.execute("create table store (key, value)")
+            for key in "abcdefghijkl":
+                value = {name: chance.choice(some) for name, some in kinds.items() if chance.random() < 0.9}
+                self.store.put(ANN, key, {**value, "in": value})
+                model.execute("insert into store values (?, ?)", (key, json.dumps({**value, "in": value})))
+            for _ in range(120):
+                name, sign = chance.choice([*kinds]), chance.choice([*signs])
+                path, bound = chance.choice(["", "in."]) + name, chance.choice(kinds[name])
+                wanted = model.execute(f"select key from store where json_extract(value, ?) {signs[sign]} ? order by key", (f"$.{path}", bound))
+                found = self.store.search(ANN, filter={path: {sign: bound}}, limit=99)
+                self.assertEqual(sorted(item.key for item in found), [key for key, in wanted], (path, sign, bound))
+        self.store.put(BOB, "a", {"day": date(2026, 2, 1)})
+        for day, count in ((date(2026, 2, 1), 1), (date(2026, 2, 2), 0)):
+            self.assertEqual(len(self.store.search(BOB, filter={"day": {"$gte": day}})), count)
 
     def test_order_times_and_filters(self) -> None:
         for n, key in enumerate("abca"):
@@ -131,7 +176,7 @@ class Store(unittest.TestCase):
         self.store.put(ANN, "name", {"name": "Ann"})
         append = SinceRead.append
 
-        async def late(*arguments: Any) -> int:
+        async def late(*arguments: Any) -> Any:
             self.erase()
             return await append(*arguments)
 

@@ -4,7 +4,7 @@ import asyncio
 import itertools
 import unittest
 import uuid
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from tempfile import NamedTemporaryFile
 from typing import Any
 from unittest import mock
@@ -12,7 +12,7 @@ from unittest import mock
 from agents import Agent, ModelResponse, Runner, RunState, Usage, function_tool, set_tracing_disabled
 from agents.memory import SessionABC
 from agents.models.interface import Model
-from openai.types.responses import ResponseFunctionToolCall, ResponseOutputMessage, ResponseOutputText
+from openai.types.responses import Response, ResponseCompletedEvent, ResponseFunctionToolCall, ResponseOutputMessage, ResponseOutputText
 
 from cairn_events import AsyncCairn, CairnError, Event
 from cairn_events.errors import ConditionFailed
@@ -38,13 +38,15 @@ class Small(Model):
             raise RuntimeError("the model is tired")
         if "train" in str(input[-1].get("content", "")):
             call = ResponseFunctionToolCall(type="function_call", call_id=uuid.uuid4().hex, name="find_train", arguments='{"to":"Lisbon"}')
-            return ModelResponse([call], Usage(), None)
+            return ModelResponse([call], Usage(), uuid.uuid4().hex)
         text = ResponseOutputText(type="output_text", text=f"answer {len(input)}", annotations=[])
         message = ResponseOutputMessage(id=uuid.uuid4().hex, type="message", role="assistant", status="completed", content=[text])
-        return ModelResponse([message], Usage(), None)
+        return ModelResponse([message], Usage(), uuid.uuid4().hex)
 
-    def stream_response(self, *_: Any, **__: Any) -> Any:
-        raise NotImplementedError
+    async def stream_response(self, *arguments: Any, **options: Any) -> AsyncIterator[Any]:
+        whole = await self.get_response(*arguments, **options)
+        response = Response.model_construct(id=whole.response_id, output=whole.output)
+        yield ResponseCompletedEvent(type="response.completed", response=response, sequence_number=0)
 
 
 @function_tool
@@ -100,7 +102,7 @@ class Meeting(SessionABC):
         await self.session.clear_session()
 
 
-class Sessions(unittest.IsolatedAsyncioTestCase):
+class WithNode(unittest.IsolatedAsyncioTestCase):
     proxy: Proxy
 
     @classmethod
@@ -122,6 +124,8 @@ class Sessions(unittest.IsolatedAsyncioTestCase):
         return [f"{one['who']}{' ' + one['tool'] if 'tool' in one else ''}: {one['text']}"
                 for event in await self.events() for one in (event.meta or {}).get("said", [])]
 
+
+class Sessions(WithNode):
     async def test_a_conversation_goes_on(self) -> None:
         self.assertEqual((await Runner.run(agent(), "A train?", session=self.session())).final_output, "answer 3")
         self.assertEqual((await Runner.run(agent(), "Thanks", session=self.session())).final_output, "answer 5")
@@ -166,7 +170,7 @@ class Sessions(unittest.IsolatedAsyncioTestCase):
 
     async def test_what_can_not_be_saved_is_refused_before_anything_is_appended(self) -> None:
         await self.session().add_items([user("one")])
-        for value in (b"bytes", float("nan"), object()):
+        for value in (b"bytes", {1}, object()):
             with self.assertRaisesRegex(TypeError, "session 7 stays as it was"):
                 await self.session().add_items([user("x" * 3_000_000), user(value)])
         self.assertEqual(len(await self.events()), 1)
