@@ -4,9 +4,16 @@ import { isDeepStrictEqual } from "node:util";
 export function matches(value, filter) {
     if (!isObject(filter))
         return isEqual(value, filter);
-    return Object.entries(filter).every(([name, wanted]) => name.startsWith("$")
-        ? holds(value, name, wanted)
-        : isObject(value) && matches(Object.hasOwn(value, name) ? value[name] : null, wanted));
+    return Object.entries(filter).every(([name, wanted]) => name.startsWith("$") ? holds(value, name, wanted) : isObject(value) && matches(memberOf(value, name), wanted));
+}
+/** Returns a member of a value, or null. A name such as `address.city` is a path, unless a member has that name. */
+function memberOf(value, name) {
+    if (!isObject(value))
+        return null;
+    if (Object.hasOwn(value, name))
+        return value[name];
+    const dot = name.indexOf(".");
+    return dot < 0 ? null : memberOf(memberOf(value, name.slice(0, dot)), name.slice(dot + 1));
 }
 function holds(value, operator, wanted) {
     switch (operator) {
@@ -19,25 +26,40 @@ function holds(value, operator, wanted) {
         case "$nin":
             return !holds(value, "$in", wanted);
         case "$gt":
-            return numberOf(value) > numberOf(wanted);
+            return compare(value, wanted) > 0;
         case "$gte":
-            return numberOf(value) >= numberOf(wanted);
+            return compare(value, wanted) >= 0;
         case "$lt":
-            return numberOf(value) < numberOf(wanted);
+            return compare(value, wanted) < 0;
         case "$lte":
-            return numberOf(value) <= numberOf(wanted);
+            return compare(value, wanted) <= 0;
         default:
             throw new TypeError(`a filter can't have ${operator}: use $eq, $ne, $in, $nin, $gt, $gte, $lt or $lte`);
     }
 }
 function isEqual(value, wanted) {
-    return value === (wanted ?? null) || isDeepStrictEqual(value, wanted);
+    return value === (asJson(wanted) ?? null) || isDeepStrictEqual(value, wanted);
 }
-/** What is no number is neither larger nor smaller than anything. */
+/** Orders numbers, also if texts spell them, and other texts by their letters. NaN = neither is larger, and they are not equal. */
+function compare(value, wanted) {
+    const bound = asJson(wanted);
+    const [a, b] = [numberOf(value), numberOf(bound)];
+    if (a !== undefined && b !== undefined)
+        return a === b ? 0 : a - b;
+    const areTexts = typeof value === "string" && typeof bound === "string";
+    return areTexts ? Buffer.compare(Buffer.from(value), Buffer.from(bound)) : Number.NaN;
+}
+/** Returns the number that a value is, or that a text spells. */
 function numberOf(value) {
-    const isNumeric = typeof value === "string" ? value.trim() !== "" : ["number", "bigint"].includes(typeof value);
-    return isNumeric ? Number(value) : Number.NaN;
+    const isNumeric = typeof value === "string"
+        ? /^\s*[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?\s*$/i.test(value)
+        : ["number", "bigint", "boolean"].includes(typeof value);
+    return isNumeric ? Number(value) : undefined;
+}
+/** The store keeps a Date as a text. */
+function asJson(value) {
+    return value instanceof Date ? value.toJSON() : value;
 }
 function isObject(value) {
-    return typeof value === "object" && value !== null && !Array.isArray(value);
+    return typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Date);
 }

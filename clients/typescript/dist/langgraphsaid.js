@@ -1,6 +1,6 @@
 import { AIMessage, BaseMessage, coerceMessageLikeToMessage, ToolMessage } from "@langchain/core/messages";
 import { INTERRUPT, isDeltaSnapshot, RESUME } from "@langchain/langgraph-checkpoint";
-import { durationOf } from "./said.js";
+import { durationOf, wordsOf } from "./said.js";
 /** The names of those who have none of their own. */
 const roles = { human: "user", ai: "assistant" };
 /** Which messages of a thread were said already, as far as this program knows. */
@@ -15,11 +15,16 @@ export class Heard {
         const news = new News(this.#ids);
         for (const [channel, value] of values) {
             for (const message of messagesIn(channel, value)) {
-                // The input has no ids yet. They come with the next checkpoint.
-                const words = `${message.type}: ${message.text}`;
-                const isNew = news.note(message.id ?? words, true) && !(message.id !== undefined && news.note(words, false));
-                if (isNew)
-                    news.said.push(...saidBy(message, took));
+                try {
+                    // The input has no ids yet. They come with the next checkpoint.
+                    const words = `${message.type}: ${message.text}`;
+                    const isNew = news.note(message.id ?? words, true) && !(message.id !== undefined && news.note(words, false));
+                    if (isNew)
+                        news.said.push(...saidBy(message, took));
+                }
+                catch {
+                    // Programs change messages freely, so a field may have anything. What can't be shown is saved all the same.
+                }
             }
         }
         return news;
@@ -74,9 +79,6 @@ const person = "00000000-0000-0000-0000-000000000000";
 export function isQuestionId(text) {
     return /^[0-9a-f]{32}$/.test(text);
 }
-function wordsOf(value) {
-    return typeof value === "string" ? value : (JSON.stringify(value) ?? "");
-}
 /** Returns the messages in a channel, which may be one, or a list. */
 function messagesIn(channel, value) {
     if (isDeltaSnapshot(value))
@@ -87,9 +89,14 @@ function messagesIn(channel, value) {
         if (BaseMessage.isInstance(one))
             return [one];
         const { role, content, id } = (one ?? {});
-        return typeof role === "string" && typeof content === "string"
-            ? [coerceMessageLikeToMessage({ role, content, id })]
-            : [];
+        if (typeof role !== "string" || typeof content !== "string")
+            return [];
+        try {
+            return [coerceMessageLikeToMessage({ role, content, id })];
+        }
+        catch {
+            return []; // it is something else, such as a cook with a soup
+        }
     });
 }
 function saidBy(message, took) {

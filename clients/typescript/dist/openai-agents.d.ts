@@ -1,4 +1,4 @@
-import type { AgentInputItem, RunContext, RunContextAwareSession, SessionHistoryTransactionArgs, SessionHistoryTransactionAwareSession } from "@openai/agents";
+import { type AgentInputItem, type RunContext, type RunContextAwareSession, type SessionHistoryTransactionArgs, type SessionHistoryTransactionAwareSession } from "@openai/agents";
 import { Cairn } from "./index.js";
 export interface CairnSessionOptions {
     /** What the names of the streams begin with: session 7 is the stream `openai-7`, unless this says otherwise. */

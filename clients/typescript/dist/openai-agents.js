@@ -1,5 +1,6 @@
 // A session for @openai/agents: import { CairnSession } from "cairn-events/openai-agents".
 import { createHash } from "node:crypto";
+import { getCurrentTrace, } from "@openai/agents";
 import { SinceRead } from "./erasures.js";
 import { CairnError, ConditionFailed, IdReused, NotFound } from "./errors.js";
 import { newId } from "./ids.js";
@@ -37,10 +38,13 @@ export class CairnSession {
     #hasLearned = false;
     #causationId;
     #key;
-    /** What an earlier attempt of the step has added and this one has not repeated yet; undefined = nobody has looked. */
-    #earlier;
-    /** Another run has carried on the session since. So what the earlier attempt has added stays. */
-    #isPast = false;
+    /** Ends when it is known what earlier attempts of the step have done. */
+    #beginning;
+    #redo;
+    /** What an earlier attempt has added and this one has not repeated yet, if another run has carried on since. It stays. */
+    #earlier = [];
+    /** By trace, the position of the last event that was appended in it. The SDK's compaction doesn't say which run it serves. */
+    #traces = new WeakMap();
     /** The stream was there when the runner last looked. If it is deleted, nothing of the run must come back. */
     #begun = false;
     /** So many items were asked for last; 0 = none. */
@@ -72,13 +76,15 @@ export class CairnSession {
         return this.#id;
     }
     async getItems(limit = Number.POSITIVE_INFINITY, { usage: run } = {}) {
-        const looks = this.#key !== undefined && !this.#earlier;
-        const { added, items, version, position } = await this.#last(looks ? Infinity : limit + this.#hidden);
-        if (looks) {
-            const own = added.map(({ data }) => data.key === this.#key);
-            this.#earlier = items.filter((_, i) => own[i]);
-            this.#isPast = own.lastIndexOf(false) > own.indexOf(true);
-        }
+        if (limit < 0)
+            return [];
+        await this.#begin();
+        const redo = this.#redo;
+        if (redo)
+            await this.#before(redo.first); // it may have been erased since
+        const { items, version, position } = redo
+            ? { ...redo.stored, items: structuredClone(redo.shown) }
+            : await this.#last(limit);
         this.#begun = version > 0;
         this.#asked = limit;
         this.#seen = position;
@@ -86,28 +92,78 @@ export class CairnSession {
         if (run && (this.#runs.get(run) ?? -1) < 0)
             this.#runs.set(run, position);
         this.#since = Date.now();
-        const end = items.length - this.#hidden;
-        return items.slice(Math.max(end - limit, 0), end);
+        return items.slice(Math.max(items.length - limit, 0));
+    }
+    /** Finds out once what earlier attempts of the step have done. */
+    async #begin() {
+        if (this.#key === undefined)
+            return;
+        this.#beginning ??= this.#findAttempts().catch((error) => {
+            this.#beginning = undefined;
+            throw error;
+        });
+        await this.#beginning;
+    }
+    async #findAttempts() {
+        const isOwn = ({ data }) => data?.key === this.#key;
+        const stored = await this.#last(Infinity);
+        let changed = stored.changed;
+        for (let oldest = changed.at(-1); oldest?.type === "SessionCleared" && isOwn(oldest);) {
+            const more = (await this.#last(Infinity, Infinity, oldest.version)).changed;
+            changed = changed.concat(more);
+            oldest = more.at(-1);
+        }
+        const own = changed.filter(isOwn);
+        const first = own.at(-1)?.version;
+        if (first !== undefined && changed.slice(0, own.length).every(isOwn))
+            this.#redo = { shown: await this.#before(first), stored, first };
+        else
+            this.#earlier = stored.items.filter((_, i) => stored.added[i]?.data.key === this.#key);
+    }
+    /** Returns the items that the session had before an event. */
+    async #before(version) {
+        return (await this.#last(Infinity, Infinity, version)).items;
     }
     async addItems(items, context = {}) {
         const { usage: run } = context;
         const took = Date.now() - this.#since;
         // A run that goes on after an approval has its history from its state. Somebody else may have approved the same call.
         const history = approved(items).length > 0 ? await this.getItems(Infinity, context) : [];
-        const earlier = this.#earlier ?? [];
-        const isSame = (old, item) => canonical(old) === canonical(item) ||
-            (this.#isPast && resultOf(item) !== undefined && resultOf(old) === resultOf(item));
-        const isRepeated = (item, i) => i < earlier.length && isSame(earlier[i], item);
-        const first = items.findIndex((item, i) => !isRepeated(item, i));
+        await this.#begin();
+        // A result that can't be replaced any more stays the only one.
+        const isRepeated = (item, old) => old !== undefined &&
+            (canonical(old) === canonical(item) || (resultOf(item) !== undefined && resultOf(old) === resultOf(item)));
+        const first = items.findIndex((item, i) => !isRepeated(item, this.#earlier[i]));
         if (first < 0) {
-            this.#earlier = this.#earlier?.slice(items.length);
+            this.#earlier = this.#earlier.slice(items.length);
             return;
         }
-        if (approved(items.slice(first)).some((call) => hasResult(history, call)))
+        const fresh = items.slice(first);
+        if (approved(fresh).some((call) => hasResult(history, call)))
             throw this.#overtaken();
+        if (this.#redo)
+            return this.#replace(this.#redo, this.#redo.shown, fresh, { took, run });
         await this.#learnOnce();
-        const added = await this.#added(items.slice(first), { took, run, step: this.#key });
-        await this.#append([...removing(this.#hidden && earlier.length - first), ...added], {}, run);
+        await this.#append(await this.#added(fresh, { took, run, step: this.#key }), {}, run);
+    }
+    /** Gives the session these items instead of those that earlier attempts of the step have left. */
+    async #replace(redo, kept, fresh, { took = 0, run }) {
+        const [wanted, { items: stored, position }] = [[...kept, ...fresh], redo.stored];
+        const other = wanted.findIndex((item, i) => i >= stored.length || canonical(item) !== canonical(stored[i]));
+        const same = other < 0 ? wanted.length : other;
+        // What an earlier attempt has added next may be repeated, too.
+        if (other < 0 && (fresh.length > 0 || same === stored.length)) {
+            redo.shown = stored.slice(0, same);
+            return;
+        }
+        const old = Math.max(kept.length - same, 0);
+        const added = await this.#added(wanted.slice(same), { took, run, step: this.#key, old });
+        const events = [...removing(stored.length - same, this.#key), ...added];
+        await this.#append(events, { conditions: [{ stream: this.#stream, exists: true }, ...this.#unchanged(position)] }, run);
+    }
+    /** Returns the condition that the session was not changed after a position. */
+    #unchanged(after) {
+        return after === undefined ? [] : [{ query: { items: [{ types: changes }], streams: [this.#stream] }, after }];
     }
     /** Appends what a run adds, unless the session was deleted, erased or carried on since the run began. */
     async #append(events, options = {}, run) {
@@ -119,23 +175,27 @@ export class CairnSession {
         }));
         if (run)
             this.#runs.set(run, Math.max(last_position, this.#runs.get(run) ?? 0));
-        if (this.#earlier)
-            this.#earlier = [];
+        const trace = getCurrentTrace();
+        if (trace)
+            this.#traces.set(trace, last_position);
+        this.#changed();
         this.#begun = true;
-        this.#seen = undefined;
         this.#since = Date.now();
+    }
+    /** Notes that the session was changed here. From now on, earlier attempts of the step don't matter. */
+    #changed() {
+        this.#beginning = Promise.resolve();
+        this.#redo = undefined;
+        this.#earlier = [];
+        this.#seen = undefined;
     }
     /** Appends something under the conditions that keep out other runs. If they don't hold, the run can't add anything any more. */
     async #alone(run, append) {
         const after = run && this.#runs.get(run);
         if (after !== undefined && after < 0)
             throw this.#overtaken();
-        const query = { items: [{ types: changes }], streams: [this.#stream] };
         try {
-            return await append({
-                conditions: after === undefined ? [] : [{ query, after }],
-                exists: this.#begun || undefined,
-            });
+            return await append({ conditions: this.#unchanged(after), exists: this.#begun || undefined });
         }
         catch (error) {
             if (!run || !(error instanceof ConditionFailed))
@@ -146,19 +206,26 @@ export class CairnSession {
     }
     /** Throws if something was erased that an agent has read here. */
     #unerased = async () => {
-        if (this.#asked === 0)
+        if (this.#asked === 0 && !this.#redo)
             return;
-        await this.#last(this.#asked + this.#hidden).catch((error) => {
+        await (this.#redo ? this.#before(this.#redo.first) : this.#last(this.#asked)).catch((error) => {
             throw error instanceof CairnError && error.code === "session-lost" ? this.#overtaken() : error;
         });
     };
     async popItem({ usage: run } = {}) {
+        await this.#begin();
+        if (this.#redo) {
+            const { shown } = this.#redo;
+            if (shown.length > 0)
+                await this.#replace(this.#redo, shown.slice(0, -1), [], { run });
+            return shown.at(-1);
+        }
         for (;;) {
-            const { items, version } = await this.#last(1 + this.#hidden);
-            if (items.length <= this.#hidden)
+            const { items, version } = await this.#last(1);
+            if (items.length === 0)
                 return undefined;
             try {
-                await this.#append(removing(1 + this.#hidden), { version }, run);
+                await this.#append(removing(1, this.#key), { version }, run);
                 return items[0];
             }
             catch (error) {
@@ -167,23 +234,28 @@ export class CairnSession {
             }
         }
     }
-    /** So many of the last items are not shown, because an earlier attempt of the step has added them. */
-    get #hidden() {
-        return this.#isPast ? 0 : (this.#earlier?.length ?? 0);
-    }
     async clearSession({ usage: run } = {}) {
         await this.#learnOnce();
-        const cleared = {
-            type: "SessionCleared",
-            tags: [...this.#tags],
-            ...(this.#caseId && { correlation_id: this.#caseId }),
-        };
-        const { last_position } = await this.#cairn.append(this.#stream, cleared);
-        if (run && this.#runs.has(run))
-            this.#runs.set(run, last_position);
-        if (this.#earlier)
-            this.#earlier = [];
-        this.#seen = undefined;
+        const cleared = { ...this.#cleared(), ...(this.#caseId && { correlation_id: this.#caseId }) };
+        const trace = getCurrentTrace();
+        const written = trace ? this.#traces.get(trace) : undefined;
+        if (written === undefined)
+            await this.#cairn.append(this.#stream, { ...cleared, tags: [...this.#tags] });
+        else {
+            // A compaction must not drop items that it doesn't know.
+            await this.#append([cleared], { conditions: this.#unchanged(written) }).catch((error) => {
+                if (trace)
+                    this.#traces.delete(trace);
+                throw error instanceof ConditionFailed ? this.#overtaken(error) : error;
+            });
+        }
+        // A compaction adds its summary next. If another run could keep that out, the whole conversation would be lost.
+        if (run)
+            this.#runs.delete(run);
+        this.#changed();
+    }
+    #cleared() {
+        return { type: "SessionCleared", ...(this.#key !== undefined && { data: { key: this.#key } }) };
     }
     /**
      * Replaces the history in one step, so that a crash leaves the old or the new one. It is {@link ConditionFailed} if
@@ -192,10 +264,8 @@ export class CairnSession {
     async replaceHistoryWithCompaction(items, { usage: run } = {}) {
         await this.#learnOnce();
         // What stays was said before.
-        const kept = (await this.#added(items, { run })).map((event) => ({ ...event, meta: saidIn([]) }));
-        const query = { items: [{ types: changes }], streams: [this.#stream] };
-        const conditions = this.#seen === undefined ? [] : [{ query, after: this.#seen }];
-        await this.#append([{ type: "SessionCleared" }, ...kept], { conditions }, run);
+        const kept = await this.#added(items, { run, step: this.#key, old: items.length });
+        await this.#append([this.#cleared(), ...kept], { conditions: this.#unchanged(this.#seen) }, run);
     }
     /** Changes the history once for each `operationId`, also if the program has ended meanwhile. */
     async applyHistoryTransaction({ operationId, transaction }, { usage: run } = {}) {
@@ -234,11 +304,14 @@ export class CairnSession {
             }
         }
     }
-    /** Returns the events that add items. They `took` so many milliseconds, if one item stands for all that time. */
-    async #added(items, { key, took = 0, run, step, } = {}) {
+    /**
+     * Returns the events that add items. They `took` so many milliseconds, if one item stands for all that time.
+     * The first `old` ones were said before.
+     */
+    async #added(items, { key, took = 0, run, step, old = 0, } = {}) {
         const events = [];
         // A transaction has the same events each time, whoever repeats it.
-        const said = saidBy(items, key === undefined ? currentAgent() : undefined);
+        const said = saidBy(items, key === undefined ? currentAgent() : undefined).fill([], 0, old);
         const answers = said.flat().filter(({ who }) => who !== "user" && who !== "system");
         if (took > 0 && answers.length === 1)
             Object.assign(answers[0] ?? {}, { duration: durationOf(took) });
@@ -268,8 +341,9 @@ export class CairnSession {
         }
         return events;
     }
-    /** Returns the last items. It reads backwards, no further than is needed. */
-    async #last(limit, most = 2 * limit + 10) {
+    /** Returns the last items, or the last ones before a version. It reads backwards, no further than is needed. */
+    async #last(limit, most = 2 * limit + 10, before = Infinity) {
+        const changed = [];
         const added = [];
         const pieces = [];
         let [removed, version, position, read, cleared, whole] = [0, 0, 0, 0, false, false];
@@ -278,6 +352,10 @@ export class CairnSession {
         try {
             for await (const event of events) {
                 read++;
+                if (event.version >= before)
+                    continue;
+                if (!cleared && changes.includes(event.type))
+                    changed.push(event);
                 version ||= event.version;
                 position ||= event.position;
                 cleared ||= event.type === "SessionCleared";
@@ -310,10 +388,10 @@ export class CairnSession {
                 throw error;
         }
         if (!whole && read === most)
-            return this.#last(limit, Number.POSITIVE_INFINITY);
+            return this.#last(limit, Number.POSITIVE_INFINITY, before);
         if (missing())
             throw this.#lost("parts of an item were erased or deleted");
-        return { added, items: added.map(({ data }) => itemOf(data, pieces)), version, position };
+        return { added, items: added.map(({ data }) => itemOf(data, pieces)), changed, version, position };
     }
     /** Learns the tags and the case of the session from one of its events. */
     #learn({ tags = [], correlation_id }) {
@@ -348,8 +426,8 @@ export class CairnSession {
     }
 }
 /** Returns the event that takes back so many items, if there are any. */
-function removing(count) {
-    return count > 0 ? [{ type: "ItemsRemoved", data: { count } }] : [];
+function removing(count, key) {
+    return count > 0 ? [{ type: "ItemsRemoved", data: { count, ...(key !== undefined && { key }) } }] : [];
 }
 function sizeOf(text) {
     return new TextEncoder().encode(text).length;

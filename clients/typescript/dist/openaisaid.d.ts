@@ -1,5 +1,5 @@
 import { type AgentInputItem } from "@openai/agents";
-import type { Said } from "./said.js";
+import { type Said } from "./said.js";
 /**
  * Returns what each item says. Some say nothing, such as what a model thinks for itself. `agent` is the one that has the
  * conversation at the end: after a handoff, another one than before.

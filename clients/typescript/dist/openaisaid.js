@@ -1,4 +1,5 @@
 import { getCurrentSpan } from "@openai/agents";
+import { wordsOf } from "./said.js";
 /**
  * Returns what each item says. Some say nothing, such as what a model thinks for itself. `agent` is the one that has the
  * conversation at the end: after a handoff, another one than before.
@@ -17,6 +18,8 @@ function saidOf(item, agent) {
     switch (item.type) {
         case undefined:
         case "message":
+            if (!item.role)
+                return []; // such as what a wrapper has encrypted
             return [{ ...(item.role === "assistant" ? by : { who: item.role }), text: textOf(item.content) }];
         case "function_call":
             return [{ ...by, tool: item.name, text: item.arguments }];
@@ -45,6 +48,8 @@ function successor(item) {
 function textOf(content) {
     if (typeof content === "string")
         return content;
-    const pieces = [content].flat();
-    return pieces.map((one) => one.text ?? one.refusal ?? one.transcript ?? `(${one.type})`).join("\n");
+    const pieces = [content ?? []].flat();
+    return pieces
+        .map((one) => wordsOf(one?.text ?? one?.refusal ?? one?.transcript ?? (one?.type ? `(${wordsOf(one.type)})` : one)))
+        .join("\n");
 }

@@ -16,5 +16,7 @@ export interface Said {
 export declare function saidIn(said: readonly Said[], bytes?: number): {
     said: Said[];
 };
+/** Returns any value as a text. Programs put all kinds of values into the fields of messages. */
+export declare function wordsOf(value: unknown): string;
 /** Returns a duration with about three digits. */
 export declare function durationOf(ms: number): string;

@@ -8,11 +8,20 @@ export function saidIn(said, bytes = mostBytes) {
     const last = said.slice(-mostEntries);
     for (let most = 16_000;; most = Math.floor(most / 2)) {
         const entries = last.map((one) => {
-            const cut = Object.entries(one).flatMap(([name, text]) => (text ? [[name, shortened(text, most)]] : []));
+            const cut = Object.entries(one).flatMap(([name, text]) => (text ? [[name, shortened(wordsOf(text), most)]] : []));
             return Object.fromEntries(cut);
         });
         if (most === 0 || new TextEncoder().encode(stringify(entries)).length <= Math.min(bytes, mostBytes))
             return { said: entries };
+    }
+}
+/** Returns any value as a text. Programs put all kinds of values into the fields of messages. */
+export function wordsOf(value) {
+    try {
+        return typeof value === "string" ? value : (stringify(value) ?? "");
+    }
+    catch {
+        return String(value);
     }
 }
 /** Half an emoji is no text for a node. */

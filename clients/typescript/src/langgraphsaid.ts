@@ -1,6 +1,6 @@
 import { AIMessage, BaseMessage, coerceMessageLikeToMessage, ToolMessage } from "@langchain/core/messages";
 import { INTERRUPT, isDeltaSnapshot, type PendingWrite, RESUME } from "@langchain/langgraph-checkpoint";
-import { durationOf, type Said } from "./said.js";
+import { durationOf, type Said, wordsOf } from "./said.js";
 
 /** The names of those who have none of their own. */
 const roles: Record<string, string> = { human: "user", ai: "assistant" };
@@ -19,10 +19,14 @@ export class Heard {
     const news = new News(this.#ids);
     for (const [channel, value] of values) {
       for (const message of messagesIn(channel, value)) {
-        // The input has no ids yet. They come with the next checkpoint.
-        const words = `${message.type}: ${message.text}`;
-        const isNew = news.note(message.id ?? words, true) && !(message.id !== undefined && news.note(words, false));
-        if (isNew) news.said.push(...saidBy(message, took));
+        try {
+          // The input has no ids yet. They come with the next checkpoint.
+          const words = `${message.type}: ${message.text}`;
+          const isNew = news.note(message.id ?? words, true) && !(message.id !== undefined && news.note(words, false));
+          if (isNew) news.said.push(...saidBy(message, took));
+        } catch {
+          // Programs change messages freely, so a field may have anything. What can't be shown is saved all the same.
+        }
       }
     }
     return news;
@@ -79,10 +83,6 @@ export function isQuestionId(text: string): boolean {
   return /^[0-9a-f]{32}$/.test(text);
 }
 
-function wordsOf(value: unknown): string {
-  return typeof value === "string" ? value : (JSON.stringify(value) ?? "");
-}
-
 /** Returns the messages in a channel, which may be one, or a list. */
 function messagesIn(channel: string, value: unknown): BaseMessage[] {
   if (isDeltaSnapshot(value)) return messagesIn(channel, value.value);
@@ -91,9 +91,12 @@ function messagesIn(channel: string, value: unknown): BaseMessage[] {
   return [value].flat().flatMap((one) => {
     if (BaseMessage.isInstance(one)) return [one];
     const { role, content, id } = (one ?? {}) as { role?: unknown; content?: unknown; id?: unknown };
-    return typeof role === "string" && typeof content === "string"
-      ? [coerceMessageLikeToMessage({ role, content, id } as never)]
-      : [];
+    if (typeof role !== "string" || typeof content !== "string") return [];
+    try {
+      return [coerceMessageLikeToMessage({ role, content, id } as never)];
+    } catch {
+      return []; // it is something else, such as a cook with a soup
+    }
   });
 }
 

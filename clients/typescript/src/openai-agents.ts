@@ -1,11 +1,12 @@
 // A session for @openai/agents: import { CairnSession } from "cairn-events/openai-agents".
 import { createHash } from "node:crypto";
-import type {
-  AgentInputItem,
-  RunContext,
-  RunContextAwareSession,
-  SessionHistoryTransactionArgs,
-  SessionHistoryTransactionAwareSession,
+import {
+  type AgentInputItem,
+  getCurrentTrace,
+  type RunContext,
+  type RunContextAwareSession,
+  type SessionHistoryTransactionArgs,
+  type SessionHistoryTransactionAwareSession,
 } from "@openai/agents";
 import type { Condition } from "./api.js";
 import { SinceRead } from "./erasures.js";
@@ -21,8 +22,8 @@ import { durationOf, saidIn } from "./said.js";
 
 type SessionEvent =
   | { type: "ItemAdded"; data: ItemData }
-  | { type: "ItemsRemoved"; data: { count: number } }
-  | { type: "SessionCleared" | typeof part; data?: null };
+  | { type: "ItemsRemoved"; data: { count: number; key?: string } }
+  | { type: "SessionCleared" | typeof part; data?: { key?: string } | null };
 
 /** An append may have 2 MiB. Items that are too large for it go in parts before it. */
 const mostBytes = 2_000_000;
@@ -51,9 +52,21 @@ interface History {
   /** Events with items, the oldest first. */
   readonly added: Recorded<{ type: string; data: ItemData }>[];
   readonly items: AgentInputItem[];
+  /** All events that were read and that change the session, the newest first. */
+  readonly changed: Recorded[];
   /** 0 = there is no stream. */
   readonly version: number;
   readonly position: number;
+}
+
+/** A step is done again, and has not changed the stream yet. */
+interface Redo {
+  /** The items as this attempt sees them. */
+  shown: AgentInputItem[];
+  /** What the earlier attempts have left. */
+  readonly stored: History;
+  /** The version of the step's first event. */
+  readonly first: number;
 }
 
 /** What the runner says about its run; nothing if a program calls the session itself. */
@@ -84,10 +97,13 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
   #hasLearned = false;
   readonly #causationId: string | undefined;
   readonly #key: string | undefined;
-  /** What an earlier attempt of the step has added and this one has not repeated yet; undefined = nobody has looked. */
-  #earlier: AgentInputItem[] | undefined;
-  /** Another run has carried on the session since. So what the earlier attempt has added stays. */
-  #isPast = false;
+  /** Ends when it is known what earlier attempts of the step have done. */
+  #beginning: Promise<void> | undefined;
+  #redo: Redo | undefined;
+  /** What an earlier attempt has added and this one has not repeated yet, if another run has carried on since. It stays. */
+  #earlier: AgentInputItem[] = [];
+  /** By trace, the position of the last event that was appended in it. The SDK's compaction doesn't say which run it serves. */
+  readonly #traces = new WeakMap<object, number>();
   /** The stream was there when the runner last looked. If it is deleted, nothing of the run must come back. */
   #begun = false;
   /** So many items were asked for last; 0 = none. */
@@ -121,21 +137,51 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
   }
 
   async getItems(limit: number = Number.POSITIVE_INFINITY, { usage: run }: Run = {}): Promise<AgentInputItem[]> {
-    const looks = this.#key !== undefined && !this.#earlier;
-    const { added, items, version, position } = await this.#last(looks ? Infinity : limit + this.#hidden);
-    if (looks) {
-      const own = added.map(({ data }) => data.key === this.#key);
-      this.#earlier = items.filter((_, i) => own[i]);
-      this.#isPast = own.lastIndexOf(false) > own.indexOf(true);
-    }
+    if (limit < 0) return [];
+    await this.#begin();
+    const redo = this.#redo;
+    if (redo) await this.#before(redo.first); // it may have been erased since
+    const { items, version, position } = redo
+      ? { ...redo.stored, items: structuredClone(redo.shown) }
+      : await this.#last(limit);
     this.#begun = version > 0;
     this.#asked = limit;
     this.#seen = position;
     // The runner may look again before it adds something. What came since, its model has not seen.
     if (run && (this.#runs.get(run) ?? -1) < 0) this.#runs.set(run, position);
     this.#since = Date.now();
-    const end = items.length - this.#hidden;
-    return items.slice(Math.max(end - limit, 0), end);
+    return items.slice(Math.max(items.length - limit, 0));
+  }
+
+  /** Finds out once what earlier attempts of the step have done. */
+  async #begin(): Promise<void> {
+    if (this.#key === undefined) return;
+    this.#beginning ??= this.#findAttempts().catch((error) => {
+      this.#beginning = undefined;
+      throw error;
+    });
+    await this.#beginning;
+  }
+
+  async #findAttempts(): Promise<void> {
+    const isOwn = ({ data }: Recorded) => data?.key === this.#key;
+    const stored = await this.#last(Infinity);
+    let changed = stored.changed;
+    for (let oldest = changed.at(-1); oldest?.type === "SessionCleared" && isOwn(oldest); ) {
+      const more = (await this.#last(Infinity, Infinity, oldest.version)).changed;
+      changed = changed.concat(more);
+      oldest = more.at(-1);
+    }
+    const own = changed.filter(isOwn);
+    const first = own.at(-1)?.version;
+    if (first !== undefined && changed.slice(0, own.length).every(isOwn))
+      this.#redo = { shown: await this.#before(first), stored, first };
+    else this.#earlier = stored.items.filter((_, i) => stored.added[i]?.data.key === this.#key);
+  }
+
+  /** Returns the items that the session had before an event. */
+  async #before(version: number): Promise<AgentInputItem[]> {
+    return (await this.#last(Infinity, Infinity, version)).items;
   }
 
   async addItems(items: AgentInputItem[], context: Run = {}): Promise<void> {
@@ -143,20 +189,51 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     const took = Date.now() - this.#since;
     // A run that goes on after an approval has its history from its state. Somebody else may have approved the same call.
     const history = approved(items).length > 0 ? await this.getItems(Infinity, context) : [];
-    const earlier = this.#earlier ?? [];
-    const isSame = (old: AgentInputItem | undefined, item: AgentInputItem) =>
-      canonical(old) === canonical(item) ||
-      (this.#isPast && resultOf(item) !== undefined && resultOf(old) === resultOf(item));
-    const isRepeated = (item: AgentInputItem, i: number) => i < earlier.length && isSame(earlier[i], item);
-    const first = items.findIndex((item, i) => !isRepeated(item, i));
+    await this.#begin();
+    // A result that can't be replaced any more stays the only one.
+    const isRepeated = (item: AgentInputItem, old: AgentInputItem | undefined) =>
+      old !== undefined &&
+      (canonical(old) === canonical(item) || (resultOf(item) !== undefined && resultOf(old) === resultOf(item)));
+    const first = items.findIndex((item, i) => !isRepeated(item, this.#earlier[i]));
     if (first < 0) {
-      this.#earlier = this.#earlier?.slice(items.length);
+      this.#earlier = this.#earlier.slice(items.length);
       return;
     }
-    if (approved(items.slice(first)).some((call) => hasResult(history, call))) throw this.#overtaken();
+    const fresh = items.slice(first);
+    if (approved(fresh).some((call) => hasResult(history, call))) throw this.#overtaken();
+    if (this.#redo) return this.#replace(this.#redo, this.#redo.shown, fresh, { took, run });
     await this.#learnOnce();
-    const added = await this.#added(items.slice(first), { took, run, step: this.#key });
-    await this.#append([...removing(this.#hidden && earlier.length - first), ...added], {}, run);
+    await this.#append(await this.#added(fresh, { took, run, step: this.#key }), {}, run);
+  }
+
+  /** Gives the session these items instead of those that earlier attempts of the step have left. */
+  async #replace(
+    redo: Redo,
+    kept: AgentInputItem[],
+    fresh: AgentInputItem[],
+    { took = 0, run }: { took?: number; run: object | undefined },
+  ): Promise<void> {
+    const [wanted, { items: stored, position }] = [[...kept, ...fresh], redo.stored];
+    const other = wanted.findIndex((item, i) => i >= stored.length || canonical(item) !== canonical(stored[i]));
+    const same = other < 0 ? wanted.length : other;
+    // What an earlier attempt has added next may be repeated, too.
+    if (other < 0 && (fresh.length > 0 || same === stored.length)) {
+      redo.shown = stored.slice(0, same);
+      return;
+    }
+    const old = Math.max(kept.length - same, 0);
+    const added = await this.#added(wanted.slice(same), { took, run, step: this.#key, old });
+    const events = [...removing(stored.length - same, this.#key), ...added];
+    await this.#append(
+      events,
+      { conditions: [{ stream: this.#stream, exists: true }, ...this.#unchanged(position)] },
+      run,
+    );
+  }
+
+  /** Returns the condition that the session was not changed after a position. */
+  #unchanged(after: number | undefined): Condition[] {
+    return after === undefined ? [] : [{ query: { items: [{ types: changes }], streams: [this.#stream] }, after }];
   }
 
   /** Appends what a run adds, unless the session was deleted, erased or carried on since the run began. */
@@ -170,10 +247,19 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
       }),
     );
     if (run) this.#runs.set(run, Math.max(last_position, this.#runs.get(run) ?? 0));
-    if (this.#earlier) this.#earlier = [];
+    const trace = getCurrentTrace();
+    if (trace) this.#traces.set(trace, last_position);
+    this.#changed();
     this.#begun = true;
-    this.#seen = undefined;
     this.#since = Date.now();
+  }
+
+  /** Notes that the session was changed here. From now on, earlier attempts of the step don't matter. */
+  #changed(): void {
+    this.#beginning = Promise.resolve();
+    this.#redo = undefined;
+    this.#earlier = [];
+    this.#seen = undefined;
   }
 
   /** Appends something under the conditions that keep out other runs. If they don't hold, the run can't add anything any more. */
@@ -183,12 +269,8 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
   ): Promise<T> {
     const after = run && this.#runs.get(run);
     if (after !== undefined && after < 0) throw this.#overtaken();
-    const query = { items: [{ types: changes }], streams: [this.#stream] };
     try {
-      return await append({
-        conditions: after === undefined ? [] : [{ query, after }],
-        exists: this.#begun || undefined,
-      });
+      return await append({ conditions: this.#unchanged(after), exists: this.#begun || undefined });
     } catch (error) {
       if (!run || !(error instanceof ConditionFailed)) throw error;
       this.#runs.set(run, -1);
@@ -198,18 +280,24 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
 
   /** Throws if something was erased that an agent has read here. */
   readonly #unerased = async (): Promise<void> => {
-    if (this.#asked === 0) return;
-    await this.#last(this.#asked + this.#hidden).catch((error) => {
+    if (this.#asked === 0 && !this.#redo) return;
+    await (this.#redo ? this.#before(this.#redo.first) : this.#last(this.#asked)).catch((error) => {
       throw error instanceof CairnError && error.code === "session-lost" ? this.#overtaken() : error;
     });
   };
 
   async popItem({ usage: run }: Run = {}): Promise<AgentInputItem | undefined> {
+    await this.#begin();
+    if (this.#redo) {
+      const { shown } = this.#redo;
+      if (shown.length > 0) await this.#replace(this.#redo, shown.slice(0, -1), [], { run });
+      return shown.at(-1);
+    }
     for (;;) {
-      const { items, version } = await this.#last(1 + this.#hidden);
-      if (items.length <= this.#hidden) return undefined;
+      const { items, version } = await this.#last(1);
+      if (items.length === 0) return undefined;
       try {
-        await this.#append(removing(1 + this.#hidden), { version }, run);
+        await this.#append(removing(1, this.#key), { version }, run);
         return items[0];
       } catch (error) {
         if (!(error instanceof ConditionFailed) || run) throw error; // somebody was faster: look again
@@ -217,22 +305,26 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     }
   }
 
-  /** So many of the last items are not shown, because an earlier attempt of the step has added them. */
-  get #hidden(): number {
-    return this.#isPast ? 0 : (this.#earlier?.length ?? 0);
-  }
-
   async clearSession({ usage: run }: Run = {}): Promise<void> {
     await this.#learnOnce();
-    const cleared = {
-      type: "SessionCleared",
-      tags: [...this.#tags],
-      ...(this.#caseId && { correlation_id: this.#caseId }),
-    };
-    const { last_position } = await this.#cairn.append(this.#stream, cleared);
-    if (run && this.#runs.has(run)) this.#runs.set(run, last_position);
-    if (this.#earlier) this.#earlier = [];
-    this.#seen = undefined;
+    const cleared = { ...this.#cleared(), ...(this.#caseId && { correlation_id: this.#caseId }) };
+    const trace = getCurrentTrace();
+    const written = trace ? this.#traces.get(trace) : undefined;
+    if (written === undefined) await this.#cairn.append(this.#stream, { ...cleared, tags: [...this.#tags] });
+    else {
+      // A compaction must not drop items that it doesn't know.
+      await this.#append([cleared], { conditions: this.#unchanged(written) }).catch((error) => {
+        if (trace) this.#traces.delete(trace);
+        throw error instanceof ConditionFailed ? this.#overtaken(error) : error;
+      });
+    }
+    // A compaction adds its summary next. If another run could keep that out, the whole conversation would be lost.
+    if (run) this.#runs.delete(run);
+    this.#changed();
+  }
+
+  #cleared(): NewEvent {
+    return { type: "SessionCleared", ...(this.#key !== undefined && { data: { key: this.#key } }) };
   }
 
   /**
@@ -242,10 +334,8 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
   async replaceHistoryWithCompaction(items: AgentInputItem[], { usage: run }: Run = {}): Promise<void> {
     await this.#learnOnce();
     // What stays was said before.
-    const kept = (await this.#added(items, { run })).map((event) => ({ ...event, meta: saidIn([]) }));
-    const query = { items: [{ types: changes }], streams: [this.#stream] };
-    const conditions = this.#seen === undefined ? [] : [{ query, after: this.#seen }];
-    await this.#append([{ type: "SessionCleared" }, ...kept], { conditions }, run);
+    const kept = await this.#added(items, { run, step: this.#key, old: items.length });
+    await this.#append([this.#cleared(), ...kept], { conditions: this.#unchanged(this.#seen) }, run);
   }
 
   /** Changes the history once for each `operationId`, also if the program has ended meanwhile. */
@@ -286,7 +376,10 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     }
   }
 
-  /** Returns the events that add items. They `took` so many milliseconds, if one item stands for all that time. */
+  /**
+   * Returns the events that add items. They `took` so many milliseconds, if one item stands for all that time.
+   * The first `old` ones were said before.
+   */
   async #added(
     items: readonly AgentInputItem[],
     {
@@ -294,11 +387,12 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
       took = 0,
       run,
       step,
-    }: { key?: string; took?: number; run?: object | undefined; step?: string | undefined } = {},
+      old = 0,
+    }: { key?: string; took?: number; run?: object | undefined; step?: string | undefined; old?: number } = {},
   ): Promise<NewEvent[]> {
     const events: NewEvent[] = [];
     // A transaction has the same events each time, whoever repeats it.
-    const said = saidBy(items, key === undefined ? currentAgent() : undefined);
+    const said = saidBy(items, key === undefined ? currentAgent() : undefined).fill([], 0, old);
     const answers = said.flat().filter(({ who }) => who !== "user" && who !== "system");
     if (took > 0 && answers.length === 1) Object.assign(answers[0] ?? {}, { duration: durationOf(took) });
     const meta = said.map((one) => saidIn(one, mostBytes / 4 / items.length));
@@ -337,8 +431,9 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     return events;
   }
 
-  /** Returns the last items. It reads backwards, no further than is needed. */
-  async #last(limit: number, most: number = 2 * limit + 10): Promise<History> {
+  /** Returns the last items, or the last ones before a version. It reads backwards, no further than is needed. */
+  async #last(limit: number, most: number = 2 * limit + 10, before = Infinity): Promise<History> {
+    const changed: Recorded[] = [];
     const added: History["added"] = [];
     const pieces: Recorded[] = [];
     let [removed, version, position, read, cleared, whole] = [0, 0, 0, 0, false, false];
@@ -347,6 +442,8 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     try {
       for await (const event of events) {
         read++;
+        if (event.version >= before) continue;
+        if (!cleared && changes.includes(event.type)) changed.push(event);
         version ||= event.version;
         position ||= event.position;
         cleared ||= event.type === "SessionCleared";
@@ -367,9 +464,9 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     } catch (error) {
       if (!(error instanceof NotFound)) throw error;
     }
-    if (!whole && read === most) return this.#last(limit, Number.POSITIVE_INFINITY);
+    if (!whole && read === most) return this.#last(limit, Number.POSITIVE_INFINITY, before);
     if (missing()) throw this.#lost("parts of an item were erased or deleted");
-    return { added, items: added.map(({ data }) => itemOf(data, pieces)), version, position };
+    return { added, items: added.map(({ data }) => itemOf(data, pieces)), changed, version, position };
   }
 
   /** Learns the tags and the case of the session from one of its events. */
@@ -412,8 +509,8 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
 }
 
 /** Returns the event that takes back so many items, if there are any. */
-function removing(count: number): NewEvent[] {
-  return count > 0 ? [{ type: "ItemsRemoved", data: { count } }] : [];
+function removing(count: number, key?: string): NewEvent[] {
+  return count > 0 ? [{ type: "ItemsRemoved", data: { count, ...(key !== undefined && { key }) } }] : [];
 }
 
 function sizeOf(text: string): number {

@@ -1,5 +1,5 @@
 import { type AgentInputItem, getCurrentSpan } from "@openai/agents";
-import type { Said } from "./said.js";
+import { type Said, wordsOf } from "./said.js";
 
 /**
  * Returns what each item says. Some say nothing, such as what a model thinks for itself. `agent` is the one that has the
@@ -20,6 +20,7 @@ function saidOf(item: AgentInputItem, agent: string): Said[] {
   switch (item.type) {
     case undefined:
     case "message":
+      if (!item.role) return []; // such as what a wrapper has encrypted
       return [{ ...(item.role === "assistant" ? by : { who: item.role }), text: textOf(item.content) }];
     case "function_call":
       return [{ ...by, tool: item.name, text: item.arguments }];
@@ -48,6 +49,13 @@ function successor(item: AgentInputItem): string | undefined {
 /** Returns the text of a message or a result. Anything else is named. */
 function textOf(content: unknown): string {
   if (typeof content === "string") return content;
-  const pieces = [content].flat() as { type?: string; text?: string; refusal?: string; transcript?: string }[];
-  return pieces.map((one) => one.text ?? one.refusal ?? one.transcript ?? `(${one.type})`).join("\n");
+  const pieces = [content ?? []].flat() as ({
+    type?: unknown;
+    text?: unknown;
+    refusal?: unknown;
+    transcript?: unknown;
+  } | null)[];
+  return pieces
+    .map((one) => wordsOf(one?.text ?? one?.refusal ?? one?.transcript ?? (one?.type ? `(${wordsOf(one.type)})` : one)))
+    .join("\n");
 }

@@ -29,6 +29,22 @@ const keys = (items: Item[]) => items.map(({ key }) => key).join("");
 const contents = (items: (Item | null)[]) =>
   items.flatMap((item) => (item ? [JSON.stringify([item.namespace, item.key, item.value])] : [])).sort();
 
+test("filters order texts and dates, and follow paths, as in LangGraph's store for SQLite", async () => {
+  await store.put(ann, "a", { day: "2026-01-31", at: new Date(1_000), name: "\uff21", address: { zip: "9" } });
+  await store.put(ann, "b", { day: "2026-02-01", at: new Date(2_000), name: "😀", address: { zip: "10" } });
+  await store.put(ann, "c", { day: 7, name: "Infinity", "address.zip": 1 });
+  for (const [filter, wanted] of [
+    [{ day: { $gte: "2026-02-01" } }, "b"],
+    [{ day: { $lt: "2026-02-01" } }, "a"],
+    [{ at: { $gt: new Date(1_000) } }, "b"],
+    [{ at: new Date(1_000) }, "a"],
+    [{ name: { $lte: "\uff21" } }, "ca"],
+    [{ "address.zip": { $gt: "9" } }, "b"],
+    [{ "address.zip": 1 }, "c"],
+  ] as const)
+    assert.equal(keys(await store.search(ann, { filter })), wanted, JSON.stringify(filter));
+});
+
 test("the store is like the one in memory", async () => {
   const deep = [..."abcdefgh"];
   const namespaces = [["a"], ["a", "b"], ["ab"], ["a", "b", "c"], ["b", "é b"], [...deep, "i"], [...deep, "j"]];
