@@ -11,6 +11,7 @@ import (
 	"math/big"
 	"regexp"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/go-json-experiment/json"
@@ -23,13 +24,14 @@ import (
 func Split(b []byte, limit int) ([][]byte, error) {
 	var documents [][]byte
 	var all []byte // the documents, one after the other
+	b = withoutFence(b)
 	dec := yaml.NewDecoder(bytes.NewReader(b))
 	for {
 		var root yaml.Node
 		if err := dec.Decode(&root); errors.Is(err, io.EOF) {
 			return documents, nil
 		} else if err != nil {
-			return nil, explain(err)
+			return nil, explain(b, err)
 		}
 		w := writer{limit: limit, scalars: map[*yaml.Node][]byte{}}
 		if err := w.addScalars(&root); err != nil {
@@ -50,12 +52,52 @@ func Split(b []byte, limit int) ([][]byte, error) {
 	}
 }
 
-// explain says how to write an expression such as "a ? b : c", which YAML takes for a key and a value.
-func explain(err error) error {
-	if strings.Contains(err.Error(), "mapping values are not allowed") {
+// fenced matches a text in a code fence, as it is copied from a page or a chat.
+var fenced = regexp.MustCompile("(?s)^(\\s*)```[\\w ]*(\r?\n.*\n)```\\s*$")
+
+// withoutFence removes a code fence around a text. The lines keep their numbers.
+func withoutFence(b []byte) []byte {
+	if found := fenced.FindSubmatch(b); found != nil {
+		return slices.Concat(found[1], found[2])
+	}
+	return b
+}
+
+// foreignLine matches a line that people take for a comment, and YAML does not.
+var foreignLine = regexp.MustCompile("(?m)^(?:```|//|/\\*)")
+
+// explain adds to an error of syntax the line, if yaml names none, and the usual causes.
+func explain(b []byte, err error) error {
+	if !strings.HasPrefix(err.Error(), "yaml: line ") {
+		err = fmt.Errorf("line %d: %w", lineOf(b, err), err)
+	}
+	switch at := foreignLine.FindIndex(b); {
+	case at != nil:
+		return fmt.Errorf("%w: remove line %d, or begin it with # if it is a comment", err, bytes.Count(b[:at[0]], []byte("\n"))+1)
+	case strings.Contains(err.Error(), "mapping values are not allowed"): // YAML takes "a ? b : c" for a key and a value
 		return fmt.Errorf("%w: quote a text that contains \": \"", err)
+	case strings.Contains(err.Error(), "expected <document start>"):
+		return fmt.Errorf("%w: it is read as YAML, which needs a line with --- between documents. JSON has no comments", err)
 	}
 	return err
+}
+
+// lineOf returns the first line up to which a text has an error.
+func lineOf(b []byte, err error) int {
+	end := sort.Search(len(b), func(end int) bool {
+		dec := yaml.NewDecoder(bytes.NewReader(b[:end+len(firstLine(b[end:]))]))
+		for {
+			if found := dec.Decode(new(yaml.Node)); found != nil {
+				return found.Error() == err.Error()
+			}
+		}
+	})
+	return bytes.Count(b[:end], []byte("\n")) + 1
+}
+
+func firstLine(b []byte) []byte {
+	line, _, _ := bytes.Cut(b, []byte("\n"))
+	return line
 }
 
 // writer writes a document as JSON.

@@ -24,6 +24,7 @@ func TestSplit(t *testing.T) {
 		"a: &x [1.0]\nb: *x":                                            `{"a":[1],"b":[1]}`,
 		"a: &x 0x1F\n&k 1.0: *x\nc: *k\n*x : null":                      `{"0x1F":null,"1.0":31,"a":31,"c":1}`,
 		"a: 1\n---\n---\nb: 2":                                          `{"a":1} {"b":2}`,
+		"```yaml\r\na: |\r\n  ```\r\n```\r\n":                           `{"a":"` + "```" + `\n"}`,
 		"":                                                              ``,
 	} {
 		got, err := Split([]byte(document), 1000)
@@ -38,16 +39,20 @@ func TestSplit_Refuses(t *testing.T) {
 	for document, want := range map[string]string{
 		"a: 1\nzip: 01234": "can't be written as JSON: line 2: the number 01234: write it in decimal, or quote it if it is a text: '01234'",
 		"a: 0899":          "0899", "a: -0_12": "-0_12", "a: .inf": ".inf", "a: .nan": ".nan",
-		"- 007":         "007",
-		"1: a\n'1': b":  "already defined",
-		"a: 1\na: 2":    "already defined",
-		"[a]: 1":        "line 1: a key must be a text",
-		"a: &x {b: *x}": "contains itself",
-		"- +1e-99999":   "write it in decimal",
-		"a: [1":         "did not find",
-		"a: !!null b":   "cannot decode",
-		"a: !!bool yes": "cannot decode",
-		"a: x ? y : z":  `quote a text that contains ": "`,
+		"- 007":                            "007",
+		"1: a\n'1': b":                     "already defined",
+		"a: 1\na: 2":                       "already defined",
+		"[a]: 1":                           "line 1: a key must be a text",
+		"a: &x {b: *x}":                    "contains itself",
+		"- +1e-99999":                      "write it in decimal",
+		"```yaml\na: 1":                    "line 1: yaml: found character that cannot start any token: remove line 1",
+		"// orders\n{\"a\": 1}":            "remove line 1",
+		"# orders\n{\"a\": 1}\n{\"a\": 2}": "JSON has no comments",
+		"a: 1\nb: 2\nc: *x\nd: 3":          "line 3: yaml: unknown anchor",
+		"a: [1":                            "did not find",
+		"a: !!null b":                      "cannot decode",
+		"a: !!bool yes":                    "cannot decode",
+		"a: x ? y : z":                     `quote a text that contains ": "`,
 	} {
 		if got, err := Split([]byte(document), 1000); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %s, %v; want %s", document, got, err, want)
