@@ -3,8 +3,8 @@ package main
 import (
 	"encoding/csv"
 	"fmt"
-	"regexp"
-	"strings"
+
+	"cairn/internal/sheet"
 )
 
 // tabular are the commands that also write their table as CSV.
@@ -16,7 +16,11 @@ var tabular = []string{
 // asCSV has a table write CSV. Its titles are in the first line, also if there are no rows.
 func (t *table) asCSV() {
 	t.csv = csv.NewWriter(t.w)
-	t.err = t.csv.Write(t.titles)
+	titles := make([]string, len(t.titles))
+	for i, title := range t.titles {
+		titles[i] = sheet.Guard(title)
+	}
+	t.err = t.csv.Write(titles)
 }
 
 // rowCSV is row for CSV.
@@ -27,7 +31,7 @@ func (t *table) rowCSV(values []any) {
 			v = c.value
 		}
 		if s, isText := v.(string); isText {
-			record[i] = neverFormula(s)
+			record[i] = sheet.Guard(s)
 		} else {
 			record[i] = fmt.Sprint(v)
 		}
@@ -35,17 +39,4 @@ func (t *table) rowCSV(values []any) {
 	if err := t.csv.Write(record); t.err == nil {
 		t.err = err
 	}
-}
-
-// formula is how formulas begin in spreadsheets: in a cell, or in one that begins within the text, because some programs
-// also cut lines at semicolons and tabs.
-var formula = regexp.MustCompile(`(^|[;\t\r\n])([=+\-@\t\r＝＋－＠])`)
-
-// neverFormula returns a text that a spreadsheet takes for text: others may have written it, and a formula can send the
-// rest of the sheet away.
-func neverFormula(s string) string {
-	if !strings.ContainsAny(s, "=+-@\t\r＝＋－＠") {
-		return s
-	}
-	return formula.ReplaceAllString(s, "$1'$2")
 }

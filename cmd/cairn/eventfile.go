@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -18,15 +19,18 @@ import (
 
 // parsed is one event of a file, or the error in it.
 type parsed struct {
-	line   int // on which it begins, from 1
-	event  event.Event
-	origin logPosition       // its position in the log that it was exported from
-	row    [sha256.Size]byte // of the row or object, if --map made the event of it
-	time   int64             // at which it happened, nanoseconds; 0 = not known
-	rowID  bool              // the id was made from row
-	newID  bool              // the id was made here
-	err    error
-	fatal  bool // the rest of the file can't be read
+	line    int // on which it begins, from 1
+	event   event.Event
+	origin  logPosition       // its position in the log that it was exported from
+	row     [sha256.Size]byte // of the row or object, if --map made the event of it
+	partial bool              // the row has fields that are not in the event
+	former  *event.Event      // what release 0.4 made of the row, if that was another event
+	repeats bool              // the log has the event, from another spelling of the row
+	time    int64             // at which it happened, nanoseconds; 0 = not known
+	rowID   bool              // the id was made from row
+	newID   bool              // the id was made here
+	err     error
+	fatal   bool // the rest of the file can't be read
 }
 
 // eventFile returns the next event of a file. After the last one, err is io.EOF.
@@ -53,29 +57,55 @@ func openEvents(text *bufio.Reader, table *tableFlags) eventFile {
 		err = errors.New("it is a web page or XML, whatever its name says: open it in Excel or LibreOffice, and save the sheet with File > Save as, as .xlsx or CSV UTF-8")
 		return func() parsed { return ended(first.number, err) }
 	}
-	if isJSON := first.text[0] == '{' || first.text[0] == '['; !isJSON && (table.typ != "" || table.mapping != nil || table.isHeader(first.text)) {
-		there := len(lines.raw) + text.Buffered()
-		all := bufio.NewReaderSize(io.MultiReader(bytes.NewReader(lines.raw), text), 64<<10)
-		_, _ = all.Peek(min(there, all.Size())) // OpenCSV looks at what is there
-		return openTable(all, first.number, table)
-	} else if err := table.checkJSON(isJSON, first.text); err != nil {
-		return func() parsed { return ended(first.number, err) }
+	head, top := bytes.Clone(lines.raw), first // a table needs them again, because its header may begin with #
+	if first, head, err = skipRemarks(lines, first, head); err != nil {
+		return func() parsed { return ended(lines.number+1, err) }
+	}
+	isJSON := jsonStart.Match(first.text)
+	if !isJSON {
+		first = top
+		isJSON = first.text[0] == '{' || first.text[0] == '[' && !bracketedName.Match(first.text)
+	}
+	var cause error // why the first line is no JSON
+	if !isJSON {
+		there := len(head) + text.Buffered()
+		all := bufio.NewReaderSize(io.MultiReader(bytes.NewReader(head), text), 64<<10)
+		begin, _ := all.Peek(min(there, all.Size())) // OpenCSV looks at what is there
+		cause = otherFormat(begin, first.number)
+		if table.typ != "" || table.mapping != nil || table.isHeader(first.text) {
+			return openTable(all, first.number, table, cause)
+		}
+		text, lines = all, &lineReader{r: all, number: first.number - 1}
+		_, _ = lines.next() // it is first
+	}
+	if err := table.checkJSON(isJSON, first.text); err != nil {
+		return func() parsed { return ended(first.number, cmp.Or(cause, err)) }
 	}
 	if page := savedPage.FindIndex(first.text); page != nil {
-		return openDocuments(io.MultiReader(bytes.NewReader(append(first.text[page[1]-1:], '\n')), text), first.number, true, table.mapping)
+		return openDocuments(io.MultiReader(bytes.NewReader(append(first.text[page[1]-1:], '\n')), &withoutRemarks{r: text}), first.number, true, table.mapping)
 	}
 	if first.text[0] == '[' || isUnfinished(first.text) {
-		return openDocuments(io.MultiReader(bytes.NewReader(append(first.text, '\n')), text), first.number, false, table.mapping)
+		return openDocuments(io.MultiReader(bytes.NewReader(append(first.text, '\n')), &withoutRemarks{r: text}), first.number, false, table.mapping)
 	}
+	return openLines(lines, first, cause, table.mapping)
+}
+
+// openLines reads one JSON object per line, from first on. cause, if set, is the error of the first line.
+func openLines(lines *lineReader, first line, cause error, m *mapping) eventFile {
 	return func() parsed {
 		l := first
 		first.text = nil
-		if l.text == nil {
+		if l.text != nil && cause != nil {
+			return parsed{line: l.number, err: cause}
+		}
+		for len(l.text) == 0 || remark.Match(l.text) {
+			var err error
 			if l, err = lines.next(); err != nil {
 				return ended(lines.number+1, err)
 			}
+			l.text = bytes.TrimPrefix(l.text, byteOrderMark)
 		}
-		return parseLine(l.number, l.text, table.mapping)
+		return parseLine(l.number, l.text, m)
 	}
 }
 
@@ -110,7 +140,7 @@ func parseLine(number int, text []byte, m *mapping) parsed {
 		p.err = errors.New("it is not a JSON object")
 	default:
 		r := jsonRecord{text}
-		p.row = r.digest()
+		p.row, p.partial = r.digest(), m.leavesOut(r)
 		p.event, p.time, p.err = m.event(r, number)
 	}
 	return p

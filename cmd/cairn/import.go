@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,15 +51,18 @@ func (a *app) runImport(cmd *cobra.Command, names []string, f *importFlags) erro
 	if f.data != "" && !f.dryRun {
 		return a.beginLog(cmd.Context(), im, pastFile{in: in, regular: regular})
 	}
-	file, err := openImport(&countedReader{Reader: in, n: &im.read}, regular, f)
-	if err != nil {
-		return err
+	if f.dryRun {
+		return im.try(cmd.Context(), in, regular, name == "-")
 	}
 	if f.print {
-		return errors.Join(a.printEvents(cmd.Context(), file), file.ids.close())
+		file, err := openImport(in, regular, f)
+		if err != nil {
+			return err
+		}
+		return errors.Join(a.printEvents(cmd.Context(), file), file.close())
 	}
-	if f.dryRun {
-		return errors.Join(a.tryImport(cmd.Context(), file, name == "-"), file.ids.close())
+	if regular == nil && (f.erasedAnew || f.alike != "") {
+		return usagef(cmd, "--erased-anew and --alike need a regular file, because it is read twice")
 	}
 	c, cluster, err := a.connect(cmd.Context())
 	if err != nil {
@@ -66,15 +70,55 @@ func (a *app) runImport(cmd *cobra.Command, names []string, f *importFlags) erro
 	}
 	defer c.Close()
 	im.existing = existingEvents{c: c, cluster: cluster}
+	var anew map[eventKey]string
 	if f.erasedAnew {
-		if regular == nil {
-			return usagef(cmd, "--erased-anew needs a regular file, because it is read twice")
-		}
-		if file, err = im.openAnew(cmd.Context(), regular); err != nil {
+		if anew, err = im.idsAnew(cmd.Context(), regular); err != nil {
 			return err
 		}
 	}
+	file, err := im.open(cmd.Context(), c, in, regular)
+	if err != nil {
+		return err
+	}
+	file.anew = anew
 	return im.end(im.run(cmd.Context(), c, file))
+}
+
+// open opens the file for its last reading. If its rows have no ids and c is not nil, it compares them with the log first.
+func (im *importer) open(ctx context.Context, c *client.Client, in io.Reader, regular *os.File) (*importFile, error) {
+	var earlier *earlierImports
+	if c != nil && im.flags.hasRowIDs() && regular != nil {
+		earlier = &earlierImports{flags: im.flags, notes: &im.alike, counts: counts{most: maxEarlierKeys}}
+		if err := earlier.read(ctx, c, im, regular); err != nil {
+			return nil, errors.Join(fmt.Errorf("compare the rows with earlier imports: %w", err), earlier.counts.close())
+		}
+	}
+	file, err := openImport(&countedReader{Reader: in, n: &im.read}, regular, im.flags)
+	if err != nil && earlier != nil {
+		return nil, errors.Join(err, earlier.counts.close())
+	}
+	if err == nil {
+		file.earlier = earlier
+	}
+	return file, err
+}
+
+// preview reads a whole file without a word, and goes back to its beginning. visit also gets the errors, and the end.
+func (im *importer) preview(ctx context.Context, regular *os.File, visit func(p *parsed) error) error {
+	from := im.flags.from
+	im.flags.quiet, im.flags.from = true, 1 // the last reading reports everything
+	defer func() { im.flags.quiet, im.flags.from = false, from }()
+	file, err := openImport(regular, regular, im.flags)
+	if err != nil {
+		return err
+	}
+	for end := false; !end && err == nil; {
+		p := file.read()
+		end, err = p.fatal, cmp.Or(ctx.Err(), visit(&p))
+		im.bar.stage(offline.Progress{Stage: "comparing", Done: uint64(p.line), Unit: "lines"})
+	}
+	_, seekErr := regular.Seek(0, io.SeekStart)
+	return errors.Join(err, seekErr, file.close())
 }
 
 // importSeveral begins a new log with several files.
@@ -140,6 +184,9 @@ type importer struct {
 	withoutIDs atomic.Bool    // some line had no id
 	erased     atomic.Int64   // number of erased events that were skipped
 	existing   existingEvents // used only by the goroutine of appends, except byID
+	alike      alikeNotes
+
+	askedForStreams, newStreams bool // of hasNewStreams; used like existing
 
 	mu                  sync.Mutex
 	appended, duplicate int      // under mu, like all fields below
@@ -230,7 +277,7 @@ func (im *importer) interrupted() func(error) {
 // parse reads events until they end or ctx is done.
 func (im *importer) parse(ctx context.Context, file *importFile, to chan<- parsed) {
 	defer close(to)
-	defer func() { _ = file.ids.close() }() // only temporary files
+	defer func() { _ = file.close() }() // only temporary files
 	for {
 		p := file.read()
 		if p.err == io.EOF || ctx.Err() != nil {
@@ -279,8 +326,11 @@ func (im *importer) appends(ctx context.Context, input <-chan parsed, enough <-c
 			}
 			var there *event.Event
 			if p.err == nil && !p.newID {
-				var err error
-				if there, err = im.existing.find(ctx, &p.event, p.origin); err != nil {
+				if err := im.findFormer(ctx, im.existing.c, &p); err != nil {
+					p = parsed{err: err, fatal: true}
+				} else if p.repeats {
+					there, p.rowID = &p.event, false // alikeNotes has the words for it
+				} else if there, err = im.existing.find(ctx, &p.event, p.origin); err != nil {
 					p = parsed{err: err, fatal: true}
 				} else if there != nil && !event.SameContent(there, &p.event) {
 					p.err = conflict(there, &p.event, false)
@@ -406,6 +456,7 @@ func (im *importer) summary() error {
 		im.bar.printf("%s in the log already, from an earlier import. If the same happened once more, make ids of your own with --map id=…",
 			plural(im.equalRows, "row is", "rows are"))
 	}
+	im.alike.say(im.bar.printf)
 	if l := im.erasedSince; l.n > 0 {
 		im.bar.printf("%s appended, because the data of these events were erased since: %s. --erased-anew appends them again, with new ids, if that did not happen yet",
 			plural(l.n, "line was not", "lines were not"), l.names)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strconv"
 	"strings"
@@ -14,7 +13,6 @@ import (
 
 	"cairn/client"
 	"cairn/event"
-	"cairn/offline"
 )
 
 // comparison finds out what a log has of the events of a file, before any is appended. It reads the events of the
@@ -69,6 +67,10 @@ func (s *comparison) add(p *parsed) {
 		s.news++
 		return
 	}
+	if p.repeats {
+		s.known++
+		return
+	}
 	key := eventKey{p.event.Stream, p.event.ID}
 	twin := s.byKey[key]
 	switch {
@@ -77,10 +79,7 @@ func (s *comparison) add(p *parsed) {
 		if s.byKey == nil {
 			s.byKey, s.prefix = make(map[eventKey]*comparedEvent), key.stream
 		}
-		for !strings.HasPrefix(key.stream, s.prefix) {
-			_, size := utf8.DecodeLastRuneInString(s.prefix)
-			s.prefix = s.prefix[:len(s.prefix)-size]
-		}
+		s.prefix = commonPrefix(s.prefix, key.stream)
 		s.byKey[key], s.rows = r, append(s.rows, r)
 		s.bytes += len(p.event.Data) + len(p.event.Meta)
 	case event.SameContent(&twin.event, &p.event):
@@ -88,6 +87,14 @@ func (s *comparison) add(p *parsed) {
 	default:
 		s.failed(p.line, fmt.Errorf("conflict: stream %q gets another event with this id from line %d", key.stream, twin.line))
 	}
+}
+
+func commonPrefix(a, b string) string {
+	for !strings.HasPrefix(b, a) {
+		_, size := utf8.DecodeLastRuneInString(a)
+		a = a[:len(a)-size]
+	}
+	return a
 }
 
 // forget drops the events that were added since the last finish.
@@ -214,39 +221,17 @@ func (r *comparedEvent) lookUp(ctx context.Context, c *client.Client) error {
 	}
 }
 
-// openAnew opens a file from its beginning. Its events that the log has erased get new ids, for which the file
-// is read once before.
-func (im *importer) openAnew(ctx context.Context, regular *os.File) (*importFile, error) {
-	open := func() (*importFile, error) {
-		if _, err := regular.Seek(0, io.SeekStart); err != nil {
-			return nil, err
-		}
-		im.read.Store(0)
-		return openImport(&countedReader{Reader: regular, n: &im.read}, regular, im.flags)
-	}
-	im.flags.quiet = true // the second reading reports everything
-	file, err := open()
-	if err != nil {
-		return nil, err
-	}
+// idsAnew returns new ids for the events of a file that the log has erased.
+func (im *importer) idsAnew(ctx context.Context, regular *os.File) (map[eventKey]string, error) {
 	s := comparison{anew: true, failed: func(int, error) {}}
-	for end := false; !end && err == nil; {
-		p := file.read()
-		end = p.fatal
+	err := im.preview(ctx, regular, func(p *parsed) error {
 		if p.err == nil {
-			s.add(&p)
+			s.add(p)
 		}
-		if end || s.full() {
-			err = s.finish(ctx, im.existing.c)
+		if p.fatal || s.full() {
+			return s.finish(ctx, im.existing.c)
 		}
-		im.bar.stage(offline.Progress{Stage: "comparing", Done: uint64(p.line), Unit: "lines"})
-	}
-	if err = errors.Join(err, file.ids.close()); err != nil {
-		return nil, err
-	}
-	im.flags.quiet = false
-	if file, err = open(); err == nil {
-		file.anew = s.ids
-	}
-	return file, err
+		return nil
+	})
+	return s.ids, err
 }

@@ -89,7 +89,7 @@ func (b *beginning) check() error {
 			n++
 			b.bar.stage(offline.Progress{Stage: "checking", Done: uint64(n), Unit: "events"})
 		}
-		if err := first.ids.close(); err != nil {
+		if err := first.close(); err != nil {
 			return err
 		}
 		if _, err := file.regular.Seek(0, io.SeekStart); err != nil {
@@ -113,7 +113,7 @@ func (b *beginning) events(yield func(backup.Past, error) bool) {
 			yield(backup.Past{}, err)
 			return
 		}
-		defer func() { _ = file.ids.close() }() // only temporary files
+		defer func() { _ = file.close() }() // only temporary files
 		all = append(all, func(yield func(backup.Past, error) bool) {
 			for e, err := range past(file, func(line int, err error) error { return errors.Join(b.report(i, line, err), errStopped) }) {
 				e.Line = e.Line*len(b.files) + i // so that refused can tell the file

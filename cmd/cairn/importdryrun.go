@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"time"
 
@@ -16,7 +17,7 @@ const shownEvents = 10
 
 // dryRun is what --dry-run has seen.
 type dryRun struct {
-	a          *app
+	*importer
 	file       *importFile
 	comparison comparison
 	c          *client.Client // nil = no node was asked yet, or none answers
@@ -25,16 +26,25 @@ type dryRun struct {
 	events, last, faults, conflicts int
 }
 
-// tryImport prints the first events, and the faults of all others. Of stdin, which may have no end, it
+// try prints the first events, and the faults of all others. Of stdin, which may have no end, it
 // reads no more than it prints. If a node answers, it also counts which events the log has.
-func (a *app) tryImport(ctx context.Context, file *importFile, stdin bool) error {
-	t := &dryRun{a: a, file: file}
-	t.comparison = comparison{anew: file.flags.erasedAnew, failed: t.conflict}
+func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, stdin bool) error {
+	t := &dryRun{importer: im}
+	t.comparison = comparison{anew: im.flags.erasedAnew, failed: t.conflict}
 	defer func() {
 		if t.c != nil {
 			t.c.Close()
 		}
 	}()
+	if im.flags.hasRowIDs() && im.flags.data == "" {
+		t.connect(ctx)
+	}
+	file, err := im.open(ctx, t.c, in, regular)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.close() }() // only temporary files
+	t.file = file
 	if err := t.read(ctx, stdin); err != nil {
 		return err
 	}
@@ -77,6 +87,9 @@ func (t *dryRun) read(ctx context.Context, stdin bool) error {
 			}
 		}
 		if f.data == "" {
+			if p.former != nil && t.connect(ctx) {
+				t.askErr = t.findFormer(ctx, t.c, &p)
+			}
 			if t.comparison.add(&p); t.comparison.full() {
 				t.ask(ctx)
 			}
@@ -100,12 +113,17 @@ func (t *dryRun) conflict(line int, err error) {
 	}
 }
 
-// ask finds out what the log has, if a node answers.
-func (t *dryRun) ask(ctx context.Context) {
+// connect reports whether a node answers.
+func (t *dryRun) connect(ctx context.Context) bool {
 	if t.c == nil && t.askErr == nil {
 		t.c, _, t.askErr = t.a.connect(ctx)
 	}
-	if t.askErr == nil {
+	return t.askErr == nil
+}
+
+// ask finds out what the log has, if a node answers.
+func (t *dryRun) ask(ctx context.Context) {
+	if t.connect(ctx) {
 		t.askErr = t.comparison.finish(ctx, t.c)
 	}
 	if t.askErr != nil {
@@ -118,6 +136,7 @@ func (t *dryRun) summary() {
 	if t.conflicts > maxNamed {
 		say("%s more would be refused in the same way", counted(t.conflicts-maxNamed, "line"))
 	}
+	t.alike.say(say)
 	what := fmt.Sprintf("%s up to line %d", counted(t.events, "event"), t.last)
 	switch {
 	case t.file.flags.data != "":

@@ -15,6 +15,7 @@ type importFlags struct {
 	dryRun          bool
 	print           bool
 	erasedAnew      bool
+	alike           string // "skip", "append", or "" = as the rows show
 	encoding        string
 	window          int
 
@@ -30,6 +31,8 @@ func (f *importFlags) check(cmd *cobra.Command, stdin bool) error {
 	switch {
 	case f.window < 0 || f.window == 0 && cmd.Flags().Changed("window"):
 		return usagef(cmd, "--window must be 1 or more")
+	case !slices.Contains([]string{"", "skip", "append"}, f.alike):
+		return usagef(cmd, "--alike must be skip or append")
 	case f.from < 1:
 		return usagef(cmd, "--from-line must be 1 or more")
 	}
@@ -46,7 +49,7 @@ func (f *importFlags) check(cmd *cobra.Command, stdin bool) error {
 			f.printf("%s", text)
 		}
 	}
-	f.table.Tell = f.dryRun
+	f.table.Values.Note, f.table.Tell = f.table.Note, f.dryRun
 	m := f.table.mapping
 	if m != nil && stdin && m.id == nil && f.data == "" && !f.print {
 		return usagef(cmd, "--map: add id=…, because a line from a pipe can't be told from a repetition of it")
@@ -56,6 +59,8 @@ func (f *importFlags) check(cmd *cobra.Command, stdin bool) error {
 		return usagef(cmd, "--print only writes events, without --data, --dry-run and --erased-anew")
 	case m != nil && m.time != nil && f.data == "" && !f.print:
 		return usagef(cmd, "--map: the log gives each event the time of its append; keep the file's in the data, such as data.at={Date}, or begin a new log with --data")
+	case f.alike != "" && (m == nil || m.id != nil || f.data != "" || f.print):
+		return usagef(cmd, "--alike compares rows without an id with a log, so give it --map, and no id=…, --data or --print")
 	case f.erasedAnew && (stdin || f.data != ""):
 		return usagef(cmd, "--erased-anew compares a file with a log first, so give it a file, and no --data")
 	case f.data != "" && (f.continueOnError || f.from > 1 || cmd.Flags().Changed("window")):
@@ -65,6 +70,9 @@ func (f *importFlags) check(cmd *cobra.Command, stdin bool) error {
 	}
 	return nil
 }
+
+// hasRowIDs reports whether the ids of the events are made of their rows.
+func (f *importFlags) hasRowIDs() bool { return f.table.mapping != nil && f.table.mapping.id == nil }
 
 func (a *app) newImport() *cobra.Command {
 	var f importFlags
@@ -95,6 +103,12 @@ Without such an id, two equal rows of one file become two events, and a changed 
 new event. So for what can happen again, such as an old price, make ids with a date. Lines
 from a pipe need an id. Empty cells are left out. A spreadsheet's formulas need results: if
 they have none, open the file in Excel and save it.
+
+The next export may spell the same rows in another way. So rows without an id are also
+compared with the events that earlier imports have put into their streams, if the token
+may read these. A row is skipped if it makes the same event. If it also has columns that
+--map leaves out, the event must have a date for that. Other rows that are like an earlier
+event are appended with a warning. --alike skip or --alike append decides for all of them.
 
 Appended events stay. A tag lets 'cairn erase --tag' take back the data of an import. Use
 the same tag each time. --erased-anew then appends the rows again, with new ids.
@@ -139,6 +153,7 @@ lines and continues. It exits with 1 if any line failed.`,
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only check the file, print its first events, and count which ones the log has")
 	flags.BoolVar(&f.print, "print", false, "write the events as lines for 'cairn import' instead of appending them")
 	flags.BoolVar(&f.erasedAnew, "erased-anew", false, "append events again whose data were erased, with new ids")
+	flags.StringVar(&f.alike, "alike", "", "what to do with rows that may be those of an earlier import: skip or append")
 	flags.IntVar(&f.from, "from-line", 1, "start at this line")
 	flags.IntVar(&f.window, "window", 0, "before cluster version 3: send so many events at once.\nOnly the order within each stream is kept")
 	settings(flags, "encoding", "decimal", "date-order", "zone")

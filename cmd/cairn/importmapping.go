@@ -135,10 +135,20 @@ type record interface {
 	field(name string) (text string, value jsontext.Value, err error)
 	// all returns all fields as a JSON object.
 	all() (jsontext.Value, error)
+	// filled returns the names of the fields that have a value.
+	filled() []string
 }
 
 // event makes an event of a record, and returns its time, 0 without a mapping for it.
 func (m *mapping) event(r record, line int) (e event.Event, at int64, err error) {
+	if e, err = m.timeless(r); err == nil {
+		at, err = m.timeOf(r, line)
+	}
+	return e, at, err
+}
+
+// timeless makes an event of a record.
+func (m *mapping) timeless(r record) (e event.Event, err error) {
 	for _, to := range []struct {
 		name string
 		t    template
@@ -148,22 +158,29 @@ func (m *mapping) event(r record, line int) (e event.Event, at int64, err error)
 		{"correlation_id", m.correlationID, &e.CorrelationID}, {"causation_id", m.causation, &e.CausationID},
 	} {
 		if *to.text, err = to.t.name(r, to.name); err != nil {
-			return e, 0, err
+			return e, err
 		}
 	}
 	e.IDChosen = m.id != nil
 	for _, t := range m.tags {
 		tag, err := t.name(r, "tag")
 		if err != nil {
-			return e, 0, err
+			return e, err
 		}
 		e.Tags = append(e.Tags, tag)
 	}
-	if e.Data, err = m.payload(r); err != nil {
-		return e, 0, err
+	e.Data, err = m.payload(r)
+	return e, err
+}
+
+// leavesOut reports whether a record has a field with a value that does not get into its event. It only looks if the
+// event has no id of its own.
+func (m *mapping) leavesOut(r record) bool {
+	if m.id != nil || m.data == nil && m.members == nil {
+		return false
 	}
-	at, err = m.timeOf(r, line)
-	return e, at, err
+	used := m.fields()
+	return slices.ContainsFunc(r.filled(), func(name string) bool { return sheet.Find(used, name) < 0 })
 }
 
 // timeOf returns the time of a record, 0 without a mapping for it.
@@ -172,7 +189,7 @@ func (m *mapping) timeOf(r record, line int) (int64, error) {
 	if err != nil || text == "" {
 		return 0, err
 	}
-	d, err := m.values.Date(text, line)
+	d, err := m.values.Date("", text, line)
 	switch {
 	case err != nil:
 		return 0, err

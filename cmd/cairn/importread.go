@@ -13,14 +13,24 @@ import (
 
 // importFile reads and completes the events of an import.
 type importFile struct {
-	flags *importFlags
-	next  eventFile
-	ids   rowIDs
-	anew  map[eventKey]string // ids for events that were erased
+	flags   *importFlags
+	next    eventFile
+	ids     rowIDs
+	anew    map[eventKey]string // ids for events that were erased
+	earlier *earlierImports     // nil = rows are known by their ids alone
+}
+
+// close removes the temporary files.
+func (i *importFile) close() error {
+	if i.earlier == nil {
+		return i.ids.close()
+	}
+	return errors.Join(i.ids.close(), i.earlier.counts.close())
 }
 
 // openImport reads a text, or a spreadsheet if file is one.
 func openImport(r io.Reader, file *os.File, f *importFlags) (*importFile, error) {
+	f.table.Values.Begin()
 	if file != nil {
 		if info, err := file.Stat(); err == nil && sheet.IsXLSX(file, info.Size()) {
 			return &importFile{flags: f, next: openSpreadsheet(file, info.Size(), &f.table)}, nil
@@ -56,6 +66,9 @@ func (i *importFile) read() parsed {
 		if p.err == nil {
 			p.err = i.complete(&p)
 		}
+		if p.err == nil && i.earlier != nil { // also above --from-line, so that each line finds the same event each time
+			p.err = i.earlier.recognize(&p)
+		}
 		if p.line >= i.flags.from || p.fatal {
 			return p
 		}
@@ -83,6 +96,9 @@ func (i *importFile) complete(p *parsed) (err error) {
 		e.IDChosen, p.rowID = true, true
 	default:
 		e.ID, p.newID = event.NewID(), true
+	}
+	if former := p.former; former != nil {
+		former.Stream, former.ID = cmp.Or(former.Stream, i.flags.stream), cmp.Or(former.ID, e.ID)
 	}
 	e.ID = cmp.Or(i.anew[eventKey{e.Stream, e.ID}], e.ID)
 	return (&event.Append{Events: []event.Event{*e}}).Check()

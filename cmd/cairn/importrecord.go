@@ -48,7 +48,17 @@ func (r tableRow) all() (jsontext.Value, error) {
 	return o.end(), nil
 }
 
-// digest tells rows from each other, whatever their columns are taken for.
+func (r tableRow) filled() (names []string) {
+	for i := range r.cells {
+		if r.cells[i].Text != "" {
+			names = append(names, r.columns[i])
+		}
+	}
+	return names
+}
+
+// digest tells rows from each other, whatever their columns are taken for. Logs have ids that were made of it, so it must
+// never change. earlierImports finds the rows that are only spelled in another way.
 func (r tableRow) digest() [sha256.Size]byte {
 	var o object
 	for i := range r.cells {
@@ -80,6 +90,16 @@ func (r jsonRecord) field(name string) (string, jsontext.Value, error) {
 var wholeNumber = regexp.MustCompile(`^(-?\d+)\.0+$`)
 
 func (r jsonRecord) all() (jsontext.Value, error) { return r.text, nil }
+
+func (r jsonRecord) filled() (names []string) {
+	all, _ := jsonparts.Of(r.text) // it is a valid object
+	for _, p := range all {
+		if p.Value.Kind() != 'n' {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
 
 func (r jsonRecord) digest() [sha256.Size]byte { return sha256.Sum256(r.text) }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -39,9 +40,10 @@ func (f *tableFlags) register(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.FillDown, "fill-down", nil, "column whose empty cells have the value above, as merged cells do; repeatable")
 	flags.StringVar(&f.separator, "separator", "", "what separates the cells of a text, such as ';' or tab")
 	flags.BoolVar(&f.PlainQuotes, "plain-quotes", false, "quotation marks are a part of the texts, and don't enclose them")
+	flags.BoolVar(&f.KeepApostrophes, "keep-apostrophes", false, "an apostrophe before =, +, - or @ is a part of the text, and no guard against formulas")
 	flags.StringArrayVar(&f.Empty, "empty", nil, "text that stands for no value, such as - or NULL; repeatable")
 	flags.StringVar(&f.decimal, "decimal", "", "decimal mark of numbers such as 1.234: '.' or ','")
-	flags.StringVar(&f.Values.Order, "date-order", "", "order of dates such as 01/02/2024: dmy or mdy")
+	flags.StringVar(&f.Values.Order, "date-order", "", "order of dates such as 01/02/2024 or 01.02.24: dmy, mdy or ymd")
 	flags.StringVar(&f.zone, "zone", "", "time zone of times that don't say theirs, such as Europe/Berlin")
 	flags.IntVar(&f.Header, "header", 0, "line of the table's header, if it is not found")
 	flags.StringVar(&f.sheet, "sheet", "", "sheet of the spreadsheet, if it has several")
@@ -55,8 +57,8 @@ func (f *tableFlags) parse(cmd *cobra.Command) (err error) {
 	switch {
 	case !slices.Contains([]string{"", ".", ","}, f.decimal):
 		return usagef(cmd, "--decimal must be . or ,")
-	case !slices.Contains([]string{"", "dmy", "mdy"}, f.Values.Order):
-		return usagef(cmd, "--date-order must be dmy or mdy")
+	case !slices.Contains([]string{"", "dmy", "mdy", "ymd"}, f.Values.Order):
+		return usagef(cmd, "--date-order must be dmy, mdy or ymd")
 	case f.Header < 0 || f.Last < 0:
 		return usagef(cmd, "--header and --to-line must be 1 or more")
 	case f.decimal != "":
@@ -89,6 +91,8 @@ func (f *tableFlags) checkJSON(isJSON bool, first []byte) error {
 		return errors.New("--type and --number are for a table, and this is JSON")
 	case isJSON && len(f.Numbers)+len(f.Dates)+len(f.FillDown) > 0:
 		return errors.New("--number, --date and --fill-down are for a table, and this is JSON")
+	case isJSON && len(f.Empty) > 0:
+		f.Note("--empty is for a table, and has no effect on JSON")
 	case !isJSON && bytes.ContainsAny(first, ",;|\t"):
 		return errors.New("it is not a JSON object; if this is a table with a header, give the type of its events with --type")
 	}
@@ -110,9 +114,12 @@ var ownColumns = map[string]func(e *event.Event, cell string){
 	"causation_id":   func(e *event.Event, cell string) { e.CausationID = cell },
 }
 
-// openTable reads a text as a table with a header. Each row is an event.
-func openTable(text *bufio.Reader, line int, f *tableFlags) eventFile {
+// openTable reads a text as a table with a header. Each row is an event. If it is no such table, cause may say why.
+func openTable(text *bufio.Reader, line int, f *tableFlags, cause error) eventFile {
 	t, err := sheet.OpenCSV(text, line, f.Options)
+	if err != nil && cause != nil {
+		err = fmt.Errorf("%w. Read as a table: %w", cause, err)
+	}
 	return f.rows(t, line, err)
 }
 
@@ -156,7 +163,7 @@ func (f *tableFlags) rows(t *sheet.Table, line int, err error) eventFile {
 		switch {
 		case p.err != nil:
 		case f.mapping != nil:
-			p.row = r.digest()
+			p.row, p.partial = tableRow{t.RawColumns, row.Cells}.digest(), f.mapping.leavesOut(r)
 			p.event, p.time, p.err = f.mapping.event(r, row.Line)
 			if !whole && strings.HasSuffix(p.event.Stream, ".0") && f.Note != nil {
 				whole = true
@@ -165,8 +172,33 @@ func (f *tableFlags) rows(t *sheet.Table, line int, err error) eventFile {
 		default:
 			p.event, p.err = f.event(r)
 		}
+		if p.err == nil {
+			p.former = f.formerEvent(r, &p.event)
+		}
 		return p
 	}
+}
+
+// formerEvent returns the event that release 0.4 made of a row, or nil if that read the row in the same way or refused it.
+func (f *tableFlags) formerEvent(r tableRow, now *event.Event) *event.Event {
+	if !slices.ContainsFunc(r.cells, func(c sheet.Cell) bool { return c.Former != "" }) {
+		return nil
+	}
+	r.cells = slices.Clone(r.cells)
+	for i, c := range r.cells {
+		r.cells[i].Text = cmp.Or(c.Former, c.Text)
+	}
+	build := f.event
+	if f.mapping != nil {
+		build = func(r tableRow) (event.Event, error) { return f.mapping.timeless(r) }
+	}
+	e, err := build(r)
+	// Release 0.4 gave both rows of a repeated hour the same time. An id that is made of it may belong to the other row.
+	hasOtherTime := slices.ContainsFunc(r.cells, func(c sheet.Cell) bool { return c.Former != "" && c.Former != c.Raw })
+	if err != nil || hasOtherTime && (e.ID != now.ID || e.Stream != now.Stream) {
+		return nil
+	}
+	return &e
 }
 
 // event makes an event of a row without a --map.
@@ -176,7 +208,11 @@ func (f *tableFlags) event(r tableRow) (event.Event, error) {
 	for i, name := range r.columns {
 		own := strings.ToLower(name)
 		if set := ownColumns[own]; set != nil && (f.typ == "" || own != "type") && sheet.Find(r.columns, own) == i {
-			set(&e, r.cells[i].Raw)
+			text := r.cells[i].Raw
+			if r.cells[i].Former == text { // it is no number or date, and shown in another way
+				text = r.cells[i].Text
+			}
+			set(&e, text)
 			data.cells[i].Text = ""
 		}
 	}

@@ -26,6 +26,12 @@ func OpenCSV(r *bufio.Reader, line int, o Options) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !o.KeepApostrophes {
+		t.Columns = slices.Clone(t.Columns)
+		for i, name := range t.Columns {
+			t.Columns[i] = unguard(name)
+		}
+	}
 	o.Values.semicolons = o.Separator == ';'
 	if o.Tell || !isGiven && slices.ContainsFunc(t.Columns, hasSeparator) {
 		o.Note(fmt.Sprintf("line %d: the columns are %s, with the separator %q; --separator names another one", t.Line, strings.Join(t.Columns, " | "), nameOf(o.Separator)))
@@ -51,6 +57,7 @@ func (c *csvRows) next() sourceRow {
 		row.err = err
 		return row
 	}
+	first = bytes.TrimPrefix(first, byteOrderMark) // files that were joined have one each
 	if c.plainQuotes || !bytes.Contains(first, quotationMark) {
 		if text := bytes.TrimRight(first, "\r\n"); len(text) > 0 {
 			row.cells = trimmed(strings.Split(string(text), string(c.separator)))
@@ -88,7 +95,10 @@ func (c *csvRows) next() sourceRow {
 
 func beginsQuoted(cell string) bool { return strings.HasPrefix(strings.TrimSpace(cell), `"`) }
 
-var quotationMark = []byte{'"'}
+var (
+	quotationMark = []byte{'"'}
+	byteOrderMark = []byte("\ufeff")
+)
 
 // nextLine returns a line with its end.
 func (c *csvRows) nextLine() (line []byte, err error) {

@@ -14,6 +14,8 @@ type Date struct {
 	Time  time.Time // in UTC if Zoned is false
 	Clock bool      // there is a time of day
 	Zoned bool      // the file says how far it is from UTC
+
+	former time.Time // what release 0.4 made of a time without a zone
 }
 
 // String returns the date as RFC 3339 writes it, with the parts that it has.
@@ -34,11 +36,16 @@ var (
 	clockForm = regexp.MustCompile(`^(\d{1,2}):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)? ?([AaPp]\.?[Mm]\.?)?(?: ?(Z|z|UTC|GMT|[+-]\d\d(?::?\d\d)?))?$`)
 )
 
-// parseDate reads a date. dayFirst says whether 1/2/2024 is in February. ok is false if it is no date, or
+// parseDate reads a date in an order: "dmy", "mdy" or "ymd". A year of four digits at the beginning and the name of a month
+// count for more. Unless the order is given by the user, dots mean that the day is first. ok is false if it is no date, or
 // can't be one in that order.
-func parseDate(s string, dayFirst bool) (d Date, ok bool) {
+func parseDate(s, order string, given bool) (d Date, ok bool) {
+	s, _ = textOfFormula(s)
 	if areDigits(s) {
-		return parseTimestamp(s)
+		if d, ok = parseTimestamp(s); ok || !given || len(s) != 6 && len(s) != 8 {
+			return d, ok
+		}
+		s = s[:2] + "/" + s[2:4] + "/" + s[4:]
 	}
 	part := dayForm.FindStringSubmatch(notInDate.ReplaceAllString(inASCII(s), "$1"))
 	if part == nil {
@@ -46,13 +53,15 @@ func parseDate(s string, dayFirst bool) (d Date, ok bool) {
 	}
 	year, month, day := part[4], part[3], part[1]
 	switch {
-	case len(part[1]) == 4 && areDigits(part[1]):
-		year, day = part[1], part[4]
-	case !areDigits(part[1]) || areDigits(part[3]) && part[2] != "." && !dayFirst:
+	case !areDigits(part[1]):
 		month, day = part[1], part[3]
-	}
-	if len(year) == 2 && part[2] == "-" && areDigits(part[3]) { // 24-02-01 may begin with the year
+	case len(part[1]) == 4 || order == "ymd" && len(year) <= 2:
+		year, day = part[1], part[4]
+	case !areDigits(part[3]):
+	case order == "ymd" || !given && len(year) == 2 && part[2] == "-": // 24-02-01 may begin with the year
 		return d, false
+	case order == "mdy" && (given || part[2] != "."):
+		month, day = part[1], part[3]
 	}
 	y, yok := yearOf(year)
 	m, mok := monthOf(month)
@@ -76,13 +85,13 @@ func parseTimestamp(s string) (Date, bool) {
 		t, err := time.Parse("20060102", s)
 		return Date{Time: t}, err == nil
 	case 10:
-		return Date{time.Unix(n, 0).UTC(), true, true}, true
+		return Date{Time: time.Unix(n, 0).UTC(), Clock: true, Zoned: true}, true
 	case 13:
-		return Date{time.UnixMilli(n).UTC(), true, true}, true
+		return Date{Time: time.UnixMilli(n).UTC(), Clock: true, Zoned: true}, true
 	case 16:
-		return Date{time.UnixMicro(n).UTC(), true, true}, true
+		return Date{Time: time.UnixMicro(n).UTC(), Clock: true, Zoned: true}, true
 	case 19:
-		return Date{time.Unix(0, n).UTC(), true, true}, true
+		return Date{Time: time.Unix(0, n).UTC(), Clock: true, Zoned: true}, true
 	}
 	return Date{}, false
 }

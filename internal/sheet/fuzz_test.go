@@ -42,7 +42,7 @@ func FuzzCSVRows(f *testing.F) {
 		rd := csv.NewReader(bytes.NewReader(text))
 		rd.FieldsPerRecord = -1
 		want, err := rd.ReadAll()
-		if err != nil {
+		if err != nil || bytes.Contains(text, byteOrderMark) { // encoding/csv keeps the mark
 			return
 		}
 		for i := range want {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // maxTitleLines is how many lines may stand above the header.
@@ -78,6 +79,25 @@ func findHeader(rows []sourceRow, o *Options) (int, error) {
 		return max(0, first), nil
 	}
 	return last, nil
+}
+
+// repeatsHeader reports whether a row is the header once more, as printed pages and joined files have it. A header with other
+// columns is an error, because the cells below it would get the wrong names.
+func (t *Table) repeatsHeader(cells []string) (bool, error) {
+	isName := func(cell, name string) bool { return strings.EqualFold(cell, name) }
+	if slices.Equal(cells, t.RawColumns) || len(cells) > 1 && slices.EqualFunc(cells, t.RawColumns, isName) {
+		return true, nil
+	}
+	names := 0
+	for _, name := range t.RawColumns {
+		if slices.Contains(cells, name) && strings.ContainsFunc(name, unicode.IsLetter) { // pandas calls columns 0, 1, 2
+			names++
+		}
+	}
+	if t.o.Last == 0 && names > 1 && 2*names > countFilled(t.RawColumns) {
+		return false, fmt.Errorf("it is a header, but with other columns or another order than line %d: import each table as a file of its own. If it is a row, add --to-line with the last line of the table", t.Line)
+	}
+	return false, nil
 }
 
 // countFilled returns how many cells are not empty.

@@ -9,8 +9,9 @@ import (
 
 // layout are what people see in a sheet, but its rows don't have.
 type layout struct {
-	merged []string // ranges of cells such as B2:B4. They come after all rows
-	hidden int      // rows
+	merged  []string // ranges of cells such as B2:B4. They come after all rows
+	hidden  int      // rows
+	percent string   // the first cell that shows its number as a percentage
 }
 
 // maxRanges is how many ranges a note names.
@@ -36,6 +37,9 @@ func (l *layout) note(header int, say func(text string)) {
 			text += ", …"
 		}
 		say(fmt.Sprintf("merged cells have their value in the first row alone: %s", text))
+	}
+	if l.percent != "" {
+		say(fmt.Sprintf("percentages are read as the numbers that they stand for, such as 0.19 for 19%%: the first one is in cell %s", l.percent))
 	}
 	if l.hidden > 0 {
 		say(fmt.Sprintf("rows that the spreadsheet hides were read, too: %d", l.hidden))

@@ -26,6 +26,8 @@ type Options struct {
 	Separator rune
 	// PlainQuotes takes quotation marks for a part of the cells.
 	PlainQuotes bool
+	// KeepApostrophes takes the apostrophes that Guard writes for a part of the cells.
+	KeepApostrophes bool
 	// Empty are texts that stand for no value, such as - or NULL.
 	Empty []string
 	// StoredResults uses the results of formulas also if the spreadsheet asks to calculate them anew.
@@ -55,7 +57,8 @@ func (o *Options) setDefaults() {
 type Cell struct {
 	Raw    string // as it stands, without spaces around it
 	OldRaw string // Raw of earlier versions, if they read the cell in another way
-	Text   string // the same, but a number as JSON, and a date as RFC 3339 writes it
+	Text   string // as a spreadsheet shows it, but a number as JSON, and a date as RFC 3339 writes it
+	Former string // Text of release 0.4, if that was another one
 	Number bool
 }
 
@@ -72,9 +75,20 @@ type source func() sourceRow
 // sourceRow is a row that Next has not returned yet, or the end.
 type sourceRow struct {
 	cells  []string
-	oldRaw []string // Cell.Was by column; it may be shorter
-	line   int      // on which it begins
-	err    error    // a *rowError, or final
+	oldRaw []string       // Cell.Was by column; it may be shorter
+	codes  map[int]string // by column: what a spreadsheet shows instead of a number
+	line   int            // on which it begins
+	err    error          // a *rowError, or final
+}
+
+func (r *sourceRow) setCode(column int, code string) {
+	if code == "" {
+		return
+	}
+	if r.codes == nil {
+		r.codes = make(map[int]string)
+	}
+	r.codes[column] = code
 }
 
 // rowError is the fault of one row. Later ones can be read.
@@ -100,25 +114,27 @@ const unreadable = "\u2370"
 
 // Table reads rows.
 type Table struct {
-	Columns []string // names in the header
-	Line    int      // of the header
+	Columns    []string // names in the header
+	RawColumns []string // the same, with the apostrophes of Guard
+	Line       int      // of the header
 
-	o     Options
-	read  source
-	ahead []sourceRow // rows that were read to see how the file writes its values
-	kinds []kind      // by column
-	typed bool        // its numbers have numericPoint
-	atEnd func()      // is called after the last row; nil = nothing
-	lost  bool        // a note about lost digits was given
-	asked bool        // a note about a doubtful decimal mark was given
-	sums  sums
-	above []above // by column, for fillDown
+	o         Options
+	read      source
+	ahead     []sourceRow // rows that were read to see how the file writes its values
+	kinds     []kind      // by column
+	typed     bool        // its numbers have numericPoint
+	atEnd     func()      // is called after the last row; nil = nothing
+	lost      bool        // a note about lost digits was given
+	asked     bool        // a note about a doubtful decimal mark was given
+	unguarded bool        // a note about an apostrophe was given
+	sums      sums
+	above     []above // by column, for fillDown
 }
 
 // above is the last value of a column. If that can't be read, lost is its line.
 type above struct {
-	cell string
-	lost int
+	cell, code string
+	lost       int
 }
 
 type kind int
@@ -135,7 +151,7 @@ func (k kind) String() string { return [...]string{"texts", "numbers", "dates"}[
 const maxAhead = 10_000
 
 func newTable(columns []string, line int, read source, o Options) (*Table, error) {
-	t := &Table{Columns: columns, Line: line, o: o, read: read, kinds: make([]kind, len(columns))}
+	t := &Table{Columns: columns, RawColumns: columns, Line: line, o: o, read: read, kinds: make([]kind, len(columns))}
 	for i, name := range columns {
 		if name != "" && slices.Contains(columns[:i], name) {
 			return nil, fmt.Errorf("two columns of the header are called %q", name)
@@ -155,7 +171,7 @@ func newTable(columns []string, line int, read source, o Options) (*Table, error
 			t.kinds[i] = k
 		}
 	}
-	o.Values.begin()
+	o.Values.Begin()
 	t.sums.columns = make([]columnSum, len(columns))
 	t.above = make([]above, len(columns))
 	return t, nil
@@ -168,10 +184,10 @@ func (t *Table) missing(name string) error {
 // Find returns the index of a column by its name, -1 if there is none. Without a column of exactly this name it is the only
 // one that differs in case alone.
 func Find(columns []string, name string) int {
-	name = oneLine(name)
+	name = oneLine(unguard(name))
 	like := -1
 	for i, s := range columns {
-		switch s = oneLine(s); {
+		switch s = oneLine(unguard(s)); {
 		case s == name:
 			return i
 		case !strings.EqualFold(s, name):
@@ -204,7 +220,14 @@ func (t *Table) Next() (Row, error) {
 			}
 			return Row{Line: r.line}, r.err
 		}
-		if slices.Equal(r.cells, t.Columns) { // printed pages repeat the header
+		switch repeated, err := t.repeatsHeader(r.cells); {
+		case err != nil:
+			return Row{Line: r.line}, err
+		case repeated:
+			t.o.LeftOut(r.line, "it repeats the header")
+			continue
+		case countFilled(r.cells) == 1 && r.cells[0] == "```":
+			t.o.LeftOut(r.line, "it ends a code fence")
 			continue
 		}
 		var doubt error // whether it is a row
@@ -241,11 +264,12 @@ func (t *Table) fillDown(r *sourceRow, isRow bool) (err error) {
 		case len(r.cells) != len(t.Columns) || r.cells[i] == unreadable || r.cells[i] != "" && !isRow:
 			*last = above{lost: r.line}
 		case r.cells[i] != "":
-			*last = above{cell: r.cells[i]}
+			*last = above{cell: r.cells[i], code: r.codes[i]}
 		case last.lost > 0:
 			err = cmp.Or(err, fmt.Errorf("%s is empty here, and the value above it can't be read: correct line %d first", name, last.lost))
 		default:
 			r.cells[i] = last.cell
+			r.setCode(i, last.code)
 		}
 	}
 	return err
@@ -272,7 +296,7 @@ func (t *Table) readAhead() {
 	r := t.read()
 	trimmed(r.cells)
 	for i, cell := range r.cells {
-		if slices.Contains(t.o.Empty, cell) {
+		if slices.Contains(t.o.Empty, cell) || !t.o.KeepApostrophes && slices.Contains(t.o.Empty, unguard(cell)) {
 			r.oldRaw = append(r.oldRaw, make([]string, max(0, i+1-len(r.oldRaw)))...)
 			r.cells[i], r.oldRaw[i] = "", cmp.Or(r.oldRaw[i], cell)
 		}
@@ -333,6 +357,9 @@ func (t *Table) row(r sourceRow) Row {
 		switch {
 		case cell == "":
 		case t.kinds[i] == number:
+			if t.typed && r.codes[i] != "" && areDigits(cell) { // only its format has the zeros
+				cell = cmp.Or(strings.TrimLeft(cell, "0"), "0")
+			}
 			row.Cells[i].Number = true
 			row.Cells[i].Text, err = t.o.Values.Number(t.Columns[i], cell, r.line)
 			if p, _ := readNumber(cell); err == nil && !t.asked && !t.o.Values.numbers.known && p.isAmbiguous() {
@@ -341,14 +368,42 @@ func (t *Table) row(r sourceRow) Row {
 			}
 		case t.kinds[i] == date:
 			var d Date
-			d, err = t.o.Values.Date(raw, r.line)
+			d, err = t.o.Values.Date(t.Columns[i], raw, r.line)
 			row.Cells[i].Text = d.String()
+			if !d.former.IsZero() && !d.former.Equal(d.Time) {
+				d.Time = d.former
+				row.Cells[i].Former = d.String()
+			}
+		default:
+			if shown := t.shown(&r, i, raw); shown != raw {
+				row.Cells[i].Text, row.Cells[i].Former = shown, raw
+			}
 		}
 		if err != nil && row.Err == nil {
 			row.Err = fmt.Errorf("%s: %w", t.Columns[i], err)
 		}
 	}
 	return row
+}
+
+// shown returns the text of a cell as its author sees it.
+func (t *Table) shown(r *sourceRow, column int, raw string) string {
+	if t.typed {
+		return cmp.Or(r.codes[column], raw)
+	}
+	if text, ok := textOfFormula(raw); ok {
+		return text
+	}
+	if t.o.KeepApostrophes {
+		return raw
+	}
+	shown := unguard(raw)
+	if shown != raw && !t.unguarded {
+		t.unguarded = true
+		t.o.Note(fmt.Sprintf("line %d: %s has an apostrophe that keeps spreadsheets from taking it for a formula. Such apostrophes are left out, unless you add --keep-apostrophes",
+			r.line, t.Columns[column]))
+	}
+	return shown
 }
 
 // tableOf finds the header among rows. In a text a row has a cell for each column. Spreadsheets leave out those at the end.

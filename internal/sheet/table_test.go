@@ -58,7 +58,7 @@ func TestTable(t *testing.T) {
 		{"title, cells and an empty row", "Orders 2024;\n;\nNo;Total\n7;2,50\n", `4 "7" "2,50"`, Options{}},
 		{"header of two lines", "\"Order\nNo\",Total\n7,1\n", `3 "7" 1`, Options{Wanted: []string{"order no"}, Numbers: total}},
 		{"given header", "a,b\nc,d\n1,2\n", `3 "1" "2"`, Options{Header: 2}},
-		{"repeated header", "No,Total\n7,1\nNo,Total\n8,2\n", `2 "7" 1 4 "8" 2`, Options{Numbers: total}},
+		{"repeated header", "No,Total\n7,1\nNo,Total\n8,2\n", `2 "7" 1 (3) 4 "8" 2`, Options{Numbers: total}},
 		{"total", "No,Who,Total\n7,a,2.50\n8,b,3\nTotal,,5.50\n", `2 "7" "a" "2.50" 3 "8" "b" "3" (4)`, Options{}},
 		{"total without a name", "No;Total\n7;2,50\n8;3\n;5,5\n", `2 "7" 2.50 3 "8" 3 (4)`, Options{Numbers: total}},
 		{"total in German", "Nr;Wer;Betrag\n7;a;1.002,50\n8;b;3\n;Summe:;1.005,50 €\n", `2 "7" "a" "1.002,50" 3 "8" "b" "3" (4)`, Options{}},
@@ -221,7 +221,7 @@ func TestDate(t *testing.T) {
 		"1706795110123": {"2024-02-01T13:45:10.123Z", "2024-02-01T13:45:10.123Z"},
 		"30.2.2024":     {}, "24-02-01": {}, "1/2/45": {}, "2024-13-01": {}, "2024-02-01 25:00": {}, "45323": {}, "": {}, "soon": {}, "1/2": {}, "1.2.2024 13:00 PM": {},
 	} {
-		if got := readDate(cell); got != want {
+		if got := readDate(cell, ""); got != want {
 			t.Errorf("%q: got %q, want %q", cell, got, want)
 		}
 	}

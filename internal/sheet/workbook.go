@@ -30,9 +30,11 @@ type workbook struct {
 
 // format is how a style shows a number.
 type format struct {
-	date   bool
-	hours  bool // it is a time that may be longer than a day, such as 36:00
-	digits int  // a number such as a postcode has at least so many
+	date    bool
+	hours   bool // it is a time that may be longer than a day, such as 36:00
+	digits  int  // a number such as a postcode has at least so many
+	code    codeFormat
+	percent bool
 }
 
 // maxPartSize limits the size of a part that is held in memory.
@@ -196,10 +198,14 @@ func (b *workbook) readStyles(part string) error {
 		if zeros.MatchString(shown) {
 			f.digits = len(shown)
 		}
+		f.percent = strings.Contains(shown, "%") || !own && (s.Format == 9 || s.Format == 10)
 		f.hours = elapsed.MatchString(code) || !own && s.Format == 46
 		if !own { // the formats that every program knows; 27 to 36 and 50 to 58 are dates in East Asia
 			n := s.Format
 			f.date = n >= 14 && n <= 22 || n >= 27 && n <= 36 || n >= 45 && n <= 47 || n >= 50 && n <= 58
+		}
+		if !f.date && !f.hours {
+			f.code = parseCodeFormat(code)
 		}
 		b.styles = append(b.styles, f)
 	}

@@ -115,6 +115,11 @@ func (b *workbook) rows(f io.Reader, layout *layout) source {
 			if err := dec.DecodeElement(&row, &begin); err != nil {
 				return sourceRow{line: line, err: err}
 			}
+			for _, c := range row.Cells {
+				if layout.percent == "" && c.Value != nil && (c.Type == "" || c.Type == "n") && b.formatOf(c.Style).percent {
+					layout.percent = c.Place
+				}
+			}
 			if r := b.row(row.Cells, line); countFilled(r.cells) > 0 || r.err != nil {
 				if isTrue(attribute(begin, "hidden")) {
 					layout.hidden++
@@ -148,6 +153,9 @@ func (b *workbook) row(list []xlsxCell, line int) sourceRow {
 			return sourceRow{line: line, err: fmt.Errorf("cell %s is at the wrong place", c.Place)}
 		}
 		r.cells = append(append(r.cells, make([]string, at-len(r.cells))...), strings.TrimSpace(text))
+		if c.Type == "" || c.Type == "n" {
+			r.setCode(at, b.code(text, c.Style))
+		}
 		if was = strings.TrimSpace(was); was != r.cells[at] {
 			r.oldRaw = append(r.oldRaw, make([]string, at+1-len(r.oldRaw))...)
 			r.oldRaw[at] = was
@@ -215,6 +223,23 @@ func (b *workbook) text(c *xlsxCell) (text, was string, err error) {
 	return unescape(value), value, nil // the text of a formula, or an error such as #N/A
 }
 
+func (b *workbook) formatOf(style int) format {
+	if style < 0 || style >= len(b.styles) {
+		return format{}
+	}
+	return b.styles[style]
+}
+
+// code returns the code that a style makes of the text of a number, or "".
+func (b *workbook) code(text string, style int) string {
+	plain := strings.Replace(text, numericPoint, ".", 1)
+	n, err := strconv.ParseFloat(plain, 64)
+	if err != nil || strings.Contains(plain, "E") { // 1E+18 has lost digits
+		return ""
+	}
+	return b.formatOf(style).code.show(n, plain)
+}
+
 // shownBool returns what a spreadsheet program shows.
 func shownBool(b bool) string {
 	if b {
@@ -232,10 +257,7 @@ func (b *workbook) number(value string, style int) (text, was string, err error)
 	if err != nil {
 		return "", "", fmt.Errorf("has %q, which is no number", value)
 	}
-	var f format
-	if style >= 0 && style < len(b.styles) {
-		f = b.styles[style]
-	}
+	f := b.formatOf(style)
 	// A spreadsheet calculates with 15 digits. The others are errors of binary fractions.
 	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(n, 'g', maxDigits, 64), 64)
 	plain := strconv.FormatFloat(rounded, 'f', -1, 64)

@@ -11,7 +11,7 @@ import (
 )
 
 // spreadsheet writes an .xlsx file with these rows in its sheet Orders. The styles are: 1 a date, 2 a date
-// with its time in a format of its own, 3 a number of five digits, 4 an amount, 5 hours.
+// with its time in a format of its own, 3 a number of five digits, 4 an amount, 5 hours, 6 a phone number, 7 a percentage.
 func spreadsheet(t *testing.T, rows, moreSheets, properties string) *bytes.Reader {
 	t.Helper()
 	const main = `xmlns="http://schemas.openxmlformats.org/spreadsheetml/2006/main"`
@@ -20,8 +20,8 @@ func spreadsheet(t *testing.T, rows, moreSheets, properties string) *bytes.Reade
 			`<sheets><sheet name="Orders" sheetId="1" r:id="rId3"/><sheet name="Lists" sheetId="2" state="hidden" r:id="rId4"/>` + moreSheets + `</sheets></workbook>`,
 		"xl/_rels/workbook.xml.rels": `<Relationships><Relationship Id="rId4" Target="worksheets/sheet2.xml"/><Relationship Id="rId3" Target="worksheets/sheet1.xml"/></Relationships>`,
 		"xl/styles.xml": `<styleSheet ` + main + `><numFmts><numFmt numFmtId="164" formatCode="dd\.mm\.yyyy\ hh:mm"/><numFmt numFmtId="165" formatCode="00000"/>` +
-			`<numFmt numFmtId="166" formatCode="#,##0.00\ &quot;days&quot;;[Red]\-#,##0.00"/><numFmt numFmtId="167" formatCode="[h]:mm"/></numFmts>` +
-			`<cellStyleXfs><xf numFmtId="14"/></cellStyleXfs><cellXfs><xf numFmtId="0"/><xf numFmtId="14"/><xf numFmtId="164"/><xf numFmtId="165"/><xf numFmtId="166"/><xf numFmtId="167"/></cellXfs></styleSheet>`,
+			`<numFmt numFmtId="166" formatCode="#,##0.00\ &quot;days&quot;;[Red]\-#,##0.00"/><numFmt numFmtId="167" formatCode="[h]:mm"/><numFmt numFmtId="168" formatCode="0000\-000"/></numFmts>` +
+			`<cellStyleXfs><xf numFmtId="14"/></cellStyleXfs><cellXfs><xf numFmtId="0"/><xf numFmtId="14"/><xf numFmtId="164"/><xf numFmtId="165"/><xf numFmtId="166"/><xf numFmtId="167"/><xf numFmtId="168"/><xf numFmtId="9"/></cellXfs></styleSheet>`,
 		"xl/sharedStrings.xml":     `<sst ` + main + `><si><t>Order No</t></si><si><r><t>Zo</t></r><r><t>ë</t></r><rPh><t>x</t></rPh></si></sst>`,
 		"xl/worksheets/sheet1.xml": `<worksheet ` + main + `><sheetData>` + rows + `</sheetData></worksheet>`,
 	})
@@ -159,5 +159,15 @@ func TestOpenXLSX_Parts(t *testing.T) {
 	}
 	if other := zipped(t, map[string]string{"_rels/.rels": `<Relationships>` + link("officeDocument", "word/document.xml") + `</Relationships>`, "word/document.xml": `<document/>`}); IsXLSX(other, other.Size()) {
 		t.Error("a text document is taken for a spreadsheet")
+	}
+}
+
+// A code is what the sheet shows, also below a merged cell. A column of numbers has the number.
+func TestOpenXLSX_Codes(t *testing.T) {
+	rows := ordersHeader + `<row r="4"><c r="A4" s="6"><v>301234</v></c><c r="C4" s="7"><v>0.19</v></c><c r="D4" s="6"><v>12</v></c></row><row r="5"><c r="D5"><v>2</v></c></row>`
+	var notes string
+	got := shown(spreadsheet(t, rows, "", ""), Options{Numbers: []string{"Total"}, FillDown: []string{"Order No"}, Note: func(text string) { notes += text }})
+	if got != `4 "0301-234" "" "0.19" 12 5 "0301-234" "" "" 2` || !strings.HasSuffix(notes, "such as 0.19 for 19%: the first one is in cell C4") {
+		t.Errorf("got %s, %s", got, notes)
 	}
 }

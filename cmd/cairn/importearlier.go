@@ -1,0 +1,255 @@
+package main
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/google/uuid"
+
+	"cairn/client"
+	"cairn/event"
+)
+
+// earlierImports recognizes rows that the log has under another id, because an earlier export spelled them in another way.
+//
+// It counts the spare events of the file's streams: those whose ids were made of rows, but of no row of this file. Each
+// spare event stands for one row at most. So a row that happened once more is appended, wherever it stands in the file. One
+// goroutine at a time uses it.
+type earlierImports struct {
+	flags  *importFlags
+	notes  *alikeNotes
+	counts counts // by the keys below
+
+	rows    int
+	streams map[string]bool // of the file, up to maxListedStreams
+	prefix  string          // that all of them have
+	fields  map[string]bool // in the data of the file's events
+	shapes  [][]string      // which of these fields the spare events have
+	spare   int
+}
+
+const (
+	// maxListedStreams is how many streams may be read one by one.
+	maxListedStreams = 1 << 16
+	// maxEarlierKeys limits the memory of counts to some 60 MB. A row needs up to four keys.
+	maxEarlierKeys = 1 << 20
+	// maxShapes limits the work for a row. Only warnings depend on it.
+	maxShapes = 32
+)
+
+// What counts has under an idKey.
+const (
+	idInFile = 1
+	idInBoth = 2
+)
+
+func keyOf(parts ...string) countKey {
+	digest := sha256.Sum256([]byte(strings.Join(parts, "\x00")))
+	return countKey(digest[:16])
+}
+
+func idKey(stream, id string) countKey {
+	id, _, _ = strings.Cut(id, "~") // see nextID
+	return keyOf("id", stream, id)
+}
+
+// sortKey stands for all events of a type in a stream.
+func sortKey(e *event.Event) countKey { return keyOf("sort", e.Stream, e.Type) }
+
+// erasedKey counts the spare events that can't be compared.
+func erasedKey(e *event.Event) countKey { return keyOf("erased", e.Stream, e.Type) }
+
+// read reads the file, and then the events of its streams.
+func (s *earlierImports) read(ctx context.Context, c *client.Client, im *importer, regular *os.File) error {
+	if isNew, err := im.hasNewStreams(ctx, c); err != nil || isNew {
+		return err
+	}
+	s.streams, s.fields = make(map[string]bool), make(map[string]bool)
+	err := im.preview(ctx, regular, func(p *parsed) error {
+		if p.err == nil {
+			s.addRow(&p.event)
+		}
+		return s.counts.err
+	})
+	if err != nil || s.rows == 0 {
+		return err
+	}
+	if err = s.readLog(ctx, c); isForbidden(err) {
+		s.flags.printf("the token may not read the streams, so rows of earlier imports are recognized only if they are spelled as they were then")
+		err = nil
+	}
+	return errors.Join(err, s.counts.err)
+}
+
+func (s *earlierImports) addRow(e *event.Event) {
+	if s.rows++; s.rows == 1 {
+		s.prefix = e.Stream
+	}
+	s.prefix = commonPrefix(s.prefix, e.Stream)
+	if len(s.streams) < maxListedStreams {
+		s.streams[e.Stream] = true
+	}
+	s.counts.set(sortKey(e), 1)
+	s.counts.set(idKey(e.Stream, e.ID), idInFile)
+	for _, p := range fieldsOf(e.Data) {
+		if len(s.fields) < maxListedStreams {
+			s.fields[p.Name] = true
+		}
+	}
+}
+
+// readLog reads all streams with the common prefix. If these have far more events than the file, or if the node refuses
+// that, it goes on stream by stream.
+func (s *earlierImports) readLog(ctx context.Context, c *client.Client) error {
+	isListed, left, done := len(s.streams) < maxListedStreams, scanFactor*(s.rows+concurrentLookups), uint64(0)
+	isWhole := true
+	for e, err := range c.AllEvents(ctx, event.Filter{StreamPrefix: s.prefix}, client.ReadOptions{Raw: true}) {
+		if left--; isListed && (left < 0 || isForbidden(err)) {
+			isWhole = false
+			break
+		}
+		if err != nil {
+			return err
+		}
+		s.addEvent(&e)
+		done = e.Position
+	}
+	if isWhole {
+		return nil
+	}
+	for _, stream := range slices.Sorted(maps.Keys(s.streams)) {
+		for e, err := range c.AllOfStream(ctx, stream, client.ReadOptions{Raw: true}) {
+			if err != nil && !client.IsNotFound(err) {
+				return err
+			}
+			if err == nil && e.Position > done {
+				s.addEvent(&e)
+			}
+		}
+	}
+	return nil
+}
+
+func (s *earlierImports) addEvent(e *event.Event) {
+	first, _, _ := strings.Cut(e.ID, "~")
+	if id, err := uuid.Parse(first); err != nil || id.Version() != rowIDVersion {
+		return
+	}
+	if key := idKey(e.Stream, e.ID); s.counts.get(key) > 0 {
+		s.counts.set(key, idInBoth)
+		return
+	}
+	if s.counts.get(sortKey(e)) == 0 {
+		return
+	}
+	s.spare++
+	if e.Erased {
+		s.counts.add(erasedKey(e), 1)
+		return
+	}
+	c := contentOf(e)
+	shape := slices.DeleteFunc(c.names(), func(name string) bool { return !s.fields[name] })
+	s.counts.add(c.sameKey(), 1)
+	s.counts.add(c.alikeKey(shape), 1)
+	if len(shape) > 0 && len(s.shapes) < maxShapes && !slices.ContainsFunc(s.shapes, func(other []string) bool { return slices.Equal(other, shape) }) {
+		s.shapes = append(s.shapes, shape)
+	}
+}
+
+// recognize decides whether a row repeats a spare event.
+func (s *earlierImports) recognize(p *parsed) error {
+	e := &p.event
+	if s.spare == 0 || s.counts.get(idKey(e.Stream, e.ID)) == idInBoth {
+		return s.counts.err
+	}
+	c := contentOf(e)
+	take := func(key countKey) bool { return s.counts.add(key, -1) > 0 }
+	isSame, isAlike := take(c.sameKey()), take(c.alikeKey(c.names()))
+	isAlike = isSame || isAlike || slices.ContainsFunc(s.shapes, func(shape []string) bool { return take(c.alikeKey(shape)) })
+	var list *lineList
+	switch {
+	case s.flags.alike == "append":
+	case isSame && (!p.partial || c.hasDate), isAlike && s.flags.alike == "skip":
+		p.repeats, list = true, &s.notes.skipped
+	case isAlike:
+		list = &s.notes.doubtful
+	case !s.flags.erasedAnew && take(erasedKey(e)):
+		list = &s.notes.unknown
+	}
+	if list != nil && p.line >= s.flags.from {
+		s.notes.add(list, p.line)
+	}
+	return s.counts.err
+}
+
+// hasNewStreams reports whether the log had none of the streams that --map can name, when the import first asked.
+func (im *importer) hasNewStreams(ctx context.Context, c *client.Client) (bool, error) {
+	if m := im.flags.table.mapping; !im.askedForStreams && m != nil && m.stream != nil && !m.stream[0].field {
+		page, err := c.Events(ctx, event.Filter{StreamPrefix: m.stream[0].text}, client.ReadOptions{Limit: 1, Raw: true})
+		if _, refused := errors.AsType[*client.Problem](err); err != nil && !refused {
+			return false, err
+		}
+		im.askedForStreams, im.newStreams = true, err == nil && len(page.Events) == 0 && page.Next == ""
+	}
+	return im.newStreams, nil
+}
+
+// findFormer finds out whether release 0.4 has imported a row that it read in another way.
+func (im *importer) findFormer(ctx context.Context, c *client.Client, p *parsed) error {
+	if p.former == nil || p.repeats || p.newID {
+		return nil
+	}
+	if isNew, err := im.hasNewStreams(ctx, c); err != nil || isNew {
+		return err
+	}
+	there, err := c.EventByID(ctx, p.former.Stream, p.former.ID, client.ReadOptions{Raw: true})
+	if problem, ok := errors.AsType[*client.Problem](err); client.IsNotFound(err) || isForbidden(err) || ok && problem.Code == client.CodeInvalidRequest {
+		return nil
+	}
+	hasSameID := p.former.Stream == p.event.Stream && p.former.ID == p.event.ID
+	if err != nil || there.Erased && (hasSameID || im.flags.erasedAnew) {
+		return err
+	}
+	isAsNow := hasSameID && event.SameContent(&there, &p.event) // the cell is in no field of the event
+	if !isAsNow && event.SameContent(&there, p.former) {
+		p.repeats = true
+		im.alike.add(&im.alike.former, p.line)
+	}
+	return nil
+}
+
+// alikeNotes are the lines that have been compared with earlier imports by more than their ids.
+type alikeNotes struct {
+	mu                                 sync.Mutex
+	skipped, doubtful, unknown, former lineList // under mu
+}
+
+func (n *alikeNotes) add(list *lineList, line int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	list.add(line)
+}
+
+func (n *alikeNotes) say(printf func(format string, args ...any)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, note := range []struct {
+		lines lineList
+		text  string
+	}{
+		{n.skipped, "%s skipped, because an earlier import has the same events, from rows with another spelling or other columns: %s. If the same happened once more, add --alike append"},
+		{n.doubtful, "warning: %s taken for new, but an earlier import has events that are much the same: %s. --alike skip leaves such lines out"},
+		{n.unknown, "warning: %s taken for new, but the log has erased events of an earlier import, which can't be compared: %s"},
+		{n.former, "%s skipped, because an earlier import has the same rows, with cells that it read in another way: %s. To correct these events, erase them and add --erased-anew"},
+	} {
+		if note.lines.n > 0 {
+			printf(note.text, plural(note.lines.n, "line is", "lines are"), note.lines.names)
+		}
+	}
+}

@@ -1,0 +1,232 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"cairn/event"
+	"cairn/internal/sheet"
+)
+
+// payment is a row of a bank's table. Few values make many equal rows.
+type payment struct{ account, day, cents int }
+
+// exportOf writes payments in a random spelling. With more, it may have a column that is in no event.
+func exportOf(r *rand.Rand, payments []payment, more bool) string {
+	names := []string{"Account", "Day", "Amount"}
+	if more && r.IntN(2) == 0 {
+		names = append(names, "Row")
+	}
+	r.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+	day, mark, isShort := []string{"2024-03-%d", "%d.03.2024", "3/%d/2024"}[r.IntN(3)], []string{".", ","}[r.IntN(2)], r.IntN(2) == 0
+	file := strings.Join(names, ";") + "\n"
+	for i, at := range r.Perm(len(payments)) {
+		p := payments[at]
+		amount := fmt.Sprintf("-%d%s%02d", p.cents/100, mark, p.cents%100)
+		if isShort {
+			amount = strings.TrimSuffix(strings.TrimRight(amount, "0"), mark)
+		}
+		values := map[string]string{"Account": fmt.Sprint(p.account), "Day": fmt.Sprintf(day, p.day), "Amount": amount, "Row": fmt.Sprint(i + 1)}
+		var cells []string
+		for _, name := range names {
+			cells = append(cells, values[name])
+		}
+		file += strings.Join(cells, ";") + "\n"
+	}
+	return file
+}
+
+// However each export of a growing table is spelled, the log has each row once.
+func TestImport_NextExport(t *testing.T) {
+	f := newTestNode(t)
+	for seed := range uint64(8) {
+		r, prefix := rand.New(rand.NewPCG(seed, 0)), fmt.Sprintf("bank%d-", seed)
+		args := []string{"--type", "Paid", "--map", "stream=" + prefix + "{Account}"}
+		if seed&1 > 0 {
+			args = append(args, "--map", "data.Day={Day}", "--map", "data.Amount={Amount}")
+		}
+		if seed&2 > 0 {
+			args = append(args, "--number", "Amount", "--date", "Day")
+		}
+		if seed == 7 { // so many other events that the streams are read one by one
+			for range scanFactor * (concurrentLookups + 20) {
+				f.append(event.Event{Stream: prefix + "other", Type: "T", Data: []byte("1")})
+			}
+		}
+		var all []payment
+		for range 3 {
+			for range 5 {
+				all = append(all, payment{r.IntN(2), 13 + r.IntN(2), 70000 + 50*r.IntN(2)})
+			}
+			file := exportOf(r, all, seed&1 > 0)
+			args := append([]string{writeFile(t, "a.csv", file)}, args...)
+			if _, _, errs := f.imported(t, "", append(args, "--dry-run")...); !strings.Contains(errs, fmt.Sprintf(": 5 new, %d in the log already;", len(all)-5)) {
+				t.Fatalf("seed %d: %s%s", seed, file, errs)
+			}
+			for _, want := range []string{`{"appended":5,`, `{"appended":0,`} {
+				if code, out, errs := f.imported(t, "", args...); code != 0 || !strings.HasPrefix(out, want) {
+					t.Fatalf("seed %d: %sexit %d, %s%s, want %s", seed, file, code, out, errs, want)
+				}
+			}
+		}
+	}
+}
+
+// Rows that may be others are never skipped without a word, nor appended without one.
+func TestImport_AlikeRows(t *testing.T) {
+	f := newTestNode(t)
+	const skipped, doubtful = "skipped, because an earlier import has the same events", "warning: 1 line is taken for new, but an earlier import has events that are much the same: 2."
+	amount := []string{"--map", "data.amount={Amount}"}
+	for i, test := range []struct {
+		first, next string
+		args        []string
+		appended    int
+		says        string
+	}{
+		{`{"No":7,"a":{"b":1.50,"c":"ä"}}`, `{ "a": {"c": "\u00e4", "b": 1.5}, "No": 7, "d": null }`, nil, 0, skipped},
+		{`{"No":7,"a":9007199254740993}`, `{"No":7,"a":9007199254740992}`, nil, 1, ""},
+		{`{"No":7,"a":[1,2]}`, `{"No":7,"a":[2,1]}`, nil, 1, ""},
+		{"No,Version\n7,1.1\n", "No,Version\n7,1.10\n", nil, 1, doubtful},
+		{"No,Amount\n7,5\n", "No,Amount,Note\n7,5,a\n", nil, 1, doubtful},
+		{"No,Amount,Note\n7,5,a\n", "No,Amount\n7,5\n", nil, 1, doubtful},
+		{"No,Amount\n7,5\n", "No,Amount,Note\n7,5,a\n", []string{"--alike", "skip"}, 0, skipped},
+		{"No,Amount\n7,5\n", "Amount,No\n5,7\n", []string{"--alike", "append"}, 1, ""},
+		{"No,Amount\n7,5\n", "Amount,No\n5,7\n5,7\n", []string{"--from-line", "3"}, 1, ""},
+		{"No,Amount,Ref\n7,5,a\n", "No,Amount,Ref\n7,5,b\n", amount, 1, doubtful},
+		{"No,Amount,Ref\n7,5,a\n", "No,Amount,Ref\n7,5,b\n7,5,a\n", amount, 1, "1 row is in the log already"},
+	} {
+		args := []string{"--type", "T", "--map", fmt.Sprintf("stream=c%d-{No}", i)}
+		if len(test.args) > 0 && test.args[0] == "--map" {
+			args = append(args, test.args...)
+			test.args = nil
+		}
+		f.ok(t, "", append([]string{"import", writeFile(t, "a", test.first)}, args...)...)
+		code, out, errs := f.imported(t, "", append(append(args, test.args...), writeFile(t, "b", test.next))...)
+		if code != 0 || !strings.HasPrefix(out, fmt.Sprintf(`{"appended":%d,`, test.appended)) || !strings.Contains(errs, test.says) || test.says == "" && errs != "" {
+			t.Errorf("%q: exit %d, %s%s", test.next, code, out, errs)
+		}
+	}
+	args := []string{"--type", "T", "--map", "stream=gone-{No}", "--map", "tag=gone"}
+	f.ok(t, "", append([]string{"import", writeFile(t, "a", "No,Who\n7,a\n")}, args...)...)
+	f.erase(t, "--tag", "gone")
+	if _, _, errs := f.imported(t, "", append(args, writeFile(t, "b", "Who,No\na,7\n"))...); !strings.Contains(errs, "erased events of an earlier import, which can't be compared: 2") {
+		t.Errorf("got %s", errs)
+	}
+}
+
+// The events are those that release 0.4 made of these files. Their rows are not appended again.
+func TestImport_RowsOfRelease04(t *testing.T) {
+	f := newTestNode(t)
+	for _, test := range []struct {
+		file, events string
+		args         []string
+	}{
+		{"No,Who\n7,a\n7,a\n", `{"type":"T","stream":"a-7","id":"60d825bd-8b11-880a-8861-c897d670c9d3","data":{"No":"7","Who":"a"}}
+{"type":"T","stream":"a-7","id":"c7f759a1-265a-88e1-9463-0234231ca8bc","data":{"No":"7","Who":"a"}}`,
+			[]string{"--map", "stream=a-{No}"}},
+		{"Who,No\na,7\n", `{"type":"T","stream":"b-7","id":"60d825bd-8b11-880a-8861-c897d670c9d3","data":{"No":"7","Who":"a"}}`,
+			[]string{"--map", "stream=b-{No}"}},
+		{"No,Phone\n7,'+49\n", `{"type":"T","stream":"c-7","id":"bb983a5e-a05a-8be7-9158-0eed93e52544","data":{"No":"7","Phone":"'+49"}}`,
+			[]string{"--map", "stream=c-{No}"}},
+		{"No,Who\n=\"007\",a\n", `{"type":"T","stream":"d-a","id":"=\"007\"","data":{"No":"=\"007\"","Who":"a"}}`,
+			[]string{"--map", "stream=d-{Who}", "--map", "id={No}"}},
+		{"No,At\n7,2024-10-27 02:30\n", `{"type":"T","stream":"e-7","id":"342a6669-419f-8e5d-bb8e-3ce6d80758b4","data":{"No":"7","At":"2024-10-27T02:30:00+01:00"}}`,
+			[]string{"--map", "stream=e-{No}", "--date", "At", "--zone", "Europe/Berlin"}},
+	} {
+		f.ok(t, test.events, "import")
+		args := append([]string{writeFile(t, "a.csv", test.file), "--type", "T"}, test.args...)
+		if _, _, errs := f.imported(t, "", append(args, "--dry-run")...); !strings.Contains(errs, ": 0 new, ") || strings.Contains(errs, "refused") {
+			t.Errorf("%q: %s", test.file, errs)
+		}
+		if code, out, errs := f.imported(t, "", args...); code != 0 || !strings.HasPrefix(out, `{"appended":0,`) {
+			t.Errorf("%q: exit %d, %s%s", test.file, code, out, errs)
+		}
+	}
+}
+
+// What Cairn writes as CSV, it reads back. Only spaces around a cell are lost.
+func TestImport_OwnCSV(t *testing.T) {
+	r, letters := rand.New(rand.NewPCG(1, 0)), []rune("''==+-@＝;,\"\t\n a1ä#")
+	titles, want := []string{"key", "@at", "text"}, []map[string]string(nil)
+	var file bytes.Buffer
+	table := newTable(&file, titles...)
+	table.asCSV()
+	for i := range 500 {
+		row := map[string]string{"key": fmt.Sprint("k", i)}
+		for _, title := range titles[1:] {
+			for row[title] == "" {
+				text := make([]rune, 1+r.IntN(6))
+				for i := range text {
+					text[i] = letters[r.IntN(len(letters))]
+				}
+				row[title] = strings.TrimSpace(string(text))
+			}
+		}
+		table.row(row["key"], row["@at"], row["text"])
+		want = append(want, row)
+	}
+	if err := table.flush(); err != nil {
+		t.Fatal(err)
+	}
+	next := openEvents(toUTF8(strings.NewReader("\ufeff"+file.String())), &tableFlags{typ: "T"})
+	for _, row := range want {
+		var got map[string]string
+		if p := next(); p.err != nil || json.Unmarshal(p.event.Data, &got) != nil || !maps.Equal(got, row) {
+			t.Fatalf("line %d: got %q, %v, want %q", p.line, got, p.err, row)
+		}
+	}
+}
+
+// Comments and code fences around JSON are left out. Other formats are named.
+func TestOpenEvents_Remarks(t *testing.T) {
+	m, err := parseMapping([]string{"stream=s-{a}"}, "T")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for file, want := range map[string]string{
+		"# orders, all\n\n{\"a\":1}\n// more\n\ufeff{\"a\":2}\n":       "3 s-1 5 s-2",
+		"```json\n{\"a\":1}\n```\n":                                    "2 s-1",
+		"```json\n[\n  // one\n  {\"a\":1}\n]\n\ufeff[{\"a\":2}]\n```": "4 s-1 6 s-2",
+		"/* 1 */\n{\n\"a\":1}\n/* 2 */\n{\"a\":2}":                     "2 s-1 5 s-2",
+		"#,a\n\n#1,7\n2,8\n":                                           "3 s-7 4 s-8",
+		"[Day],a\nx,7\n":                                               "2 s-7",
+		"Here they are:\n```\n{\"a\":1}\n":                             "1 JSON begins in line 3",
+		"# orders\n- a: 1\n- a: 2\n":                                   "1 it looks like YAML",
+	} {
+		var got []string
+		next := openEvents(toUTF8(strings.NewReader(file)), &tableFlags{mapping: m, Options: sheet.Options{Wanted: m.fields()}})
+		for p := (parsed{}); !p.fatal; {
+			if p = next(); p.err == nil {
+				got = append(got, fmt.Sprint(p.line, " ", p.event.Stream))
+			} else if cause, _, _ := strings.Cut(p.err.Error(), ":"); cause != "EOF" {
+				got = append(got, fmt.Sprint(p.line, " ", cause))
+			}
+		}
+		if got := strings.Join(got, " "); got != want {
+			t.Errorf("%q: got %s, want %s", file, got, want)
+		}
+	}
+}
+
+// A first line that is no JSON costs no other one.
+func TestImport_BelowOtherLine(t *testing.T) {
+	f := newTestNode(t)
+	code, out, errs := f.imported(t, "Here they are\n"+importLines(1, 3), "--continue-on-error")
+	if code != 1 || !strings.HasPrefix(out, `{"appended":3,"duplicate":0,"failed":1,`) || !strings.Contains(errs, "line 1: JSON begins in line 2") {
+		t.Errorf("exit %d, %s%s", code, out, errs)
+	}
+}
+
+// --date-order also holds for the times of JSON objects.
+func TestImport_DateOrderOfJSON(t *testing.T) {
+	file := writeFile(t, "a.json", `{"at":"03/04/2024"}`)
+	code, out, errs := runAt(t, "127.0.0.1:1", "", "import", file, "--print", "--type", "T", "--stream", "s", "--map", "time={at}", "--zone", "UTC", "--date-order", "mdy")
+	if code != 0 || !strings.Contains(out, `"time":"2024-03-04T`) {
+		t.Errorf("exit %d, %s%s", code, out, errs)
+	}
+}

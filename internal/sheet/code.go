@@ -1,0 +1,139 @@
+package sheet
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode"
+)
+
+// codeFormat is a number format that makes a code of a number: a postcode, a phone number, INV-0042. It has a section for
+// each range of numbers. Formats of amounts are none, because they round, and depend on the country of who looks.
+type codeFormat []section
+
+// section is the part of a number format between two semicolons.
+type section struct {
+	test   string // such as <=; "" = it takes all numbers that are left
+	limit  float64
+	places []place // nil = it shows no code
+	end    string  // the text after the last digit
+	point  int     // how many places are behind the decimal point
+}
+
+// place is the place of a digit.
+type place struct {
+	before string // the text before it
+	zero   bool   // it shows 0 if the number has no digit for it
+}
+
+var (
+	formatPart = regexp.MustCompile(`(?s)"[^"]*"|\[[^\]]*\]|[\\_*].|.`)
+	condition  = regexp.MustCompile(`^\[([<>=]+)\s*(-?[\d.]+)\]$`)
+)
+
+func parseCodeFormat(code string) (f codeFormat) {
+	parts, begin := append(formatPart.FindAllString(code, -1), ";"), 0
+	for i, part := range parts {
+		if part == ";" {
+			f, begin = append(f, parseSection(parts[begin:i])), i+1
+		}
+	}
+	return f
+}
+
+func parseSection(parts []string) (s section) {
+	isAmount, pointAt := false, -1
+	for _, part := range parts {
+		switch part[0] {
+		case '[': // also a colour, a language or a currency
+			if found := condition.FindStringSubmatch(part); found != nil {
+				s.test = found[1]
+				s.limit, _ = strconv.ParseFloat(found[2], 64) // a wrong limit is 0
+			}
+		case '_', '*': // they fill the cell
+		case '"':
+			s.end += strings.Trim(part, `"`)
+		case '\\':
+			s.end += part[1:]
+		case '0', '#':
+			s.places, s.end = append(s.places, place{s.end, part == "0"}), ""
+		case '.':
+			isAmount = isAmount || pointAt >= 0
+			pointAt, s.end = len(s.places), s.end+part
+		case ',', '%', '?', '@', 'E', 'e':
+			isAmount = true
+		default:
+			s.end += part
+		}
+	}
+	if pointAt >= 0 {
+		s.point = len(s.places) - pointAt
+	}
+	if isAmount || !isCode(s.places[:len(s.places)-s.point]) {
+		s.places = nil
+	}
+	return s
+}
+
+// isCode reports whether the places before the decimal point add something to a number: zeros, a prefix, or marks
+// between its digits.
+func isCode(places []place) bool {
+	if len(places) == 0 {
+		return false
+	}
+	prefix := strings.TrimSpace(places[0].before)
+	if !isCurrency(prefix) && strings.ContainsFunc(prefix, func(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }) {
+		return true
+	}
+	for i, p := range places[1:] {
+		isGroup := (len(places)-1-i)%3 == 0 && places[len(places)-1].zero && strings.Trim(inASCII(p.before), " '.") == "" // # ##0
+		if places[i].zero || p.before != "" && !isGroup {
+			return true
+		}
+	}
+	return false
+}
+
+// show returns a number as the format shows it. It returns "" if that is no code, or if it would hide digits. plain is
+// the number with a decimal point.
+func (f codeFormat) show(n float64, plain string) string {
+	for _, s := range f {
+		if n >= 0 && s.takes(n) {
+			return s.show(plain)
+		}
+	}
+	return ""
+}
+
+func (s *section) takes(n float64) bool {
+	switch {
+	case s.test == "":
+		return true
+	case n < s.limit:
+		return strings.Contains(s.test, "<")
+	case n > s.limit:
+		return strings.Contains(s.test, ">")
+	}
+	return strings.Contains(s.test, "=")
+}
+
+func (s *section) show(plain string) string {
+	whole, fraction, _ := strings.Cut(plain, ".")
+	if s.places == nil || len(fraction) > s.point {
+		return ""
+	}
+	digits := strings.TrimLeft(whole, "0") + fraction + strings.Repeat("0", s.point-len(fraction))
+	var b strings.Builder
+	for i, p := range s.places {
+		b.WriteString(p.before)
+		switch at := len(digits) - len(s.places) + i; {
+		case at >= 0 && i == 0: // the first place takes all digits that have none
+			b.WriteString(digits[:at+1])
+		case at >= 0:
+			b.WriteByte(digits[at])
+		case p.zero:
+			b.WriteByte('0')
+		}
+	}
+	return strings.TrimSpace(b.String() + s.end)
+}

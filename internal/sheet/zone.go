@@ -1,0 +1,88 @@
+package sheet
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// series is what the times of a column have shown so far. Their order decides in the hour that clocks show twice.
+type series struct {
+	last  time.Time
+	step  time.Duration // from the time before last
+	trend int           // steps forward, less steps back
+}
+
+func (s *series) add(at time.Time) {
+	if !s.last.IsZero() {
+		s.step, s.trend = at.Sub(s.last), s.trend+at.Compare(s.last)
+	}
+	s.last = at
+}
+
+// choose returns the first of two moments that keeps the order of the column, which may have the newest time first.
+func (s *series) choose(early, late time.Time) time.Time {
+	first, second, forward := early, late, 1
+	if s.trend < 0 {
+		first, second, forward = late, early, -1
+	}
+	isHourly := s.last.Equal(first) && s.step == second.Sub(first) // 01:00, 02:00, 02:00
+	isPassed := !s.last.IsZero() && s.last.Compare(first) == forward && s.last.Compare(second) != forward
+	if isHourly || isPassed {
+		return second
+	}
+	return first
+}
+
+// momentsOf returns the moments at which the clocks of a zone show what wall shows in UTC, the earlier one first. If the clocks
+// skip that time, ok is false, and the moment is that at which they would have shown it.
+func momentsOf(wall time.Time, zone *time.Location) (moments []time.Time, ok bool) {
+	var skipped []time.Time
+	for _, near := range []time.Time{wall.AddDate(0, 0, -1), wall.AddDate(0, 0, 1)} {
+		_, offset := near.In(zone).Zone()
+		at := wall.Add(-time.Duration(offset) * time.Second).In(zone)
+		if _, has := at.Zone(); has != offset {
+			skipped = append(skipped, at)
+		} else if !slices.ContainsFunc(moments, at.Equal) {
+			moments = append(moments, at)
+		}
+	}
+	if moments == nil {
+		return skipped[:1], false
+	}
+	return moments, true
+}
+
+// maxZoneNotes is how many times of a file get a note about summer time.
+const maxZoneNotes = 10
+
+// inZone gives a date of a column the zone of v.
+func (v *Values) inZone(column string, d Date, line int) Date {
+	if v.series == nil {
+		v.series = make(map[string]series)
+	}
+	s, wall, doubt := v.series[column], d.String(), ""
+	moments, exists := momentsOf(d.Time, v.Zone)
+	year, month, day := d.Time.Date()
+	hour, minute, second := d.Time.Clock()
+	d.former = time.Date(year, month, day, hour, minute, second, d.Time.Nanosecond(), v.Zone)
+	d.Time, d.Zoned = moments[0], true
+	switch {
+	case !d.Clock: // a day begins with its first moment
+	case !exists:
+		doubt = "the clocks of %s skip %s, so check --zone. It is taken for %s"
+	case len(moments) > 1:
+		d.Time = s.choose(moments[0], moments[1])
+		doubt = "the clocks of %s show %s twice. By the order of the lines it is taken for %s"
+	}
+	s.add(d.Time)
+	v.series[column] = s
+	if doubt != "" {
+		if v.zoneNotes++; v.zoneNotes <= maxZoneNotes {
+			v.note(line, fmt.Sprintf(doubt, v.Zone, wall, d))
+		} else if v.zoneNotes == maxZoneNotes+1 {
+			v.note(line, "more times lie in a change of summer time, and are read in the same way")
+		}
+	}
+	return d
+}
