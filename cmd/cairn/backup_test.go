@@ -130,12 +130,14 @@ func TestBackup_AndRestore(t *testing.T) {
 	if code, _, errs = offlineRun(t.Context(), "restore", saved, "--data", part, "--at-position", "21@other"); code != 1 || errs != "cairn: position 21 is of log other, but this is a backup of log "+again.Log+"\n" {
 		t.Errorf("exit %d\n%s", code, errs)
 	}
-	if code, out, errs = offlineRun(t.Context(), "restore", saved, "--data", part, "--at-position", "21@"+again.Log, "-o", "text"); code != 0 || !strings.Contains(out, "\n10 events of the backup are later and were left out\n") {
+	if code, out, errs = offlineRun(t.Context(), "restore", saved, "--data", part, "--at-position", "21@"+again.Log, "-o", "text"); code != 0 || !strings.Contains(out, "\n10 events of the backup are later and were left out\n") ||
+		strings.Contains(out, "missing") || errs != "" {
 		t.Errorf("exit %d\n%s%s", code, out, errs)
 	}
 	var r backup.Restored
 	code, out, errs = offlineRun(t.Context(), "restore", saved, "--data", filepath.Join(dir, "all"), "--at", "2260-01-01T00:00:00Z")
-	if err := json.Unmarshal([]byte(out), &r); code != 0 || err != nil || r.Position != endPosition || r.Left != 0 || r.From != again.Log || r.Log == r.From {
+	if err := json.Unmarshal([]byte(out), &r); code != 0 || err != nil || r.Position != endPosition || r.Left != 0 || r.From != again.Log || r.Log == r.From ||
+		!r.EndsEarly || r.CompleteUntil != r.LastTime || !strings.HasPrefix(errs, "cairn: warning: the backup is not known to reach what you asked for") {
 		t.Errorf("exit %d: %+v, %v %s", code, r, err, errs)
 	}
 	for _, flags := range [][]string{nil, {"--keep-tokens"}} {

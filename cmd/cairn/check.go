@@ -163,7 +163,13 @@ func (a *app) checkBackup(ctx context.Context, dir, log string) error {
 	do := fmt.Sprintf("'cairn backup %s' repairs the backup", printable(dir))
 	if _, archived := o.FromFS.(*archive.Dir); archived {
 		// After a rollback of disks the archive alone has the lost events: nothing may be deleted.
-		do = "and 'cairn cluster status' does not report another history, move these files elsewhere: nodes with -archive store them again within ten minutes"
+		do = "nodes with -archive store missing files again within ten minutes"
+		if files := c.Files(); len(files) > 0 {
+			do = "and 'cairn cluster status' does not report another history, move these files elsewhere: nodes with -archive store them again within ten minutes"
+			for _, file := range files {
+				do += "\n  " + printable(file)
+			}
+		}
 	}
 	if err == nil {
 		err = a.print(c, "\n%s. If the cluster still has this log, %s\n%s", counted(len(c.Findings), "finding"), do, checkNotes(c))

@@ -38,6 +38,10 @@ position or time. An append is restored completely or not at all. The command re
 damage in the backup. Damage before the end that you ask for stops the restore, and the
 message says how far you can restore.
 
+If the backup is not known to reach the time or position that you ask for, the command
+restores what there is, warns on stderr, and exits with 0. In JSON "ends_early" is true then,
+and "complete_until" is the time of the last event, or of the archive's last heartbeat.
+
 BACKUP may also be the place of an archive, which nodes keep with -archive: a directory,
 or s3://BUCKET/PREFIX. If it has several logs, the command takes the one that was live at
 the time you ask for, or last. If there is more than one answer, for example because a
@@ -167,6 +171,10 @@ func (a *app) restore(ctx context.Context, o backup.RestoreOptions, log string, 
 	if err != nil {
 		return err
 	}
+	if r.EndsEarly { // no error, because scripts ask for the end of today, or for a far future
+		defer fmt.Fprintf(a.stderr, "cairn: warning: the backup is not known to reach what you asked for. It is complete up to position %s and %s. "+
+			"If the old nodes have later events, add them with 'cairn backup --data' or 'cairn export --data'\n", thousands(r.Position), r.CompleteUntil)
+	}
 	return a.printDone(r, "%s is node %s of the new log %s, with all events up to position %s (%s)\n%s"+
 		"start it with '%s', then others, with empty directories%s\n%s"+
 		"groups hand out no events, and timers wait, until 'cairn resume'\n",
@@ -252,9 +260,13 @@ func secondText(at time.Time) string {
 func restoreNotes(r *backup.Restored, o *backup.RestoreOptions) string {
 	notes := ""
 	if r.Left > 0 {
-		notes += fmt.Sprintf("%s of the backup are later and were left out\n", counted(r.Left, "event"))
-	} else {
-		notes += fmt.Sprintf("missing: events that the cluster of log %s acknowledged after %s\n", printable(r.From), r.LastTime)
+		notes += plural(r.Left, "event of the backup is later and was", "events of the backup are later and were") + " left out\n"
+	}
+	if r.CompleteUntil != "" {
+		notes += fmt.Sprintf("the backup of log %s is complete up to %s: if the cluster acknowledged events after that, they are missing\n", printable(r.From), r.CompleteUntil)
+	}
+	if r.HistoryLost {
+		notes += "clients can't go on from their positions, because the event that began the backup's log is damaged\n"
 	}
 	for _, f := range r.Damaged {
 		notes += fmt.Sprintf("damaged, but not needed for this restore: %s at offset %d: %s\n", printable(f.File), f.Offset, printable(f.What))

@@ -52,7 +52,7 @@ func TestRestore_OfTheService(t *testing.T) {
 	}
 	out, err := restore(data)
 	if err != nil || !strings.HasPrefix(out, data+" is node node-7 of the new log ") || !strings.Contains(out, "\nstart it with 'sudo systemctl start cairn-node', then others, with empty directories\n") ||
-		!strings.Contains(out, "\nmissing: events that the cluster of log ") {
+		!strings.Contains(out, ": if the cluster acknowledged events after that, they are missing\n") {
 		t.Errorf("%v\n%s", err, out)
 	}
 	if os.Getenv("AWS_REGION") != "moon" || os.Getenv("AWS_ACCESS_KEY_ID") != "of the shell" {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"slices"
 
 	"cairn/event"
@@ -69,7 +70,7 @@ func Check(ctx context.Context, o RestoreOptions) (*Checked, error) {
 		c.add(*r.stateDamage)
 	}
 	switch {
-	case errors.As(err, new(*UncoveredError)), errors.Is(err, errDamagedHistory), archive.IsDamage(err) && r.manifest != nil:
+	case errors.As(err, new(*UncoveredError)), archive.IsDamage(err) && r.manifest != nil:
 		c.add(finding(o.From, err))
 		return c, nil
 	case err != nil && r.manifest == nil && len(c.Findings) > 0: // BACKUP is damaged, and the segments don't replace it
@@ -81,6 +82,16 @@ func Check(ctx context.Context, o RestoreOptions) (*Checked, error) {
 	}
 	c.Restorable, c.RestorableTime, c.StateUnused = r.last, event.FormatTime(r.lastTime), r.stateUnused
 	return c, nil
+}
+
+// Files returns the files of the findings that are there, and damaged. Other findings are about what is missing, or about the whole backup.
+func (c *Checked) Files() (files []string) {
+	for _, f := range c.Findings {
+		if f.File != c.Dir && f.What != isMissing && path.Base(f.File) != "recent" { // a directory in which a file is missing
+			files = append(files, f.File)
+		}
+	}
+	return files
 }
 
 // describe notes what a restore knows about the backup before it begins.
@@ -151,6 +162,8 @@ func (r *restore) verifyAll(ctx context.Context) error {
 	return nil
 }
 
+const isMissing = "it is missing"
+
 // finding converts an error about a file to a Finding.
 func finding(file string, err error) Finding {
 	var damage *eventlog.CorruptError
@@ -158,7 +171,7 @@ func finding(file string, err error) Finding {
 	case errors.As(err, &damage):
 		return Finding{file, damage.Offset, damage.Reason}
 	case errors.Is(err, os.ErrNotExist):
-		return Finding{file, 0, "it is missing"}
+		return Finding{file, 0, isMissing}
 	}
 	return Finding{file, 0, err.Error()}
 }

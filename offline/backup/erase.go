@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"cairn/event"
+	"cairn/internal/archive"
 )
 
 // findRemoved collects the erasures in the backup and those given in addition, and the deletions. It ignores damage:
@@ -49,6 +50,9 @@ func (r *restore) findRemoved(ctx context.Context) error {
 	r.history.Log = r.manifest.Log
 	if r.history.Ancestors, err = event.Ancestors(r.log); err != nil {
 		return err
+	}
+	if from, archived := r.FromFS.(*archive.Dir); archived && len(from.Ancestors) > 0 { // the events that tell them may be damaged
+		r.history.Ancestors = from.Ancestors
 	}
 	for i := range r.erasedLater {
 		if r.erased, err = r.erased.With(&r.erasedLater[i]); err != nil {

@@ -70,6 +70,10 @@ func (m *model) production() *era { return m.real[len(m.real)-1] }
 
 func (m *model) run() {
 	first := m.production()
+	if m.random.IntN(2) == 0 {
+		m.tell("require tokens")
+		first.requireTokens()
+	}
 	first.createToken()
 	first.createToken()
 	first.append(5)
@@ -274,15 +278,27 @@ func (m *model) restoreAt(at time.Time) (*site, *Restored) {
 		s, r, err = m.restore(RestoreOptions{Time: at}, live.log)
 		m.tell("with its name: %+v, %v", r, err)
 	}
-	_, damage := errors.AsType[*DamagedError](err)
+	damaged, damage := errors.AsType[*DamagedError](err)
+	if damage && damaged.Position > 0 && m.store.fails == nil {
+		m.followAdvice(damaged)
+	}
 	switch down := m.store.fails != nil && m.store.fails(1<<40); {
 	case err == nil:
 		m.compare(s, r, live, at)
 	case down && !damage && errors.Is(err, io.ErrUnexpectedEOF):
-	case !m.damaged:
+	case !m.damaged, !damage && m.store.fails == nil && !errors.As(err, new(*UncoveredError)) && !errors.As(err, new(*archive.SeveralError)):
 		m.t.Fatalf("a refusal without a reason: %v", err)
 	}
 	return s, r
+}
+
+// followAdvice restores as far as a refusal has said it can. Lost erasures may need one more flag, which the next refusal names.
+func (m *model) followAdvice(d *DamagedError) {
+	s, r, err := m.restore(RestoreOptions{Position: d.Position, WithoutLost: true}, d.Name)
+	if err != nil || r.Position != d.Position {
+		m.t.Fatalf("the advice does not work: %+v, %v", r, err)
+	}
+	s.kill()
 }
 
 // mayForget reports whether a restore has said that it may lack later erasures and revocations.
@@ -299,6 +315,9 @@ func (m *model) compare(s *site, r *Restored, live *era, at time.Time) {
 	got := s.events()[:r.Position]
 	if len(got) > len(want) || r.Position < min(uint64(len(want)), live.stored) {
 		m.t.Fatalf("restored %d events, but that moment had %d, and the archive %d", len(got), len(want), live.stored)
+	}
+	if len(got) < len(want) && (r.CompleteUntil == "" || r.CompleteUntil >= event.FormatTime(want[len(got)].Time) || r.EndsEarly == at.IsZero()) {
+		m.t.Fatalf("restored %d of %d events, and does not say so", len(got), len(want))
 	}
 	strict := !m.mayForget(r)
 	for i, e := range got {

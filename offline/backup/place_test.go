@@ -10,7 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/event"
 	"cairn/internal/archive"
+	eventlog "cairn/log"
 )
 
 // expect restores, and checks the log and the position. The new node runs.
@@ -64,7 +68,7 @@ func TestPlace_ACopyAppendsLast(t *testing.T) {
 				if copied.upload(); position == 40 {
 					w.pass(beatEvery)
 				}
-				if doubt, err := real.archiver.Doubt(t.Context()); err != nil || !strings.Contains(doubt, copied.log) || !strings.Contains(doubt, "--log "+real.log) {
+				if doubt, err := real.archiver.Doubt(w.t.Context()); err != nil || !strings.Contains(doubt, copied.log) || !strings.Contains(doubt, "--log "+real.log) {
 					t.Errorf("production says %q, %v", doubt, err)
 				}
 				real.kill()
@@ -128,8 +132,9 @@ func TestPlace_ACopyErases(t *testing.T) {
 // What a later log has erased and revoked stays so in a restore of an earlier one. Without that log the restore does not pretend.
 func TestPlace_LaterLogErasesAndRevokes(t *testing.T) {
 	inWorld(t, func(w *world, old *site) {
+		old.requireTokens()
 		kept, here, there := old.createToken(), old.createToken(), old.createToken()
-		old.append(20)
+		old.append(19)
 		moment, id := time.Now(), old.events()[9].ID
 		old.revoke(here)
 		old.stop()
@@ -183,6 +188,9 @@ func TestPlace_LostEnd(t *testing.T) {
 				if err != nil || len(c.Findings) != 1 || c.Restorable == 0 || c.Restorable >= 31 {
 					t.Fatalf("the check: %+v, %v", c, err)
 				}
+				if cut := strings.HasSuffix(name, "is cut"); (c.Files() != nil) != cut {
+					t.Errorf("the damaged files are %q", c.Files())
+				}
 				_, _, err = w.restore(RestoreOptions{}, "")
 				if damaged, ok := errors.AsType[*DamagedError](err); !ok || damaged.Position != c.Restorable {
 					t.Errorf("got %v, and the check %+v", err, c)
@@ -211,6 +219,105 @@ func TestPlace_BrokenDownloads(t *testing.T) {
 			if !errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, new(*DamagedError)) {
 				t.Fatalf("from request %d on: %+v, %v", from, r, err)
 			}
+		}
+	})
+}
+
+// A restore says if the archive is not known to reach what was asked for. A heartbeat shows that a quiet log was complete.
+func TestPlace_EndsEarly(t *testing.T) {
+	inWorld(t, func(w *world, old *site) {
+		old.append(5)
+		quiet := time.Now().Add(beatEvery / 2)
+		time.Sleep(beatEvery)
+		old.upload()
+		beat := event.FormatTime(time.Now().UnixNano())
+		old.append(5)
+		late := time.Now()
+		old.kill()
+		says := func(o RestoreOptions, early bool, until string) {
+			t.Helper()
+			s, r, err := w.restore(o, "")
+			if err != nil || r.Position != 6 || r.EndsEarly != early || r.CompleteUntil != until {
+				t.Fatalf("as of %s, position %d: %+v, %v", o.Time, o.Position, r, err)
+			}
+			s.kill()
+		}
+		says(RestoreOptions{}, false, beat)
+		says(RestoreOptions{Time: quiet}, false, "")
+		says(RestoreOptions{Time: late}, true, beat)
+		says(RestoreOptions{Time: time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)}, true, beat)
+		says(RestoreOptions{Position: 6}, false, "")
+		says(RestoreOptions{Position: 6, Time: late}, false, "")
+		says(RestoreOptions{Position: 7}, true, beat)
+
+		// The later events of the next log don't show that the old one was complete.
+		next := w.expect(RestoreOptions{}, "", old, 6)
+		next.append(1)
+		next.stop()
+		says(RestoreOptions{Time: quiet}, false, "")
+		says(RestoreOptions{Time: late}, true, beat)
+	})
+}
+
+// A log has inherited a segment that is damaged, and with it the event that began the log. What a restore advises then works, and the
+// check blames only that file.
+func TestPlace_InheritedDamage(t *testing.T) {
+	inWorld(t, func(w *world, old *site) {
+		old.append(30)
+		old.stop()
+		next := w.expect(RestoreOptions{}, "", old, 31)
+		next.append(2)
+		next.upload()
+		_, err := next.archiver.StoreOld(w.t.Context(), time.Now().Add(time.Hour))
+		must(t, err)
+		next.stop()
+		dir := w.store.String(next.log)
+		names, err := w.fs.List(dir + "/log")
+		must(t, err)
+		cut := dir + "/log/" + slices.Max(names)
+		w.cut(cut)
+		for _, lost := range []string{"nothing", "recent"} {
+			must(t, w.fs.RemoveAll(dir+"/"+lost))
+			_, _, err = w.restore(RestoreOptions{}, "")
+			damaged, ok := errors.AsType[*DamagedError](err)
+			if !ok || damaged.Position == 0 {
+				t.Fatal(err)
+			}
+			s := w.expect(RestoreOptions{Position: damaged.Position}, damaged.Name, next, damaged.Position)
+			want := []event.Ancestor{{Log: old.log, Position: damaged.Position}, {Log: next.log, Position: damaged.Position}}
+			if got := s.machine.Ancestors(); !slices.Equal(got, want) {
+				t.Errorf("it continues %v, want %v", got, want)
+			}
+			s.kill()
+			if c, err := w.check(""); err != nil || len(c.Findings) != 1 || !slices.Equal(c.Files(), []string{cut}) || c.Restorable != damaged.Position {
+				t.Errorf("the check: %+v, %v", c, err)
+			}
+		}
+	})
+}
+
+// A backup by hand has no other note of its ancestors than its events. What comes before the damage can be restored even so.
+func TestRestore_HistoryLost(t *testing.T) {
+	inWorld(t, func(w *world, old *site) {
+		old.append(30)
+		old.stop()
+		next := w.expect(RestoreOptions{}, "", old, 31)
+		_, err := runBackup(w.fs, next.source)
+		must(t, err)
+		must(t, w.fs.Remove(testDir+"/log/"+eventlog.SegmentName(32)))
+		o := testOptions(vfs.NewMem(), testData, RestoreOptions{FromFS: eventlog.Unpacked(w.fs), From: testDir})
+		_, err = Restore(w.t.Context(), o)
+		damaged, ok := errors.AsType[*DamagedError](err)
+		if !ok {
+			t.Fatal(err)
+		}
+		o.Position = damaged.Position
+		if r, err := Restore(w.t.Context(), o); err != nil || r.Position != 31 || !r.HistoryLost {
+			t.Fatalf("%+v, %v", r, err)
+		}
+		must(t, checkDir(o.FS, testData))
+		if c, err := check(w.fs, testDir); err != nil || len(c.Findings) != 1 || c.Files() != nil || c.Restorable != 31 {
+			t.Errorf("the check: %+v, %v", c, err)
 		}
 	})
 }

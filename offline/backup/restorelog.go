@@ -164,9 +164,6 @@ func (c *copying) append(last uint64) error {
 	return nil
 }
 
-// errDamagedHistory says that the backup lacks events of '$log' which every restore needs.
-var errDamagedHistory = errors.New("the backup is damaged")
-
 // finish appends the event that begins the new log, and those of revocations, releases and erasures that the restored events lack.
 func (c *copying) finish(ctx context.Context) error {
 	n, _ := slices.BinarySearchFunc(c.log, c.last+1, func(e event.Event, position uint64) int { return cmp.Compare(e.Position, position) })
@@ -176,15 +173,11 @@ func (c *copying) finish(ctx context.Context) error {
 		return err
 	}
 	// A recovered log has uncertain events between the last common position and the event that records the recovery.
-	// If the restore ends among them, the log still has its older id there; the events after the end then show how it
-	// got the id of the backup.
-	newest, _, err := identity(c.log)
-	if err != nil {
-		return err
-	}
+	// If the restore ends among them, the log still has its older id there; the history then shows how it got the id of
+	// the backup. If that is damaged, only the first event is certainly common.
 	common := min(c.last, c.history.Common(event.History{Log: id}))
-	if common == 0 || newest != c.manifest.Log {
-		return fmt.Errorf("%w: the events after position %d that turned log %s into log %s can't be read", errDamagedHistory, c.last, id, c.manifest.Log)
+	if common == 0 {
+		common, c.historyLost = 1, true
 	}
 	c.logVersion, c.clusterVersion = log[n-1].Version+1, clusterVersion
 	restored := event.LogRestored{LogID: c.id, From: c.manifest.Log, Position: common, KeepsTokens: c.KeepTokens}

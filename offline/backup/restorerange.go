@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/google/uuid"
 
+	"cairn/event"
 	"cairn/internal/archive"
 	eventlog "cairn/log"
 )
@@ -49,6 +51,26 @@ func (r *restore) findEnd(ctx context.Context) error {
 		return fmt.Errorf("restore %s: all events of the backup are newer: nothing would be restored", r.From)
 	}
 	return nil
+}
+
+// openEnd reports whether the cluster may have acknowledged events that were asked for, and that the backup lacks. It returns the time
+// up to which there were none. That a cluster was stopped proves nothing: it may have gone on without its archive.
+func (r *restore) openEnd() (until int64, open bool) {
+	// The first event of a later log says nothing about how long the earlier one went on.
+	replaced := slices.ContainsFunc(r.log, func(e event.Event) bool { return e.Position == r.last+1 && e.Type == event.TypeLogRestored })
+	if r.wanted == r.last || r.last < r.manifest.Position && !replaced {
+		return 0, false
+	}
+	until = r.lastTime
+	if r.survey != nil {
+		for _, l := range r.survey.Logs {
+			endsHere := l.Stored == r.last && (l == r.chosen || r.survey.Common(r.chosen, l) == r.last)
+			if endsHere && !l.ByHand && l.Alive.After(time.Unix(0, until)) {
+				until = l.Alive.UnixNano()
+			}
+		}
+	}
+	return until, until < r.until
 }
 
 // unreadable returns the error for a file that could not be read. It may well be intact.

@@ -54,10 +54,13 @@ func (r *restore) applyRevocations(m *fsm.Machine, index uint64) (uint64, error)
 		if err != nil {
 			return 0, err
 		}
+		if m.Access().Required() { // then somebody must ask for it
+			c.Append.ByNumber = event.ByOperator
+		}
 		index++
 		entry := event.EncodeEntry(nil, r.Now().UnixNano(), [][]byte{event.EncodeCommand(nil, &c)})
 		if outcome := m.Apply(&raft.Log{Index: index, Term: firstTerm, Data: entry}); m.Access().IsValid(number) {
-			return 0, fmt.Errorf("revoke token %d: %v", number, outcome)
+			return 0, fmt.Errorf("the token of position %d was revoked later, but the new log refuses that: %+v", number, outcome)
 		}
 		r.stillRevoked++
 	}

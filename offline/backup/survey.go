@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/google/uuid"
 
+	"cairn/event"
+	"cairn/internal/archive"
 	eventlog "cairn/log"
 )
 
@@ -29,10 +32,20 @@ func load(fs vfs.FS, dir string) (m *Manifest, damage *eventlog.CorruptError, er
 // checkLog compares the log id with that of the last segment, if that can be read.
 func (m *Manifest) checkLog(fs vfs.FS, dir string) error {
 	id, err := eventlog.LogOf(fs, fs.PathJoin(dir, logName, m.Segments[len(m.Segments)-1].Name))
-	if log := uuid.UUID(id).String(); err == nil && log != m.Log {
+	if log := uuid.UUID(id).String(); err == nil && log != m.Log && !mayEndInherited(fs, log) {
 		return &eventlog.CorruptError{File: fs.PathJoin(dir, manifestName), Reason: fmt.Sprintf("it names log %s, but its segments belong to log %s", m.Log, log)}
 	}
 	return nil
+}
+
+// mayEndInherited reports whether a backup is an archive whose last segment may be of another log: one that it continues. That is so if
+// its own segments are damaged, or have not arrived.
+func mayEndInherited(fs vfs.FS, log string) bool {
+	d, archived := fs.(*archive.Dir)
+	if archived && d.Ancestors == nil { // earlier versions didn't note them
+		return d.Damage != nil
+	}
+	return archived && slices.ContainsFunc(d.Ancestors, func(a event.Ancestor) bool { return a.Log == log })
 }
 
 // survey makes the manifest of a backup from its segments, up to the first one without an end. If

@@ -135,6 +135,9 @@ func (s *site) do(c event.Command, err error) uint64 {
 	time.Sleep(time.Second)
 	s.w.count++
 	c.Seed = [16]byte{byte(s.w.count), byte(s.w.count >> 8), 7}
+	if s.machine.Access().Required() {
+		c.Append.ByNumber = event.ByOperator
+	}
 	o := s.apply(s.w.t, time.Now(), c)[0]
 	if !o.OK() {
 		s.w.t.Fatalf("%+v", o)
@@ -149,6 +152,10 @@ func (s *site) append(n int) {
 		c.Append.Events = []event.Event{{Stream: fmt.Sprint("order-", s.w.count%5), Type: "Placed", ID: id, IDChosen: true, Data: fmt.Appendf(nil, `{"of":"%s.","text":"%0300d"}`, id, 0)}}
 		s.do(c, nil)
 	}
+}
+
+func (s *site) requireTokens() {
+	s.do(event.SystemCommand(event.StreamAccess, event.TypeAuthRequired, event.AuthRequired{}))
 }
 
 func (s *site) createToken() (number uint64) {
