@@ -76,6 +76,10 @@ func TestDelete_AppendedAgain(t *testing.T) {
 	if out := f.ok(t, "", append(again, "json")...); !strings.Contains(out, `"duplicate":true,"deleted":true`) {
 		t.Errorf("append: %s", out)
 	}
+	lines := `{"stream":"session-7","type":"Said","id":"a"}` + "\n" + `{"stream":"session-8","type":"Said","id":"a"}`
+	if _, _, errs := f.run(t, lines, "import", "-", "--dry-run"); !strings.Contains(errs, "1 of the new events is in streams with deleted events, such as session-7.") {
+		t.Errorf("dry run: %s", errs)
+	}
 	code, out, errs := f.run(t, `{"stream":"session-7","type":"Said","id":"a"}`, "import", "-", "-o", "json")
 	if code != 0 || !strings.Contains(out, `"duplicate":1,"deleted":1,`) || !strings.Contains(errs, "1 line was not appended, because these events were deleted since: 1.") {
 		t.Errorf("import: %d %s %s", code, out, errs)

@@ -4,6 +4,8 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,7 +22,7 @@ import (
 func (a *app) newExport() *cobra.Command {
 	var prefix, data string
 	var after logPosition
-	var follow bool
+	var follow, newIDs bool
 	cmd := &cobra.Command{
 		Use:   "export [STREAM]",
 		Short: "Write events to stdout as NDJSON, for 'cairn import'",
@@ -35,6 +37,10 @@ destination first. Internal streams, whose names begin with '$', are left out.
 
 --follow continues with new events as they are appended, until Ctrl-C. So an import can
 follow this cluster until its clients move to the other one.
+
+--new-ids gives the events other ids, because a log never takes the id of a deleted event
+again. So a stream from a restored node can be imported where it was deleted. Each export
+of one log gives the same ids. "causation_id" stays as it is.
 
 --data reads a stopped node, like 'cairn backup --data'.`,
 		Example: `  cairn export > all.ndjson
@@ -55,19 +61,20 @@ follow this cluster until its clients move to the other one.
 				return usagef(cmd, "--follow needs a running node, and --data reads a stopped one")
 			}
 			if data != "" {
-				return a.exportStopped(cmd.Context(), data, stream, filter, after)
+				return a.exportStopped(cmd.Context(), data, stream, filter, after, newIDs)
 			}
-			return a.export(cmd.Context(), stream, filter, after, follow)
+			return a.export(cmd.Context(), stream, filter, after, follow, newIDs)
 		},
 	}
 	cmd.Flags().StringVar(&prefix, "prefix", "", "only streams whose names begin with this")
 	cmd.Flags().Var(&after, "after", "start after this position: 812, or 812@LOG with the id of its log")
 	cmd.Flags().BoolVar(&follow, "follow", false, "continue with new events as they are appended")
+	cmd.Flags().BoolVar(&newIDs, "new-ids", false, "give the events other ids, for a log that has deleted them")
 	stoppedFlag(cmd, &data)
 	return cmd
 }
 
-func (a *app) export(ctx context.Context, stream string, filter event.Filter, after logPosition, follow bool) error {
+func (a *app) export(ctx context.Context, stream string, filter event.Filter, after logPosition, follow, newIDs bool) error {
 	c, cluster, err := a.connect(ctx)
 	if err != nil {
 		return err
@@ -83,7 +90,7 @@ func (a *app) export(ctx context.Context, stream string, filter event.Filter, af
 		types[t.Type] = true
 	}
 	x := newExporter(a, cluster.Log, after.position, types)
-	x.head = x.bar.headOf(ctx, c)
+	x.head, x.newIDs = x.bar.headOf(ctx, c), newIDs
 	if follow {
 		filter.Stream, after.log = stream, cmp.Or(after.log, cluster.Log)
 		return x.follow(ctx, c, client.FollowOptions{Filter: filter, After: after.position, Log: after.log, Raw: true})
@@ -138,7 +145,7 @@ func eachSchema(events iter.Seq2[event.Event, error], visit func(*event.SchemaRe
 }
 
 // exportStopped exports the events of a stopped node.
-func (a *app) exportStopped(ctx context.Context, dir, stream string, filter event.Filter, after logPosition) (err error) {
+func (a *app) exportStopped(ctx context.Context, dir, stream string, filter event.Filter, after logPosition, newIDs bool) (err error) {
 	log, err := offline.OpenLog(eventlog.Disk, dir)
 	if err != nil {
 		return err
@@ -159,7 +166,7 @@ func (a *app) exportStopped(ctx context.Context, dir, stream string, filter even
 	filter.Stream = stream
 	found := stream == ""
 	x := newExporter(a, files.Log, after.position, types)
-	x.head = files.Position
+	x.head, x.newIDs = files.Position, newIDs
 	err = x.write(func(yield func(event.Event, error) bool) {
 		for e, err := range log.Events(filter) {
 			found = true
@@ -187,12 +194,27 @@ type exporter struct {
 	bar   *progress
 	w     *bufio.Writer // stdout
 	live  bool          // a reader waits for each event
+
+	newIDs bool // events get other ids
 }
 
 func newExporter(a *app, log string, after uint64, types map[string]bool) *exporter {
 	x := &exporter{a: a, log: log, after: after, types: types, bar: newProgress(a.stderr), w: bufio.NewWriterSize(a.stdout, 64<<10)}
 	x.bar.shown = x.bar.shown && !isTerminal(a.stdout)
 	return x
+}
+
+// otherIDPrefix begins the ids of --new-ids.
+const otherIDPrefix = "again-"
+
+// otherID returns the id that --new-ids gives an event. It depends on the log, so a stream that was deleted again gets other ids from the
+// next restore.
+func (x *exporter) otherID(id string) string {
+	if id == "" {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(x.log + id))
+	return otherIDPrefix + hex.EncodeToString(sum[:16])
 }
 
 // write writes a line for each event that is not internal.
@@ -213,6 +235,9 @@ func (x *exporter) write(events iter.Seq2[event.Event, error]) error {
 		}
 		if e.Schema == 0 && x.types[e.Type] {
 			e.Schema = event.BeforeSchemas
+		}
+		if x.newIDs {
+			e.ID, e.Compensates = x.otherID(e.ID), x.otherID(e.Compensates)
 		}
 		if buf, err = client.EncodeEvent(buf[:0], &e); err != nil {
 			return err

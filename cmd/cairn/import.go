@@ -462,7 +462,7 @@ func (im *importer) summary() error {
 			plural(l.n, "line was not", "lines were not"), l.names)
 	}
 	if l := im.deletedSince; l.n > 0 {
-		im.bar.printf("%s appended, because these events were deleted since: %s. To append them again, give them other ids",
+		im.bar.printf("%s appended, because these events were deleted since: %s. To append them again, give them other ids, as 'cairn export --new-ids' does",
 			plural(l.n, "line was not", "lines were not"), l.names)
 	}
 	back := ""

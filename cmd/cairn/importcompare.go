@@ -25,6 +25,8 @@ type comparison struct {
 	prefix string // that the names of all streams have
 	bytes  int    // data of rows
 
+	unseen unseenEvents
+
 	news, known, erased int
 	failed              func(line int, err error) // called for each event that would be refused
 	ids                 map[eventKey]string       // of events that were erased: the ids under which they are appended anew
@@ -125,6 +127,7 @@ func (s *comparison) finish(ctx context.Context, c *client.Client) error {
 		switch {
 		case r.attempt == 0 || again:
 			s.news++
+			s.unseen.add(&r.event)
 		case r.refused != nil:
 			s.failed(r.line, r.refused)
 		case r.erased:

@@ -55,6 +55,9 @@ func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, std
 		t.ask(ctx)
 	}
 	t.summary()
+	if t.c != nil && t.askErr == nil {
+		t.comparison.unseen.warn(ctx, t.c, t.file.flags.printf)
+	}
 	if failed := t.faults + t.conflicts; failed > 0 {
 		return &reportedError{errors.New(counted(failed, "line") + " failed")}
 	}

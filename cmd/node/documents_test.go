@@ -29,6 +29,7 @@ var elsewhere = []struct{ command, by string }{
 	{"while sleep 5", "TestMoving of cmd/cairn"},
 	{"kcat ", "TestMoving of cmd/cairn"},
 	{`cairn mirror "postgres:`, "the tests of cmd/cairn/mirror, because it needs Postgres"},
+	{"cairn restore /backup/archive --data ./before", "TestUndoDeletion, because it needs an archive and a moment"},
 	{"go mod ", "TestFirstProgram of internal/promises"},
 }
 

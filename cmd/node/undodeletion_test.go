@@ -1,0 +1,47 @@
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// A stream is deleted by mistake, and the lines of the document bring it back.
+func TestUndoDeletion(t *testing.T) {
+	t.Parallel()
+	place, work := t.TempDir(), t.TempDir()
+	c := newCluster(t, 1, "-archive", place)
+	c.up()
+	p := c.nodes[0]
+	types := func(args ...string) string {
+		t.Helper()
+		out, ok := p.cairn(args...)
+		if !ok {
+			t.Fatalf("%q: %s", args, out)
+		}
+		return out
+	}
+	types("append", "session-7", "--type", "Said", "--id", "hello", "--data", `"hello"`)
+	types("append", "session-7", "--type", "TakenBack", "--compensates", "hello", "--data", `"sorry"`)
+	moment := time.Now().UTC().Format(time.RFC3339Nano)
+	types("delete", "session-7", "--yes")
+	p.stop() // so the archive has everything
+	p.start()
+	p.waitReady()
+
+	o := newOperator(t, "deletion.md", "Undo a deletion", "/backup/archive", place, "./before", filepath.Join(work, "before"),
+		"session-7.ndjson", filepath.Join(work, "session-7.ndjson"), "2026-05-04T12:00:00Z", moment)
+	o.does(p, o.next("cairn restore"), "", "of the new log")
+	o.does(p, o.next("cairn export"), "", "")
+	if screen, ok := o.run(p, o.next("cairn import"), ""); !ok || !strings.Contains(screen, "2 new, 0 in the log already") || strings.Contains(screen, "deleted") {
+		t.Errorf("the dry run: %s", screen)
+	}
+	line := o.next("cairn import")
+	o.does(p, line, "", "2 appended, 0 existed already")
+	o.does(p, line, "", "0 appended, 2 existed already")
+	o.done()
+	if out := types("read", "session-7"); strings.Count(out, "\n") != 2 || !strings.Contains(out, `"data":"hello"`) || !strings.Contains(out, `"data":"sorry"`) {
+		t.Errorf("the stream has %s", out)
+	}
+}
