@@ -173,7 +173,7 @@ func (a *app) restore(ctx context.Context, o backup.RestoreOptions, log string, 
 	}
 	if r.EndsEarly { // no error, because scripts ask for the end of today, or for a far future
 		defer fmt.Fprintf(a.stderr, "cairn: warning: the backup is not known to reach what you asked for. It is complete up to position %s and %s. "+
-			"If the old nodes have later events, add them with 'cairn backup --data' or 'cairn export --data'\n", thousands(r.Position), r.CompleteUntil)
+			"If the old nodes have later events, 'cairn export --data DIRECTORY --after %d' reads them\n", thousands(r.Position), r.CompleteUntil, r.Position)
 	}
 	return a.printDone(r, "%s is node %s of the new log %s, with all events up to position %s (%s)\n%s"+
 		"start it with '%s', then others, with empty directories%s\n%s"+
