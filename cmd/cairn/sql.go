@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -41,11 +40,15 @@ All tables are as of one position, and have what was acknowledged before. They a
 your cache directory, so that the next answer comes sooner. With --at they are made for this
 answer alone. A query can't change anything. '-' reads it from stdin.
 
-Times are in UTC, and 'localtime' converts them to the zone of TZ. Numbers of rows are
-divided as in Postgres, so total/2 of 81 is 40.5. But % drops fractions, and mod(total, 2)
-keeps them. Put names that SQL needs for itself into double quotes: "order". With more than
-a million events, choose some with --category or --since. In CSV, a text that a spreadsheet
-would take for a formula begins with an apostrophe.
+A division keeps its fraction, unless both sides are whole numbers that come from no field
+and no event's data. So total/2 of 81 is 40.5, and count(*)/2 of 7 is 3, as in Postgres.
+A warning on stderr says if a division cuts off, if numbers are rounded to 15 digits, if texts
+are compared with numbers or taken for them, or if a name of events can never match.
+
+Times are in UTC, and 'localtime' converts them to the zone of TZ. Put names that SQL needs
+for itself into double quotes: "order". With more than a million events, choose some with
+--category or --since. In CSV, a text that a spreadsheet would take for a formula begins
+with an apostrophe.
 
 The cache is cairn/sql in your cache directory, and you can delete it at any time. Each
 question first removes what was erased or deleted, and the tables of tokens that have asked
@@ -140,7 +143,7 @@ func (a *app) printAnswer(ctx context.Context, answer *sqlcache.Answer) error {
 	t := a.newTableOf(answer.Columns)
 	names, rows := membersOf(answer.Columns), 0
 	for ; answer.Rows.Next() && t.err == nil; rows++ {
-		cells, err := scanRow(answer)
+		cells, err := answer.Values()
 		if err != nil {
 			return err
 		}
@@ -161,15 +164,6 @@ func (a *app) printAnswer(ctx context.Context, answer *sqlcache.Answer) error {
 	return a.printText("no rows")
 }
 
-// scanRow returns the values of the row at which an answer stands.
-func scanRow(answer *sqlcache.Answer) ([]any, error) {
-	values, places := make([]any, len(answer.Columns)), make([]any, len(answer.Columns))
-	for i := range values {
-		places[i] = &values[i]
-	}
-	return values, answer.Rows.Scan(places...)
-}
-
 // membersOf returns the names of columns as those of members, each different: the second a is a_2, if no column is called so.
 func membersOf(columns []string) []string {
 	names := slices.Clone(columns)
@@ -188,10 +182,8 @@ func resultValue(v any) (jsontext.Value, any) {
 		return jsontext.Value("null"), ""
 	case int64:
 		return jsontext.Value(strconv.FormatInt(v, 10)), v
-	case float64: // 15 digits, as SQLite shows them: 0.1 + 0.2 is 0.3
-		if s := strconv.FormatFloat(v, 'g', 15, 64); !math.IsInf(v, 0) {
-			return jsontext.Value(s), amount(s)
-		}
+	case sqlcache.Rounded:
+		return jsontext.Value(v), amount(v)
 	case []byte:
 		s := fmt.Sprintf("%x", v)
 		return quote(nil, s), s

@@ -7,6 +7,46 @@ import (
 	"cairn/event"
 )
 
+// An answer says on stderr what can mislead in it, each time that it is asked for.
+func TestSQL_Warnings(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	t.Setenv("HOME", t.TempDir())
+	n := newTestNode(t)
+	n.Add(event.Event{Stream: "bank-account-1", Type: "Paid", Data: []byte(`{"amount":12,"total":81,"id":9007199254740993}`)})
+	n.Add(event.Event{Stream: "bank-account-2", Type: "Paid", Data: []byte(`{"amount":"7","total":1,"huge":100000000000000000001}`)})
+	n.ok(t, `{"name":"paid"}`, "projection", "apply", "-f", "-")
+	for _, test := range []struct{ query, flags, want, warning string }{
+		{"select count(*) n from paid where amount > 10", "", "2", "compares texts (paid.amount has '7') with numbers (10)"},
+		{"select count(*) n from paid where amount > 10", "", "2", "compares texts (paid.amount has '7') with numbers (10)"},
+		{"select count(*) n from events where data->>'amount' > 10", "", "2", "compares texts (events.data->>'amount' has '7')"},
+		{"select count(*) n from paid where cast(amount as real) > 10", "", "1", ""},
+		{"select t * -1 / 2 n from (select max(total) t from paid)", "", "-40.5", ""},
+		{"select max(version) / 2 n from events", "", "0", "cuts off the fraction"},
+		{"select min(total) / 3 n, 2.0 / 3 is null from paid", "", `0.333333333333333,"2.0 / 3 is null":0`, `rounded to 15 digits, such as 0.333333333333333 in column "n"`},
+		{"select 0.1 + 0.2 n", "", "0.3", "rounded to 15 digits"},
+		{"select huge n from paid where total = 1", "", "1e+20", "rounded to 15 digits"},
+		{"select max(id) n from paid", "", "9007199254740993", ""},
+		{"select count(*) n from events where category = 'bank-account'", "", "0", `"bank-account" can never match`},
+		{"select count(*) n from (select category c from events) where c in ('a', 'b', 'c', 'bank-account')", "", "0", "stream like 'bank-account-%'"},
+		{"select count(*) n from events where stream = '$erasures'", "", "0", "lacks the store's own streams"},
+		{"select count(*) n from events where type = ''", "", "0", "must not be empty"},
+		{"select count(*) n from events where stream = 'order-1'", "--category bank", "0", `it is not of the category "bank"`},
+		{"select count(*) n from events where category = 'order'", "--category bank", "0", "--category leaves it out"},
+		{"select count(*) n from events where category = 'bank' and stream = 'bank-account-1' and type = 'Paid'", "--category bank", "1", ""},
+		{"select count(*) n from paid", "--since 2030-01-01T00:00:00Z", "2", "change nothing here"},
+	} {
+		code, out, errs := n.run(t, test.query, append([]string{"sql", "-", "-o", "json"}, strings.Fields(test.flags)...)...)
+		if code != 0 || out != `{"n":`+test.want+"}\n" || !strings.Contains(errs, test.warning) || strings.Count(errs, "\n") != min(len(test.warning), 1) {
+			t.Errorf("%s\ngot  exit %d, %s%s\nwant %s, %s", test.query, code, out, errs, test.want, test.warning)
+		}
+	}
+	for _, category := range []string{"bank-account", "$erasures"} {
+		if code, _, errs := n.run(t, "", "sql", "select * from events", "--category", category); code == 0 || !strings.Contains(errs, "can never match") {
+			t.Errorf("--category %s: exit %d, %s", category, code, errs)
+		}
+	}
+}
+
 func TestSQL(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	t.Setenv("HOME", t.TempDir())
@@ -17,8 +57,8 @@ func TestSQL(t *testing.T) {
 	for _, test := range []struct{ query, output, want string }{
 		{"select customer, total, notes from orders", "json", `{"customer":"=Ann","total":0.1,"notes":"[\"a\"]"}` + "\n" + `{"customer":"Ben;-1","total":0.2,"notes":null}` + "\n"},
 		{"select customer, total, notes from orders;\n", "csv", "customer,total,notes\n'=Ann,0.1,\"[\"\"a\"\"]\"\nBen;'-1,0.2,\n"},
-		{"select sum(total) as Sum, -1 n, customer from orders", "text", "Sum   n  customer\n0.3  -1  =Ann\n"},
-		{"select sum(total), 1 a, 2 a from orders", "json", `{"sum(total)":0.3,"a":1,"a_2":2}` + "\n"},
+		{"select round(sum(total), 2) as Sum, -1 n, customer from orders", "text", "Sum   n  customer\n0.3  -1  =Ann\n"},
+		{"select max(total), 1 a, 2 a from orders", "json", `{"max(total)":0.2,"a":1,"a_2":2}` + "\n"},
 		{"select 1 a, 2 a, 3 a_2, 4 a from orders limit 1", "json", `{"a":1,"a_3":2,"a_2":3,"a_4":4}` + "\n"},
 		{"select total / 2 from orders limit 1", "json", `{"total / 2":0.05}` + "\n"},
 		{"select * from orders limit 0", "csv", "key,customer,notes,total\n"},

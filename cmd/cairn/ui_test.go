@@ -113,6 +113,8 @@ func TestUI_SQL(t *testing.T) {
 	}{
 		{"select stream, null a, 1 a from events where category = 'order';", 200, `{"columns":["stream","a","a_2"],"rows":[["order-1",null,1]],"more":false,`},
 		{"with recursive n(i) as (select 1 union all select i + 1 from n) select i from n", 200, `,[50000]],"more":true,`},
+		{"select 9007199254740993, 1.0/3", 200, `[[9007199254740993,0.333333333333333]],"more":false,"warnings":["numbers are rounded to 15 digits`},
+		{"select 7/2", 200, `[[3]],"more":false,"warnings":["the division in`},
 		{"select * from nothing_here", 400, "nothing_here"},
 		{" ;", 400, "the query is empty"},
 	} {

@@ -64,7 +64,7 @@ func (found *windowAnswer) read(answer *sqlcache.Answer) error {
 		if found.More = len(found.Rows) == windowRows || size > windowBytes; found.More {
 			break
 		}
-		cells, err := scanRow(answer)
+		cells, err := answer.Values()
 		if err != nil {
 			return err
 		}

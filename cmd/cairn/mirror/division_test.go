@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"testing"
 
-	"pgregory.net/rapid"
+	"cairn/cmd/cairn/sqlplan"
 )
 
 // quotients returns the first column of a query's result, as numbers.
@@ -27,14 +27,20 @@ func quotients(t *testing.T, db *sql.DB, query string) (all []string) {
 	return all
 }
 
-// A division has the same result in SQLite and Postgres, however senders wrote the numbers.
-func TestLikePostgres(t *testing.T) {
+// A division has the same result in `cairn sql` and Postgres, however senders wrote the numbers.
+func TestMirror_DividesAsPostgres(t *testing.T) {
 	s, file, server := openShop(t), openStore(t, filepath.Join(t.TempDir(), "shop.sqlite"), nil), openStore(t, startPostgres(t).url(), nil)
 	for i, total := range []string{"81", "81.0", "8.1e1", "81.5", "-7"} {
-		s.add(fmt.Sprint("order-", i), `{"total":`+total+`,"paid":true,"order":5}`)
+		s.add(fmt.Sprint("order-", i), `{"total":`+total+`,"paid":true,"order":5,"Ärger":5,"n":1}`)
 	}
 	s.mustMirror(file)
 	s.mustMirror(server)
+	conn, err := file.Conn(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	tables := []sqlplan.Table{{Name: "orders", IsField: func(column string) bool { return column != keyColumn }}}
 	for _, query := range []string{
 		`select total/2 from orders order by "key"`,
 		`select 100 * total / 3 / 7 from orders order by "key"`,
@@ -56,67 +62,24 @@ func TestLikePostgres(t *testing.T) {
 		`select t/2 from (select sum("order") as t from orders) as c`,
 		`with c as (select "key", max(total) t from orders group by 1) select t/2 from c order by "key"`,
 		`select total from orders where total/2 > 40 order by "key"`,
+		`select total * -1 / 2 from orders order by "key"`,
+		`select t/2 from (select total t from orders) as c order by 1`,
+		`with c(t) as (select total from orders) select t/2 from c order by 1`,
+		`select "Ärger"/2 from orders`,
+		`select n/2 from (select count(*)+2 as n from orders) as c`,
+		`select (case when total > 5 then 1 else 2.5 end)/2 from orders order by "key"`,
+		`select x/2 from (select 7 as x union select total from orders) as c order by 1`,
+		`select rank() over (order by total)/2 + lag(total, 1, 3) over (order by "key")/2 from orders order by "key"`,
 	} {
-		same, _ := LikePostgres(query, []string{"total", "paid", "order"})
-		if got, want := quotients(t, file.DB, same), quotients(t, server.DB, query); fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Errorf("%s\ngot  %s by %s\nwant %s", query, got, same, want)
+		plan, err := sqlplan.Make(t.Context(), conn, query, tables)
+		if err != nil {
+			t.Fatalf("%s: %v", query, err)
 		}
-		if Title(same) != query {
-			t.Errorf("%s has the title %s", query, Title(same))
+		if got, want := quotients(t, file.DB, plan.Query), quotients(t, server.DB, query); fmt.Sprint(got) != fmt.Sprint(want) {
+			t.Errorf("%s\ngot  %s by %s\nwant %s", query, got, plan.Query, want)
 		}
-	}
-	if _, drops := LikePostgres("select total % 2 from orders", []string{"total"}); !drops {
-		t.Error("nothing is said of %")
 	}
 	if got := file.lines("select total, typeof(total) from orders order by total"); fmt.Sprint(got) != "[-7|integer 81|integer 81|integer 81|integer 81.5|real]" {
 		t.Errorf("SQLite has %s", got)
-	}
-}
-
-// Whatever a query is made of, SQLite takes it as before, and its columns keep their titles.
-func TestLikePostgres_AnyQuery(t *testing.T) {
-	db, err := sql.Open("sqlite", ":memory:")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	db.SetMaxOpenConns(1)
-	if _, err := db.Exec("CREATE TABLE orders (total, paid)"); err != nil {
-		t.Fatal(err)
-	}
-	compile := func(query string) error {
-		rows, err := db.QueryContext(t.Context(), "EXPLAIN SELECT * FROM ("+query+"\n)")
-		if err == nil {
-			err = rows.Close()
-		}
-		return err
-	}
-	value := rapid.SampledFrom([]string{"total", "2", ".5", `"total"`, "[total]", "`total`", "orders.total", "'/'", "(paid - total)", "count(total / 2)", "cast(total as int)", "case when total/2 then paid end",
-		"sum(total) over ()", "t", "- total", "/* / */ total -- /\n", "(", "/*", `"`, "total as t, t", "(select max(total) t)"})
-	between := rapid.SampledFrom([]string{"/", "/", "/", "*", "%", "+", "||", "->>", ",", "as t,", "/ /*/*/", "=", ""})
-	taken := 0
-	check := func(t *rapid.T) {
-		query := "select " + value.Draw(t, "value")
-		for range rapid.IntRange(0, 4).Draw(t, "more") {
-			query += " " + between.Draw(t, "between") + " " + value.Draw(t, "value")
-		}
-		query += " from orders"
-		same, _ := LikePostgres(query, []string{"total", "paid"})
-		if Title(same) != query {
-			t.Errorf("the title is %q", Title(same))
-		}
-		before, after := compile(query), compile(same)
-		if (before == nil) != (after == nil) {
-			t.Errorf("%v, then %q: %v", before, same, after)
-		}
-		if before == nil && same != query {
-			taken++
-		}
-	}
-	for rounds := 0; taken == 0 && rounds < 20 && !t.Failed(); rounds++ {
-		rapid.Check(t, check)
-	}
-	if taken == 0 {
-		t.Error("no query was changed")
 	}
 }

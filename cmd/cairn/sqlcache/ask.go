@@ -5,9 +5,11 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -16,6 +18,7 @@ import (
 
 	"cairn/client"
 	"cairn/cmd/cairn/mirror"
+	"cairn/cmd/cairn/sqlplan"
 	"cairn/event"
 )
 
@@ -45,13 +48,54 @@ type Answer struct {
 	Rows    *sql.Rows
 	file    *file
 	conn    *sql.Conn
+
+	warn      func(format string, args ...any)
+	isRounded bool // a person knows that numbers are
 }
+
+// digits is how many a number with a fraction has in an answer. More would show that it is binary: 0.1 + 0.2 is 0.3.
+const digits = 15
+
+// Values returns the values of the row at which Rows stands. Whole numbers are exact. The others are rounded, and the first that
+// this changes causes a warning.
+func (a *Answer) Values() ([]any, error) {
+	values, places := make([]any, len(a.Columns)), make([]any, len(a.Columns))
+	for i := range values {
+		places[i] = &values[i]
+	}
+	if err := a.Rows.Scan(places...); err != nil {
+		return nil, err
+	}
+	for i, v := range values {
+		exact, ok := v.(float64)
+		if !ok || math.IsInf(exact, 0) {
+			continue
+		}
+		shown := strconv.FormatFloat(exact, 'g', digits, 64)
+		values[i] = Rounded(shown)
+		back, err := strconv.ParseFloat(shown, 64)
+		isHuge := math.Abs(exact) >= 1<<53 // it may have lost digits before
+		if (err != nil || back != exact || isHuge) && !a.isRounded {
+			a.isRounded = true
+			a.warn("numbers are rounded to %d digits, such as %s in column %q", digits, shown, a.Columns[i])
+		}
+	}
+	return values, nil
+}
+
+// Rounded is a number with a fraction or an exponent, as JSON has it.
+type Rounded string
 
 // Close ends the answer.
 func (a *Answer) Close() error { return errors.Join(a.Rows.Close(), a.conn.Close(), a.file.close()) }
 
 // Ask answers a question.
 func Ask(ctx context.Context, q Question) (*Answer, error) {
+	if q.Events.Category != "" {
+		if err := q.checkName("category", q.Events.Category); err != nil {
+			return nil, &QueryError{err.Error()}
+		}
+	}
 	if err := os.MkdirAll(q.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("%w; the tables need a cache directory that you can write to: on Linux, XDG_CACHE_HOME names another", err)
 	}
@@ -96,14 +140,6 @@ func (q *Question) ask(ctx context.Context, path string, once bool) (answer *Ans
 	if err := t.prepare(ctx); err != nil {
 		return nil, err
 	}
-	members, err := t.members(ctx)
-	if err != nil {
-		return nil, err
-	}
-	query, drops := mirror.LikePostgres(q.Query, members)
-	if drops {
-		q.Warn("%% drops fractions in SQLite: 81.5 %% 2 is 1. mod(81.5, 2) is 1.5, as in Postgres")
-	}
 	conn, err := f.db.Conn(ctx)
 	if err != nil {
 		return nil, err
@@ -122,14 +158,14 @@ func (q *Question) ask(ctx context.Context, path string, once bool) (answer *Ans
 			return nil, err
 		}
 	}
-	if err := conn.Raw(onlyReads); err != nil {
-		return nil, err
-	}
 	if !once {
 		f.unlock()
 		f.unlock = func() {}
 	}
-	rows, err := conn.QueryContext(ctx, query)
+	rows, err := t.run(ctx, conn)
+	if spelling, ok := errors.AsType[*sqlplan.SpellingError](err); ok {
+		return nil, &QueryError{spelling.Advice}
+	}
 	if codeOf(err) == lib.SQLITE_ERROR { // only its rows show it, such as malformed JSON
 		return nil, &QueryError{reasonOf(err)}
 	}
@@ -141,9 +177,33 @@ func (q *Question) ask(ctx context.Context, path string, once bool) (answer *Ans
 		return nil, errors.Join(err, rows.Close())
 	}
 	for i := range columns {
-		columns[i] = mirror.Title(columns[i])
+		columns[i] = sqlplan.Title(columns[i])
 	}
-	return &Answer{Columns: columns, Rows: rows, file: f, conn: conn}, nil
+	return &Answer{Columns: columns, Rows: rows, file: f, conn: conn, warn: q.Warn}, nil
+}
+
+// run warns of what can mislead in the answer, and begins to find its rows.
+func (t *tables) run(ctx context.Context, conn *sql.Conn) (*sql.Rows, error) {
+	var all []sqlplan.Table
+	for name := range t.named {
+		all = append(all, sqlplan.Table{Name: name, IsField: func(column string) bool { return column != "key" }})
+	}
+	if t.events != "" {
+		all = append(all, sqlplan.Table{Name: eventsTable, IsField: func(column string) bool { return column == "data" || column == "meta" }, CheckText: t.checkName})
+	} else if t.Events.Category != "" || t.Events.FromTime > 0 {
+		t.Warn("--category and --since change nothing here: they only choose the rows of the table events, and the query doesn't name it")
+	}
+	plan, err := sqlplan.Make(ctx, conn, t.Query, all)
+	if err != nil {
+		return nil, err
+	}
+	for _, warning := range plan.Warnings {
+		t.Warn("%s", warning)
+	}
+	if err := conn.Raw(onlyReads); err != nil {
+		return nil, err
+	}
+	return conn.QueryContext(ctx, plan.Query)
 }
 
 // onlyReads has a connection refuse all that is not reading.

@@ -42,6 +42,30 @@ func (t *tables) filter() event.Filter {
 	return f
 }
 
+// checkName returns why a column of the table of events can never have a name, or nil if it can.
+func (q *Question) checkName(column, name string) (err error) {
+	switch column {
+	case "category":
+		err = event.CheckCategory(name)
+		if _, invalid := errors.AsType[*event.InvalidError](err); invalid && strings.Contains(name, "-") {
+			return fmt.Errorf("%w. Ask for stream like '%s-%%' instead", err, strings.TrimRight(name, "-*"))
+		}
+		if err == nil && q.Events.Category != "" && name != q.Events.Category {
+			return fmt.Errorf("category: %q can never match: --category leaves it out", name)
+		}
+	case "stream":
+		err = event.Names{Category: q.Events.Category, Streams: []string{name}}.Check()
+	case "type":
+		return event.Names{Types: []string{name}}.Check()
+	default:
+		return nil
+	}
+	if err == nil && event.IsSystem(name) {
+		return fmt.Errorf("%s: %q can never match: the table events lacks the store's own streams", column, name)
+	}
+	return err
+}
+
 // fillEvents brings the table of events up to date.
 func (t *tables) fillEvents(ctx context.Context) error {
 	if t.at.Position == 0 {

@@ -91,19 +91,6 @@ func checkLocalTime(ctx context.Context, db *sql.DB, query string, local *time.L
 	return nil
 }
 
-// members returns the columns with values of rows and events, in lower case.
-func (t *tables) members(ctx context.Context) ([]string, error) {
-	members := []string{"data", "meta"}
-	for table := range t.named {
-		columns, err := mirror.QueryTexts(ctx, t.file.db, "SELECT lower(name) FROM pragma_table_info(?) WHERE name <> 'key'", table)
-		if err != nil {
-			return nil, err
-		}
-		members = append(members, columns...)
-	}
-	return members, nil
-}
-
 // syntaxError matches the word at which SQLite has stopped.
 var syntaxError = regexp.MustCompile(`^near "(\w+)": syntax error$`)
 

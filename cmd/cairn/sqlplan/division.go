@@ -1,0 +1,147 @@
+package sqlplan
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// keepsFraction makes a number before a division one with a fraction. The comment tells it from what people write.
+const keepsFraction = "*1.0/**/"
+
+// Title returns the title of a column as the query has it that a person wrote.
+func Title(column string) string { return strings.ReplaceAll(column, keepsFraction, "") }
+
+// divisions are those of a query. To find them in its program, each gets a parameter as a mark: a/b is compiled as a*?1/b.
+type divisions struct {
+	query  string
+	places []int // of each '/'
+	marks  []int // for each place the number of its parameter
+}
+
+// slashes matches a '/', and all in which one is no division: texts, quoted names and comments.
+var slashes = regexp.MustCompile(`(?s)'[^']*'|"[^"]*"|` + "`[^`]*`" + `|\[[^\]]*\]|--[^\n]*|/\*.*?(?:\*/|$)|/`)
+
+func divisionsOf(query string) *divisions {
+	d := &divisions{query: query}
+	for _, match := range slashes.FindAllStringIndex(query, -1) {
+		if query[match[0]:match[1]] == "/" {
+			d.places = append(d.places, match[0])
+			d.marks = append(d.marks, len(d.places))
+		}
+	}
+	return d
+}
+
+// with returns the query with a text before each '/'.
+func (d *divisions) with(before func(mark int) string) string {
+	var query strings.Builder
+	done := 0
+	for i, place := range d.places {
+		query.WriteString(d.query[done:place] + before(d.marks[i]))
+		done = place
+	}
+	return query.String() + d.query[done:]
+}
+
+var errUnnamed = &SpellingError{"the query refers to a column by repeating its division: give the column a name with AS, and use that name"}
+
+// compile returns the program of the query with marks.
+func (d *divisions) compile(ctx context.Context, db *sql.DB, tables map[int]*table) (*program, error) {
+	marked := func(mark int) string { return fmt.Sprint("*?", mark) }
+	p, err := compile(ctx, db, d.with(marked), len(d.marks), tables)
+	if err != nil && strings.Contains(err.Error(), "ORDER BY term does not match") {
+		// After a UNION, ORDER BY must repeat a column exactly. So all divisions get one mark.
+		d.marks = slices.Repeat([]int{1}, len(d.marks))
+		p, err = compile(ctx, db, d.with(marked), 1, tables)
+	}
+	if err != nil && strings.Contains(err.Error(), "no such column") { // such as "total/2" of a subquery
+		return nil, errUnnamed
+	}
+	return p, err
+}
+
+// decide returns the query in which divisions follow the rule, and warns of those that drop a fraction.
+func (d *divisions) decide(p *program) (plan Plan, err error) {
+	keeps, drops := make(map[int]bool), make(map[int]bool) // by mark; SQLite may compile a division several times
+	for _, in := range p.all {
+		if in.op != "Divide" {
+			continue
+		}
+		mark := p.markOf(in)
+		next := p.all[in.at+1]
+		isMeant := next.op == "Cast" && next.p1 == in.p3 && next.p2 == toInteger
+		if p.hasFraction(in, make(map[*instruction]bool)) {
+			keeps[mark] = true
+		} else {
+			drops[mark] = drops[mark] || !isMeant
+		}
+	}
+	isShared := len(d.marks) > 1 && d.marks[1] == 1
+	if _, hasWhole := drops[1]; isShared && keeps[1] && hasWhole {
+		return Plan{}, errUnnamed
+	}
+	for i, mark := range d.marks {
+		if drops[mark] && !keeps[mark] {
+			plan.warn(fmt.Sprintf("the division in %q is one of whole numbers, so it cuts off the fraction: 7/2 is 3. Write 7*1.0/2 for 3.5, or cast(7/2 as integer) if you mean it",
+				d.around(d.places[i])))
+		}
+	}
+	plan.Query = d.with(func(mark int) string {
+		if keeps[mark] {
+			return keepsFraction
+		}
+		return ""
+	})
+	return plan, nil
+}
+
+// around returns the words of the query before and after a '/'.
+func (d *divisions) around(place int) string {
+	const space = " \t\r\n"
+	before, after := strings.TrimRight(d.query[:place], space), strings.TrimLeft(d.query[place+1:], space)
+	end := len(d.query)
+	if i := strings.IndexAny(after, space+","); i >= 0 {
+		end -= len(after) - i
+	}
+	return d.query[strings.LastIndexAny(before, space)+1 : end]
+}
+
+// markOf returns the mark of a division.
+func (p *program) markOf(division *instruction) int {
+	for _, product := range p.sources(operand{division, division.p2}) {
+		for _, factor := range p.sources(p.inputs(product)...) {
+			if factor.op == "Variable" {
+				return factor.p1
+			}
+		}
+	}
+	return 0
+}
+
+// The columns of json_each and json_tree that have a value of the JSON.
+const eachValue, eachAtom = 1, 3
+
+// hasFraction reports whether a part of a value comes from a field, or has a fraction by itself. seen are the instructions
+// that were asked already, because a recursive query makes a value of itself.
+func (p *program) hasFraction(in *instruction, seen map[*instruction]bool) bool {
+	if seen[in] {
+		return false
+	}
+	seen[in] = true
+	if c := p.column(in); c != nil {
+		return c.table.IsField(c.name)
+	}
+	switch {
+	case in.op == "Real" || in.op == "Cast" && in.p2 == toReal || fractional[in.function()]:
+		return true
+	case in.op == "Cast" && in.p2 == toInteger || whole[in.function()]:
+		return false
+	case in.op == "VColumn":
+		return in.p2 == eachValue || in.p2 == eachAtom
+	}
+	return slices.ContainsFunc(p.sources(p.inputs(in)...), func(part *instruction) bool { return p.hasFraction(part, seen) })
+}

@@ -1,0 +1,117 @@
+package sqlplan
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"slices"
+	"strings"
+
+	_ "modernc.org/sqlite" // the driver
+)
+
+// Table is a table that a query names.
+type Table struct {
+	Name string
+	// IsField reports whether a column has a field of rows, or the data of events.
+	IsField func(column string) bool
+	// CheckText returns why a column never has a text, or nil if it can have it. It may be nil.
+	CheckText func(column, text string) error
+}
+
+// Plan says how to answer a query.
+type Plan struct {
+	Query    string // to be run in place of the person's
+	Warnings []string
+}
+
+// SpellingError says that a valid query must be written in another way.
+type SpellingError struct{ Advice string }
+
+func (e *SpellingError) Error() string { return e.Advice }
+
+// Make returns the plan for a valid query. It reads the tables through conn, so that must see what the query will see. Each
+// column without a type that the query compares or calculates with may be read once more for that.
+func Make(ctx context.Context, conn *sql.Conn, query string, tables []Table) (Plan, error) {
+	empty, err := sql.Open("sqlite", ":memory:?_dqs=0&_pragma=automatic_index(0)")
+	if err != nil {
+		return Plan{}, err
+	}
+	defer empty.Close()
+	empty.SetMaxOpenConns(1) // each connection would have a database of its own
+	copies := make(map[int]*table)
+	for _, t := range tables {
+		page, c, err := copyTable(ctx, conn, empty, t)
+		if err != nil {
+			return Plan{}, fmt.Errorf("read the columns of %s: %w", t.Name, err)
+		}
+		copies[page] = c
+	}
+	d := divisionsOf(query)
+	p, err := d.compile(ctx, empty, copies)
+	if err != nil {
+		return Plan{}, err
+	}
+	plan, err := d.decide(p)
+	if err != nil {
+		return Plan{}, err
+	}
+	c := checker{program: p, conn: conn, examples: make(map[string]sql.NullString)}
+	for _, in := range p.all {
+		if err := c.check(ctx, in); err != nil {
+			return Plan{}, err
+		}
+	}
+	for _, warning := range c.warnings {
+		plan.warn(warning)
+	}
+	return plan, nil
+}
+
+func (p *Plan) warn(warning string) {
+	if !slices.Contains(p.Warnings, warning) {
+		p.Warnings = append(p.Warnings, warning)
+	}
+}
+
+type table struct {
+	Table
+	columns []column
+}
+
+type column struct {
+	table     *table
+	name, typ string
+}
+
+// copyTable creates a table without rows and indexes, so that a program reads each value from its column and compares it
+// itself. It returns the number by which programs know the table.
+func copyTable(ctx context.Context, from *sql.Conn, to *sql.DB, of Table) (page int, t *table, err error) {
+	rows, err := from.QueryContext(ctx, "SELECT name, type FROM pragma_table_info(?)", of.Name)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer rows.Close()
+	t = &table{Table: of}
+	var definitions []string
+	for rows.Next() {
+		c := column{table: t}
+		if err := rows.Scan(&c.name, &c.typ); err != nil {
+			return 0, nil, err
+		}
+		t.columns = append(t.columns, c)
+		definitions = append(definitions, quote(c.name)+" "+c.typ)
+	}
+	if err := rows.Err(); err != nil {
+		return 0, nil, err
+	}
+	if _, err := to.ExecContext(ctx, "CREATE TABLE "+quote(of.Name)+" ("+strings.Join(definitions, ", ")+")"); err != nil {
+		return 0, nil, err
+	}
+	err = to.QueryRowContext(ctx, "SELECT rootpage FROM sqlite_schema WHERE name = ?", of.Name).Scan(&page)
+	return page, t, err
+}
+
+func quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
+
+func literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }

@@ -1,0 +1,272 @@
+package sqlplan
+
+import (
+	"context"
+	"database/sql"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// instruction is a line of EXPLAIN. https://sqlite.org/opcode.html says what its operands mean.
+type instruction struct {
+	at          int // its place in the program
+	op          string
+	p1, p2, p3  int
+	p4          string
+	p5          int
+	first, last int // of the registers that it writes
+}
+
+// program is a compiled query. Its values are in numbered registers, which SQLite uses for one thing after another.
+type program struct {
+	all     []*instruction
+	before  [][]edge // by place: how the program gets there
+	byP1    map[int][]*instruction
+	written map[operand][]*instruction // what writers has found
+	tables  map[int]*table             // by the number of their first page
+}
+
+// edge is a way from one instruction to another.
+type edge struct {
+	from *instruction
+	how  passage
+}
+
+type passage int
+
+const (
+	plainly passage = iota // also past a call
+	byCall
+	byReturn
+)
+
+// words is a set of names.
+type words map[string]bool
+
+func wordsOf(list string) words {
+	w := make(words)
+	for name := range strings.FieldsSeq(list) {
+		w[name] = true
+	}
+	return w
+}
+
+var (
+	// jumps may go on at p2.
+	jumps = wordsOf(`Init Goto Yield InitCoroutine MustBeInt Once If IfNot IsType IfNullRow IfNotOpen IfNoHope IfEmpty IfSizeBetween IfPos IfNotZero
+		DecrJumpZero IsNull NotNull Eq Ne Lt Le Gt Ge ElseEq SeekLT SeekLE SeekGE SeekGT SeekRowid SeekScan NoConflict NotFound Found NotExists
+		IdxLT IdxLE IdxGE IdxGT Rewind Last Next Prev Sort SorterSort SorterNext SorterCompare SequenceTest RowSetRead RowSetTest Filter VFilter VNext`)
+	// ends never go on with the next instruction.
+	ends = wordsOf("Init Goto EndCoroutine Jump Halt")
+
+	arithmetic  = wordsOf("Add Subtract Multiply Divide Remainder")
+	comparisons = wordsOf("Eq Ne Lt Le Gt Ge")
+	writesP1    = wordsOf("Cast AggFinal SoftNull")
+	writesP2    = wordsOf(`Integer Int64 Real String8 String Blob Variable Rowid IdxRowid NewRowid Sequence Count Not BitNot IsTrue ZeroOrNull
+		OffsetLimit RowData SorterData SCopy IntCopy`)
+	writesP3 = wordsOf(`Column VColumn Add Subtract Multiply Divide Remainder Concat BitAnd BitOr ShiftLeft ShiftRight And Or Function PureFunc
+		MakeRecord AggValue RowSetRead IfNullRow`)
+	inserts = wordsOf("Insert IdxInsert SorterInsert")
+)
+
+// compile returns the program of a query with some parameters.
+func compile(ctx context.Context, db *sql.DB, query string, parameters int, tables map[int]*table) (*program, error) {
+	rows, err := db.QueryContext(ctx, "EXPLAIN "+query, make([]any, parameters)...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	p := &program{tables: tables, byP1: make(map[int][]*instruction), written: make(map[operand][]*instruction)}
+	for rows.Next() {
+		var in instruction
+		var p4, comment sql.NullString
+		if err := rows.Scan(&in.at, &in.op, &in.p1, &in.p2, &in.p3, &p4, &in.p5, &comment); err != nil {
+			return nil, err
+		}
+		in.p4 = p4.String
+		in.first, in.last = in.results()
+		p.all, p.byP1[in.p1] = append(p.all, &in), append(p.byP1[in.p1], &in)
+	}
+	p.before = make([][]edge, len(p.all))
+	for _, in := range p.all {
+		p.link(in)
+	}
+	return p, rows.Err()
+}
+
+// with returns the instructions of one kind that have a value as p1.
+func (p *program) with(op string, p1 int) (found []*instruction) {
+	for _, in := range p.byP1[p1] {
+		if in.op == op {
+			found = append(found, in)
+		}
+	}
+	return found
+}
+
+// link notes where the program can go on after an instruction. Subroutines and coroutines are known by the register with their
+// return address, which is p1. Who reads a coroutine calls it by a Yield with a p2, and it returns each row by a Yield without one.
+func (p *program) link(in *instruction) {
+	add := func(to int, how passage) {
+		if to > 0 && to < len(p.all) {
+			p.before[to] = append(p.before[to], edge{in, how})
+		}
+	}
+	if jumps[in.op] {
+		add(in.p2, plainly)
+	}
+	goesOn := !ends[in.op]
+	switch {
+	case in.op == "Jump":
+		add(in.p1, plainly)
+		add(in.p2, plainly)
+		add(in.p3, plainly)
+	case in.op == "InitCoroutine":
+		goesOn = in.p2 == 0
+	case in.op == "Gosub":
+		add(in.p2, byCall)
+	case in.op == "Return":
+		goesOn = in.p3 == 1
+		for _, call := range p.with("Gosub", in.p1) {
+			add(call.at+1, byReturn)
+		}
+	case in.op == "Yield" && in.p2 > 0:
+		for _, start := range p.with("InitCoroutine", in.p1) {
+			add(start.p3, byCall)
+		}
+	case in.op == "Yield":
+		for _, call := range p.with("Yield", in.p1) {
+			if call.p2 > 0 {
+				add(call.at+1, byReturn)
+			}
+		}
+	}
+	if goesOn {
+		add(in.at+1, plainly)
+	}
+}
+
+// results returns the first and the last register that an instruction writes. No register has the number 0.
+func (in *instruction) results() (first, last int) {
+	switch {
+	case in.op == "Null":
+		return in.p2, max(in.p2, in.p3)
+	case in.op == "Copy":
+		return in.p2, in.p2 + in.p3
+	case in.op == "Move":
+		return in.p2, in.p2 + in.p3 - 1
+	case writesP1[in.op]:
+		return in.p1, in.p1
+	case writesP2[in.op]:
+		return in.p2, in.p2
+	case writesP3[in.op]:
+		return in.p3, in.p3
+	}
+	return 0, 0
+}
+
+func (in *instruction) writes(register int) bool { return in.first <= register && register <= in.last }
+
+// operand is what a register has when an instruction begins.
+type operand struct {
+	of       *instruction
+	register int
+}
+
+// writers returns the instructions that can be the last to write an operand. It walks back through the program. At the call
+// of a subroutine it walks both past the call and into the subroutine. It doesn't come out at other calls, because the register
+// may have another use there.
+func (p *program) writers(o operand) (found []*instruction) {
+	if found, known := p.written[o]; known {
+		return found
+	}
+	type step struct {
+		at       int
+		isCalled bool // the walk has gone into a subroutine
+	}
+	seen := make(map[step]bool)
+	for todo := []step{{at: o.of.at}}; len(todo) > 0; todo = todo[1:] {
+		from := todo[0]
+		for _, e := range p.before[from.at] {
+			in, to := e.from, step{e.from.at, from.isCalled || e.how == byReturn}
+			if seen[to] || from.isCalled && e.how == byCall {
+				continue
+			}
+			seen[to] = true
+			if !in.writes(o.register) {
+				todo = append(todo, to)
+			} else if !slices.Contains(found, in) {
+				found = append(found, in)
+			}
+		}
+	}
+	p.written[o] = found
+	return found
+}
+
+// function returns the name of the function that an instruction calls, or "".
+func (in *instruction) function() string {
+	switch in.op {
+	case "Function", "PureFunc", "AggStep", "AggFinal", "AggValue":
+		name, _, _ := strings.Cut(in.p4, "(")
+		return strings.ToLower(name)
+	}
+	return ""
+}
+
+// inputs returns what an instruction makes its result of.
+func (p *program) inputs(in *instruction) (all []operand) {
+	switch {
+	case arithmetic[in.op] || in.op == "Concat":
+		return []operand{{in, in.p2}, {in, in.p1}}
+	case in.op == "Cast":
+		return []operand{{in, in.p1}}
+	case in.op == "AggFinal" || in.op == "AggValue":
+		for _, step := range p.all {
+			if step.op == "AggStep" && step.p3 == in.p1 && step.p5 > 0 {
+				all = append(all, operand{step, step.p2})
+			}
+		}
+	case in.op == "Function" || in.op == "PureFunc":
+		for i := range p.arguments(in) {
+			all = append(all, operand{in, in.p2 + i})
+		}
+	}
+	return all
+}
+
+// arguments returns how many arguments a call has. EXPLAIN doesn't say that if the function takes any number. But they are in
+// the registers from p2 on, and each is written after the one before it, unless its bit in p1 says that it is a constant.
+func (p *program) arguments(call *instruction) int {
+	_, declared, _ := strings.Cut(strings.TrimSuffix(call.p4, ")"), "(")
+	if n, err := strconv.Atoi(declared); err == nil && n >= 0 {
+		return n
+	}
+	if call.p2 == 0 {
+		return 0
+	}
+	for n, last := 0, 0; ; n++ {
+		written := call.at - 1
+		for written > last && !p.all[written].writes(call.p2+n) {
+			written--
+		}
+		if isConstant := uint32(call.p1)>>n&1 == 1; written == last && !isConstant {
+			return n
+		}
+		last = written
+	}
+}
+
+// column returns the column of a table that an instruction reads, or nil.
+func (p *program) column(in *instruction) *column {
+	if in.op != "Column" {
+		return nil
+	}
+	for _, open := range p.with("OpenRead", in.p1) {
+		if t := p.tables[open.p2]; t != nil && in.p2 < len(t.columns) {
+			return &t.columns[in.p2]
+		}
+	}
+	return nil
+}

@@ -1,0 +1,175 @@
+package sqlplan
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// kind is a kind of values, as the condition that finds one in a column v.
+type kind string
+
+const (
+	number kind = "typeof(v) IN ('integer', 'real')"
+	text   kind = "typeof(v) = 'text'"
+	word   kind = "typeof(v) = 'text' AND CAST(v AS NUMERIC) <> v" // a text that is no number
+	// huge is a number that has lost digits, or would lose them if 1 were added.
+	huge kind = "typeof(v) = 'real' AND abs(v) >= 9007199254740992"
+	// unusual is all but ordinary numbers. It names v once, because each time JSON is read again.
+	unusual kind = "v NOT BETWEEN -9007199254740991 AND 9007199254740991"
+)
+
+// value is what an instruction makes.
+type value struct {
+	name   string // for people
+	kinds  []kind // that it is known to have
+	query  string // that returns all its values as v, if only the rows show their kinds
+	isText bool   // the rows have only texts
+}
+
+// needsRows reports whether only the rows show if a value can be of a kind.
+func (v value) needsRows(k kind) bool { return v.query != "" && (!v.isText || k == text || k == word) }
+
+type values []value
+
+func (vs values) may(k kind) bool {
+	return slices.ContainsFunc(vs, func(v value) bool { return v.needsRows(k) || slices.Contains(v.kinds, k) })
+}
+
+func (p *program) values(sources []*instruction) (all values) {
+	for _, in := range sources {
+		all = append(all, p.value(in))
+	}
+	return all
+}
+
+func (p *program) value(in *instruction) value {
+	texts, numbers := []kind{text}, []kind{number}
+	if c, name, expression := p.path(in); c != nil {
+		v := value{name: c.table.Name + "." + name}
+		if in.op == "Column" && strings.EqualFold(c.typ, "INTEGER") {
+			v.kinds = numbers
+			return v
+		}
+		v.query = "SELECT " + expression + " AS v FROM " + quote(c.table.Name)
+		v.isText = in.op == "Column" && strings.EqualFold(c.typ, "TEXT")
+		return v
+	}
+	switch name := in.function(); {
+	case in.op == "String8":
+		if _, err := strconv.ParseFloat(strings.TrimSpace(in.p4), 64); err != nil {
+			texts = append(texts, word)
+		}
+		return value{name: clip(literal(in.p4)), kinds: texts}
+	case in.op == "Integer":
+		return value{name: strconv.Itoa(in.p1), kinds: numbers}
+	case in.op == "Int64" || in.op == "Real":
+		return value{name: in.p4, kinds: numbers}
+	case in.op == "Concat":
+		return value{name: "the result of ||", kinds: texts}
+	case in.op == "Cast" && in.p2 == toText:
+		return value{name: "the result of cast", kinds: texts}
+	case in.op == "Cast" && in.p2 >= toNumber:
+		return value{name: "the result of cast", kinds: numbers}
+	case name == "date" || name == "time" || name == "datetime":
+		return value{name: "the result of " + name, kinds: []kind{text, word}}
+	case textual[name]:
+		return value{name: "the result of " + name, kinds: texts}
+	case whole[name] || fractional[name] || calculating[name]:
+		return value{name: "the result of " + name, kinds: numbers}
+	case arithmetic[in.op] || in.op == "Count":
+		return value{name: "the result of a calculation", kinds: numbers}
+	}
+	return value{}
+}
+
+// path returns the column that an instruction reads, also if it takes a value from its JSON. name says which value that is, and
+// expression returns it. The column is nil for other instructions.
+func (p *program) path(in *instruction) (c *column, name, expression string) {
+	if c := p.column(in); c != nil {
+		return c, c.name, quote(c.name)
+	}
+	inputs := p.inputs(in)
+	if !extracting[in.function()] && in.function() != "->" || len(inputs) != 2 {
+		return nil, "", ""
+	}
+	of, at := p.sources(inputs[0]), p.sources(inputs[1])
+	if len(of) != 1 || len(at) != 1 || of[0].at >= in.at { // a recursive query makes a value of itself
+		return nil, "", ""
+	}
+	step := literal(at[0].p4)
+	if at[0].op == "Integer" {
+		step = strconv.Itoa(at[0].p1)
+	} else if at[0].op != "String8" {
+		return nil, "", ""
+	}
+	operator := "->>"
+	if in.function() == "->" {
+		operator = "->"
+	}
+	c, name, expression = p.path(of[0])
+	return c, name + operator + step, fmt.Sprintf("CASE WHEN json_valid(%[1]s) THEN (%[1]s) %s %s END", expression, operator, step)
+}
+
+// example names one of some values that can be of a kind. It returns "" if there is none.
+func (c *checker) example(ctx context.Context, vs values, k kind) (string, error) {
+	for _, v := range vs {
+		if slices.Contains(v.kinds, k) {
+			return v.name, nil
+		}
+	}
+	for _, v := range vs {
+		if !v.needsRows(k) {
+			continue
+		}
+		found, err := c.search(ctx, v, k)
+		if err != nil {
+			return "", err
+		}
+		if found.Valid {
+			return v.name + " has " + clip(found.String), nil
+		}
+	}
+	return "", nil
+}
+
+// search returns the first value of a kind in the rows. Most columns have only texts or only ordinary numbers. It asks for wider
+// kinds first, so that such a column is read to its end only once.
+func (c *checker) search(ctx context.Context, v value, k kind) (found sql.NullString, err error) {
+	kinds := map[kind][]kind{number: {number}, text: {unusual, text}, word: {unusual, word}, huge: {number, unusual, huge}}[k]
+	if v.isText { // it would compare the bounds of unusual as texts
+		kinds = []kind{k}
+	}
+	for _, k := range kinds {
+		if found, err = c.find(ctx, v, k); err != nil || !found.Valid {
+			break
+		}
+	}
+	return found, err
+}
+
+// find reads the rows up to the first value of a kind, unless it has done that before.
+func (c *checker) find(ctx context.Context, v value, k kind) (sql.NullString, error) {
+	query := "SELECT quote(v) FROM (" + v.query + ") WHERE " + string(k) + " LIMIT 1"
+	found, known := c.examples[query]
+	if !known {
+		if err := c.conn.QueryRowContext(ctx, query).Scan(&found); err != nil && !errors.Is(err, sql.ErrNoRows) {
+			return found, err
+		}
+		c.examples[query] = found
+	}
+	return found, nil
+}
+
+// clip shortens a value for a message.
+func clip(s string) string {
+	const most = 40
+	if len(s) <= most {
+		return s
+	}
+	return strings.ToValidUTF8(s[:most], "") + "…"
+}
