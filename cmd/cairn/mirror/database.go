@@ -73,10 +73,8 @@ type column struct {
 	typ  string // in the database
 	kind kind   // of the values that it takes
 	made bool   // by a mirror, which may change its type
-	// valueKind is number or text if the type allows both, and the table has such a value. If it has both, a person knows
-	// that when mixed is true.
+	// valueKind is number or text if the type allows both, and the table has such a value.
 	valueKind kind
-	mixed     bool
 }
 
 var fileEndings = []string{".sqlite", ".sqlite3", ".db"}

@@ -28,6 +28,14 @@ type use struct {
 	kind  kind
 	row   string // an example of the widest kind
 	value jsontext.Value
+	// classes has the first value that SQLite takes for a number, and the first text, in the order of the rows.
+	classes []example
+}
+
+type example struct {
+	class kind
+	row   string
+	value jsontext.Value
 }
 
 // usesOf returns the members of rows.
@@ -41,7 +49,11 @@ func usesOf(rows []row) map[string]*use {
 				uses[name] = u
 			}
 			if k := u.kind.with(kindOf(v)); k != u.kind {
-				*u = use{k, rows[i].key, v}
+				u.kind, u.row, u.value = k, rows[i].key, v
+			}
+			class := classOf(v)
+			if class != null && !slices.ContainsFunc(u.classes, func(e example) bool { return e.class == class }) {
+				u.classes = append(u.classes, example{class, rows[i].key, v})
 			}
 		}
 	}
@@ -153,26 +165,29 @@ func (t *table) inOneCase(rows []row) []row {
 
 // warnMixedKinds warns when a column of SQLite gets texts and numbers.
 func (t *table) warnMixedKinds(c *column, u *use) {
-	is := classOf(u.kind)
-	if c.typ != "" || c.mixed || is == null || is == c.valueKind {
+	if c.typ != "" || t.mixed == nil {
 		return
 	}
-	if c.valueKind == null {
-		c.valueKind = is
-		return
+	for _, e := range u.classes {
+		if c.valueKind == null {
+			c.valueKind = e.class
+		}
+		if e.class == c.valueKind || t.mixed[c.name] {
+			continue
+		}
+		what := map[kind]string{number: "numbers", text: "texts"}
+		t.logf("table %s: column %q has %s, and gets %s, too, such as %s in row %q: SQLite orders them apart, and a sum takes texts for 0",
+			t.name, c.name, what[c.valueKind], what[e.class], clip(e.value), e.row)
+		t.mixed[c.name] = true
 	}
-	what := map[kind]string{number: "numbers", text: "texts"}
-	t.logf("table %s: column %q has %s, and gets %s, too, such as %s in row %q: SQLite orders them apart, and a sum takes texts for 0",
-		t.name, c.name, what[c.valueKind], what[is], clip(u.value), u.row)
-	c.mixed = true
 }
 
-// classOf returns how SQLite orders values of a kind: as a number or as a text.
-func classOf(k kind) kind {
-	switch k {
-	case null:
+// classOf returns how SQLite orders a value: as a number or as a text.
+func classOf(v jsontext.Value) kind {
+	switch v.Kind() {
+	case 'n':
 		return null
-	case boolean, number:
+	case 't', 'f', '0':
 		return number
 	}
 	return text
@@ -212,12 +227,13 @@ func (t *table) add(name string, u *use, n *needs) error {
 		delete(t.others, strings.ToLower(name))
 		n.rewrite = append(n.rewrite, t.registerColumn(name, 0))
 	} else {
-		c = column{name: name, typ: t.db.dialect.typeOf(u.kind), kind: u.kind, made: true, valueKind: classOf(u.kind)}
+		c = column{name: name, typ: t.db.dialect.typeOf(u.kind), kind: u.kind, made: true}
 		if c.typ == "" { // it takes anything
 			c.kind = document
 		}
 		n.columns = append(n.columns, t.registerColumn(name, 1), "ALTER TABLE "+quote(t.name)+" ADD COLUMN "+quote(name)+" "+c.typ)
 	}
+	t.warnMixedKinds(&c, u)
 	t.columns = append(t.columns, c)
 	return nil
 }

@@ -48,6 +48,9 @@ type Mirror struct {
 	opened        bool      // the table was there
 	statusPending bool      // the database lacks the status
 	statusWarned  bool      // a person knows that the database can't have it
+	// mixed are the columns of which a person knows that they have texts and numbers. It is nil with AsOf, because a query
+	// warns of those that it compares.
+	mixed map[string]bool
 }
 
 const (
@@ -68,6 +71,9 @@ const (
 // beginning. The error is an *IncompleteError if something is missing all the same.
 func (m *Mirror) Run(ctx context.Context, once bool) error {
 	m.once = once
+	if !m.isExact() {
+		m.mixed = make(map[string]bool)
+	}
 	err := m.run(ctx, once)
 	if err != nil && m.Explain != nil {
 		err = m.Explain(m.Projection, err)
@@ -145,7 +151,7 @@ func (m *Mirror) follow(ctx context.Context, once bool, tries *tries) error {
 	if err != nil {
 		return err
 	}
-	m.conn, m.opened = t.conn, true
+	m.conn, m.opened, t.mixed = t.conn, true, m.mixed
 	defer func() {
 		m.conn = nil
 		_ = t.close()

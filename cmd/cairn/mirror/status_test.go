@@ -269,6 +269,21 @@ func TestMirror_Mixture(t *testing.T) {
 	}
 }
 
+// So is one that has both from the beginning.
+func TestMirror_MixtureAtOnce(t *testing.T) {
+	db, s := openStore(t, filepath.Join(t.TempDir(), "shop.sqlite"), nil), openShop(t)
+	s.add("order-1", `{"total":12,"paid":true,"notes":"a"}`)
+	s.add("order-2", `{"total":"7","paid":0,"notes":[]}`)
+	var heard statuses
+	if err := heard.mirror(s, db, "orders").Run(t.Context(), true); err != nil {
+		t.Fatal(err)
+	}
+	said := strings.Join(heard.said, "\n")
+	if strings.Count(said, ", too, ") != 1 || !strings.Contains(said, `column "total" has numbers, and gets texts, too, such as "7" in row "order-2"`) {
+		t.Errorf("the mirror said %q", heard.said)
+	}
+}
+
 // So is one that the same mirror has made.
 func TestMirror_MixtureLater(t *testing.T) {
 	db, s := openStore(t, filepath.Join(t.TempDir(), "shop.sqlite"), nil), openShop(t)

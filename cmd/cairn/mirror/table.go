@@ -43,6 +43,7 @@ type table struct {
 	ended      []string          // keys of the rows that the last transaction removed, for try
 	hasStopped bool              // it had rows that have stopped
 	hasOld     bool              // the database may still have data of removed rows
+	mixed      map[string]bool   // as in Mirror
 	logf       func(format string, args ...any)
 }
 
