@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -52,8 +53,8 @@ func startPooler(p *postgresServer, settings ...string) string {
 		_ = pooler.Wait()
 	})
 	eventually.TrueOr(p.t, func() bool {
-		_, err := os.Stat(filepath.Join(dir, ".s.PGSQL.5432"))
-		return err == nil
+		conn, err := net.Dial("unix", filepath.Join(dir, ".s.PGSQL.5432")) // the file is there before it listens
+		return err == nil && conn.Close() == nil
 	}, func() string { return "PgBouncer does not start: " + said.String() })
 	return "postgres://shop@/postgres?host=" + dir
 }
