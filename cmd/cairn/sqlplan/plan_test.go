@@ -92,6 +92,7 @@ func TestMake_Divisions(t *testing.T) {
 		{`with recursive r(x, i) as (select 7, 0 union all select total, i + 1 from r, one where i < 1 order by 2) select x/2 from r`, "[3.5 40.5]", ""},
 		{`select total/2 from one union select n/2 from one order by total/2`, "[3.5 40.5]", ""},
 		{"select '/' || [a/b] /* / */ / 2 -- /\n from one", "[0]", ""},
+		{`select case version when 0 then total * n else c/2 end from (select 1 x) left join (select *, 3 c from one) on version > x`, "[1]", "c/2"},
 		{`select 1 from one limit 3/2`, "[1]", "3/2"},
 	} {
 		got, warnings, err := s.ask(t, test.query)
