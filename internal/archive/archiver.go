@@ -139,6 +139,13 @@ func (a *Archiver) Forget() {
 	a.log = ""
 }
 
+// WasRead reports whether it is known what the store has.
+func (a *Archiver) WasRead() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.log != ""
+}
+
 // Upload stores what the store lacks, up to the last applied position, which it returns. It leaves the segments from before a restore or
 // a recovery to StoreOld. After an error it can be called again.
 func (a *Archiver) Upload(ctx context.Context) (position uint64, err error) {

@@ -167,6 +167,8 @@ func (f *Folder) List(_ context.Context, dir string) ([]File, error) {
 	for _, name := range names {
 		info, serr := f.fs.Stat(f.String(dir + name))
 		switch {
+		case errors.Is(serr, fs.ErrNotExist) && dir == "" && f.isDangling(name):
+			return nil, fmt.Errorf("%s is a link to nothing: mount its disk, or remove the link", f.String(name))
 		case errors.Is(serr, fs.ErrNotExist): // another node has removed it
 		case serr != nil:
 			return nil, serr
@@ -178,6 +180,12 @@ func (f *Folder) List(_ context.Context, dir string) ([]File, error) {
 		}
 	}
 	return files, err
+}
+
+// isDangling reports whether the name of a log's directory that was not found is still listed.
+func (f *Folder) isDangling(name string) bool {
+	names, _ := f.names("") // after an error it is not known
+	return uuid.Validate(name) == nil && slices.Contains(names, name)
 }
 
 // names returns what is in a directory, sorted.

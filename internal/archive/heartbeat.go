@@ -24,6 +24,8 @@ type heartbeat struct {
 	Every         time.Duration `json:"every"`          // nanoseconds until the next one
 	Position      uint64        `json:"position"`       // the directory had all events up to here
 	Began         time.Time     `json:"began,omitzero"` // when a restore or a recovery began the log
+	// Inherited is the last position before that. After a recovery it may be more than the ancestors say.
+	Inherited uint64 `json:"inherited,omitzero"`
 }
 
 // Beat notes in the store that the cluster is alive, and that the next call follows after a time. began is when a restore or a
@@ -39,7 +41,14 @@ func (a *Archiver) Beat(ctx context.Context, every time.Duration, began time.Tim
 	if a.log == "" || a.log != a.Log.LogID() {
 		return ErrNotRead
 	}
-	b, err := json.Marshal(heartbeat{event.History{Log: a.log, Ancestors: a.Log.Ancestors()}, time.Now().UTC(), every, a.last, began.UTC()})
+	h := heartbeat{History: event.History{Log: a.log, Ancestors: a.Log.Ancestors()}, Time: time.Now().UTC(), Every: every, Position: a.last, Began: began.UTC()}
+	if a.Inherited != nil {
+		var err error
+		if h.Inherited, err = a.Inherited(); err != nil {
+			return err
+		}
+	}
+	b, err := json.Marshal(h)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"slices"
@@ -58,6 +59,27 @@ func Logs(ctx context.Context, place string) (all []Summary, err error) {
 	return all, nil
 }
 
+// AnyLogs is Logs for a place that may have none, or only a backup by hand. A directory that is missing is an error, because its disk
+// may not be mounted yet.
+func AnyLogs(ctx context.Context, place string) ([]Summary, error) {
+	store, err := NewStore(place)
+	if err != nil {
+		return nil, err
+	}
+	if files, err := store.List(ctx, ""); err != nil || len(files) == 0 {
+		return nil, err
+	}
+	if logs, err := Logs(ctx, place); !errors.Is(err, ErrNone) {
+		return logs, err
+	}
+	top, there, err := topLevel(ctx, store)
+	if !there {
+		return nil, err
+	}
+	l, err := summarize(ctx, store, top, false)
+	return []Summary{*l}, err
+}
+
 // archived is a directory of a store with the archive of a log.
 type archived struct {
 	dir string // "" = the top of the store
@@ -78,6 +100,9 @@ func archives(ctx context.Context, store Store) (found []archived, err error) {
 		m, err := findMark(ctx, store, dir)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
+		}
+		if err == nil && m.Format > Format {
+			return nil, fmt.Errorf("%s was stored by a later release of Cairn: use that one, or name the directory of another log", store.String(dir))
 		}
 		if err == nil && m.Format == Format {
 			found = append(found, archived{dir, m})
@@ -137,6 +162,7 @@ func (l *Summary) findEnd(ctx context.Context, store Store) error {
 		return err
 	}
 	l.beat, l.Began, l.Stored = claims.beat, claims.beat.Began, max(has.last, claims.position(l.Log))
+	l.inherited = max(l.inherited, claims.beat.Inherited)
 	if len(has.damaged) > 0 {
 		l.Stored = max(l.Stored, has.damaged[len(has.damaged)-1].first)
 	}

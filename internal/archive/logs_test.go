@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -49,5 +50,39 @@ func TestLogs(t *testing.T) {
 	must(t, os.RemoveAll(filepath.Join(summary(old).Place, "recent"))) // what is left ends with a finished segment
 	if all, err := archive.Logs(t.Context(), summary(old).Place); err != nil || all[0].Position == 0 || all[0].Position >= old.Last() || all[0].Time.UnixNano() >= old.Time {
 		t.Errorf("without recent files: got %+v, %v", all, err)
+	}
+}
+
+// A log that can't be read is never left out silently, because it may be the newest.
+func TestLogs_NoneIsSkipped(t *testing.T) {
+	for want, spoil := range map[string]func(dir string) error{
+		"is a link to nothing": func(dir string) error { return os.Symlink(dir+"-not-mounted", dir) },
+		"by a later release": func(dir string) error {
+			return errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(dir+"/BACKUP", []byte(`{"format":99,"log":"`+restoredID+`"}`), 0o600))
+		},
+	} {
+		place, n := t.TempDir(), archivetest.New(t)
+		n.Add(5, 1, "a")
+		upload(t, newArchiver(n, archive.NewFolder(nil, place)))
+		must(t, spoil(place+"/"+restoredID))
+		if _, err := archive.Logs(t.Context(), place); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), restoredID) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+		if logs, err := archive.Logs(t.Context(), place+"/"+n.LogID()); err != nil || len(logs) != 1 {
+			t.Errorf("the other log by its name: %v, %v", logs, err)
+		}
+	}
+}
+
+// A backup by hand is a log, too, beside which no new one may begin.
+func TestAnyLogs_BackupByHand(t *testing.T) {
+	place := t.TempDir()
+	must(t, os.WriteFile(place+"/notes.txt", nil, 0o600))
+	if logs, err := archive.AnyLogs(t.Context(), place); err != nil || len(logs) > 0 {
+		t.Errorf("without a log: %v, %v", logs, err)
+	}
+	must(t, os.WriteFile(place+"/BACKUP", []byte(`{"format":2,"log":"`+restoredID+`","position":7}`), 0o600))
+	if logs, err := archive.AnyLogs(t.Context(), place); err != nil || len(logs) != 1 || logs[0].Log != restoredID || logs[0].Position != 7 {
+		t.Errorf("got %+v, %v", logs, err)
 	}
 }

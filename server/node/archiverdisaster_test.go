@@ -246,3 +246,43 @@ func TestRestore_OnSeveralMachines(t *testing.T) {
 		}
 	}
 }
+
+// A stop looks at the archive, whatever the node remembers, and leaves a note of how far it goes.
+func TestArchive_StopLooks(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	w := newWhole(t, "n1", func(o *Options) { o.Archive, o.ArchiveEvery = dir, time.Hour })
+	w.append(5)
+	stop := func(why string) {
+		t.Helper()
+		n := w.Node
+		_, last := n.Machine().Applied()
+		w.stop()
+		if _, made := restoreChecked(t, dir, backup.RestoreOptions{}); made.Position < last || n.Unarchived() != nil {
+			t.Fatalf("%s: the archive ends at %d, want %d: %v", why, made.Position, last, n.Unarchived())
+		}
+	}
+	eventually.True(t, "the node to be ready", func() bool { return w.cluster.Ready() == nil })
+	w.archiver.loop.close()
+	w.archiver.ready.Store(false)
+	stop("the archiver has not seen the node ready")
+
+	w.start()
+	eventually.True(t, "the first upload", func() bool { return w.archiver.archived.Load() > 0 })
+	if err := os.RemoveAll(filepath.Join(dir, w.Machine().LogID())); err != nil {
+		t.Fatal(err)
+	}
+	stop("the archive was emptied")
+
+	w.start()
+	eventually.True(t, "the first upload", func() bool { return w.archiver.archived.Load() > 0 })
+	w.append(5)
+	stop("there are new events")
+	recent, _ := filepath.Glob(filepath.Join(dir, "*", "recent", "*"))
+	if err := os.Remove(recent[len(recent)-1]); err != nil {
+		t.Fatal(err)
+	}
+	if logs, err := archive.Logs(t.Context(), dir); err != nil || logs[0].Stored <= logs[0].Position {
+		t.Errorf("the last file is not missed: %+v, %v", logs, err)
+	}
+}

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"time"
 
@@ -30,7 +29,7 @@ func (a *archiver) lookForLogs(ctx context.Context) {
 		return
 	}
 	var reason error
-	switch logs, err := archivedLogs(ctx, a.place); {
+	switch logs, err := archive.AnyLogs(ctx, a.place); {
 	case err != nil:
 		reason = fmt.Errorf("it is not known whether the archive %s has a log, so no new one begins until it can be read: %w", a.place, err)
 	case len(logs) > 0:
@@ -39,22 +38,6 @@ func (a *archiver) lookForLogs(ctx context.Context) {
 		a.nextLook = time.Now().Add(a.every)
 	}
 	a.occupied.Store(&reason)
-}
-
-// archivedLogs returns the logs at a place. A directory that is missing is an error, because its disk may not be mounted yet.
-func archivedLogs(ctx context.Context, place string) ([]archive.Summary, error) {
-	store, err := archive.NewStore(place)
-	if err != nil {
-		return nil, err
-	}
-	if files, err := store.List(ctx, ""); err != nil || len(files) == 0 {
-		return nil, err
-	}
-	logs, err := archive.Logs(ctx, place)
-	if errors.Is(err, archive.ErrNone) {
-		return nil, nil
-	}
-	return logs, err
 }
 
 // justRestored is membership.Config.JustRestored.

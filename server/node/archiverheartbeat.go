@@ -25,10 +25,7 @@ func (a *archiver) beat(ctx context.Context) error {
 	if time.Now().Before(h.next) || a.through == 0 {
 		return nil
 	}
-	_, began, err := a.restored()
-	if err == nil {
-		err = a.archive.Beat(ctx, every, began)
-	}
+	err := a.storeBeat(ctx)
 	if errors.Is(err, archive.ErrNotRead) {
 		a.through = 0 // the next upload reads it
 		return nil
@@ -41,6 +38,14 @@ func (a *archiver) beat(ctx context.Context) error {
 		a.logger.Debug("the other logs in the archive were not looked at", "error", err)
 	}
 	return nil
+}
+
+func (a *archiver) storeBeat(ctx context.Context) error {
+	_, began, err := a.restored()
+	if err != nil {
+		return err
+	}
+	return a.archive.Beat(ctx, archiveHeads*a.every, began)
 }
 
 // survey finds out whether a restore would take this log, if the other logs have changed.

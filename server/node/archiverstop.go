@@ -39,6 +39,9 @@ func (a *archiver) close() {
 	if a == nil || a.loop == nil {
 		return
 	}
+	if a.cluster().Ready() == nil { // the loop may not have looked since then
+		a.ready.Store(true)
+	}
 	a.hangs = !endsWithin(archiveLeave, func() {
 		a.loop.close()
 		a.dropState()
@@ -61,27 +64,41 @@ func endsWithin(limit time.Duration, work func()) bool {
 }
 
 // finish stores what the archive lacks. It is called after close, when nothing is applied any more. Every node does that, because
-// none knows whether the others go on, and the leader has events that the node whose turn it is may never get.
+// none knows whether the others go on, and the leader has events that the node whose turn it is may never get. It also looks at an
+// archive that should have everything, because that may have lost files.
 func (a *archiver) finish() *UnarchivedError {
-	if a == nil || a.loop == nil || !a.ready.Load() { // then it has acknowledged nothing
+	if a == nil || a.loop == nil {
 		return nil
 	}
 	_, position := a.machine.Applied()
-	stored := a.archived.Load()
-	if position <= stored {
+	if position == 0 {
 		return nil
 	}
 	a.stopped.Store(true)
-	result := make(chan error, 1)
-	err := errors.New("it does not respond")
-	a.hangs = a.hangs || !endsWithin(archiveLast+time.Second, func() { result <- a.storeLast() })
+	stored := a.archived.Load()
+	type outcome struct {
+		seen bool
+		err  error
+	}
+	ended, result := make(chan outcome, 1), outcome{err: errors.New("it does not respond")}
+	a.hangs = a.hangs || !endsWithin(archiveLast+time.Second, func() {
+		ctx, cancel := context.WithTimeout(context.Background(), archiveLast)
+		defer cancel()
+		seen, err := a.storeLast(ctx, position)
+		ended <- outcome{seen, err}
+	})
 	if !a.hangs {
-		err = <-result
+		result = <-ended
 	}
-	if err == nil {
+	switch {
+	case result.err == nil:
 		return nil
+	case stored < position:
+		return &UnarchivedError{a.archive.Place(), stored + 1, position, result.err}
+	case result.seen:
+		return &UnarchivedError{a.archive.Place(), 1, position, result.err}
 	}
-	return &UnarchivedError{a.archive.Place(), stored + 1, position, err}
+	return nil // it can't be reached now, and had everything at the last look
 }
 
 // noteStop tells the next start of the node which uploads may still arrive. It is called after finish.
@@ -97,24 +114,37 @@ func (a *archiver) noteStop(dir *datadir.Dir) error {
 	return dir.SetArchive(note)
 }
 
-func (a *archiver) storeLast() (err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), archiveLast)
-	defer cancel()
+// storeLast stores the events up to the last position. seen says that the archive could be read.
+func (a *archiver) storeLast(ctx context.Context, position uint64) (seen bool, err error) {
+	if !a.ready.Load() { // it may have missed an erasure, so it stores nothing
+		last, err := a.archive.Last(ctx)
+		if err == nil && last < position {
+			err = errors.New("the node has not been ready since its start")
+		}
+		return false, err
+	}
+	a.archive.Forget()
 	for range archiveLastTries {
 		_, err = a.archive.UploadLast(ctx)
+		seen = seen || a.archive.WasRead()
 		for err == nil && !a.archive.Restorable() {
 			_, err = a.archive.StoreOld(ctx, time.Time{})
 			err = cmp.Or(err, ctx.Err())
 		}
-		if errors.Is(err, errStopped) && a.own.Failure != "" { // these events may be another history
-			return errors.New(a.own.Failure)
-		}
-		if err == nil || errors.Is(err, errStopped) {
-			return nil
+		switch {
+		case errors.Is(err, errStopped) && a.own.Failure != "": // these events may be another history
+			return seen, errors.New(a.own.Failure)
+		case errors.Is(err, errStopped):
+			return seen, nil
+		case err == nil:
+			if err := a.storeBeat(ctx); err != nil { // without it a check would not notice if the last file gets lost
+				a.logger.Debug("the archive gets no last heartbeat", "error", err)
+			}
+			return seen, nil
 		}
 		if sleep.For(ctx, archivePoll/10) != nil {
 			break
 		}
 	}
-	return err
+	return seen, err
 }
