@@ -40,11 +40,12 @@ var currencies = strings.Fields("kr kr. Kč Ft zł lei лв лв. руб руб.
 // parseNumeral separates a number from its sign and currency.
 func parseNumeral(cell string) (n numeral, ok bool) {
 	s := inASCII(cell)
-	if inner, found := strings.CutPrefix(s, "("); found { // accountants write -5 as (5)
-		if s, found = strings.CutSuffix(inner, ")"); !found {
+	if before, rest, found := strings.Cut(s, "("); found { // accountants write -5 as (5), and -$5 as ($5) or $(5)
+		inner, after, closed := strings.Cut(rest, ")")
+		if outside := strings.TrimSpace(before + after); !closed || outside != "" && !isCurrency(outside) {
 			return n, false
 		}
-		n.negative = true
+		s, n.negative = before+strings.TrimSpace(inner)+after, true
 	}
 	sign := func() {
 		for _, mark := range []string{"-", "+"} {
