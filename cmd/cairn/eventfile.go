@@ -137,11 +137,14 @@ func parseLine(number int, text []byte, m *mapping) parsed {
 		}
 		p.time, p.event.Time = max(at, p.event.Time), 0
 	case !isObject(text):
-		p.err = errors.New("it is not a JSON object")
+		p.err = whyNoObject(text)
 	default:
 		r := jsonRecord{text}
 		p.row, p.partial = r.digest(), m.leavesOut(r)
 		p.event, p.time, p.err = m.event(r, number)
+		if p.err != nil || string(p.event.Data) == "{}" {
+			p.err = cmp.Or(m.checkWrapped(r), p.err)
+		}
 	}
 	return p
 }
@@ -150,14 +153,14 @@ func parseLine(number int, text []byte, m *mapping) parsed {
 // first array.
 func openDocuments(r io.Reader, line int, first bool, m *mapping) eventFile {
 	text := &lineCounter{r: r}
-	dec := jsontext.NewDecoder(text, jsontext.AllowInvalidUTF8(true)) // parseLine reports it
+	dec := jsontext.NewDecoder(text, jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true)) // parseLine reports them
 	text.dec = dec
 	return func() parsed {
 		for {
 			kind := dec.PeekKind()
 			if kind == '[' && dec.StackDepth() == 0 || kind == ']' {
 				if _, err := dec.ReadToken(); err != nil {
-					return ended(line+text.passed(dec.InputOffset()), err)
+					return text.broken(line, err)
 				}
 				if kind == ']' && first {
 					return ended(line, io.EOF)
@@ -165,10 +168,10 @@ func openDocuments(r io.Reader, line int, first bool, m *mapping) eventFile {
 				continue
 			}
 			value, err := dec.ReadValue()
-			at := line + text.passed(dec.InputOffset()-int64(len(value)))
 			if err != nil {
-				return ended(at, err)
+				return text.broken(line, err)
 			}
+			at := line + text.passed(dec.InputOffset()-int64(len(value)))
 			return parseLine(at, value.Clone(), m) // the next read uses its memory again
 		}
 	}
@@ -195,6 +198,24 @@ func (c *lineCounter) Read(b []byte) (int, error) {
 	}
 	c.read += int64(n)
 	return n, err
+}
+
+// broken ends a file at the value that the decoder can't read. first is the line on which the decoder began.
+func (c *lineCounter) broken(first int, err error) parsed {
+	begin, unread := c.dec.InputOffset(), c.dec.UnreadBuffer()
+	if value := bytes.TrimLeft(unread, ", \t\r\n"); len(value) > 0 {
+		begin += int64(len(unread) - len(value))
+	}
+	line := first + c.passed(begin)
+	var syntax *jsontext.SyntacticError
+	if !errors.As(err, &syntax) {
+		return ended(line, err)
+	}
+	err = syntaxFault(syntax)
+	if at := first + c.passed(syntax.ByteOffset); at > line && !errors.Is(syntax, io.ErrUnexpectedEOF) {
+		err = fmt.Errorf("%w, in line %d", err, at)
+	}
+	return ended(line, err)
 }
 
 // passed returns how many lines end before an offset.

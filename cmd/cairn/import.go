@@ -153,6 +153,7 @@ func (im *importer) end(err error) error {
 	case err != nil && !errors.Is(err, errStopped):
 		return im.ended(err)
 	case im.failed > 0:
+		im.warnOfRepeating()
 		return &reportedError{fmt.Errorf("%s failed", counted(im.failed, "line"))}
 	}
 	return nil
@@ -193,7 +194,11 @@ type importer struct {
 	equalRows           int      // duplicates whose ids were made from their rows
 	erasedSince         lineList // duplicates whose data were erased since
 	deletedSince        lineList // duplicates whose events were deleted since
+	newIDs              int      // appended events that had no id
+	lastNewID           int      // the line of the last of them
 	failed              int
+	lastFailed          int          // the line that failed last
+	overran             bool         // lines below a refused one may have been appended
 	last                int          // all lines up to this one are done
 	origin              logPosition  // of the last line that is done
 	pending             []importLine // lines that are not done, in order
@@ -207,6 +212,7 @@ type importLine struct {
 	exists bool // the log has the event already; it is not sent
 	erased bool // its data are erased there
 	rowID  bool // its id was made from its row
+	newID  bool // it had no id
 	origin logPosition
 }
 
@@ -251,6 +257,9 @@ func (im *importer) send(ctx context.Context, c *client.Client, input <-chan par
 		}
 		switch {
 		case err != nil:
+			im.mu.Lock()
+			im.overran = !o.OneByOne
+			im.mu.Unlock()
 			cancel() // before leaving the loop, so that the input ends
 			return false, err
 		case refused && o.OneByOne:
@@ -345,7 +354,7 @@ func (im *importer) appends(ctx context.Context, input <-chan parsed, enough <-c
 				return
 			}
 			im.mu.Lock()
-			im.pending = append(im.pending, importLine{p.line, p.event, there != nil, there != nil && there.Erased, p.rowID, p.origin})
+			im.pending = append(im.pending, importLine{p.line, p.event, there != nil, there != nil && there.Erased, p.rowID, p.newID, p.origin})
 			im.countExistingLocked()
 			im.mu.Unlock()
 			if there == nil && !yield(event.Append{Events: []event.Event{p.event}}) {
@@ -426,6 +435,9 @@ func (im *importer) handleOutcome(ctx context.Context, out client.LineOutcome) e
 		im.duplicateLocked(&line, out.Result)
 	default:
 		im.appended++
+		if line.newID {
+			im.newIDs, im.lastNewID = im.newIDs+1, line.number
+		}
 	}
 	im.countExistingLocked()
 	im.mu.Unlock()
@@ -442,7 +454,7 @@ func (im *importer) handleOutcome(ctx context.Context, out client.LineOutcome) e
 func (im *importer) report(line int, err error) {
 	im.mu.Lock()
 	defer im.mu.Unlock()
-	im.failed++
+	im.failed, im.lastFailed = im.failed+1, line
 	im.bar.printf("line %d: %s", line, oneLine(explain(err)))
 }
 
@@ -480,6 +492,22 @@ func (im *importer) summary() error {
 	}{im.appended, im.duplicate, im.erasedSince.n, im.deletedSince.n, im.failed, im.last, math.Round(took.Seconds()*1000) / 1000},
 		"%s in %.1f s (%s/s): %s appended, %s existed already, %s failed\n%s", counted(done+im.failed, "line"),
 		took.Seconds(), thousands(int(float64(done)/took.Seconds())), thousands(im.appended), thousands(im.duplicate), thousands(im.failed), back)
+}
+
+// warnOfRepeating says how to go on after a line has failed, if a second import of the file would double events.
+func (im *importer) warnOfRepeating() {
+	im.mu.Lock()
+	defer im.mu.Unlock()
+	if im.newIDs == 0 {
+		return
+	}
+	next := "Check the newest events, and import only those that are missing"
+	if im.flags.continueOnError {
+		next = "Import only what has failed, and what was not read"
+	} else if !im.overran && im.lastFailed > im.lastNewID { // events of an array can share a line
+		next = fmt.Sprintf("Correct the line, and continue with --from-line %d", im.lastNewID+1)
+	}
+	im.bar.printf("warning: repeating this import would double %s without an id. %s", counted(im.newIDs, "event"), next)
 }
 
 // ended says how to continue an interrupted import.

@@ -103,7 +103,8 @@ func TestImport_StopsAtError(t *testing.T) {
 	}{
 		{"nonsense", faulty, nil, 2, "cairn: line 3: body: is not valid JSON"},
 		{"no stream", strings.ReplaceAll(faulty, "nonsense", ""), nil, 2, `cairn: line 4: it has no stream; add "stream" to it, or give --stream`},
-		{"refused", strings.ReplaceAll(faulty, "nonsense", ""), []string{"--stream", "s-0", "--window", "1"}, 4, `cairn: line 6: conflict: stream "s-0" has another event with this id, at position 2`},
+		{"refused", strings.ReplaceAll(faulty, "nonsense", ""), []string{"--stream", "s-0", "--window", "1"}, 4, `cairn: line 6: conflict: stream "s-0" has another event with this id, at position 2` +
+			"\ncairn: warning: repeating this import would double 1 event without an id."},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -111,7 +112,7 @@ func TestImport_StopsAtError(t *testing.T) {
 			f.append(takenSix)
 			code, out, errs := f.imported(t, test.stdin, test.args...)
 			want := fmt.Sprintf(`{"appended":%d,"duplicate":0,"failed":1,`, test.appended)
-			if code != 1 || !strings.HasPrefix(out, want) || !strings.HasPrefix(errs, test.says) || strings.Count(errs, "\n") != 1 {
+			if code != 1 || !strings.HasPrefix(out, want) || !strings.HasPrefix(errs, test.says) || strings.Count(errs, "\n") != 1+strings.Count(test.says, "\n") {
 				t.Errorf("exit %d, %s%s", code, out, errs)
 			}
 		})

@@ -23,7 +23,7 @@ type dryRun struct {
 	c          *client.Client // nil = no node was asked yet, or none answers
 	askErr     error          // why no node was asked
 
-	events, last, faults, conflicts int
+	events, last, faults, conflicts, withoutID int
 }
 
 // try prints the first events, and the faults of all others. Of stdin, which may have no end, it
@@ -84,6 +84,9 @@ func (t *dryRun) read(ctx context.Context, stdin bool) error {
 			}
 			continue
 		}
+		if p.newID {
+			t.withoutID++
+		}
 		if t.events++; t.events <= shownEvents {
 			if err := t.show(&p); err != nil {
 				return err
@@ -140,6 +143,10 @@ func (t *dryRun) summary() {
 		say("%s more would be refused in the same way", counted(t.conflicts-maxNamed, "line"))
 	}
 	t.alike.say(say)
+	if t.withoutID > 0 && t.file.flags.data == "" {
+		say("warning: %s no id. Such events count as new, and each import appends them again. With --map, rows are recognized",
+			plural(t.withoutID, "event has", "events have"))
+	}
 	what := fmt.Sprintf("%s up to line %d", counted(t.events, "event"), t.last)
 	switch {
 	case t.file.flags.data != "":

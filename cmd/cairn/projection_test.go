@@ -129,15 +129,17 @@ func TestProjection_Docs(t *testing.T) {
 func TestProjection_ApplyErrors(t *testing.T) {
 	f := newTestNode(t)
 	for text, want := range map[string]string{
-		"":                         `stdin: contains no definition`,
-		"name: a\nname: b\n":       `stdin: yaml: unmarshal errors: line 2: mapping key "name" already defined at line 1`,
-		"name: a\n---\nkey: [1\n":  `stdin: yaml: line 2: did not find expected ',' or ']'`,
-		"name: a\n---\nkey: k\n":   `stdin, document 2: must be an object with a "name"`,
-		"- name: a\n":              `stdin: must be an object with a "name"`,
-		`{"name":"a"} {`:           `stdin: jsontext: unexpected EOF`,
-		"name: a\ninit: {n: .nan}": `stdin: can't be written as JSON`,
-		"name: a\n---\nname: [b]n": `stdin: yaml:`,
-		"name: a\ninit: {n: 010}":  `stdin: can't be written as JSON: line 2: the number 010`,
+		"":                          `stdin: contains no definition`,
+		"name: a\nname: b\n":        `stdin: yaml: unmarshal errors: line 2: mapping key "name" already defined at line 1`,
+		"name: a\n---\nkey: [1\n":   `stdin: yaml: line 2: did not find expected ',' or ']'`,
+		"name: a\n---\nkey: k\n":    `stdin, document 2: must be an object with a "name"`,
+		"- name: a\n":               `stdin: must be an object with a "name"`,
+		`{"name":"a"} {`:            `stdin: line 1: it is not valid JSON: it ends before all brackets and quotes are closed`,
+		"{}\n{\n\"a\":1,\n\"b\":x}": `stdin: line 4: it is not valid JSON: invalid character 'x' at start of value`,
+		"{\"a\":1,\n\"a\":2}\n":     `stdin: line 2: an object has the name "a" twice`,
+		"name: a\ninit: {n: .nan}":  `stdin: can't be written as JSON`,
+		"name: a\n---\nname: [b]n":  `stdin: yaml:`,
+		"name: a\ninit: {n: 010}":   `stdin: can't be written as JSON: line 2: the number 010`,
 	} {
 		if code, out, errs := f.run(t, text, "projection", "apply", "-f", "-"); code != exitError || out != "" || !strings.HasPrefix(errs, "cairn: "+want) {
 			t.Errorf("%q: exit %d, %s", text, code, errs)

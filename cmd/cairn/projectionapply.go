@@ -218,9 +218,14 @@ func splitJSON(b []byte) ([][]byte, error) {
 	dec := jsontext.NewDecoder(bytes.NewReader(b))
 	for {
 		v, err := dec.ReadValue()
-		if errors.Is(err, io.EOF) {
+		var syntax *jsontext.SyntacticError
+		switch {
+		case errors.Is(err, io.EOF):
 			return documents, nil
-		} else if err != nil {
+		case errors.As(err, &syntax):
+			end := min(int(syntax.ByteOffset), len(bytes.TrimRight(b, " \t\r\n")))
+			return nil, fmt.Errorf("line %d: %w", 1+bytes.Count(b[:end], []byte("\n")), syntaxFault(syntax))
+		case err != nil:
 			return nil, err
 		}
 		documents = append(documents, v.Clone())
