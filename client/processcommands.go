@@ -31,6 +31,12 @@ func (c *Client) RetryProcess(ctx context.Context, name, tag string) (api.Proces
 	return c.TellProcess(ctx, name, api.CommandRetry, api.ProcessCommand{Process: tag})
 }
 
+// ProcessCancellations returns the cancellations of processes that have not ended yet. Nodes up to release 0.4 answer not-found.
+func (c *Client) ProcessCancellations(ctx context.Context, name string) ([]api.ProcessCancellation, error) {
+	all, err := fetch[api.ProcessCancellations](ctx, c, c.read(processesPath(name)+"/cancellations", &ReadOptions{}, nil))
+	return all.Cancellations, err
+}
+
 // TellProcess sends a command to a process: to is api.CommandCancel, or one of its sisters. A command that doesn't fit the state of the process
 // is refused with the code condition-failed. Nodes up to release 0.4 answer not-found.
 func (c *Client) TellProcess(ctx context.Context, name, to string, command api.ProcessCommand) (api.ProcessAnswer, error) {

@@ -32,7 +32,7 @@ func TestNeedingProcesses(t *testing.T) {
 	later, other := add("later", "Paid", "", "{}"), add("other", "Noted", "", "{}")
 	up, cancel := add("up", "k.Woken", "w", "null"), add("cancel", "k.Woken", "", `{"cancel":"no"}`)
 
-	events, timer := []NeedingProcess{{Name: "k", Tag: "order:7", Events: true}}, []NeedingProcess{{Name: "k", Tag: "order:7", Timer: true}}
+	events := []NeedingProcess{{Name: "k", Tag: "order:7", Events: true}}
 	tests := []struct {
 		target          DeleteTarget
 		position        uint64
@@ -46,7 +46,7 @@ func TestNeedingProcesses(t *testing.T) {
 		{DeleteTarget{Stream: "woken"}, woken, nil, nil},
 		{DeleteTarget{Stream: "later"}, later, events, events},
 		{DeleteTarget{Stream: "other"}, other, nil, nil},
-		{DeleteTarget{Stream: "up"}, up, timer, nil},
+		{DeleteTarget{Stream: "up"}, up, events, nil},
 		{DeleteTarget{Stream: "cancel"}, cancel, events, events},
 	}
 	for _, ended := range []bool{false, true} {

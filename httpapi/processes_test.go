@@ -43,6 +43,7 @@ func checkProcesses(t *testing.T, ts *testServer, check func(method, path, targe
 	}
 	for _, command := range [][2]string{{"wake", ""}, {"retry", ""}, {"cancel", ""}, {"cancel", `,"reason":"late"`}, {"end", ""}, {"end", ""}} {
 		check("POST", path+"/"+command[0], at+"/"+command[0], `{"process":"order:1"`+command[1]+`}`, isJSON)
+		check("GET", path+"/cancellations", at+"/cancellations", "")
 	}
 	ts.do("POST", "/v1/streams/fulfil-2/events", `[{"type":"fulfil.Begun","tags":["order:2"]}]`, isJSON).check(t, 201) // no event will wake it
 	check("POST", path+"/retry", at+"/retry", `{"process":"order:2"}`, isJSON)

@@ -24,7 +24,7 @@ allowed() {
     client/process) echo event client client/api internal/flow ;; # its tests run the rules of the nodes
     proof) echo event log client/api ;; # client/api: the forms of what a node proves
     fsm/index | fsm/projection) echo event internal ;;
-    fsm) echo event internal log snapshot fsm/index fsm/projection ;;
+    fsm) echo event internal internal/flow log snapshot fsm/index fsm/projection ;; # internal/flow: what processes need
     cluster/clustertest | cluster/raftlogger) ;;
     cluster/wire) echo internal snapshot cluster/raftlogger ;;
     cluster/storage) echo internal cluster/raftlogger ;;
@@ -47,7 +47,7 @@ allowed() {
     offline) echo event internal internal/archive internal/datadir client/api log fsm fsm/index fsm/projection snapshot ;; # the data of a node that is stopped
     cmd) echo bench event internal internal/agents internal/archive internal/datadir internal/flow client client/api client/process proof log fsm fsm/index fsm/projection snapshot cluster offline server ;;
     jepsen-lite/sim) echo event internal log client snapshot fsm cluster server/node jepsen-lite ;;
-    jepsen-lite) echo event internal internal/archive log client client/process proof fsm/projection offline ;; # the checkers fold the log themselves; offline restores the archive
+    jepsen-lite) echo event internal internal/archive log client client/api client/process proof fsm/projection offline ;; # the checkers fold the log themselves; offline restores the archive
     bench) echo client event internal ;; # internal: how nodes are started
     clients) ;;
     clients/cases) echo event httpapi ;; # it serves a node in memory

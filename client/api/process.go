@@ -56,6 +56,7 @@ type ProcessWait struct {
 	For   []string    `json:"for,omitempty"`  // Types of events.
 	Limit string      `json:"limit,omitzero"` // A duration, which may be negative, or a date. Left out: there is none.
 	Row   *ProcessRow `json:"row,omitzero"`
+	Name  string      `json:"name,omitzero"` // By which the nodes know the wait after a deploy. Left out: they go by its place, its types and its limit.
 }
 
 // ProcessRow is a row that has to fulfil a condition.
@@ -109,6 +110,7 @@ type ProcessOutcome struct {
 
 	For   []string       `json:"for,omitempty"`  // As the wait had it. Without `step`, `for` and `limit`, only the node knows what the outcome fits.
 	Limit string         `json:"limit,omitzero"` // As the wait had it.
+	Name  string         `json:"name,omitzero"`  // As the wait had it.
 	Event jsontext.Value `json:"event,omitzero" api:"Event"`
 	Row   jsontext.Value `json:"row,omitzero"` // The state of the row.
 }
@@ -164,4 +166,18 @@ type ProcessAnswer struct {
 	// In which the command found it.
 	State string `json:"state" api:"enum=not-begun|running|retrying|sleeping|needs-person|undoing|ended"`
 	Done  string `json:"done"` // What was done and what will happen, for people. The text follows the tag.
+}
+
+// ProcessCancellation is that of a process which has not ended yet.
+type ProcessCancellation struct {
+	Process string `json:"process"` // Its tag.
+	// In which it is now.
+	State  string    `json:"state" api:"enum=not-begun|running|retrying|sleeping|needs-person|undoing"`
+	Reason string    `json:"reason"`
+	Time   time.Time `json:"time"` // When it was cancelled.
+}
+
+// ProcessCancellations are those that workers have yet to carry out.
+type ProcessCancellations struct {
+	Cancellations []ProcessCancellation `json:"cancellations"` // Ordered by tag.
 }

@@ -45,9 +45,10 @@ type run struct {
 	busy    atomic.Bool // a step or a wait is under way
 	calls   sync.WaitGroup
 	mu      sync.Mutex
-	over    bool  // the function is left; under mu
-	broke   bool  // a panic or runtime.Goexit has ended it before that; under mu
-	outcome error // for the group, or a cancellation; under mu
+	name    string // of the next wait; under mu
+	over    bool   // the function is left; under mu
+	broke   bool   // a panic or runtime.Goexit has ended it before that; under mu
+	outcome error  // for the group, or a cancellation; under mu
 }
 
 type stepID struct {
@@ -228,7 +229,7 @@ func (p *Process) tell(r api.ProcessReport) api.ProcessReply {
 	r.Begins, r.Hears, r.Worker, r.Position, r.Fence, r.Attempt = all.Begins, all.Hears, all.Worker, all.Position, all.Fence, all.Attempt
 	r.Last, r.At, r.Now, r.Left = all.Last, all.At, all.Now, slices.Collect(maps.Keys(p.left))
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
-		reply, err := p.w.report(p.ctx, p.delivery, &r)
+		reply, err := p.send(&r)
 		var refused *client.Problem
 		switch {
 		case err == nil:
@@ -247,6 +248,18 @@ func (p *Process) tell(r api.ProcessReport) api.ProcessReply {
 		case <-time.After(pause):
 		}
 	}
+}
+
+// send makes one attempt with a report. A step may end after the work has. What came of it is still sent, because the event is given back then,
+// and a cancellation would take the step for not done.
+func (p *Process) send(r *api.ProcessReport) (api.ProcessReply, error) {
+	reply, err := p.w.report(p.ctx, p.delivery, r)
+	if err == nil || r.Did == nil || p.ctx.Err() == nil {
+		return reply, err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(p.ctx), maxPause)
+	defer cancel()
+	return p.w.report(ctx, p.delivery, r)
 }
 
 func (p *Process) follow(l *api.ProcessLeave) {

@@ -9,6 +9,15 @@ import (
 	"cairn/event"
 )
 
+// Named gives the next wait or sleep a name, and returns p: p.Named("trial").Sleep(d). After a deploy the nodes then know which
+// wait is which, whatever their limits are. All rounds of a loop have the same name. It needs nodes of release 0.5.
+func (p *Process) Named(name string) *Process {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.name = name
+	return p
+}
+
 // Sleep waits for a time. It counts from when the process first comes here.
 func (p *Process) Sleep(d time.Duration) { p.wait(&api.ProcessWait{Limit: d.String()}) }
 
@@ -62,8 +71,11 @@ func (p *Process) wait(w *api.ProcessWait) *api.ProcessOutcome {
 		what += w.For[0]
 	}
 	defer p.call(what)()
+	p.mu.Lock()
+	w.Name, p.name = p.name, ""
+	p.mu.Unlock()
 	if p.next < len(p.past) && w.Row == nil && (len(w.For) > 0 || w.Limit != "") {
-		if o := &p.past[p.next]; p.left[o.At] && o.Step == "" && o.Limit == w.Limit && slices.Equal(o.For, w.For) {
+		if o := &p.past[p.next]; p.left[o.At] && o.Step == "" && o.Limit == w.Limit && o.Name == w.Name && slices.Equal(o.For, w.For) {
 			return p.got(o)
 		}
 	}

@@ -351,3 +351,17 @@ func TestReport_NotHandedOut(t *testing.T) {
 		t.Errorf("%+v, %v", reply, err)
 	}
 }
+
+// A step ends after its worker had to stop. A cancellation would take it for not done if its result were missing.
+func TestWork_StepEndsAfterStop(t *testing.T) {
+	_, c := newNode(t)
+	begun := make(chan bool)
+	stop := startWork(t, c, Definition{Name: "fulfil", Key: "order", Begins: "OrderPlaced", Run: func(p *Process) error {
+		_, err := Do(p, "Charged", func(ctx context.Context, _ *Step) (int, error) { close(begun); <-ctx.Done(); return 1, nil })
+		return err
+	}})
+	add(t, c, 7, "OrderPlaced")
+	<-begun
+	stop()
+	comes(t, c, 7, "Begun Charged")
+}

@@ -224,7 +224,10 @@ func (a *app) newGroupSeek() *cobra.Command {
 		Short: "Have a group begin anew at another position or time",
 		Long: `Have a group hand out events anew, from a position or time on. Events from there on that
 were done come again, and parked events are forgotten. The command waits until no worker
-has events of the group.`,
+has events of the group.
+
+Processes that have begun go on: nodes wake those whose events the group has passed. An
+event that was to begin a process and is passed begins none.`,
 		Example: `  cairn group seek mailer --after 812
   cairn group seek mailer --from-time 2026-01-31T09:30:00Z
   cairn group seek mailer --from-start`,

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"cairn/client/api"
 	"cairn/client/process"
 	"cairn/event"
+	"cairn/internal/flow"
 )
 
 func (a *app) newProcess() *cobra.Command {
@@ -64,6 +64,8 @@ type processes struct {
 	parked map[string]client.ParkedEvent // by tag: the first event that waits for a person
 	delays map[string]client.DelayedEvent
 	events map[string][]uint64 // positions of all of both, by tag
+
+	cancelled map[string]*api.ProcessCancellation // by tag; only lists have them
 }
 
 // processForm is a process as JSON. The members of its state are described in internal/flow/DESIGN.md.
@@ -76,8 +78,10 @@ type processForm struct {
 	Delayed *client.DelayedEvent `json:"delayed,omitzero"`
 
 	// Only lists have these.
-	Overdue   bool `json:"overdue,omitzero"`    // the time of its wait is past
-	LostTimer bool `json:"lost_timer,omitzero"` // the timer of its wait was erased
+	Cancelled *api.ProcessCancellation `json:"cancelled,omitzero"`
+	NoGroup   bool                     `json:"no_group,omitzero"`   // its group was deleted, or hands out no processes any more
+	Overdue   bool                     `json:"overdue,omitzero"`    // the time of its wait is past
+	LostTimer bool                     `json:"lost_timer,omitzero"` // the timer of its wait was erased
 }
 
 type processState struct {
@@ -133,7 +137,7 @@ func isOfProcesses(g *client.Group) bool {
 	var match struct {
 		Types []string `json:"types"`
 	}
-	return strings.HasPrefix(g.Key, "tag:") && json.Unmarshal(g.Match, &match) == nil && slices.Contains(match.Types, g.Name+".Woken")
+	return json.Unmarshal(g.Match, &match) == nil && flow.GroupOf(g.Name, g.Key, match.Types) != nil
 }
 
 // readProcesses reads which events of a group of processes wait for a person, or after a failure.
@@ -163,7 +167,7 @@ func (p *processes) stream(tag string) string { return p.name + "-" + strings.Tr
 
 // form returns a process with its row; nil = it has none.
 func (p *processes) form(tag string, row *client.Row) (*processForm, error) {
-	f := &processForm{Name: p.name, Process: tag, Stream: p.stream(tag)}
+	f := &processForm{Name: p.name, Process: tag, Stream: p.stream(tag), Cancelled: p.cancelled[tag]}
 	if e, parked := p.parked[tag]; parked {
 		f.Parked = &e
 	}
@@ -191,7 +195,7 @@ func (p *processes) find(ctx context.Context, tag string) (*processForm, error) 
 		return p.form(tag, &row)
 	case !client.IsNotFound(err):
 		return nil, explainProjection(p.name, err)
-	case len(p.events[tag]) > 0:
+	case len(p.events[tag]) > 0 || p.cancelled[tag] != nil:
 		return p.form(tag, nil)
 	}
 	if last, err := lastOfStream(ctx, p.Client, p.stream(tag)); err != nil || last != nil && last.Type != p.name+".Ended" { // its data were erased

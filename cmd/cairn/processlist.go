@@ -26,8 +26,9 @@ func (a *app) newProcessList() *cobra.Command {
 		Use:   "list [NAME]",
 		Short: "List the processes that have not ended, and what they wait for",
 		Long: `List the processes that have not ended: since when each is so, its last steps, and what it
-waits for. Those that are parked come first, with the reason. 'cairn read' shows all
-that one did, also after its end: cairn read fulfil-71 for the process of order:71.
+waits for. Those that are parked come first, with the reason. One that is cancelled says so
+until it has ended. 'cairn read' shows all that one did, also after its end:
+cairn read fulfil-71 for the process of order:71.
 
 Without a name, list the processes of all definitions that need a person.`,
 		Example: `  cairn process list
@@ -52,16 +53,28 @@ Without a name, list the processes of all definitions that need a person.`,
 		l.onlyStuck = onlyParked || len(args) == 0
 		if len(args) == 0 {
 			t := a.newTable(namedProcessTitles()...)
-			return addAll(t, l.everywhere(ctx, func(*client.Group) bool { return true }), t.addNamedProcess)
+			return addAll(t, l.needingPerson(ctx), t.addNamedProcess)
 		}
-		p, err := processesOf(ctx, c, args[0])
+		all, err := l.named(ctx, args[0])
 		if err != nil {
 			return err
 		}
 		t := a.newTable(namedProcessTitles()[1:]...)
-		return addAll(t, l.all(ctx, p), func(f *processForm) { t.add(f, f.cells()...) })
+		return addAll(t, all, func(f *processForm) { t.add(f, f.cells()...) })
 	}
 	return cmd
+}
+
+// named returns the processes of one definition, also if their group is gone.
+func (l *processLister) named(ctx context.Context, name string) (iter.Seq2[*processForm, error], error) {
+	p, err := processesOf(ctx, l.client, name)
+	if err == nil {
+		return l.all(ctx, p), nil
+	}
+	for _, fault := range l.withoutGroup(ctx, name) {
+		return l.withoutGroup(ctx, name), fault
+	}
+	return nil, err
 }
 
 // processLister lists processes, with what their rows don't say.
@@ -91,6 +104,25 @@ func unlessForbidden(err error) error {
 		return nil
 	}
 	return err
+}
+
+// needingPerson iterates over the processes of all definitions, with a group or without one.
+func (l *processLister) needingPerson(ctx context.Context) iter.Seq2[*processForm, error] {
+	return func(yield func(*processForm, error) bool) {
+		var faults []error
+		for _, some := range []iter.Seq2[*processForm, error]{l.everywhere(ctx, func(*client.Group) bool { return true }), l.withoutGroup(ctx, "")} {
+			for f, err := range some {
+				if err != nil {
+					faults = append(faults, err)
+				} else if !yield(f, nil) {
+					return
+				}
+			}
+		}
+		if len(faults) > 0 {
+			yield(nil, errors.Join(faults...))
+		}
+	}
 }
 
 // everywhere iterates over the processes of all definitions whose groups are wanted. An error about one definition comes at the end,
@@ -129,6 +161,17 @@ func (l *processLister) everywhere(ctx context.Context, wanted func(*client.Grou
 // all iterates over the processes of a definition that have not ended. Those that are parked come first.
 func (l *processLister) all(ctx context.Context, p *processes) iter.Seq2[*processForm, error] {
 	return func(yield func(*processForm, error) bool) {
+		if err := p.readCancellations(ctx); err != nil {
+			yield(nil, err)
+			return
+		}
+		rowless := map[string]bool{} // tags that are listed at the end, unless they were before
+		for tag := range p.delays {
+			rowless[tag] = true
+		}
+		for tag := range p.cancelled {
+			rowless[tag] = true
+		}
 		for _, tag := range slices.Sorted(maps.Keys(p.parked)) {
 			f, err := &processForm{Name: p.name, Parked: new(p.parked[tag])}, error(nil)
 			if tag != "" { // otherwise the event belongs to no process
@@ -137,7 +180,7 @@ func (l *processLister) all(ctx context.Context, p *processes) iter.Seq2[*proces
 			if !yield(f, err) {
 				return
 			}
-			delete(p.delays, tag)
+			delete(rowless, tag)
 		}
 		if l.onlyStuck && l.erasure.IsZero() { // no timer is lost
 			return
@@ -168,23 +211,36 @@ func (l *processLister) all(ctx context.Context, p *processes) iter.Seq2[*proces
 			if (err != nil || !l.onlyStuck || f.LostTimer) && !yield(f, err) {
 				return
 			}
-			delete(p.delays, tag)
+			delete(rowless, tag)
 		}
 		if l.onlyStuck {
 			return
 		}
-		delete(p.delays, "") // the event belongs to no process
-		for _, tag := range slices.Sorted(maps.Keys(p.delays)) {
+		delete(rowless, "") // the event belongs to no process
+		for _, tag := range slices.Sorted(maps.Keys(rowless)) {
 			last, err := lastOfStream(ctx, p.Client, p.stream(tag))
 			if last != nil && last.Type == p.name+".Ended" {
 				continue
 			}
-			f, _ := p.form(tag, nil) // its first step has failed, so it has no row yet
+			f, _ := p.form(tag, nil) // it has not done its first step, so it has no row yet
 			if !yield(f, err) {
 				return
 			}
 		}
 	}
+}
+
+// readCancellations reads which processes are cancelled. Older nodes don't say, and nor do they to a token that may not read the processes.
+func (p *processes) readCancellations(ctx context.Context) error {
+	all, err := p.ProcessCancellations(ctx, p.name)
+	if client.IsNotFound(err) {
+		return nil
+	}
+	p.cancelled = map[string]*api.ProcessCancellation{}
+	for i := range all {
+		p.cancelled[all[i].Process] = &all[i]
+	}
+	return unlessForbidden(err)
 }
 
 // addTime adds whether the time of a wait is past, and whether it will never be up.
@@ -263,10 +319,24 @@ func (f *processForm) cells() []any {
 	return []any{cell{cmp.Or(f.Process, "-"), cyan}, cell{since, dim}, steps, did, f.now()}
 }
 
-// now says what a process does.
+// now says what a process does, and whether it is cancelled.
 func (f *processForm) now() cell {
+	if f.Cancelled == nil {
+		return f.doing()
+	}
+	cancelled := "cancelled (" + oneLine(f.Cancelled.Reason) + "), and "
+	if f.Parked == nil && f.Delayed == nil {
+		return cell{cancelled + "a worker has yet to undo its steps", yellow}
+	}
+	now := f.doing()
+	return cell{fmt.Sprint(cancelled, now.value), now.style}
+}
+
+func (f *processForm) doing() cell {
 	s := f.processState
 	switch {
+	case f.NoGroup:
+		return cell{"needs a person: no group hands out its events. Start a worker, or type 'cairn process define'", red}
 	case f.Parked != nil:
 		return cell{"needs a person: " + oneLine(cmp.Or(f.Parked.Reason, "-")), red}
 	case f.Delayed != nil:

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -131,4 +132,70 @@ func TestProcessTell_EarlierNode(t *testing.T) {
 	n.soon("read fulfil-8", "fulfil.Ended", "not paid")
 	n.soon("read fulfil-9", "fulfil.Ended")
 	eventually.True(t, "the routes were tried first", func() bool { return refused.Load() == 3 })
+}
+
+// One process is paid, one is parked and one sleeps when their group passes all events. Later the group loses a type, and is deleted.
+func TestProcess_GroupChanges(t *testing.T) {
+	n := newProcessNode(t)
+	n.broken.Store(true)
+	stop := n.work(n.fulfil())
+	for order := 7; order <= 9; order++ {
+		n.place(order)
+	}
+	n.add("order-8", "Paid", "order:8")
+	n.soon("process list", "order:8", "no van")
+	stop()
+	n.broken.Store(false)
+	n.add("order-7", "Paid", "order:7")
+	end, _, err := n.client.Position(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.says(fmt.Sprint("group seek fulfil --after ", end))
+	stop = n.work(n.fulfil())
+	n.soon("read fulfil-7", "Shipped")
+	n.soon("read fulfil-8", "Shipped")
+	n.expectNo(n.says("read fulfil"), "order:9")
+
+	n.says("group put fulfil --type OrderPlaced --type fulfil.Woken")
+	n.soon("process list", "order:9", "needs a person", "waits for Paid, which somebody has taken out of group fulfil")
+	stop()
+	n.says("group delete fulfil")
+	for _, line := range []string{"process list", "process list fulfil"} {
+		n.expect(n.says(line), "order:9", "needs a person: no group hands out its events")
+	}
+}
+
+func TestProcessList_Cancelled(t *testing.T) {
+	n := newProcessNode(t)
+	n.broken.Store(true)
+	stop := n.work(n.fulfil())
+	n.place(6)
+	n.place(7)
+	n.place(8)
+	n.add("order-8", "Paid", "order:8")
+	n.soon("process list", "order:8", "no van")
+	stop()
+	n.add("order-9", "OrderPlaced", "order:9")
+	for order := 7; order <= 9; order++ {
+		n.says(fmt.Sprintf("process cancel fulfil order:%d --reason late%[1]d", order))
+	}
+	list := n.says("process list fulfil")
+	n.expect(list, "order:6", "waits for Paid")
+	n.expect(list, "order:7", "cancelled (late7), and a worker has yet to undo its steps")
+	n.expect(list, "order:8", "cancelled (late8), and needs a person", "no van")
+	n.expect(list, "order:9", "cancelled (late9)")
+	n.expect(n.ok(t, "", "process", "list", "fulfil"), `"cancelled":{"process":"order:7","state":"sleeping","reason":"late7"`)
+}
+
+// A worker from before release 0.4 has had another process wait. Nothing else shows that it runs.
+func TestProcessTell_EarlierWorker(t *testing.T) {
+	n := newProcessNode(t)
+	n.says("process define fulfil --key order --begins OrderPlaced")
+	n.add("order-7", "OrderPlaced", "order:7")
+	n.expectNo(n.says("process cancel fulfil order:7 --reason late"), "take no notice")
+	if _, err := n.client.Append(t.Context(), "fulfil-8", []event.Event{{Type: "fulfil.Waited", Data: []byte("{}")}}); err != nil {
+		t.Fatal(err)
+	}
+	n.expect(n.says("process cancel fulfil order:7 --reason late"), "take no notice")
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
+	"strings"
 
 	"cairn/client/api"
 	"cairn/event"
@@ -24,19 +26,17 @@ func (s *Service) command(to string) func(*request.Exchange) error {
 		if err := s.AwaitCurrent(ctx); err != nil {
 			return err
 		}
-		g, err := s.groups.Named(ctx, name)
+		log, all, err := s.open(ctx, x, name)
 		if err != nil {
 			return err
 		}
-		all := s.processesOf(g)
-		if all == nil {
-			return request.Problemf(api.CodeInvalidRequest, "group %s hands out no processes", name)
+		earlier := false
+		if to == api.CommandCancel {
+			if earlier, err = s.earlierWorkers(ctx, all); err != nil {
+				return err
+			}
 		}
-		form, err := s.Converter(ctx, request.ReadOptions{})
-		if err != nil {
-			return err
-		}
-		answer, err := flow.Tell(ctx, &nodeLog{Service: s, x: x, group: g, form: form}, all, to, &c)
+		answer, err := flow.Tell(ctx, log, all, to, &c)
 		if errors.As(err, new(*flow.Unfit)) {
 			return request.Problemf(api.CodeConditionFailed, "%v", err)
 		}
@@ -46,6 +46,9 @@ func (s *Service) command(to string) func(*request.Exchange) error {
 		if err != nil {
 			return s.ChangeError(err)
 		}
+		if earlier && !strings.HasSuffix(answer.Done, flow.EarlierWarning) {
+			answer.Done += flow.EarlierWarning
+		}
 		if to == api.CommandCancel && s.Machine.ClusterVersion() < event.ClusterVersionCancellations {
 			answer.Done += ". But the cluster's upgrade is not complete, and older nodes let a process go on up to its next wait"
 		}
@@ -54,10 +57,32 @@ func (s *Service) command(to string) func(*request.Exchange) error {
 	})
 }
 
+// earlierWorkers reports whether workers from before release 0.4 may still run some processes.
+func (s *Service) earlierWorkers(ctx context.Context, all *flow.Group) (bool, error) {
+	v := s.Reads.View(0)
+	defer v.Close()
+	return v.ProcessNeeds().EarlierWorkers(ctx, all)
+}
+
+// open returns the processes with a name, and the log as the caller may use it.
+func (s *Service) open(ctx context.Context, x *request.Exchange, name string) (*nodeLog, *flow.Group, error) {
+	g, err := s.groups.Named(ctx, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	all := s.processesOf(g)
+	if all == nil {
+		return nil, nil, request.Problemf(api.CodeInvalidRequest, "group %s hands out no processes", name)
+	}
+	form, err := s.Converter(ctx, request.ReadOptions{})
+	return &nodeLog{Service: s, x: x, group: g, form: form}, all, err
+}
+
 func (l *nodeLog) Backlog(ctx context.Context, tag string) (b flow.Backlog, err error) {
 	v := l.Reads.View(0)
 	defer v.Close()
 	records := v.GroupRecords()
+	b.Forgot = l.group.Unsure
 	if b.Done, err = group.Cursor(records, l.group); err != nil { // before the row, which is there when the cursor has passed its events
 		return b, err
 	}
@@ -69,7 +94,7 @@ func (l *nodeLog) Backlog(ctx context.Context, tag string) (b flow.Backlog, err 
 	case row.Parked:
 		b.Done, b.Parked = row.Open[0], row.Open[:1]
 	case len(row.Open) > 0:
-		b.Done, b.Leased, b.Lost = row.Open[0]-1, true, row.Lost > 0
+		b.Done, b.Leased, b.Fence, b.Lost = row.Open[0]-1, true, row.Fence, row.Lost > 0
 	default:
 		b.Done, b.Delayed, b.Lost = row.Done, row.Pauses(l.LogTime()), row.Lost > 0
 	}
@@ -86,10 +111,20 @@ func (l *nodeLog) Backlog(ctx context.Context, tag string) (b flow.Backlog, err 
 		return b, err
 	}
 	first, _, err := dispatch.Parked(ctx, l.Machine, l.group, "", b.Parked[0]-1, 1)
-	if len(first) > 0 && first[0].Position == b.Parked[0] {
-		b.Why = first[0].Reason
+	if len(first) == 0 || first[0].Position != b.Parked[0] {
+		return b, err
 	}
+	b.Why = first[0].Reason
+	b.Lost, err = l.hasExpired(&first[0].Parked)
 	return b, err
+}
+
+// hasExpired reports whether an event was parked because its last worker didn't answer.
+func (l *nodeLog) hasExpired(p *group.Parked) (bool, error) {
+	v := l.Reads.View(0)
+	defer v.Close()
+	by, err := v.Event(p.By)
+	return err == nil && slices.ContainsFunc(resultsOf(&by, event.ResultExpired), func(r event.Result) bool { return r.Position == p.Position }), err
 }
 
 func (l *nodeLog) Release(ctx context.Context, positions []uint64, drop bool) error {

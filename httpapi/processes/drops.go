@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/go-json-experiment/json"
 
 	"cairn/event"
 	"cairn/fsm"
-	"cairn/internal/flow"
 )
 
 // dropsBack is how many positions a node looks back for drops when it starts.
@@ -26,16 +26,21 @@ type dropWatch struct {
 func (w *dropWatch) look(ctx context.Context) error {
 	wakes, through, err := w.find(ctx)
 	for i := 0; i < len(wakes) && err == nil; i++ {
-		a := event.Append{Events: wakes[i : i+1]}
-		if w.RequiresTokens() {
-			a.ByNumber = event.ByOperator
-		}
-		err = w.appendOnce(ctx, &a)
+		err = w.wakeAsOperator(ctx, wakes[i])
 	}
 	if err == nil {
 		w.through = through
 	}
 	return err
+}
+
+// wakeAsOperator appends an event that other nodes may append, too.
+func (s *Service) wakeAsOperator(ctx context.Context, woken event.Event) error {
+	a := event.Append{Events: []event.Event{woken}}
+	if s.RequiresTokens() {
+		a.ByNumber = event.ByOperator
+	}
+	return s.appendOnce(ctx, &a)
 }
 
 // find returns the events that wake processes after the drops that are new, and up to where it has searched.
@@ -45,19 +50,20 @@ func (w *dropWatch) find(ctx context.Context) (wakes []event.Event, through uint
 	if through = v.Position(); v.LogID() != w.log {
 		w.log, w.through = v.LogID(), through-min(through, dropsBack)
 	}
+	needs := v.ProcessNeeds()
 	for _, group := range w.Machine.Groups().All() {
 		g := w.processesOf(group)
 		if g == nil || through == w.through {
 			continue
 		}
 		err := v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: event.StreamGroupPrefix + g.Name}, After: w.through}, func(e *event.Event) (bool, error) {
-			for i, tag := range droppedKeys(e) {
-				lives, err := isAlive(ctx, v, g, tag)
+			for i, dropped := range resultsOf(e, event.ResultDrop) {
+				lives, err := needs.Lives(ctx, g, dropped.Key)
 				if err != nil {
 					return false, err
 				}
 				if lives {
-					wakes = append(wakes, g.Woken(tag, fmt.Sprintf("dropped/%d/%d", e.Position, i)))
+					wakes = append(wakes, g.Woken(dropped.Key, fmt.Sprintf("dropped/%d/%d", e.Position, i)))
 				}
 			}
 			return true, nil
@@ -69,25 +75,11 @@ func (w *dropWatch) find(ctx context.Context) (wakes []event.Event, through uint
 	return wakes, through, nil
 }
 
-// droppedKeys returns the keys of the events that an event of a group's stream drops.
-func droppedKeys(e *event.Event) (keys []string) {
+// resultsOf returns the results of one kind that an event of a group's stream has.
+func resultsOf(e *event.Event, kind string) []event.Result {
 	var settled event.Settled
-	if e.Type != event.TypeSettled || !bytes.Contains(e.Data, []byte(event.ResultDrop)) || json.Unmarshal(e.Data, &settled) != nil {
+	if e.Type != event.TypeSettled || !bytes.Contains(e.Data, []byte(kind)) || json.Unmarshal(e.Data, &settled) != nil {
 		return nil
 	}
-	for _, result := range settled.Results {
-		if result.Result == event.ResultDrop && result.Key != "" {
-			keys = append(keys, result.Key)
-		}
-	}
-	return keys
-}
-
-// isAlive reports whether a tag has a process that has begun and not ended.
-func isAlive(ctx context.Context, v *fsm.View, g *flow.Group, tag string) (lives bool, err error) {
-	err = v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: g.Stream(tag)}, Backward: true}, func(e *event.Event) (bool, error) {
-		lives = e.Type != g.Own(flow.TypeEnded)
-		return false, nil
-	})
-	return lives, err
+	return slices.DeleteFunc(settled.Results, func(r event.Result) bool { return r.Result != kind })
 }

@@ -78,9 +78,17 @@ func (l *nodeLog) Stream(ctx context.Context, name string, visit func(event.Even
 }
 
 func (l *nodeLog) Heard(ctx context.Context, tag string, after uint64) (all []event.Event, err error) {
-	v := l.Reads.View(0)
+	v := l.Reads.View(0).WithDeleted()
 	defer v.Close()
 	err = v.Each(ctx, fsm.Selection{Filter: event.Filter{Query: l.query(tag)}, After: after}, func(e *event.Event) (bool, error) {
+		if v.Deletions().Deleted(e.Position) {
+			if e.Type != l.group.Name+"."+flow.TypeWoken {
+				return true, nil
+			}
+			gone := *e
+			gone.Data, gone.Meta, gone.Erased = nil, nil, true
+			e = &gone
+		}
 		own, err := l.kept(e)
 		all = append(all, own)
 		return true, err
@@ -96,7 +104,7 @@ func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow, from, through ui
 		return nil, &flow.Refusal{Reason: l.x.Missing("projection " + row.Projection).Detail}
 	}
 	err = l.Confirmed(ctx, func() (err error) { // the projection may have been defined after the delivery
-		state, err = l.fulfilling(ctx, row, from, through)
+		state, _, err = l.fulfilling(ctx, row, l.rows.skip(l.Reads.LogID(), rowSince{*row, from}, through), through)
 		return err
 	})
 	if errors.As(err, new(*fsm.BuildingError)) && through == 0 { // the process sleeps, and is woken when the row is there
@@ -114,7 +122,7 @@ func (l *nodeLog) IsOpen(e *event.Event) (bool, error) {
 func (l *nodeLog) Append(ctx context.Context, a *event.Append) (event.Outcome, error) {
 	o, err := l.appends.Append(ctx, l.x, a, event.NewID(), http.StatusConflict)
 	if err == nil {
-		return o, nil
+		return o, l.Machine.WaitPosition(ctx, o.Last)
 	}
 	if o.Code == event.NotOpen {
 		err = flow.ErrLeaseLost

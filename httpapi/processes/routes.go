@@ -25,6 +25,13 @@ func (s *Service) Routes() []request.Route {
 		s.commandRoute(api.CommandRetry, request.MayAdminister, "Have a process go on that needs a person, or waits after a failure",
 			"If nobody knows whether a step has happened, say so with `result` or `not_done`."),
 		{
+			Method: "GET", Path: "/v1/processes/{name}/cancellations", Handle: request.WithName(s.listCancellations), May: groups.MayWork, Traits: request.TakesParams,
+			ID: "listProcessCancellations", Summary: "The processes that are cancelled, and have not ended yet",
+			More:    "The caller needs the rights of a worker.",
+			Params:  request.Reads(),
+			Answers: []request.Given{{Status: 200, Form: "ProcessCancellations", Text: "Their cancellations."}},
+		},
+		{
 			Method: "PUT", Path: "/v1/processes/{name}", Handle: request.WithName(s.define), May: groups.MayWork, Traits: request.Writes,
 			ID: "defineProcesses", Summary: "Define the group of processes and their list, or add types to it",
 			More:    "It needs the right admin only if the group has to change. The group's other settings stay.",

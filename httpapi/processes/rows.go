@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"cairn/client/api"
@@ -18,31 +19,63 @@ import (
 	"cairn/internal/sleep"
 )
 
-// fulfilling is Row of [flow.Reader].
-func (s *Service) fulfilling(ctx context.Context, row *api.ProcessRow, from, through uint64) ([]byte, error) {
+// fulfilling is Row of [flow.Reader]. No state up to the position checked has fulfilled the condition. That holds after an error, too.
+func (s *Service) fulfilling(ctx context.Context, row *api.ProcessRow, from, through uint64) (found []byte, checked uint64, err error) {
 	condition, err := projection.CompileCondition(row.Where)
 	if err != nil {
-		return nil, &flow.Refusal{Reason: err.Error()}
+		return nil, 0, &flow.Refusal{Reason: err.Error()}
 	}
-	var found []byte
 	var fault error // of the last state
-	err = s.eachState(ctx, row, from, through, func(state []byte) bool {
-		if fault = nil; state == nil {
-			return true
+	err = s.eachState(ctx, row, from, through, func(position uint64, state []byte) bool {
+		holds := false
+		if fault = nil; state != nil {
+			holds, _, fault = condition.Holds(row.Key, state)
 		}
-		var holds bool
-		if holds, _, fault = condition.Holds(row.Key, state); holds {
+		if holds {
 			found = bytes.Clone(state)
+		} else {
+			checked = position
 		}
 		return !holds
 	})
 	switch {
 	case errors.Is(err, fsm.ErrNoProjection):
-		return nil, &flow.Refusal{Reason: "there is no such projection"}
+		return nil, 0, &flow.Refusal{Reason: "there is no such projection"}
 	case err == nil && fault != nil:
-		return nil, &flow.Refusal{Reason: fmt.Sprintf("the condition %s can't be evaluated: %v", row.Where, fault)}
+		return nil, checked, &flow.Refusal{Reason: fmt.Sprintf("the condition %s can't be evaluated: %v", row.Where, fault)}
 	}
-	return found, err
+	return found, checked, err
+}
+
+// checkedRows has how far the watch has read the history of each row that a process waits for. So a report reads only the rest.
+type checkedRows struct {
+	mu      sync.Mutex
+	log     string
+	through map[rowSince]uint64 // under mu
+}
+
+// skip returns from where the states of a row have to be read, up to a position; 0 is the present.
+func (c *checkedRows) skip(log string, wait rowSince, through uint64) uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	checked := c.through[wait]
+	if through > 0 {
+		checked = min(checked, through)
+	}
+	if log != c.log {
+		return wait.from
+	}
+	return max(wait.from, checked)
+}
+
+func (c *checkedRows) set(log string, waits map[string]*rowWait) {
+	through := make(map[rowSince]uint64, len(waits))
+	for _, w := range waits {
+		through[rowSince{w.row, w.since}] = w.from
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.log, c.through = log, through
 }
 
 // These limit how many states of a row are read at once.
@@ -52,13 +85,13 @@ const (
 )
 
 // eachState visits the states that a row had between two positions, until visit returns false. Position 0 is the present, and nil is no row.
-func (s *Service) eachState(ctx context.Context, row *api.ProcessRow, from, through uint64, visit func(state []byte) bool) error {
+func (s *Service) eachState(ctx context.Context, row *api.ProcessRow, from, through uint64, visit func(position uint64, state []byte) bool) error {
 	applied := s.Applied()
 	first, err := s.Machine.Row(ctx, row.Projection, row.Key, fsm.Moment{Position: from}, applied)
 	if err != nil && !isNoRow(err) {
 		return err
 	}
-	if !visit(first.Row.State) || from == 0 {
+	if !visit(from, first.Row.State) || from == 0 {
 		return nil
 	}
 	through = cmp.Or(through, applied)
@@ -68,7 +101,7 @@ func (s *Service) eachState(ctx context.Context, row *api.ProcessRow, from, thro
 			return err
 		}
 		for _, e := range page.Entries {
-			if from = e.Position; from > through || !visit(e.State) {
+			if from = e.Position; from > through || !visit(from, e.State) {
 				return nil
 			}
 		}
@@ -97,6 +130,8 @@ type rowSince struct {
 // rowWait is a process that sleeps until a row fulfils a condition.
 type rowWait struct {
 	rowSince
+	since   uint64 // position of the Waiting
+	woke    bool   // it stays until it is over, so that its report knows how far the row was read
 	version uint64 // of the Waiting; the wait is over if its stream has another one
 	by      uint64 // who has appended it
 	woken   event.Event
@@ -113,18 +148,24 @@ type rowWatch struct {
 }
 
 func (s *Service) watch() {
-	w, drops := &rowWatch{Service: s}, &dropWatch{Service: s}
+	w, drops, moves := &rowWatch{Service: s}, &dropWatch{Service: s}, &moveWatch{Service: s}
 	for sleep.For(s.Ending, rowsEvery) == nil {
 		s.caches.dropOld()
 		if !s.Reads.Loaded() || len(s.Machine.Groups().All()) == 0 {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(s.Ending, time.Minute)
+		if moves.find() { // the waits of a group that was deleted were passed over
+			w.waits = nil
+		}
 		if err := w.look(ctx); err != nil && s.Ending.Err() == nil {
 			s.Logger.Debug("looking at the rows that processes wait for", "error", err)
 		}
 		if err := drops.look(ctx); err != nil && s.Ending.Err() == nil {
 			s.Logger.Debug("looking for dropped events of processes", "error", err)
+		}
+		if err := moves.look(ctx); err != nil && s.Ending.Err() == nil {
+			s.Logger.Debug("looking for processes that their group has passed", "error", err)
 		}
 		cancel()
 	}
@@ -142,41 +183,56 @@ func (w *rowWatch) look(ctx context.Context) error {
 		return err
 	}
 	w.rounds++
-	type verdict struct {
-		wakes bool
-		err   error
-	}
 	verdicts := map[rowSince]verdict{}
 	var faults error
 	for stream, wait := range w.waits {
-		v, known := verdicts[wait.rowSince]
-		if !known {
-			state, err := w.fulfilling(ctx, &wait.row, wait.from, 0)
-			if v = (verdict{state != nil, err}); errors.As(err, new(*flow.Refusal)) { // the wait tells a person why
-				v = verdict{wakes: true}
+		wakes := false
+		if !wait.woke {
+			v, known := verdicts[wait.rowSince]
+			if !known {
+				v = w.judge(ctx, wait.rowSince, applied)
+				verdicts[wait.rowSince] = v
 			}
-			verdicts[wait.rowSince] = v
+			wakes, wait.from, faults = v.wakes, max(wait.from, v.checked), cmp.Or(v.err, faults)
 		}
-		if faults = cmp.Or(v.err, faults); v.err == nil && !v.wakes {
-			wait.from = max(wait.from, applied)
-		}
-		if !v.wakes && w.rounds%tidyEvery != 0 {
+		if !wakes && w.rounds%tidyEvery != 0 {
 			continue
 		}
 		sleeps, err := w.sleeps(stream, wait.version)
-		if err == nil && sleeps && v.wakes {
+		if err == nil && sleeps && wakes {
 			err = w.wake(ctx, wait)
+			wait.woke = err == nil
 		}
 		if err != nil {
 			faults = err
-		} else if !sleeps || v.wakes {
+		} else if !sleeps {
 			delete(w.waits, stream)
 		}
 	}
+	w.rows.set(w.log, w.waits)
 	if faults == nil {
 		w.checked = applied
 	}
 	return faults
+}
+
+// verdict is what a look at a row has found.
+type verdict struct {
+	wakes   bool
+	checked uint64 // no state up to here has fulfilled the condition
+	err     error
+}
+
+// judge looks at the states of a row. The node has applied a position.
+func (w *rowWatch) judge(ctx context.Context, wait rowSince, applied uint64) verdict {
+	state, checked, err := w.fulfilling(ctx, &wait.row, wait.from, 0)
+	switch {
+	case state != nil || errors.As(err, new(*flow.Refusal)): // the wait tells a person why
+		return verdict{wakes: true, checked: checked}
+	case err != nil:
+		return verdict{checked: checked, err: err}
+	}
+	return verdict{checked: applied}
 }
 
 // find adds the waits that are new.
@@ -191,7 +247,7 @@ func (w *rowWatch) find(ctx context.Context) error {
 				return false, err
 			}
 			if row, woken := flow.RowWait(g, e); row != nil && version == e.Version {
-				w.waits[e.Stream] = &rowWait{rowSince{*row, e.Position}, e.Version, e.ByNumber, woken}
+				w.waits[e.Stream] = &rowWait{rowSince: rowSince{*row, e.Position}, since: e.Position, version: e.Version, by: e.ByNumber, woken: woken}
 			}
 		}
 		w.through = e.Position

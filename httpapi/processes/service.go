@@ -1,12 +1,10 @@
 // Package processes answers the workers of processes, and people. Package flow decides; this package gives it the log of the node, with the rights of
-// the caller. It also wakes processes that wait for rows, and those whose events were dropped.
+// the caller. It also wakes processes that wait for rows, and those whose events their group has dropped or passed.
 //
 // New returns its Service, and Routes says what it answers. Any number of goroutines may use it.
 package processes
 
 import (
-	"slices"
-	"strings"
 	"sync"
 
 	"cairn/fsm/group"
@@ -27,6 +25,7 @@ type Service struct {
 	projections *projections.Service
 
 	caches   caches
+	rows     checkedRows
 	watching sync.WaitGroup
 }
 
@@ -45,10 +44,9 @@ func (s *Service) processesOf(g *group.Group) *flow.Group {
 	if g == nil {
 		return nil
 	}
-	key, isTag := strings.CutPrefix(g.Key, "tag:")
-	all := &flow.Group{Name: g.Name, Key: key, Types: g.Match.Types, Names: s.Machine.Catalog().Types().Names}
-	if !isTag || !slices.Contains(g.Match.Types, all.Own(flow.TypeWoken)) {
-		return nil
+	all := flow.GroupOf(g.Name, g.Key, g.Match.Types)
+	if all != nil {
+		all.Names = s.Machine.Catalog().Types().Names
 	}
 	return all
 }

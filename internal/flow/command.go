@@ -67,7 +67,10 @@ func Tell(ctx context.Context, log Log, g *Group, to string, form *api.ProcessCo
 		if err := c.decide(); err != nil {
 			return none, err
 		}
-		err = c.store(ctx, log)
+		position, err := c.store(ctx, log)
+		if err == nil {
+			err = c.lookAgain(ctx, log, position)
+		}
 		if err == nil {
 			return api.ProcessAnswer{Process: s.tag, State: s.state, Done: c.done}, c.release(ctx, log)
 		}
@@ -155,6 +158,14 @@ func (s *standing) version() uint64 {
 	return s.events[0].Version
 }
 
+// lastPosition returns that of the last event of the stream, or that of the event that begins the process.
+func (s *standing) lastPosition() uint64 {
+	if len(s.events) == 0 {
+		return s.began()
+	}
+	return s.events[0].Position
+}
+
 // add adds an event for the stream of the process.
 func (c *command) add(typ, id string, data []byte) {
 	c.appends = append(c.appends, event.Event{Stream: c.Stream(c.tag), Type: typ, ID: id, Data: data})
@@ -165,9 +176,9 @@ func (c *command) addWoken(id string, data []byte) {
 }
 
 // store appends the events, if the process is still where it was. One that is under way needn't be: it would be ahead at each attempt.
-func (c *command) store(ctx context.Context, log Log) error {
+func (c *command) store(ctx context.Context, log Log) (position uint64, err error) {
 	if len(c.appends) == 0 {
-		return nil
+		return 0, nil
 	}
 	a := event.Append{Events: c.appends}
 	for i := range a.Events {
@@ -182,8 +193,21 @@ func (c *command) store(ctx context.Context, log Log) error {
 	case c.state != api.ProcessRunning && c.state != api.ProcessUndoing:
 		a.Conditions = []event.Condition{{Kind: event.StreamAtVersion, Stream: stream, Version: c.version()}}
 	}
-	_, err := log.Append(ctx, &a)
-	return err
+	o, err := log.Append(ctx, &a)
+	return o.First, err
+}
+
+// lookAgain corrects the answer if a worker has got the process between the decision and its append at a position. That one may have begun a step.
+func (c *command) lookAgain(ctx context.Context, log Log, position uint64) error {
+	if c.Leased || c.to != api.CommandCancel && c.to != api.CommandEnd {
+		return nil
+	}
+	now, err := log.Backlog(ctx, c.tag)
+	if err != nil || !now.Leased || now.Fence >= position {
+		return err
+	}
+	c.Leased, c.state = true, api.ProcessRunning
+	return c.decide()
 }
 
 // release does what follows the append in the group and with timers. It can be repeated.
@@ -206,9 +230,12 @@ const unlessLast = "If it has no step or wait left, it ends as usual"
 
 // cancel appends the cancellation. done says what follows from it.
 func (c *command) cancel(done string) error {
-	c.addWoken("", encode(wokenData{Cancel: &c.Reason}))
-	if c.done = done; c.earlier {
-		c.done += ". But a worker from before release 0.4 has run it, and these take no notice of a cancellation: upgrade the workers, or end the process"
+	c.addWoken(cancelPrefix+event.NewID(), encode(wokenData{Cancel: &c.Reason}))
+	if c.done = done; c.state != api.ProcessSleeping && !c.Delayed && c.hidesStep(c.lastPosition()) {
+		c.done += ". A worker may have ended in a step: then a person has to say whether it has happened"
+	}
+	if c.earlier {
+		c.done += EarlierWarning
 	}
 	return nil
 }
@@ -281,16 +308,20 @@ func wakeNow(c *command) error {
 
 // retryHeld has a process go on whose event is parked or delayed.
 func retryHeld(c *command) error {
-	unsure := c.doing != nil && len(c.Parked) > 0
+	doing := c.doing()
+	unsure := doing != nil && len(c.Parked) > 0
 	switch decided := len(c.Result) > 0 || c.NotDone; {
 	case decided && !unsure:
 		return c.refuse("has no step of which nobody knows whether it has happened")
 	case c.NotDone:
-		c.add(c.Own(TypeNotDone), "", encode(startedData{ID: c.doingID}))
+		c.add(c.Own(TypeNotDone), "", encode(startedData{ID: doing.id}))
 	case decided:
-		c.add(c.doing.step, c.doingID, c.Result)
-	case unsure && !c.doing.Repeatable:
-		return c.refuse("can't go on, because nobody knows whether %s has happened: find out, and give its --result, or --not-done", c.doing.step)
+		c.add(doing.step, doing.id, c.Result)
+	case unsure && !doing.Repeatable:
+		return c.refuse("can't go on, because nobody knows whether %s has happened: find out, and give its --result, or --not-done", doing.step)
+	}
+	if c.Lost && !c.Delayed && len(c.appends) == 0 {
+		c.addWoken(lostPrefix+event.NewID(), []byte("null"))
 	}
 	c.done = "goes on"
 	return nil

@@ -152,3 +152,37 @@ func TestTell_Invalid(t *testing.T) {
 		}
 	}
 }
+
+// A worker gets the process while the node decides about the command.
+func TestTell_Overtaken(t *testing.T) {
+	for _, to := range []string{api.CommandCancel, api.CommandEnd} {
+		w := newWorld(t, shop)
+		w.meanwhile = func() {
+			_, err := w.Next(w.Clock)
+			w.must(err)
+			w.add("Noted", "1") // nodes append an event for the lease
+		}
+		if answer := w.mustTell(to, api.ProcessCommand{Reason: "late"}); !strings.Contains(answer.Done, "a worker has begun comes to its end") {
+			t.Errorf("%s: %+v", to, answer)
+		}
+	}
+}
+
+// Two versions of a program have each left a step without an outcome. The person's result is for the one that the reason names.
+func TestTell_TwoUnsureSteps(t *testing.T) {
+	w := newWorld(t, nil)
+	w.afterEffect = func(_, _ string) { panic(crash) }
+	for _, typ := range []string{"OnceA", "OnceB"} {
+		w.deploy(func(p calls) { p.do(typ, nil) })
+		w.turn(w.Clock)
+	}
+	w.deploy(func(p calls) { p.do("OnceA", nil); p.do("OnceB", nil) })
+	for _, typ := range []string{"OnceA", "OnceB"} {
+		w.work(0)
+		if w.mustTell(api.CommandRetry, api.ProcessCommand{Result: []byte("1")}); w.last().Type != typ {
+			t.Errorf("the result of %s was stored as %s", typ, w.last().Type)
+		}
+	}
+	w.work(0)
+	w.want("OnceA OnceB", "{}")
+}

@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -36,6 +37,13 @@ func Types(name string, d *api.ProcessDefinition, group []string) []string {
 
 // List returns the definition of the projection that people see. DESIGN.md describes its rows.
 func List(name string) []byte { return []byte(strings.ReplaceAll(list, "NAME", name)) }
+
+// IsList reports whether the definition of a projection with a name is the list of processes.
+func IsList(name string, definition []byte) bool {
+	var d struct{ When, Ends map[string]json.RawMessage }
+	g := Group{Name: name}
+	return json.Unmarshal(definition, &d) == nil && d.When[g.Own(TypeWaiting)] != nil && d.Ends[g.Own(TypeEnded)] != nil
+}
 
 const list = `{
 "name": "NAME",

@@ -168,3 +168,90 @@ func TestRow_OrderOfLog(t *testing.T) {
 		})
 	}
 }
+
+// The process is on day 10 of a trial of 30 days, which is followed by a charge and a month. With names no duration is taken for another one.
+func TestNamedSleeps(t *testing.T) {
+	program := func(lines ...string) func(calls) {
+		return func(p calls) {
+			for _, line := range lines {
+				if name, limit, isSleep := strings.Cut(line, ":"); isSleep {
+					p.wait(api.ProcessWait{Name: name, Limit: limit})
+				} else {
+					p.do(line, p.(*run).Clock.YearDay()-1)
+				}
+			}
+		}
+	}
+	for name, test := range map[string]struct {
+		next []string
+		want string
+	}{
+		"a shorter one":          {[]string{"trial:14d", "Charged", "month:30d", "Renewed"}, "Charged(30) Renewed(60)"},
+		"a longer one":           {[]string{"trial:40d", "Charged", "month:30d", "Renewed"}, "Charged(30) Renewed(60)"},
+		"a shorter one is added": {[]string{"tips:14d", "Tips", "trial:30d", "Charged", "month:30d", "Renewed"}, "Tips(14) Charged(30) Renewed(60)"},
+		"an odd one is added":    {[]string{"tips:336h0.5s", "Tips", "trial:30d", "Charged", "month:30d", "Renewed"}, "Tips(24) Charged(30) Renewed(60)"},
+		"the names are removed":  {[]string{":30d", "Charged", ":30d", "Renewed"}, "Charged(30) Renewed(60)"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, program("trial:30d", "Charged", "month:30d", "Renewed"))
+			w.work(10 * day)
+			w.deploy(program(test.next...))
+			w.add("Signed", "1")
+			w.work(100 * day)
+			w.want(test.want, "{}")
+		})
+	}
+}
+
+// A wait that is added doesn't take the event of one with another name.
+func TestNamedWaits(t *testing.T) {
+	paid := func(p calls, name string) { p.do(name, p.wait(api.ProcessWait{For: []string{"Paid"}, Name: name})) }
+	rest := func(p calls) { paid(p, "Price"); p.wait(api.ProcessWait{For: []string{"Signed"}}) }
+	w := newWorld(t, rest)
+	w.add("Paid", "90")
+	w.work(0)
+	w.deploy(func(p calls) { paid(p, "Fee"); rest(p) })
+	w.add("Paid", "5")
+	w.add("Signed", "1")
+	w.work(0)
+	w.want("Price(90) Fee(5)", "{}")
+}
+
+// A move of the group wakes no process that has nothing to do.
+func TestSeek_LetsSleep(t *testing.T) {
+	w := newWorld(t, shop)
+	w.work(0)
+	w.add("Signed", "1")
+	before := len(w.Log)
+	if w.seek(); len(w.Log) != before {
+		t.Errorf("it was woken")
+	}
+}
+
+// The group forgets that workers have crashed when a person retries the event that it has parked for that.
+func TestCancel_AfterLastAttempt(t *testing.T) {
+	w := newWorld(t, shop)
+	w.afterEffect = at("Charged", func() { panic(crash) })
+	w.turn(w.Clock)
+	w.Expire()
+	w.cancel()
+	w.mustTell(api.CommandRetry, api.ProcessCommand{})
+	if w.work(day); !strings.Contains(w.backlog().Why, "nobody knows whether Charged has happened") {
+		t.Errorf("%+v, and the end %s", w.backlog(), w.ending())
+	}
+}
+
+// A worker has undone the steps and crashed. The next one has a new step, and a person can leave that out.
+func TestCancel_LateStepAfterUndoing(t *testing.T) {
+	w := newWorld(t, func(p calls) { p.do("Opened", nil); shop(p) })
+	w.work(0)
+	w.cancel()
+	w.beforeEffect = at("UnOpened", func() { panic(crash) })
+	w.turn(w.Clock)
+	w.beforeEffect = at("", nil)
+	w.deploy(func(p calls) { p.do("Opened", nil); p.do("Charged", nil); p.do("Checked", nil); sleep(p, day) })
+	w.work(0)
+	w.mustTell(api.CommandRetry, api.ProcessCommand{Result: []byte("null")})
+	w.work(0)
+	w.want("Opened Charged UnCharged UnChecked UnOpened", cancelled)
+}

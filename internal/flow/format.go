@@ -55,10 +55,11 @@ type (
 
 // notes are the meta of the events. Workers of earlier releases write none.
 type notes struct {
-	// Of waits, as the function asked. One of them is always set.
+	// Of waits, as the function asked. One of the first three is always set.
 	For   []string        `json:"for,omitempty"`
 	Limit string          `json:"limit,omitempty"`
 	Row   *api.ProcessRow `json:"row,omitempty"`
+	Name  string          `json:"name,omitempty"`
 	// Passes is set if a sleep was over because the process had slept longer at another one. That one can still be come to.
 	Passes bool `json:"passes,omitempty"`
 

@@ -18,7 +18,7 @@ var (
 	modelRuns = flag.Uint64("model-runs", 1000, "how many seeds TestModel tries")
 )
 
-// Random functions meet crashes, absent workers, deploys and people. The truth is the same function, run straight through. A person answers
+// Random functions meet crashes, absent workers, deploys, moves of their group, erasures and people. The truth is the same function, run straight through. A person answers
 // what the process asks, and never lies. So the effects have to be those of the truth, up to a cancellation or an end.
 func TestModel(t *testing.T) {
 	for seed := *modelSeed; seed < *modelSeed+*modelRuns; seed++ {
@@ -132,6 +132,7 @@ func (t *truth) fail(reason string) { panic(leaving{Reason: reason}) }
 type model struct {
 	*world
 	rng   *rand.Rand
+	lines program
 	truth truth
 	met   map[string]bool // ids of the waits that have met their fate
 
@@ -146,7 +147,7 @@ func newModel(t *testing.T, seed uint64) *model {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	lines := randomProgram(rng, new(int), 0)
 	function := func(p calls) { lines(p, p.now(), new(string)) }
-	m := &model{world: newWorld(t, function), rng: rng, met: map[string]bool{}, stopsAt: rng.IntN(25)}
+	m := &model{world: newWorld(t, function), rng: rng, lines: lines, met: map[string]bool{}, stopsAt: rng.IntN(35)}
 	m.truth = truth{begun: m.Clock, late: map[string][]string{}}
 	for range 100 {
 		m.truth.fates = append(m.truth.fates, fate(rng.IntN(4)%3))
@@ -166,6 +167,7 @@ func newModel(t *testing.T, seed uint64) *model {
 			panic(crash)
 		}
 	}
+	m.beforeOutcome = func() { m.mayStop("") }
 	return m
 }
 
@@ -189,9 +191,10 @@ func (m *model) play() string {
 		if m.chance(4) {
 			m.idle(time.Duration(m.rng.IntN(100)) * time.Hour)
 		}
-		if before := m.function; m.deploys == 0 && m.last().Type == "fulfil.Waiting" && m.chance(6) {
-			m.deploy(func(p calls) { p.do("New", nil); before(p) })
+		if m.deploys == 0 && m.last().Type == "fulfil.Waiting" && m.chance(5) {
+			m.deployNew()
 		}
+		m.disturb()
 		if m.mayStop(""); m.ending() == "" && len(m.backlog().Parked) > 0 {
 			m.help()
 		}
@@ -202,6 +205,36 @@ func (m *model) play() string {
 		return m.fault
 	}
 	return m.judge()
+}
+
+// deployNew adds a step or a wait before all else.
+func (m *model) deployNew() {
+	if before := m.function; m.chance(2) {
+		m.deploy(func(p calls) { p.do("New", nil); before(p) })
+		return
+	}
+	m.deploy(func(p calls) {
+		start := p.now()
+		p.wait(api.ProcessWait{For: []string{"Approved"}})
+		m.lines(p, start, new(string))
+	})
+	if m.chance(2) {
+		m.add("Approved", "0")
+	}
+}
+
+// disturb has something happen to the events of the process in its group.
+func (m *model) disturb() {
+	switch m.rng.IntN(12) {
+	case 0:
+		if len(m.Events("fulfil-7")) > 0 { // otherwise it never begins
+			m.seek()
+		}
+	case 1:
+		m.Expire()
+	case 2:
+		m.eraseWoken()
+	}
 }
 
 // meetFate has that happen for which the process has just begun to sleep. No worker runs meanwhile.
@@ -221,7 +254,11 @@ func (m *model) meetFate() {
 	if m.met[wait.ID] || len(wait.For) == 0 && wait.Row == nil {
 		return
 	}
-	m.met[wait.ID] = true
+	if m.met[wait.ID] = true; slices.Contains(wait.For, "Approved") {
+		delete(m.met, wait.ID)
+		m.add("Approved", "0")
+		return
+	}
 	switch left := wait.Until.Sub(m.Clock); m.truth.fates[len(m.met)] {
 	case never:
 		return
@@ -240,6 +277,10 @@ func (m *model) meetFate() {
 
 // help is a person who finds out whether a step has happened.
 func (m *model) help() {
+	if m.stopped != "" && m.deploys > 0 && strings.Contains(m.backlog().Why, "Nothing was undone") { // the new wait comes before what names the steps that undo
+		m.answer, m.stopped = m.mustTell(api.CommandEnd, api.ProcessCommand{Reason: "told"}), api.CommandEnd
+		return
+	}
 	var command api.ProcessCommand
 	if e := m.last(); e.Type == "fulfil.Started" {
 		var started struct{ ID, Step string }
@@ -265,7 +306,7 @@ func (m *model) judge() string {
 	}
 	var end struct{ Failure string }
 	m.must(json.Unmarshal([]byte(m.ending()), &end))
-	wasTold := end.Failure == "told"
+	wasTold := end.Failure == "told" || strings.Contains(end.Failure, "was cancelled")
 	switch {
 	case len(did) > len(m.truth.effects) || !slices.Equal(did, m.truth.effects[:len(did)]):
 		return "it has done other steps"

@@ -37,6 +37,7 @@ func (l limit) same(other limit) bool {
 }
 
 // isRound reports whether a duration looks like one that stands in the program. Others were computed from a clock, and differ in each run.
+// This guess tells sleeps apart only where a name doesn't. Released programs have no names, and some compute durations from a clock.
 func (l limit) isRound() bool {
 	return l.in > 0 && (l.in%time.Second == 0 || l.in < 10*time.Second && l.in%(50*time.Millisecond) == 0)
 }
@@ -60,11 +61,19 @@ func (q *question) idName() string {
 	return "wait/" + q.For[0]
 }
 
-func (q *question) notes() notes { return notes{For: q.For, Limit: q.Limit, Row: q.Row} }
+func (q *question) notes() notes { return notes{For: q.For, Limit: q.Limit, Row: q.Row, Name: q.Name} }
+
+// isOther reports whether names say that a stored wait is another one. They decide only if both have one, because a deploy may add or remove a name.
+func (q *question) isOther(n *notes) bool { return q.Name != "" && n.Name != "" && q.Name != n.Name }
+
+// is reports whether a stored wait that resembles this one is surely the same: it has its name, or its limit.
+func (q *question) is(n *notes) bool { return q.Name != "" && q.Name == n.Name || q.same(limitOf(n)) }
 
 // resembles reports whether a stored wait may be this one, as another version of the program had it.
 func (q *question) resembles(n *notes) bool {
 	switch {
+	case q.isOther(n):
+		return false
 	case q.Row != nil || n.Row != nil:
 		return q.Row != nil && n.Row != nil && q.Row.Projection == n.Row.Projection && q.Row.Key == n.Row.Key
 	case len(q.For) == 0:

@@ -24,9 +24,14 @@ type standing struct {
 	ended   bool
 	undoing bool
 	sleeps  *waitingData // the stream ends with this wait
-	doing   *started     // a step without an outcome
-	doingID string
-	earlier bool // a worker that decides by itself has stored its last wait
+	open    []openStep   // the oldest first
+	earlier bool         // a worker that decides by itself has stored its last wait
+}
+
+// openStep is a step with a Started, and without an outcome.
+type openStep struct {
+	id, step string
+	notes
 }
 
 func readStanding(ctx context.Context, log Log, g *Group, tag string) (s *standing, err error) {
@@ -65,26 +70,37 @@ func readStanding(ctx context.Context, log Log, g *Group, tag string) (s *standi
 func (s *standing) take(e *event.Event) {
 	n := notesOf(e)
 	s.undoing, s.sleeps = s.undoing || n.Undoes, nil
+	if earlier, known := s.byEarlierWorker(e); known {
+		s.earlier = earlier
+	}
 	var step startedData
 	switch e.Type {
 	case s.Own(TypeWaiting):
-		if s.sleeps = new(waitingData); json.Unmarshal(e.Data, s.sleeps) == nil && s.sleeps.Until != nil {
-			s.earlier = n.Limit == ""
+		if s.sleeps = new(waitingData); json.Unmarshal(e.Data, s.sleeps) != nil {
+			s.sleeps = new(waitingData)
 		}
-	case s.Own(TypeWaited):
-		s.earlier = !e.Erased && len(e.Meta) == 0
-	case s.Own(TypeStarted):
-		if json.Unmarshal(e.Data, &step) == nil {
-			s.doing, s.doingID = &started{e.Position, e.Time, step.Step, n}, step.ID
-		}
-	case s.Own(TypeNotDone):
-		if json.Unmarshal(e.Data, &step) == nil && step.ID == s.doingID {
-			s.doing = nil
+	case s.Own(TypeStarted), s.Own(TypeNotDone):
+		if json.Unmarshal(e.Data, &step) != nil {
+			step = startedData{}
 		}
 	}
-	if e.ID == s.doingID {
-		s.doing = nil
+	s.open = slices.DeleteFunc(s.open, func(o openStep) bool { return o.id == e.ID || o.id == step.ID })
+	if e.Type == s.Own(TypeStarted) && step.ID != "" {
+		s.open = append(s.open, openStep{step.ID, step.Step, n})
 	}
+}
+
+// doing returns the step that a person is asked about, or nil. Two versions of a program may have left one each.
+func (s *standing) doing() *openStep {
+	for i, o := range slices.Backward(s.open) {
+		if strings.Contains(" "+strings.ReplaceAll(s.Why, ",", " "), " "+o.step+" ") {
+			return &s.open[i]
+		}
+	}
+	if len(s.open) == 0 {
+		return nil
+	}
+	return &s.open[len(s.open)-1]
 }
 
 func (s *standing) findState() string {
@@ -106,6 +122,18 @@ func (s *standing) findState() string {
 		return api.ProcessNotBegun
 	}
 	return api.ProcessRunning
+}
+
+// began returns the position after which the process hears events.
+func (s *standing) began() uint64 {
+	var b begunData
+	switch n := len(s.events); {
+	case n == 0 && s.first != nil:
+		return s.first.Position
+	case n > 0 && json.Unmarshal(s.events[n-1].Data, &b) == nil:
+		return b.After
+	}
+	return 0
 }
 
 // tags returns those that all events of the process have, so that an erasure by any of them finds what a person has said.

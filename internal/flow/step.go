@@ -30,7 +30,7 @@ func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 	if err := t.obeyCancellation(s); err != nil {
 		return none, err
 	}
-	if undone := t.undoing(); undone != nil && !s.Undoes && len(t.ahead()) == 0 {
+	if undone := t.undoing(); undone != nil && !s.Undoes && len(t.ahead()) == 0 && t.cancelled == nil {
 		return none, park("the process has failed before, and has done %s to undo a step. Now the function goes on with %s: correct the program, or end the process", undone.step, s.Type)
 	}
 	if doubt := t.doubt(s); doubt != "" && !t.allowed[id] {
@@ -192,12 +192,20 @@ func (t *turn) storeStep(events []event.Event, o api.ProcessOutcome) (api.Proces
 		err = settled
 	}
 	o.At, o.Time = e.Position, cmp.Or(late.Now, timeOf(&e))
+	ahead = ahead && err == nil && t.staysAhead()
 	return api.ProcessReply{Outcome: &o, Ahead: ahead}, err
 }
 
 // isAhead reports whether a function that is not behind may do its next step without asking.
 func (t *turn) isAhead() bool {
 	return len(t.started) == 0 && len(t.left) == 0 && t.cancelled == nil
+}
+
+// staysAhead reports whether no cancellation has come before the outcome that was just stored. The node may have been behind when it read the process.
+// After an error the worker has to ask.
+func (t *turn) staysAhead() bool {
+	fresh, err := t.log.Heard(t.ctx, t.tag, t.through)
+	return err == nil && !slices.ContainsFunc(fresh, func(e event.Event) bool { return t.IsCancellation(&e) })
 }
 
 // retryCommand returns the command with which a person has the process go on.

@@ -27,6 +27,9 @@ func (t *turn) wait(w *api.ProcessWait) (none api.ProcessReply, err error) {
 			return none, park("the function waits for %s, which is not among the types that %s hears", typ, t.Name)
 		}
 	}
+	if typ := t.lacks(q.For); typ != "" {
+		return none, park("the function waits for %s, which somebody has taken out of group %s: start a worker again, which adds it, and type %s", typ, t.Name, t.retryCommand(t.tag))
+	}
 	c, err := t.current(q)
 	if err != nil {
 		return none, err
@@ -59,8 +62,8 @@ func (t *turn) current(q *question) (*current, error) {
 	if p != nil && q.resembles(&p.notes) {
 		stored := limitOf(&p.notes)
 		switch {
-		case p.passed && !q.same(stored), !p.passed && t.asleep() == nil:
-		case !q.isSleep() || q.same(stored):
+		case p.passed && !q.is(&p.notes), !p.passed && t.asleep() == nil:
+		case !q.isSleep() || q.is(&p.notes):
 			c.slept = p
 		case len(t.ahead()) > 0 && stored.given && (q.isRound() || stored.isRound()): // it may be one of an earlier place
 		case stored.isShorter(q.limit) && p.wait.Worker != t.report.Worker:
@@ -97,7 +100,8 @@ func (t *turn) current(q *question) (*current, error) {
 // interrupted returns the same wait if the process slept there, until a deploy added another one before it. It keeps its id and its time.
 func (t *turn) interrupted(q *question) (newest *waiting) {
 	for id, w := range t.waits {
-		if w != t.pending && w.Position > t.firmPlace() && t.byID[id] == nil && !w.passed && q.resembles(&w.notes) && (!q.isSleep() || q.same(limitOf(&w.notes))) {
+		isAhead := w.Position > t.firmPlace() || q.Name != "" && q.Name == w.Name
+		if w != t.pending && isAhead && t.byID[id] == nil && !w.passed && q.resembles(&w.notes) && (!q.isSleep() || q.is(&w.notes)) {
 			if newest == nil || w.Position > newest.Position {
 				newest = w
 			}
@@ -187,7 +191,7 @@ func (t *turn) note(c *current, data waitedData) (api.ProcessReply, error) {
 		t.cancelTimer(c.slept)
 	}
 	f := t.form(&outcome{Event: e, notes: n, waitedData: data})
-	return api.ProcessReply{Outcome: &f, Ahead: n.Late == 0 && t.isAhead()}, nil
+	return api.ProcessReply{Outcome: &f, Ahead: n.Late == 0 && t.isAhead() && t.staysAhead()}, nil
 }
 
 func (t *turn) cancelTimer(w *waiting) {
@@ -203,6 +207,9 @@ func (t *turn) sleep(c *current) error {
 	}
 	data, n := waitingData{ID: c.id, For: append([]string{}, c.For...), Worker: t.report.Worker}, c.notes()
 	n.For, n.Late = nil, c.late // the data have the types
+	if c.passes {
+		n.Name = c.slept.Name
+	}
 	switch {
 	case !c.given:
 	case c.slept != nil && c.slept.wait.Until != nil:

@@ -2,6 +2,7 @@ package flow_test
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -21,7 +22,7 @@ const (
 	tag = "order:7"
 )
 
-var definition = api.ProcessDefinition{Key: "order", Begins: "Placed", Hears: []string{"Paid", "Signed"}}
+var definition = api.ProcessDefinition{Key: "order", Begins: "Placed", Hears: []string{"Paid", "Signed", "Approved"}}
 
 // calls are what the function of a process can do.
 type calls interface {
@@ -52,6 +53,46 @@ type world struct {
 	keys    map[string]bool // of these
 	// These may leave the function.
 	beforeEffect, afterEffect func(key, typ string)
+	// meanwhile is called once before the next append. The node has read the process then.
+	meanwhile func()
+	// beforeOutcome becomes meanwhile for each report that may store an outcome.
+	beforeOutcome func()
+}
+
+// Append is that of the cluster.
+func (w *world) Append(ctx context.Context, a *event.Append) (event.Outcome, error) {
+	if f := w.meanwhile; f != nil {
+		w.meanwhile = nil
+		f()
+	}
+	return w.Cluster.Append(ctx, a)
+}
+
+// seek moves the group to the end of the log, and wakes the process as nodes do.
+func (w *world) seek() {
+	w.Seek()
+	needs := flow.NewNeeds(func(_ context.Context, f event.Filter, visit func(*event.Event) bool) error {
+		for i := range slices.Backward(w.Log) {
+			if f.Matches(&w.Log[i]) && !visit(&w.Log[i]) {
+				break
+			}
+		}
+		return nil
+	})
+	wakes, err := needs.Waking(w.t.Context(), &w.group, tag, w.Events("fulfil-7")[0].Position)
+	if w.must(err); wakes {
+		w.must(w.Add(w.group.Woken(tag, "")))
+	}
+}
+
+// eraseWoken erases the data of the stream that has commands and timers.
+func (w *world) eraseWoken() {
+	for i := range w.Log {
+		if e := &w.Log[i]; e.Stream == "fulfil" {
+			e.Data, e.Meta, e.Erased = nil, nil, true
+		}
+	}
+	w.cache = flow.Cache{}
 }
 
 func newWorld(t *testing.T, function func(calls)) *world {
@@ -96,7 +137,7 @@ func (w *world) idle(d time.Duration) { w.must(w.Pass(d)) }
 
 func (w *world) tell(to string, c api.ProcessCommand) (api.ProcessAnswer, error) {
 	c.Process = tag
-	return flow.Tell(w.t.Context(), w.Cluster, &w.group, to, &c)
+	return flow.Tell(w.t.Context(), w, &w.group, to, &c)
 }
 
 func (w *world) mustTell(to string, c api.ProcessCommand) api.ProcessAnswer {
@@ -213,7 +254,11 @@ func (r *run) send(what api.ProcessReport) api.ProcessReply {
 	all := r.report
 	all.Left = slices.Collect(maps.Keys(r.left))
 	all.Opens, all.Starts, all.Did, all.Waits, all.Restarts, all.Fails, all.Ends = what.Opens, what.Starts, what.Did, what.Waits, what.Restarts, what.Fails, what.Ends
-	reply, err := flow.Report(r.t.Context(), r.Cluster, &r.group, &all, &r.cache)
+	if what.Did != nil || what.Waits != nil {
+		r.meanwhile = r.beforeOutcome
+	}
+	reply, err := flow.Report(r.t.Context(), r.world, &r.group, &all, &r.cache)
+	r.meanwhile = nil
 	r.must(err)
 	if r.report.Last, r.ahead = reply.Last, reply.Ahead; reply.Leave != nil {
 		panic(leaving(*reply.Leave))
@@ -270,7 +315,7 @@ func (r *run) wait(w api.ProcessWait) string {
 	if r.next < len(r.past) && w.Row == nil {
 		o = &r.past[r.next]
 	}
-	if o == nil || !r.left[o.At] || o.Step != "" || o.Limit != w.Limit || !slices.Equal(o.For, w.For) {
+	if o == nil || !r.left[o.At] || o.Step != "" || o.Limit != w.Limit || o.Name != w.Name || !slices.Equal(o.For, w.For) {
 		o = r.send(api.ProcessReport{Waits: &w}).Outcome
 	}
 	if r.got(o); len(o.Event) == 0 {

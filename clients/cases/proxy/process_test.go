@@ -27,6 +27,8 @@ type act struct {
 	Returns  json.RawMessage
 	Fails    string
 	Throws   string
+	Busy     string
+	Parks    string
 	Also     []json.RawMessage
 	Once     bool
 	Catch    bool
@@ -34,6 +36,8 @@ type act struct {
 	Wait   []string
 	Within string
 	Until  time.Time
+	After  string
+	Name   string
 	Row    *struct{ Projection, Key, Where string }
 	Else   string
 
@@ -91,13 +95,18 @@ var errCrash = client.RetryIn(0, "the case has the worker crash")
 
 func (f *function) run(p *process.Process) error {
 	last := json.RawMessage(p.Begun.Data)
+	var start time.Time
 	for i := range f.Run {
-		a := &f.Run[i]
+		a := new(f.Run[i])
+		if a.After != "" {
+			a.Until = start.Add(duration(a.After))
+		}
+		p.Named(a.Name)
 		var err error
 		switch {
 		case a.FromNowOn != "" && !p.FromNowOn(a.FromNowOn):
 		case a.Now:
-			last = fmt.Append(nil, p.Now().Unix())
+			start, last = p.Now(), fmt.Append(nil, p.Now().Unix())
 		case a.Row != nil:
 			last = waitRow(p, a)
 		case a.Do != "":
@@ -176,6 +185,10 @@ func (f *function) step(typ string, a *act, last json.RawMessage) func(context.C
 			return nil, errCrash
 		case a.Throws != "" && f.first("throws", s.Key):
 			return nil, errors.New(a.Throws)
+		case a.Busy != "":
+			return nil, client.RetryIn(duration(a.Busy), "busy")
+		case a.Parks != "":
+			return nil, client.Park(a.Parks)
 		case a.Fails != "":
 			return nil, process.Failure(a.Fails)
 		}

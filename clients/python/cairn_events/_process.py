@@ -23,7 +23,7 @@ T = TypeVar("T")
 
 
 class AsyncProcess:
-    """A process of AsyncCairn. It has the members of Process: await its methods, one after the other. Only now and
+    """A process of AsyncCairn. It has the members of Process: await its methods, one after the other. Only now, named and
     on_failure are not awaited."""
 
     def __init__(self, run: Run) -> None:
@@ -44,6 +44,10 @@ class AsyncProcess:
 
     def on_failure(self, type: str, step: Callable[[Step], Awaitable[object]]) -> None:
         self._run.undo(type, step)
+
+    def named(self, name: str) -> AsyncProcess:
+        self._run.name = name
+        return self
 
     @overload
     def wait(self, *types: str, within: None = None) -> Coroutine[Any, Any, Event]: ...
@@ -110,6 +114,12 @@ class Process:
         """Name a step that undoes an earlier one. If the function ends with a Failure, these steps are done, the last one first.
         If one of them fails for good, the process waits for a person."""
         self._process.on_failure(type, _awaitable(step))
+
+    def named(self, name: str) -> Process:
+        """Give the next wait or sleep a name: p.named("trial").sleep(time). After a deploy the nodes then know which wait is which,
+        whatever their limits are. All rounds of a loop have the same name. It needs nodes of release 0.5."""
+        self._process.named(name)
+        return self
 
     @overload
     def wait(self, *types: str, within: None = None) -> Event: ...

@@ -73,6 +73,8 @@ class Run:
     begun: Event
     now: str
     """The time of the last outcome that the function got."""
+    name: str = ""
+    """That of the next wait."""
 
     def __init__(self, worker: Worker, delivery: Delivery, send: Callable[[Document], Awaitable[Document]], is_over: Callable[[], bool]) -> None:
         self._worker, self._delivery, self._send, self._is_over = worker, delivery, send, is_over
@@ -222,8 +224,8 @@ class Run:
         self._go("wait/" + "".join(types[:1]))
         next = self._past[self._next] if self._next < len(self._past) else {}
         if ((types or limit) and next.get("at") in self._pending and "step" not in next
-                and (next.get("for", []), next.get("limit", "")) == ([*types], limit)):
-            outcome = self._got(next)
+                and (next.get("for", []), next.get("limit", ""), next.get("name", "")) == ([*types], limit, self.name)):
+            outcome, self.name = self._got(next), ""
         else:
             outcome = await self._ask({"for": types, "limit": limit})
         return read_event(outcome["event"], self._reply["log"], Event) if "event" in outcome else None
@@ -236,6 +238,8 @@ class Run:
         return (await self._ask({"row": {"projection": projection, "key": key, "where": where}, "limit": limit})).get("row")
 
     async def _ask(self, wait: Document) -> Document:
+        if self.name:  # older nodes refuse the member
+            wait, self.name = wait | {"name": self.name}, ""
         await self._yield()
         return self._got((await self._tell({"waits": wait}))["outcome"])
 

@@ -5,7 +5,7 @@ import threading
 from datetime import timedelta
 from typing import Any
 
-from cairn_events import Event, Failure, RetryIn, Step
+from cairn_events import Event, Failure, Park, RetryIn, Step
 from cairn_events._event import datetime_of
 
 UNITS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600, "d": 86400}
@@ -42,7 +42,14 @@ class Function:
 
     async def run(self, p: Any) -> None:
         last = p.begun.data
+        start = p.now()
         for number, act in enumerate(self.case["run"]):
+            if "now" in act:
+                start = p.now()
+            if "after" in act:
+                act = act | {"until": (start + timedelta(seconds=seconds(act["after"]))).strftime("%Y-%m-%dT%H:%M:%S.%fZ")}
+            if "name" in act:
+                p.named(act["name"])
             last = await self._act(p, act, last)
             self._crash("after", p.begun.id, number)
 
@@ -81,6 +88,10 @@ class Function:
             self._crash("in", step.key)
             if "throws" in act and self._is_first("throws", step.key):
                 raise RuntimeError(act["throws"])
+            if "busy" in act:
+                raise RetryIn(seconds(act["busy"]), "busy")
+            if "parks" in act:
+                raise Park(act["parks"])
             if "fails" in act:
                 raise Failure(act["fails"])
             step.also += [Event(**form) for form in act.get("also", [])]

@@ -50,6 +50,11 @@ export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
     /** Names a step that undoes an earlier one. If the function throws a {@link Failure}, they are done, the last one first. */
     onFailure(type: string, step: (step: Step) => unknown): void;
     /**
+     * Gives the next wait or sleep a name: `await p.named("trial").sleep("14d")`. After a deploy the nodes then know which
+     * wait is which, whatever their limits are. All rounds of a loop have the same name. It needs nodes of release 0.5.
+     */
+    named(name: string): this;
+    /**
      * Returns the next event of these types. Each event since the process began is returned once, also if it came
      * before the wait.
      */

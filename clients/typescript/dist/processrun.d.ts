@@ -26,6 +26,7 @@ export declare class Run implements Process {
     do(type: string, effect: Effect): Result;
     doOnce(type: string, effect: Effect): Result;
     onFailure(type: string, effect: Effect): void;
+    named(name: string): this;
     wait(types: string | readonly string[], time?: string | Date): Result;
     sleep(time: string | Date): Promise<void>;
     waitRow(projection: string, key: string, where: string, time?: string | Date): Result;

@@ -32,6 +32,8 @@ export class Run {
     #next = 0;
     #at = 0;
     #time = "";
+    /** The name of the next wait. */
+    #name = "";
     #changes = new Map();
     #counts = new Map();
     #undo = [];
@@ -250,6 +252,10 @@ export class Run {
             return this.#report({ did: { ...which, unstorable: reasonOf(error) } }); // the effect must not be forgotten
         });
     }
+    named(name) {
+        this.#name = name;
+        return this;
+    }
     wait(types, time) {
         const list = [types].flat();
         return this.#call(`the wait for [${list}]`, async () => (await this.#wait({ for: list }, time)).event);
@@ -262,7 +268,12 @@ export class Run {
         return this.#call(`the wait for row ${key} of ${projection}`, async () => (await this.#wait({ row }, time)).row);
     }
     async #wait(what, time) {
-        const waits = time === undefined ? what : { ...what, limit: limitOf(time) };
+        const waits = {
+            ...what,
+            ...(time !== undefined && { limit: limitOf(time) }),
+            ...(this.#name && { name: this.#name }),
+        };
+        this.#name = "";
         const next = this.#past[this.#next];
         const known = next && this.#ahead.has(next.at ?? 0) && fits(next, waits);
         return this.#take(known ? next : (await this.#report({ waits })).outcome);
@@ -304,10 +315,10 @@ export class Run {
     }
 }
 /** Reports whether an outcome is surely that of a wait. The node decides about all others. */
-function fits(outcome, { for: types = [], limit, row }) {
+function fits(outcome, { for: types = [], limit, row, name }) {
     if (row || outcome.step || (types.length === 0 && !limit))
         return false;
-    return outcome.limit === limit && JSON.stringify(outcome.for ?? []) === JSON.stringify(types);
+    return (outcome.limit === limit && outcome.name === name && JSON.stringify(outcome.for ?? []) === JSON.stringify(types));
 }
 function limitOf(time) {
     const length = time instanceof Date ? time.getTime() : milliseconds(String(time).replace(/^-/, ""));

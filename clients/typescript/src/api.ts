@@ -563,6 +563,8 @@ export type ProcessOutcome = {
   for?: string[];
   /** As the wait had it. */
   limit?: string;
+  /** As the wait had it. */
+  name?: string;
   event?: Event;
   /** The state of the row. */
   row?: unknown;
@@ -645,6 +647,11 @@ export type ProcessWait = {
   /** A duration, which may be negative, or a date. Left out: there is none. */
   limit?: string;
   row?: ProcessRow;
+  /**
+   * By which the nodes know the wait after a deploy. Left out: they go by its place, its types and its
+   * limit.
+   */
+  name?: string;
 };
 
 /**

@@ -57,6 +57,8 @@ export class Run implements Process {
   #next = 0;
   #at = 0;
   #time = "";
+  /** The name of the next wait. */
+  #name = "";
   readonly #changes = new Map<string, number>();
   readonly #counts = new Map<string, number>();
   readonly #undo: { type: string; effect: Effect }[] = [];
@@ -271,6 +273,11 @@ export class Run implements Process {
     });
   }
 
+  named(name: string): this {
+    this.#name = name;
+    return this;
+  }
+
   wait(types: string | readonly string[], time?: string | Date): Result {
     const list = [types].flat();
     return this.#call(`the wait for [${list}]`, async () => (await this.#wait({ for: list }, time)).event);
@@ -286,7 +293,12 @@ export class Run implements Process {
   }
 
   async #wait(what: api.ProcessWait, time: string | Date | undefined): Promise<api.ProcessOutcome> {
-    const waits = time === undefined ? what : { ...what, limit: limitOf(time) };
+    const waits = {
+      ...what,
+      ...(time !== undefined && { limit: limitOf(time) }),
+      ...(this.#name && { name: this.#name }),
+    };
+    this.#name = "";
     const next = this.#past[this.#next];
     const known = next && this.#ahead.has(next.at ?? 0) && fits(next, waits);
     return this.#take(known ? next : (await this.#report({ waits })).outcome);
@@ -329,9 +341,11 @@ export class Run implements Process {
 }
 
 /** Reports whether an outcome is surely that of a wait. The node decides about all others. */
-function fits(outcome: api.ProcessOutcome, { for: types = [], limit, row }: api.ProcessWait): boolean {
+function fits(outcome: api.ProcessOutcome, { for: types = [], limit, row, name }: api.ProcessWait): boolean {
   if (row || outcome.step || (types.length === 0 && !limit)) return false;
-  return outcome.limit === limit && JSON.stringify(outcome.for ?? []) === JSON.stringify(types);
+  return (
+    outcome.limit === limit && outcome.name === name && JSON.stringify(outcome.for ?? []) === JSON.stringify(types)
+  );
 }
 
 function limitOf(time: string | Date): string {

@@ -218,20 +218,26 @@ function functionOf({ crash, run }: Arguments): [(p: Process) => Promise<void>, 
   const first = (...what: unknown[]) => came.size < came.add(what.join(" ")).size;
   const lost = new RetryIn("0s", "the case has the worker crash");
   const does =
-    (type: string, { throws, fails, also = [], returns }: Arguments, last: unknown) =>
+    (type: string, { throws, busy, parks, fails, also = [], returns }: Arguments, last: unknown) =>
     ({ key, attempt, also: others }: ProcessStep) => {
       steps.push({ step: type, key, attempt });
       if (crash && first("in", key)) throw lost;
       if (throws && first("throws", key)) throw new Error(throws);
+      if (busy) throw new RetryIn(busy, "busy");
+      if (parks) throw new Park(parks);
       if (fails) throw new Failure(fails);
       others.push(...also);
       return returns === undefined ? last : returns;
     };
   const function_ = async (p: Process) => {
     let last = p.begun.data;
+    let start = 0;
     for (const [i, act] of run.entries()) {
       if (act.from_now_on && !(await p.fromNowOn(act.from_now_on))) continue;
-      const limit = act.until ? new Date(act.until) : act.within;
+      if (act.now) start = p.now().getTime();
+      if (act.name) p.named(act.name);
+      const date = act.after ? start + Number.parseInt(act.after, 10) * 3_600_000 : act.until;
+      const limit = date ? new Date(date) : act.within;
       if (act.do) {
         const step = does(act.do, act, last);
         try {

@@ -29,16 +29,18 @@ type Problem struct {
 type queue struct {
 	work   []*work // that is not done, in the order of the log
 	leases uint64
+	forgot uint64 // as in flow.Backlog
 }
 
 type work struct {
 	Delivery
-	at     time.Time // when it is handed out
-	failed bool
-	reason string
-	leased bool
-	parked bool
-	lost   bool // a worker has crashed in a step
+	at      time.Time // when it is handed out
+	failed  bool
+	reason  string
+	leased  bool
+	parked  bool
+	lost    bool // a worker has crashed in a step
+	expired bool // it is parked for that reason
 }
 
 const (
@@ -65,13 +67,13 @@ func (q *queue) IsOpen(e *event.Event) (bool, error) { return q.find(e.Position)
 func (c *Cluster) Backlog(_ context.Context, tag string) (flow.Backlog, error) {
 	at := slices.IndexFunc(c.work, func(w *work) bool { return w.Key == tag })
 	if at < 0 {
-		return flow.Backlog{Done: uint64(len(c.Log))}, nil
+		return flow.Backlog{Forgot: c.forgot, Done: uint64(len(c.Log))}, nil
 	}
 	w := c.work[at]
 	if w.parked {
-		return flow.Backlog{Done: w.Position, Parked: []uint64{w.Position}, Why: w.reason}, nil
+		return flow.Backlog{Forgot: c.forgot, Done: w.Position, Parked: []uint64{w.Position}, Why: w.reason, Lost: w.expired}, nil
 	}
-	return flow.Backlog{Done: w.Position - 1, Leased: w.leased, Lost: w.lost, Delayed: w.at.After(c.Clock)}, nil
+	return flow.Backlog{Forgot: c.forgot, Done: w.Position - 1, Leased: w.leased, Fence: w.Fence, Lost: w.lost, Delayed: w.at.After(c.Clock)}, nil
 }
 
 func (c *Cluster) Release(_ context.Context, positions []uint64, drop bool) error {
@@ -87,7 +89,9 @@ func (c *Cluster) Release(_ context.Context, positions []uint64, drop bool) erro
 	return nil
 }
 
-func (w *work) release(now time.Time) { w.parked, w.lost, w.Attempt, w.at = false, false, 1, now }
+func (w *work) release(now time.Time) {
+	w.parked, w.lost, w.expired, w.Attempt, w.at = false, false, false, 1, now
+}
 
 // due returns an event that can be handed out: it is the first one of its key, and its time has come. Otherwise it returns when there is one, or end.
 func (q *queue) due(now, end time.Time) (*Delivery, time.Time) {
@@ -141,6 +145,18 @@ func (c *Cluster) Settle(position uint64, how string, in *time.Duration, reason 
 func (c *Cluster) Retry() {
 	for _, w := range c.work {
 		w.release(c.Clock)
+	}
+}
+
+// Seek has the group forget all that it had to do, as if it were moved to the end of the log.
+func (c *Cluster) Seek() { c.work, c.forgot = nil, uint64(len(c.Log))+1 }
+
+// Expire parks the events that workers have crashed at, as after their last attempt.
+func (c *Cluster) Expire() {
+	for _, w := range c.work {
+		if w.lost && !w.parked && !w.at.After(c.Clock) {
+			w.parked, w.expired = true, true
+		}
 	}
 }
 

@@ -1,0 +1,95 @@
+package processes
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"slices"
+
+	"cairn/client/api"
+	"cairn/event"
+	"cairn/fsm"
+	"cairn/fsm/group"
+	"cairn/httpapi/request"
+	"cairn/internal/flow"
+)
+
+// listCancellations is GET /v1/processes/{name}/cancellations.
+func (s *Service) listCancellations(x *request.Exchange, name string) error {
+	if _, err := x.AwaitRead(x.Params()); err != nil {
+		return err
+	}
+	ctx := x.Within(request.MaxTimeout)
+	log, all, err := s.open(ctx, x, name)
+	if err != nil {
+		return err
+	}
+	x.SetPosition(s.Applied())
+	tags, err := log.mayBeCancelled(ctx, all)
+	if err != nil {
+		return err
+	}
+	list := api.ProcessCancellations{Cancellations: []api.ProcessCancellation{}}
+	for _, tag := range slices.Sorted(maps.Keys(tags)) {
+		c, err := flow.Cancellation(ctx, log, all, tag)
+		if err != nil {
+			return err
+		}
+		if c != nil {
+			list.Cancellations = append(list.Cancellations, *c)
+		}
+	}
+	return x.AnswerJSON(http.StatusOK, &list)
+}
+
+// mayBeCancelled returns the tags that have a cancellation, and for which the group has something to do. A process that is cancelled doesn't
+// sleep, so that takes as long as the group's backlog is, and not as long as the log.
+func (l *nodeLog) mayBeCancelled(ctx context.Context, all *flow.Group) (map[string]bool, error) {
+	v := l.Reads.View(0)
+	defer v.Close()
+	records := v.GroupRecords()
+	cursor, err := group.Cursor(records, l.group) // before the rows, as in Backlog
+	if err != nil {
+		return nil, err
+	}
+	busy := map[string]bool{}
+	err = group.EachRow(records, l.group, func(id group.ID, _ *group.Row) (bool, error) {
+		busy[id.Key] = true
+		return true, ctx.Err()
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = group.EachParked(records, l.group, 0, func(p group.Parked) (bool, error) {
+		busy[p.ID.Key] = true
+		return true, ctx.Err()
+	})
+	if err != nil {
+		return nil, err
+	}
+	delete(busy, "")
+
+	found := map[string]bool{}
+	search := func(after uint64, tags ...string) error {
+		woken := event.Query{Items: []event.QueryItem{{Types: []string{all.Own(flow.TypeWoken)}, Tags: tags}}}
+		return v.Each(ctx, fsm.Selection{Filter: event.Filter{Query: woken}, After: after}, func(e *event.Event) (bool, error) {
+			if tags := all.Tags(e); len(tags) == 1 && all.IsCancellation(e) {
+				found[tags[0]] = true
+			}
+			return true, nil
+		})
+	}
+	for tag := range busy {
+		if err := search(0, tag); err != nil {
+			return nil, err
+		}
+	}
+	earlier, err := v.ProcessNeeds().EarlierWorkers(ctx, all)
+	if err != nil {
+		return nil, err
+	}
+	if earlier { // they settle a cancellation, and go on
+		cursor = 0
+	}
+	return found, search(cursor)
+}
