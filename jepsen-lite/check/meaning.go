@@ -27,7 +27,7 @@ func checkMeaning(v *evidence, o Options, verdict *Verdict) {
 	}
 	done := 0
 	for i := range v.h.Ops {
-		if op := &v.h.Ops[i]; op.Outcome == history.OK && op.Start <= v.h.Length {
+		if op := &v.h.Ops[i]; op.Outcome == history.OK && op.Process == nil && op.Start <= v.h.Length {
 			done++
 		}
 	}

@@ -17,7 +17,7 @@ import (
 
 var orders = checker{
 	"orders",
-	"Each process does each step once, with a key that no restore changes, hears the first event that it waits for, sleeps and waits as long as it should, and ends, whichever workers crash, and whichever version of the program runs. None needs a person.",
+	"Each process does each step once, with a key that no restore changes, hears the first event that it waits for, sleeps and waits as long as it should, and ends, whichever workers crash, and whichever version of the program runs. None needs a person unless it was stopped. After a cancellation no new step starts, and the charge is refunded. After an end nothing is done.",
 	checkOrders,
 }
 
@@ -39,13 +39,20 @@ type order struct {
 	placed *history.Event
 	events []*history.Event // of its stream
 	heard  []*history.Event // that it could wait for, and that woke it
+
+	cancelled, ended *history.Event // the first such commands; nil = there is none
 }
 
 func checkOrders(v *evidence, _ Options, verdict *Verdict) {
-	for tag, o := range findOrders(v.log, verdict) {
+	all := findOrders(v.log, verdict)
+	for tag, o := range all {
 		o.check(v.h, tag, v.h.WorkDone, verdict)
 	}
+	checkCommands(v.h, all, verdict)
 	verdict.Detail = fmt.Sprintf("%s came to an end, %d of them shipped", count(int(verdict.Counts["ended"]), "order"), verdict.Counts["shipped"])
+	if stopped := verdict.Counts["stopped"]; stopped > 0 {
+		verdict.Detail += fmt.Sprintf("; people cancelled or ended %d more", stopped)
+	}
 }
 
 // findOrders returns the processes in a log, by tag. It reports those that need a person.
@@ -64,10 +71,12 @@ func findOrders(log []history.Event, verdict *Verdict) map[string]*order {
 				verdict.problem("the results at position %d can't be read: %v", e.Position, err)
 			}
 			for _, r := range body.Results {
-				if r.Result == event.ResultPark || r.Result == event.ResultExpired {
+				if o := all[r.Key]; (r.Result == event.ResultPark || r.Result == event.ResultExpired) && (o == nil || !o.isStopped()) {
 					verdict.problem("the process of %s needs a person after the event at position %d; the reason is near position %d", r.Key, r.Position, e.Position)
 				}
 			}
+		case isTold(e) && all[e.Tags[0]] != nil:
+			all[e.Tags[0]].takeTold(e)
 		case own(e.Stream) || len(e.Tags) != 1:
 		case e.Type == "OrderPlaced" && defined && all[e.Tags[0]] == nil:
 			all[e.Tags[0]] = &order{placed: e}
@@ -102,6 +111,8 @@ func (o *order) check(h *history.History, tag string, mustEnd bool, verdict *Ver
 		case slices.Contains(addedSteps, what):
 			added[what]++
 			continue
+		case what == "Started" && o.isStopped():
+			continue
 		case what == "Waiting" && waiting == nil:
 			waiting = e
 		case what == "Waited":
@@ -113,12 +124,20 @@ func (o *order) check(h *history.History, tag string, mustEnd bool, verdict *Ver
 		story += what + " "
 	}
 	ended, checked := strings.HasSuffix(story, "Ended "), added["Checked"]
-	if (ended || mustEnd) && !wholeOrder.MatchString(story) || checked > 1 || added["Thanked"] > 1 {
+	whole := wholeOrder
+	if o.isStopped() {
+		whole = stoppedOrder
+	}
+	if (ended || mustEnd) && !whole.MatchString(story) || checked > 1 || added["Thanked"] > 1 {
 		verdict.problem("the process of %s, placed at position %d, did this, and checked it %d times, and thanked %d times: %s", tag, o.placed.Position, checked, added["Thanked"], story)
 		return
 	}
 	o.checkKeys(tag, verdict)
 	if !ended {
+		return
+	}
+	if o.isStopped() {
+		o.checkUndone(tag, story, verdict)
 		return
 	}
 	verdict.Counts["ended"]++

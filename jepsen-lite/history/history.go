@@ -44,6 +44,18 @@ type Op struct {
 	Erase   *Erase     `json:"erase,omitempty"`
 	Delete  *Delete    `json:"delete,omitempty"`
 	Refusal *Refusal   `json:"refusal,omitempty"`
+	Process *Process   `json:"process,omitempty"`
+}
+
+// Process is a command to a process and, if its outcome is OK, the answer. Or it is a step that a worker has begun at Start.
+type Process struct {
+	Tag     string `json:"tag"`
+	Command string `json:"command,omitempty"` // cancel or end
+	Answer  string `json:"answer,omitempty"`
+
+	Step   string        `json:"step,omitempty"`
+	Run    int           `json:"run,omitempty"`    // the number of the call of the function
+	Worker time.Duration `json:"worker,omitempty"` // when the worker began
 }
 
 // Append is an append and, if its outcome is OK, the response. A retry is a new Op with the same

@@ -34,6 +34,7 @@ type actor struct {
 	moment int64
 	// accounts is what it has added up, by stream.
 	accounts map[string]*statement
+	order    int  // the last one that it has placed
 	shares   bool // the group of the workload is defined
 
 	held []heldName // the oldest first

@@ -23,15 +23,21 @@ const (
 )
 
 // orders returns the processes of orders, in one of the versions of the program. Each deploy adds a step. The first one also adds a
-// type to the wait, and the second one reorders its types.
-func orders(version int) process.Definition {
+// type to the wait, and the second one reorders its types. Each call of the function calls watch, and tells what that returns of its steps.
+func orders(version int, watch func(tag string) (begins func(step string))) process.Definition {
 	hears := [orderVersions][]string{{"Paid"}, {"Paid", "Cancelled"}, {"Cancelled", "Paid"}}[version]
 	d := process.Definition{Name: orderGroup, Key: "order", Begins: "OrderPlaced", Hears: hears}
-	step := func(_ context.Context, s *process.Step) (string, error) { return s.Key, nil }
 	d.Run = func(p *process.Process) (err error) {
+		begins := watch(p.Begun.Tags[0])
+		step := func(typ string) func(context.Context, *process.Step) (string, error) {
+			return func(_ context.Context, s *process.Step) (string, error) {
+				begins(typ)
+				return s.Key, nil
+			}
+		}
 		do := func(typ string, since int) {
 			if err == nil && version >= since {
-				_, err = process.Do(p, typ, step)
+				_, err = process.Do(p, typ, step(typ))
 			}
 		}
 		if p.Begun.Type != d.Begins { // the second instalment, after the restart
@@ -42,7 +48,7 @@ func orders(version int) process.Definition {
 		if do("Charged", 0); err != nil {
 			return err
 		}
-		process.OnFailure(p, "Refunded", step)
+		process.OnFailure(p, "Refunded", step("Refunded"))
 		if do("Checked", 1); err != nil {
 			return err
 		}
@@ -58,7 +64,7 @@ func orders(version int) process.Definition {
 	return d
 }
 
-// stepProcess places an order, pays or cancels one, or works on orders for a while, with one of the versions of the program.
+// stepProcess places an order, pays or cancels one, stops a process, or works on orders for a while, with one of the versions of the program.
 func (a *actor) stepProcess(ctx context.Context) {
 	node := a.anyNode()
 	if !a.shares {
@@ -68,21 +74,26 @@ func (a *actor) stepProcess(ctx context.Context) {
 		a.shares = err == nil || client.IsConflict(err) // or another client has done that
 		return
 	}
-	about := func(typ string, order int) {
+	about := func(typ string, order int) history.Outcome {
 		e := a.event(fmt.Sprintf("order-%d", order), typ, 0, 0)
 		e.Tags = []string{fmt.Sprintf("order:%d", order)}
-		a.append(ctx, node, event.Append{Events: []event.Event{e}})
+		_, outcome := a.append(ctx, node, event.Append{Events: []event.Event{e}})
+		return outcome
 	}
-	switch n := a.rng.IntN(10); {
+	switch n := a.rng.IntN(11); {
+	case n == 10:
+		a.stopOrder(ctx, node)
 	case n < 4:
-		about("OrderPlaced", a.group.next())
+		if order := a.group.next(); about("OrderPlaced", order) == history.OK {
+			a.order = order
+		}
 	case n < 7:
 		about([]string{"Paid", "Paid", "Cancelled"}[a.rng.IntN(3)], max(a.group.last()-a.rng.IntN(5), 1))
 	default:
 		ctx, crash := context.WithTimeout(ctx, time.Duration(a.rng.IntN(4000))*time.Millisecond)
 		defer crash()
 		// It ends with an error: that of ctx, or because the node can't be reached.
-		_ = orders(a.rng.IntN(orderVersions)).Work(ctx, a.of.clients[node], client.WorkOptions{Parallel: 1 + a.rng.IntN(5), Grace: -1})
+		_ = orders(a.rng.IntN(orderVersions), a.watchSteps(node)).Work(ctx, a.of.clients[node], client.WorkOptions{Parallel: 1 + a.rng.IntN(5), Grace: -1})
 	}
 }
 
@@ -104,8 +115,9 @@ func UnderWay(log []history.Event) uint64 {
 
 // finishOrders works on orders until ctx ends.
 func finishOrders(ctx context.Context, c *client.Client) {
+	unwatched := func(string) func(string) { return func(string) {} }
 	for ctx.Err() == nil {
-		if err := orders(orderVersions-1).Work(ctx, c, client.WorkOptions{Parallel: 20, Grace: -1}); !errors.Is(err, context.Canceled) {
+		if err := orders(orderVersions-1, unwatched).Work(ctx, c, client.WorkOptions{Parallel: 20, Grace: -1}); !errors.Is(err, context.Canceled) {
 			_ = sleep.For(ctx, 100*time.Millisecond)
 		}
 	}

@@ -142,6 +142,13 @@ func FinishWork(ctx context.Context, c *client.Client) (bool, error) {
 				return false, err
 			}
 			waits, groups = waits+g.UnderWay+g.Waiting, groups+1
+			if g.Name == orderGroup && g.Parked > 0 {
+				helped, err := helpOrders(ctx, c)
+				if err != nil {
+					return false, err
+				}
+				waits += helped
+			}
 			if g.Delayed > 0 { // an old version of a program has given them back
 				if _, err := c.RetryParked(ctx, g.Name); err != nil {
 					return false, err

@@ -78,7 +78,7 @@ func loads() []load {
 		{Erasure, "personal data in events and rows is erased by tag, stream or position", 3, 3, (*actor).beginPersons, (*actor).stepErasure},
 		{Deletion, "streams are deleted, begun anew, read on from earlier versions, and written to by late retries", 4, 4, (*actor).beginVisits, (*actor).stepDeletion},
 		{"work", "workers share the events of a group; some die, sleep or repeat themselves; timers append events later", 6, 4, nil, (*actor).stepWork},
-		{"process", "workers run functions that survive crashes, in three versions of the program; some crash", 8, 4, nil, (*actor).stepProcess},
+		{"process", "workers run functions that survive crashes, in three versions of the program; some crash, and people cancel and end processes", 8, 4, nil, (*actor).stepProcess},
 		{Reuse, "names are freed by deleting their streams, and taken again at any node, also at a leader that was replaced", 1, 20, nil, (*actor).stepReuse},
 	}
 }
@@ -115,6 +115,7 @@ type Run struct {
 	stop      context.CancelFunc
 	loads     sync.WaitGroup
 	followers []*follower
+	runs      atomic.Int64  // calls of the functions of processes
 	hidden    atomic.Uint64 // position that has all acknowledged erasures and deletions
 }
 

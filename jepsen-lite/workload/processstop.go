@@ -1,0 +1,92 @@
+package workload
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"cairn/client"
+	"cairn/client/api"
+	"cairn/jepsen-lite/history"
+)
+
+// stopOrder cancels or ends the process of the last order that this client has placed.
+func (a *actor) stopOrder(ctx context.Context, node int) {
+	if a.order == 0 {
+		return
+	}
+	told := &history.Process{Tag: fmt.Sprintf("order:%d", a.order), Command: []string{api.CommandCancel, api.CommandCancel, api.CommandEnd}[a.rng.IntN(3)]}
+	op := history.Op{Client: a.number, Workload: a.workload, Node: a.of.opts.Nodes[node].Name, Process: told, Start: a.of.opts.Recorder.Now()}
+	answer, err := a.of.clients[node].TellProcess(ctx, orderGroup, told.Command, api.ProcessCommand{Process: told.Tag, Reason: "the customer has called"})
+	op.End, told.Answer, a.order = a.of.opts.Recorder.Now(), answer.Done, 0
+	op.Outcome, op.Code, op.Detail = outcome(err)
+	a.of.opts.Recorder.Op(op)
+}
+
+// watchSteps returns what records the steps of a worker that begins now. The goroutines of the worker call it.
+func (a *actor) watchSteps(node int) func(tag string) func(step string) {
+	recorder := a.of.opts.Recorder
+	worker := recorder.Now()
+	return func(tag string) func(string) {
+		run := int(a.of.runs.Add(1))
+		return func(step string) {
+			now := recorder.Now()
+			recorder.Op(history.Op{
+				Client: a.number, Workload: a.workload, Node: a.of.opts.Nodes[node].Name, Start: now, End: now, Outcome: history.OK,
+				Process: &history.Process{Tag: tag, Step: step, Run: run, Worker: worker},
+			})
+		}
+	}
+}
+
+// helpOrders is a person who looks after the parked events of processes that were cancelled or ended. It returns how many there were.
+func helpOrders(ctx context.Context, c *client.Client) (helped int, err error) {
+	cancelled, err := c.ProcessCancellations(ctx, orderGroup)
+	if err != nil && !client.IsNotFound(err) { // an older node
+		return 0, err
+	}
+	for parked, err := range c.Parked(ctx, orderGroup) {
+		if err != nil {
+			return 0, err
+		}
+		ended, unsure, err := readOrder(ctx, c, parked.Key, parked.Reason)
+		to, command := api.CommandRetry, api.ProcessCommand{Process: parked.Key}
+		switch {
+		case err != nil:
+			return 0, err
+		case !slices.ContainsFunc(cancelled, func(c api.ProcessCancellation) bool { return c.Process == parked.Key }) && !ended:
+			continue
+		case ended || unsure == "": // there is no question to answer
+			to = api.CommandEnd
+		default: // the person does the step by hand, with its key
+			command.Result = []byte(strconv.Quote(unsure))
+		}
+		if _, err := c.TellProcess(ctx, orderGroup, to, command); err != nil && !client.IsConflict(err) && !client.IsNotFound(err) {
+			return 0, err
+		}
+		helped++
+	}
+	return helped, nil
+}
+
+// readOrder returns whether a process has ended, and the key of the step that a reason asks about, if that has no outcome.
+func readOrder(ctx context.Context, c *client.Client, tag, reason string) (ended bool, unsure string, err error) {
+	for e, err := range c.AllOfStream(ctx, orderGroup+"-"+strings.TrimPrefix(tag, "order:"), client.ReadOptions{}) {
+		if err != nil && !client.IsNotFound(err) {
+			return false, "", err
+		}
+		var started struct{ ID, Step string }
+		switch {
+		case e.Type == orderGroup+".Ended":
+			ended = true
+		case e.Type == orderGroup+".Started" && json.Unmarshal(e.Data, &started) == nil && strings.Contains(reason, " "+started.Step):
+			unsure = started.ID
+		case e.ID == unsure:
+			unsure = ""
+		}
+	}
+	return ended, unsure, nil
+}
