@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -31,6 +32,7 @@ type windowAnswer struct {
 
 // answerSQL answers the query in the body of a request, as `cairn sql` does. Nodes don't do that, because the work of a
 // query has no limit, and erasures would have to reach the tables. The query ends when the browser leaves.
+// The parameter at_time does what the flag --at does.
 func (a *app) answerSQL(w http.ResponseWriter, r *http.Request) {
 	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, windowQuery))
 	if err != nil {
@@ -47,6 +49,12 @@ func (a *app) answerSQL(w http.ResponseWriter, r *http.Request) {
 	if q.Query == "" {
 		refuseSQL(w, http.StatusBadRequest, errors.New("the query is empty"))
 		return
+	}
+	if at := r.URL.Query().Get("at_time"); at != "" {
+		if q.At, err = time.Parse(time.RFC3339, at); err != nil {
+			refuseSQL(w, http.StatusBadRequest, fmt.Errorf("read at_time: %w", err))
+			return
+		}
 	}
 	err = a.ask(r.Context(), &q, logPosition{}, found.read)
 	if _, wrong := errors.AsType[*sqlcache.QueryError](err); wrong {
