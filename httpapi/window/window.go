@@ -49,7 +49,7 @@ var built = sync.OnceValue(func() page {
 	p := page{files: map[string][]byte{
 		"index.html": source("index.html"),
 		"icon.svg":   source("icon.svg"),
-		"window.css": styles("frame", "log", "views", "work", "cluster", "state", "table", "print"),
+		"window.css": styles("frame", "controls", "log", "views", "work", "process", "cluster", "state", "table", "print"),
 		"window.js":  join("main"),
 	}}
 	hash := sha256.New()

@@ -8,16 +8,25 @@ import { complaint } from "./later.js";
  * A button that does something and says why if it could not. One that can't be undone asks once more.
  * @param {string} name
  * @param {() => Promise<any>} act
- * @param {{ sure?: string, about?: string | undefined, done?: string }} [options] sure: what the button asks first; about: what it works on, for
+ * @param {{ sure?: string, effect?: string, about?: string | undefined, done?: string }} [options] sure: what the button asks first;
+ *   effect: what will happen, in a sentence that is shown while it asks; about: what it works on, for
  *   those who can't see what stands beside it; done: what is reported when it has worked
  */
-export function act(name, act, { sure, about, done } = {}) {
+export function act(name, act, { sure, effect, about, done } = {}) {
   const button = h(
     "button",
-    { type: "button", name, click: press, blur: calm, "aria-label": about && `${name} ${about}` },
+    {
+      type: "button",
+      name,
+      click: press,
+      blur: calm,
+      keydown: (/** @type {KeyboardEvent} */ { key }) => key === "Escape" && calm(),
+      title: effect,
+      "aria-label": about && `${name} ${about}`,
+    },
     name,
   );
-  const place = h("span", { class: "act" }, button);
+  const place = h("span", { class: "act" }, button, effect && h("small", { class: "effect" }, effect));
   let asked = false;
 
   function calm() {
@@ -31,8 +40,9 @@ export function act(name, act, { sure, about, done } = {}) {
     button.classList.toggle("sure", asked);
     if (about) button.setAttribute("aria-label", `${text} ${about}`);
   }
-  async function press() {
-    if (button.ariaDisabled) return;
+  /** @param {MouseEvent} event */
+  async function press({ detail: clicks }) {
+    if (button.ariaDisabled || (asked && clicks > 1)) return; // nobody reads the question during a double click
     if (sure && !asked) {
       asked = true;
       label(sure);

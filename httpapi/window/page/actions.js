@@ -1,8 +1,10 @@
 // One list of what people did, each with its outcome: for the whole cluster, or for one stream.
+
 import { changed, go, links, to } from "./address.js";
 import { ask, Problem, path } from "./api.js";
+import { today } from "./asof.js";
 import { deedsIn, kinds, ownEvents, refused } from "./deeds.js";
-import { h, show } from "./dom.js";
+import { h, heading, show } from "./dom.js";
 import { afterwards, complaint, onSight } from "./later.js";
 import { every } from "./live.js";
 import { renew } from "./renew.js";
@@ -25,18 +27,13 @@ export function actions({ root, place, signal, who, title }) {
     h("option", { value: "" }, "All kinds"),
     kinds.map((name) => h("option", { selected: name === kind }, name)),
   );
-  const head = h(
-    "h1",
-    null,
-    "What people did",
-    stream && [" to ", h("a", { href: links.stream(stream) }, h("bdi", null, stream))],
-  );
+  const head = ["What people did", stream && [" to ", h("a", { href: links.stream(stream) }, h("bdi", null, stream))]];
   show(
     root,
     h(
       "section",
-      { class: "now wide" },
-      h("div", { class: "over" }, head, select),
+      { class: "now" },
+      heading(null, head, select),
       actionList(who, signal, { stream, kind: select.value }),
     ),
   );
@@ -136,13 +133,13 @@ export function actionList(who, signal, { stream, kind, few: isShort }) {
     ),
     body,
   );
-  const notes = h("div", { class: "note later" });
+  const notes = h("div", { class: "note loading" });
   const earlier = h("button", { type: "button", class: "quiet more", hidden: true, click: goBack }, "Earlier");
   const all = h("p", { hidden: true }, h("a", { href: to(["actions"], { stream }) }, "All that was done to it"));
   const place = h(
     "div",
     { hidden: isShort },
-    isShort && h("h2", null, "What was done to it"),
+    isShort && h("h2", null, "What was done to it", today()),
     table,
     notes,
     earlier,

@@ -39,9 +39,11 @@ function catchUp() {
 /** Writes into the address what the view shows already. @param {Record<string, string | null>} changes */
 export const note = (changes) => replace(changed(here(), changes));
 
-/** @returns {Place} */
-export function here() {
-  const [path = "", query = ""] = cut(current().replace(/^#\/?/, ""), "?");
+export const here = () => placeOf(current());
+
+/** @param {string} address @returns {Place} */
+export function placeOf(address) {
+  const [path = "", query = ""] = cut(address.replace(/^#\/?/, ""), "?");
   const parts = path.split("/").filter(Boolean).map(unescaped);
   return { path: parts.length > 0 ? parts : ["log"], query: new URLSearchParams(query) };
 }

@@ -127,6 +127,12 @@ export const isID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 /** Whether an error only means that a person has gone elsewhere. @param {unknown} error */
 export const isLeft = (error) => error instanceof DOMException && error.name === "AbortError";
 
+/** A refusal is no answer; other errors go on. @param {unknown} error */
+export function noneIfRefused(error) {
+  if (error instanceof Problem) return null;
+  throw error;
+}
+
 /**
  * Asks for things by their names, and leaves out those that don't exist: a token may name some that are still to come.
  * @param {string[]} names

@@ -3,6 +3,7 @@
 import { act } from "./act.js";
 import { links, to } from "./address.js";
 import { ask, path } from "./api.js";
+import { badge } from "./badge.js";
 import { copies, h } from "./dom.js";
 import { long } from "./longtext.js";
 import { decideAll, failedText } from "./parked.js";
@@ -11,7 +12,8 @@ import { at, count, number } from "./words.js";
 /**
  * @typedef {{ kind: string, group: string, cause: string, reason?: string, events: number, first?: string, last?: string,
  *   last_worker?: { name: string, time: string }, streams?: string[], holding?: boolean,
- *   projection: string, rows?: import("./parked.js").Failed, failure?: import("./projection.js").Failure }} Entry
+ *   projection: string, rows?: import("./parked.js").Failed, failure?: import("./projection.js").Failure, ofProcesses?: boolean }} Entry
+ *   ofProcesses: its group runs processes
  */
 
 /** What names an entry while it changes. @param {Entry} entry */
@@ -33,7 +35,7 @@ const item = (isBad, text, ...buttons) =>
   h("li", { class: isBad && "bad" }, h("div", null, text), h("p", { class: "buttons" }, buttons));
 
 /** Events that nobody takes. @param {Entry} entry @param {boolean} mayAct @param {() => void} changed */
-function waiting({ kind, group, events, first, last_worker: last }, mayAct, changed) {
+function waiting({ kind, group, events, first, last_worker: last, ofProcesses }, mayAct, changed) {
   const isPaused = kind === "paused";
   const command = `cairn work ${group} -- PROGRAM`;
   const resume = () => ask(path`/v1/groups/${group}/resume`, { method: "POST", body: {} }).then(changed);
@@ -48,17 +50,22 @@ function waiting({ kind, group, events, first, last_worker: last }, mayAct, chan
         isPaused ? " is paused" : " has no worker",
       ),
       h("p", null, last && !isPaused ? `The last one, ${last.name}, was there ${at(last.time)}. ` : "", waits),
-      !isPaused && h("p", { class: "note" }, "Start one: ", h("code", null, command)),
+      !isPaused &&
+        h(
+          "p",
+          { class: "note" },
+          ofProcesses ? "Start the program that has its processes." : ["Start one: ", h("code", null, command)],
+        ),
     ],
     isPaused
       ? mayAct && act("Resume", resume, { about: group, done: `${group} goes on.` })
-      : copies(command, "Copy the command"),
+      : !ofProcesses && copies(command, "Copy the command"),
   );
 }
 
 /** Events that workers could not handle. @param {Entry} entry @param {boolean} mayAct @param {(entry: Entry) => void} retry @param {() => void} changed */
 function parked(entry, mayAct, retry, changed) {
-  const { group, events, cause, reason, streams = [], first, last, holding } = entry;
+  const { group, events, cause, reason, streams = [], first, last, holding, ofProcesses } = entry;
   const others = events - streams.length;
   const [from, until] = [at(first ?? ""), at(last ?? "")];
   const about = `${group}: ${reason ?? "no reason"}`.slice(0, 200);
@@ -69,8 +76,9 @@ function parked(entry, mayAct, retry, changed) {
         "a",
         { href: to(["work", group], { cause }), class: "type" },
         h("bdi", null, group),
-        `: ${count(events, "event")}`,
+        ofProcesses ? `: ${count(events, "event")} of processes that need a person` : `: ${count(events, "event")}`,
       ),
+      [" ", badge("parked", "warn")],
       h("p", { class: "reason" }, long(reason ?? "The worker gave no reason.", 2000)),
       h(
         "p",
@@ -85,12 +93,19 @@ function parked(entry, mayAct, retry, changed) {
       ),
     ],
     mayAct && [
-      act(`Retry ${number(events)}`, async () => retry(entry), { about }),
-      act("Drop", () => decideAll(entry, "drop").then(changed), {
+      act(`Retry ${number(events)}`, async () => retry(entry), {
         about,
-        sure: `Drop ${number(events)} for good`,
-        done: `${count(events, "event")} of ${group} dropped.`,
+        effect: "Workers get these events again at once.",
       }),
+      // A process can't go on without its event. One cancels or ends it instead.
+      ofProcesses
+        ? h("a", { href: links.group(group), class: "button" }, "Open the processes")
+        : act("Drop", () => decideAll(entry, "drop").then(changed), {
+            about,
+            effect: `No worker of ${group} will handle them. They stay in the log.`,
+            sure: `Drop ${number(events)} for good`,
+            done: `${count(events, "event")} of ${group} dropped.`,
+          }),
     ],
   );
 }

@@ -1,10 +1,10 @@
 // Where an event comes from, and what came of it.
 
 import { links, to } from "./address.js";
-import { ask, isID, Problem, path } from "./api.js";
+import { ask, isID, noneIfRefused, Problem, path } from "./api.js";
 import { h } from "./dom.js";
 import { afterwards } from "./later.js";
-import { noneIfRefused, readable } from "./related.js";
+import { readable } from "./related.js";
 import { mayReadAll } from "./rights.js";
 import { lasting, number, shortened } from "./words.js";
 

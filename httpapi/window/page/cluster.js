@@ -1,8 +1,9 @@
 // The nodes, and what the next failure would cost.
 
 import { ask, Problem } from "./api.js";
+import { badge, warnings } from "./badge.js";
 import { h, show } from "./dom.js";
-import { complaint } from "./later.js";
+import { afterwards, complaint } from "./later.js";
 import { every } from "./live.js";
 import { reach } from "./reach.js";
 
@@ -13,14 +14,14 @@ import { at, distance, lasting, list, number, size } from "./words.js";
 /** @typedef {import("./risk.js").Cluster} Cluster @typedef {import("./risk.js").Member} Member */
 
 /** @type {import("./main.js").View} */
-export function cluster({ root, signal, title }) {
+export function cluster({ root, signal, who, title }) {
   title("Cluster");
-  const words = h("div", { class: "risk" });
+  const words = h("div", { class: "risk loading" });
   const nodes = h("ul", { class: "nodes" });
   const saved = h("div");
   const rest = h("div", { class: "note" });
 
-  show(root, h("section", { class: "now" }, words, saved, nodes, rest));
+  show(root, h("section", { class: "now" }, words, saved, nodes, who.admin && afterwards(tokenWarnings(signal)), rest));
   reach.addEventListener("change", lost, { signal });
   lost();
 
@@ -76,6 +77,13 @@ export function cluster({ root, signal, title }) {
   });
 }
 
+/** What the node has to say about tokens. @param {AbortSignal} signal */
+async function tokenWarnings(signal) {
+  /** @type {{ tokens: { name: string, warnings?: string[] }[] }} */
+  const { tokens } = await ask("/v1/tokens", { query: { consistency: "local" }, signal });
+  return warnings(tokens.flatMap((token) => (token.warnings ?? []).map((text) => `Token ${token.name}: ${text}`)));
+}
+
 /** @param {Member} member */
 function nodeItem({ id, role, alive, applied, lag = 0, version, disk, clock_off, http, error, archive_error }) {
   /** @type {[string, import("./dom.js").Child, (boolean | undefined)?][]} */
@@ -96,7 +104,11 @@ function nodeItem({ id, role, alive, applied, lag = 0, version, disk, clock_off,
     "li",
     { class: alive ? role : "bad" },
     h("h2", null, h("bdi", null, id)),
-    h("p", { class: "role" }, alive ? role : `${role}, doesn't answer`),
+    h(
+      "p",
+      { class: "role" },
+      alive ? badge(role, role === "leader" ? "good" : "plain") : badge(`${role}, doesn't answer`, "bad"),
+    ),
     h(
       "dl",
       { class: "facts" },

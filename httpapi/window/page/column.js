@@ -1,14 +1,10 @@
 // The number of a state that a history shows beside each event.
 
-import { decimals } from "./amount.js";
-import { Exact, flatten, isObject } from "./json.js";
+import { flatten, isNumber, isObject } from "./json.js";
 
 /** @typedef {import("./steps.js").Step} Step */
 
 const most = 60; // numbers that one can choose from
-
-/** @param {any} value */
-const isNumber = (value) => typeof value === "number" || value instanceof Exact;
 
 /** The value at a JSON pointer. @param {any} state @param {string} pointer */
 export function valueAt(state, pointer) {
@@ -40,11 +36,4 @@ export function numbers(steps) {
     .filter(({ changes }) => changes > 0)
     .sort((a, b) => a.depth - b.depth || b.changes - a.changes || a.i - b.i)
     .map(({ pointer }) => pointer);
-}
-
-/** With how many places the values of a column are written, so that their points stand below each other. @param {any[]} values */
-export function places(values) {
-  const all = values.map(decimals);
-  const longest = Math.max(0, ...all);
-  return longest <= 4 ? longest : 0; // longer ones keep their own
 }

@@ -4,7 +4,8 @@ import { links, to } from "./address.js";
 import { ask } from "./api.js";
 import { draw, h } from "./dom.js";
 import { queryOf } from "./filter.js";
-import { categoryOf } from "./related.js";
+import { fewEvents, firstSteps } from "./firststeps.js";
+import { categoryOf } from "./named.js";
 import { mayReadAll, readable } from "./rights.js";
 import { list, number } from "./words.js";
 
@@ -17,10 +18,12 @@ export async function contents(who, filter, signal) {
   const [categories, types, isPart] = isFiltered
     ? await matching(filter, signal)
     : await Promise.all([names("category", signal), names("type", signal), false]);
-  if (categories.length + types.length === 0) return [];
+  if (categories.length + types.length === 0) return isFiltered ? [] : firstSteps(who, signal);
+  const isNew = !isFiltered && categories.reduce((n, { events }) => n + events, 0) < fewEvents;
   const narrowed = (/** @type {string} */ by) => (/** @type {string} */ name) =>
     to(["log"], queryOf({ ...filter, [by]: [name] }));
   return [
+    isNew && (await firstSteps(who, signal)),
     h("h2", null, isFiltered ? "What the filter finds" : "What there is"),
     isPart && h("p", { class: "note" }, `Its newest ${number(counted)} events are counted.`),
     table("Streams", categories, narrowed("category")),

@@ -3,24 +3,25 @@
 import { act } from "./act.js";
 import { go, links } from "./address.js";
 import { ask, each, isLeft, Problem, path, send } from "./api.js";
+import { warnings } from "./badge.js";
 import { h, show } from "./dom.js";
+import { grid } from "./grid.js";
 import { complaint, latest } from "./later.js";
 import { compare, differing } from "./linediff.js";
-import { sheetOf } from "./projectionrows.js";
+import { rowSheet } from "./projectionrows.js";
 import { mayAdminister, mayReadAll } from "./rights.js";
-import { grid } from "./table.js";
 import { count, number } from "./words.js";
 
 /**
  * @typedef {{ rows: import("./projectionrows.js").Row[], more?: boolean, tried: number, failed: number,
  *   failures?: import("./projection.js").Failure[], examples?: string[], deleted?: number,
- *   refusals?: { stream: string, position: number, reason: string }[], through: number, complete: boolean }} Trial
+ *   refusals?: { stream: string, position: number, reason: string }[], through: number, complete: boolean, warnings?: string[] }} Trial
  */
 
 const media = "application/yaml";
 
-const example = `match: {category: account}
-key: event.stream
+const example = `name: account
+match: {category: account}
 init: {balance: 0}
 when:
   FundsDeposited: "{'balance': state.balance + event.data.amount}"
@@ -30,6 +31,15 @@ guards:
     - rule: state.balance >= event.data.amount
       message: insufficient funds
 `;
+
+/** The name that a definition has for itself, as those of the manual do; "" = none. @param {string} text YAML or JSON */
+function nameIn(text) {
+  try {
+    return String(JSON.parse(text).name ?? "");
+  } catch {
+    return /^name:[ \t]*["']?([^\s"'#]+)/m.exec(text)?.[1] ?? "";
+  }
+}
 
 /**
  * @param {import("./main.js").Frame} frame
@@ -50,20 +60,19 @@ export function definition({ signal, who }, place, name) {
     readonly: !mayTry,
     class: "mono",
     input: () => {
+      naming.hidden = nameIn(text.value) !== "";
       clearTimeout(typing);
       typing = window.setTimeout(look, 250);
     },
   });
-  const rows = h("div", { class: "rowtable" });
+  const rows = h("div", { class: "trial" });
   const differences = h("div");
   const named = h("input", { id: "name", required: true, pattern: "[^*]+", autocomplete: "off", spellcheck: "false" });
+  const naming = h("div", { class: "naming", hidden: true }, h("label", { for: "name" }, "Name"), named);
   const define = act(name ? "Replace the definition" : "Define it", put, { done: "The definition is stored." });
+  define.querySelector("button")?.classList.add("primary");
   const label = h("label", { for: "definition" }, mayTry ? "Definition, tried as you type" : "Definition");
-  const form = mayAdminister(who) && [
-    differences,
-    !name && [h("label", { for: "name" }, "Name"), named],
-    h("p", { class: "buttons" }, define),
-  ];
+  const form = mayAdminister(who) && [differences, !name && naming, h("p", { class: "buttons" }, define)];
   show(place, label, text, status, form, rows);
   begin();
 
@@ -96,11 +105,11 @@ export function definition({ signal, who }, place, name) {
       const request = { method: "POST", query, body: text.value, media, signal: ends };
       /** @type {Trial} */
       const found = await ask("/v1/projections/try", request);
-      show(status, verdict(found));
+      show(status, verdict(found), warnings(found.warnings));
       const sheet = h(
         "div",
         { class: "scrolls", role: "group", "aria-label": "Rows of the trial", tabindex: 0 },
-        grid(sheetOf(found.rows, "")),
+        grid(rowSheet(found.rows, "")),
       );
       show(rows, sheet, found.more && h("p", { class: "note" }, "There are more rows."));
     } catch (error) {
@@ -110,7 +119,7 @@ export function definition({ signal, who }, place, name) {
 
   /** Defines what is typed. What somebody else has defined meanwhile is not replaced unseen. */
   async function put() {
-    const chosen = name || named.value.trim();
+    const chosen = name || nameIn(text.value) || named.value.trim();
     if (chosen === "") throw new Error("Give it a name first.");
     if (!name && (await each([chosen], (one) => path`/v1/projections/${one}`, { signal })).length > 0)
       throw new Error(

@@ -1,9 +1,13 @@
 // What changed in a state.
 
+import { stateBadge } from "./badge.js";
 import { h } from "./dom.js";
-import { dotted, flatten, told, write } from "./json.js";
+import { dotted, flatten, plain, write } from "./json.js";
+import { kindOf } from "./kinds.js";
 import { long, whereChanged } from "./longtext.js";
-import { exactly, isTime } from "./words.js";
+import { streamLink } from "./named.js";
+import { worded } from "./value.js";
+import { at, isDay, isTime } from "./words.js";
 
 /**
  * @typedef {{ pointer: string, before?: any, after?: any }} Change
@@ -28,16 +32,20 @@ export function differences(before, after) {
 /** @param {any} value */
 const text = (value) => (value === undefined ? "" : write(value));
 
-/** A value of a state. A time is in the reader's zone, like all others on the page. @param {any} value */
-export const shown = (value) =>
-  isTime(value) ? h("time", { datetime: value, title: value }, exactly(value)) : long(told(value));
+/** A value of a state. @param {any} value @param {string} pointer */
+export function shown(value, pointer) {
+  const text = worded(value, dotted(pointer));
+  if (isTime(value) || isDay(value)) return h("time", { datetime: value, title: value }, text);
+  if (kindOf(dotted(pointer), [value]) === "state") return stateBadge(value);
+  return streamLink(value) || long(text);
+}
 
 const short = 120; // characters of two values that one can compare by eye
 
 /** Old and new value with an arrow between. @param {Change} change */
-export function arrow({ before, after }) {
-  if (before !== undefined && after !== undefined && Math.max(told(before).length, told(after).length) > short) {
-    const [was, is] = [told(before), told(after)];
+export function arrow({ pointer, before, after }) {
+  if (before !== undefined && after !== undefined && Math.max(plain(before).length, plain(after).length) > short) {
+    const [was, is] = [plain(before), plain(after)];
     const { old, now } = whereChanged(was, is);
     const whole = h(
       "details",
@@ -48,8 +56,8 @@ export function arrow({ before, after }) {
     );
     return [h("del", null, old), " → ", h("ins", null, now), whole];
   }
-  const looksSame = isTime(before) && isTime(after) && exactly(before) === exactly(after);
-  const written = looksSame ? told : shown;
+  const looksSame = isTime(before) && isTime(after) && at(before) === at(after);
+  const written = (/** @type {any} */ value) => (looksSame ? plain(value) : shown(value, pointer));
   const old = before === undefined ? null : h("del", null, written(before));
   const now = after === undefined ? h("i", null, "removed") : h("ins", null, written(after));
   return old ? [old, " → ", now] : [now];

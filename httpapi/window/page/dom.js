@@ -54,6 +54,15 @@ export function show(element, ...children) {
   element.replaceChildren(...nodes(children));
 }
 
+/** The top of a view. @param {Child} above where it belongs @param {Child} title @param {...Child} tools */
+export const heading = (above, title, ...tools) =>
+  h(
+    "div",
+    { class: "heading" },
+    h("div", null, above && h("p", { class: "note" }, above), h("h1", null, title)),
+    h("div", { class: "buttons" }, tools),
+  );
+
 /** Marks the event of a list that is looked at, and no other. @param {Element} list @param {number} position */
 export function mark(list, position) {
   list.querySelector("[aria-current]")?.removeAttribute("aria-current");

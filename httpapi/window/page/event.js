@@ -2,6 +2,7 @@
 
 import { links, to } from "./address.js";
 import { ask, Problem, path, send } from "./api.js";
+import { today } from "./asof.js";
 import { chain } from "./chain.js";
 import { changeTable, differences } from "./difference.js";
 import { copies, h } from "./dom.js";
@@ -48,7 +49,7 @@ export async function eventAt(position, who, signal) {
     data(event, who, signal),
     !system && later(changes(event, who, signal)),
     !system && later(handled(position, who, signal)),
-    h("h3", null, "Where it comes from, and what came of it"),
+    h("h3", null, "Where it comes from, and what came of it", today()),
     later(chain(event, who, signal)),
     details(event),
     h("h3", null, "Proof"),

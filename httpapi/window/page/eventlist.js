@@ -27,7 +27,11 @@ export class Rows {
     this.address = address;
     this.say = say;
     this.step = step;
-    this.element = h("ol", { class: "rows", "aria-label": "Events, newest first", keydown: this.#keys.bind(this) });
+    this.element = h("ol", {
+      class: "rows loading",
+      "aria-label": "Events, newest first",
+      keydown: this.#keys.bind(this),
+    });
     this.element.addEventListener("pointermove", () => (this.#moved = Date.now()));
   }
 

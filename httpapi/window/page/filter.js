@@ -1,7 +1,7 @@
 // What the log is filtered by: as one types it, and as the address and the API have it.
 
 import { clusterTime } from "./clock.js";
-import { endOfDay } from "./words.js";
+import { endOfDay, isDay } from "./words.js";
 
 /** Words before a colon, and the parameters of GET /v1/events. */
 const parameters = /** @type {const} */ ({
@@ -84,9 +84,6 @@ export function read(text) {
   return filter;
 }
 
-/** Whether a text begins with a day that there is. Date also takes 2026-02-30 and 2026-11. @param {string} text */
-const hasDay = (text) => new Date(`${text.slice(0, 10)}T00:00Z`).toJSON()?.slice(0, 10) === text.slice(0, 10);
-
 /**
  * A time that somebody typed, in the form of the API: 14:30, 2h, yesterday, 2026-12-21 or 2026-12-21T14:30.
  * @param {string} text
@@ -97,7 +94,7 @@ export function moment(text, isEnd = false) {
   const ago = /^(\d+)(s|m|h|d|w)$/.exec(text);
   const clock = /^(\d{1,2}):(\d\d)(?::(\d\d))?$/.exec(text);
   const midnight = new Date(now.getFullYear(), now.getMonth(), now.getDate());
-  let time = new Date(hasDay(text) ? (text.length === 10 ? `${text}T00:00` : text) : Number.NaN);
+  let time = new Date(isDay(text.slice(0, 10)) ? (text.length === 10 ? `${text}T00:00` : text) : Number.NaN);
   if (ago)
     time = new Date(
       now.getTime() -
@@ -109,8 +106,8 @@ export function moment(text, isEnd = false) {
   if (Number.isNaN(time.getTime())) {
     throw new SyntaxError(`“${text}” is no time. Write 14:30, 2h, yesterday or 2026-12-21T14:30.`);
   }
-  const isDay = /^(today|yesterday|\d{4}-\d\d-\d\d)$/.test(text);
-  return (isDay && isEnd ? endOfDay(time) : time).toISOString();
+  const isWholeDay = /^(today|yesterday|\d{4}-\d\d-\d\d)$/.test(text);
+  return (isWholeDay && isEnd ? endOfDay(time) : time).toISOString();
 }
 
 /** A time in the reader's own zone, as moment reads it. @param {string} iso */

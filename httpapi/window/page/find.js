@@ -20,6 +20,7 @@ export function find({ root, place, signal, who, title }) {
   const address = (/** @type {number} */ position) => changed(place, { event: position });
   const step = (/** @type {number} */ position) => go(address(position), { passing: true });
   const rows = new Rows(address, step, (event) => excerpt(event, text));
+  rows.element.classList.remove("loading"); // the line above it says how far the search is
   rows.element.setAttribute("aria-label", "Events found, newest first");
   const status = h("span", { role: "status" });
   const button = h("button", { type: "button", click: toggle }, "Stop");
@@ -43,7 +44,6 @@ export function find({ root, place, signal, who, title }) {
     ),
     side,
   );
-  show(rows.element);
   choose();
   if (filters.length > 0) run();
   else {

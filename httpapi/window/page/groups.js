@@ -3,15 +3,17 @@
 import { act } from "./act.js";
 import { links } from "./address.js";
 import { ask, path } from "./api.js";
+import { badge, warnings } from "./badge.js";
 import { h } from "./dom.js";
 import { decide } from "./parked.js";
+import { runsProcesses } from "./processes.js";
 import { pretty } from "./value.js";
 import { count, distance, number } from "./words.js";
 
 /**
  * @typedef {{ name: string, match: any, key?: string, lease?: string, attempts?: number, on_failure?: string,
  *   after: number, cursor: number, paused?: boolean, held?: boolean, under_way: number, waiting: number, parked: number,
- *   oldest?: string, unattended?: boolean, last_worker?: { name: string, time: string } }} Group
+ *   oldest?: string, unattended?: boolean, last_worker?: { name: string, time: string }, warnings?: string[] }} Group
  */
 
 const most = 10_000; // a node counts no further
@@ -19,22 +21,25 @@ const most = 10_000; // a node counts no further
 /** @param {number} n */
 const upTo = (n) => (n >= most ? `${number(most)}+` : number(n));
 
-/** @param {Group} group */
-const stateOf = ({ paused, held, unattended }) => (paused ? "paused" : held ? "held" : unattended ? "no worker" : "");
+/** What stands behind its name. @param {Group} group */
+const marksOf = (group) =>
+  [
+    runsProcesses(group) && badge("processes"),
+    group.paused
+      ? badge("paused", "warn")
+      : group.held
+        ? badge("held", "warn")
+        : group.unattended && badge("no worker", "bad"),
+    Boolean(group.warnings?.length) && badge("has a warning", "warn"),
+  ].map((mark) => mark && [" ", mark]);
 
 /** @param {Group} group */
 export function groupRow(group) {
   const { name, waiting, under_way, parked, oldest } = group;
-  const state = stateOf(group);
   return h(
     "tr",
     null,
-    h(
-      "th",
-      { scope: "row" },
-      h("a", { href: links.group(name) }, h("bdi", null, name)),
-      state && h("span", { class: "mark" }, state),
-    ),
+    h("th", { scope: "row" }, h("a", { href: links.group(name) }, h("bdi", null, name)), marksOf(group)),
     h("td", { "data-name": "waiting" }, upTo(waiting)),
     h("td", { "data-name": "under way" }, upTo(under_way)),
     h("td", { "data-name": "parked", class: parked > 0 && "careful" }, upTo(parked)),
@@ -69,19 +74,28 @@ export function groupDetails(group, mayAct, changed) {
       { class: "note" },
       `Hands out events to workers${paused ? ", and is paused" : ""}. It has handed out all up to position ${number(cursor)}.`,
     ),
+    warnings(group.warnings),
     mayAct &&
       h(
         "p",
         { class: "buttons" },
         paused
           ? act("Resume", post("resume"), { done: `${name} goes on.` })
-          : act("Pause", post("pause"), { done: `${name} hands out no more events.` }),
+          : act("Pause", post("pause"), {
+              effect: "Workers get no more events until you resume it.",
+              done: `${name} hands out no more events.`,
+            }),
         parked > 0 &&
           act(`Retry ${events}`, all("retry"), {
             done: "They are handed out again. Actions shows what becomes of them.",
           }),
         parked > 0 &&
-          act(`Drop ${events}`, all("drop"), { sure: "Drop all parked events for good", done: "They are dropped." }),
+          !runsProcesses(group) &&
+          act(`Drop ${events}`, all("drop"), {
+            effect: `No worker of ${name} will handle them. They stay in the log.`,
+            sure: "Drop all parked events for good",
+            done: "They are dropped.",
+          }),
       ),
     h(
       "details",

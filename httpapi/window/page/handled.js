@@ -2,6 +2,7 @@
 
 import { links } from "./address.js";
 import { ask, path } from "./api.js";
+import { today } from "./asof.js";
 import { h } from "./dom.js";
 import { long } from "./longtext.js";
 import { mayListGroups } from "./rights.js";
@@ -12,6 +13,9 @@ import { at } from "./words.js";
  *   before?: Handling }} Handling
  */
 
+/** @type {Record<string, import("./badge.js").Tone>} */
+const tones = { done: "good", delayed: "warn", parked: "bad", dropped: "plain" };
+
 /** @param {number} position @param {import("./main.js").Identity} who @param {AbortSignal} signal */
 export async function handled(position, who, signal) {
   if (!mayListGroups(who) && !who.work?.length) return null;
@@ -20,7 +24,7 @@ export async function handled(position, who, signal) {
   const { groups, more } = await ask(path`/v1/events/${position}/groups`, { query, signal });
   const all = mayListGroups(who) ? "" : " that your token may see";
   return [
-    h("h3", null, "Who handled it"),
+    h("h3", null, "Who handled it", today()),
     groups.length === 0 && h("p", { class: "note" }, `No group${all} hands it out.`),
     h(
       "ul",
@@ -28,7 +32,7 @@ export async function handled(position, who, signal) {
       groups.map((one) =>
         h(
           "li",
-          { class: ["parked", "dropped"].includes(one.state) && "careful" },
+          { class: tones[one.state] ?? "going" },
           h("a", { href: links.group(one.group) }, h("bdi", null, one.group)),
           ": ",
           outcome(one),

@@ -6,8 +6,9 @@ export class Exact {
   constructor(text) {
     this.text = text;
   }
+  /** For comparisons of what has changed. JSON for a node comes from write. */
   toJSON() {
-    return Number(this.text);
+    return this.text;
   }
 }
 
@@ -23,6 +24,12 @@ export function parse(text) {
   );
   return JSON.parse(text, revive);
 }
+
+/** Browsers from before 2025 may not tell parse how a number was written. */
+export const keepsDigits = parse("1.0") instanceof Exact;
+
+/** @param {any} value */
+export const isNumber = (value) => typeof value === "number" || value instanceof Exact;
 
 /** @param {any} value */
 export const isObject = (value) =>
@@ -42,20 +49,6 @@ export function write(value) {
 
 /** How a value is shown in a line of text: strings stand without quotes. @param {any} value */
 export const plain = (value) => (typeof value === "string" ? value : write(value));
-
-/**
- * How a number of a state is shown. It may be a sum, and a double is sure of 15 digits: 0.1 + 0.2 is 0.30000000000000004.
- * @param {number | Exact} value
- */
-export function rounded(value) {
-  const text = write(value);
-  return /^-?\d+\.\d+$/.test(text) && text.replace(/\D/g, "").length > 15
-    ? String(Number(Number(text).toPrecision(15)))
-    : text;
-}
-
-/** How a value of a state is shown in a line of text. @param {any} value */
-export const told = (value) => (typeof value === "number" || value instanceof Exact ? rounded(value) : plain(value));
 
 /**
  * The values in a state by their JSON pointers. Objects are looked into; an array or an empty object is one value.

@@ -8,11 +8,11 @@ import { h, show } from "./dom.js";
  * @param {Promise<import("./dom.js").Child>} answer
  */
 export function later(answer) {
-  const place = h("div", { class: "later" });
-  answer.then(
-    (children) => show(place, children),
-    (error) => show(place, complaint(error)),
-  );
+  const place = h("div", { class: "later loading" });
+  answer.catch(complaint).then((children) => {
+    show(place, children);
+    place.classList.remove("loading"); // the answer may be that there is nothing to show
+  });
   return place;
 }
 

@@ -6,6 +6,7 @@ import { clusterTime } from "./clock.js";
 import { copies, h, painted, show } from "./dom.js";
 import { Rows } from "./eventlist.js";
 import { Feed } from "./feed.js";
+import { fewEvents, firstEvent } from "./firststeps.js";
 import { complaint } from "./later.js";
 import { every } from "./live.js";
 import { reach } from "./reach.js";
@@ -19,7 +20,7 @@ import { at, number } from "./words.js";
  * @param {import("./filter.js").Filter} filter
  * @param {AbortSignal} signal
  * @param {{ address: (position: number) => string, step: (position: number) => void,
- *   until: (time: string | null) => void }} to where an event, the keys and the bars lead
+ *   until: (time: string | null) => void, grown: () => void }} to where an event, the keys and the bars lead; grown is called when a short list gets events
  */
 export function liveList(filter, signal, to) {
   const isPast = filter["to_time"] !== undefined;
@@ -99,6 +100,7 @@ export function liveList(filter, signal, to) {
     waiting.add(events, isFirst || found.passed > 0);
     if (isFirst && events.length === 0) show(rows.element, nothing(isFiltered));
     else if (isFirst || !rows.isRead) waiting.release();
+    if (!isFirst && events.length > 0 && rows.element.childElementCount <= fewEvents) to.grown();
     if (isFirst) {
       begun();
       first.then(() => bars.begin(events)).catch(() => {});
@@ -179,7 +181,9 @@ function nothing(isFiltered) {
   return h(
     "li",
     { class: "nothing" },
-    h("p", null, "There are no events yet. Append the first one:"),
+    h("h2", null, "There are no events yet."),
+    h("a", { class: "button primary", href: firstEvent }, "Append the first one"),
+    h("p", null, "Or in a terminal:"),
     h("p", { class: "command" }, h("code", null, command), copies(command)),
   );
 }

@@ -1,6 +1,6 @@
 // The live log: on the left the events of a filter, on the right the one that is chosen.
 
-import { changed, go } from "./address.js";
+import { changed, go, to } from "./address.js";
 import { contents } from "./contents.js";
 import { h, show } from "./dom.js";
 import { eventAt } from "./event.js";
@@ -8,7 +8,7 @@ import { filterIn, textOf, unknownIn } from "./filter.js";
 import { filterForm } from "./filterform.js";
 import { later, latest } from "./later.js";
 import { liveList } from "./livelist.js";
-import { mayReadAll, parts } from "./rights.js";
+import { mayAppend, mayReadAll, parts } from "./rights.js";
 
 /** @type {import("./main.js").View} */
 export function log(frame) {
@@ -25,8 +25,15 @@ export function log(frame) {
     address,
     step: (position) => go(address(position), { passing: true }),
     until: (time) => go(changed(place, { to_time: time }), { passing: place.query.has("to_time") }),
+    grown: recount,
   });
-  const top = h("div", { class: "filter" }, filterForm(filter, signal), list.button);
+  const top = h(
+    "div",
+    { class: "filter" },
+    filterForm(filter, signal),
+    list.button,
+    mayAppend(who) && h("a", { class: "button", href: to(["append"]) }, "Append"),
+  );
   const side = h("aside", { "aria-label": "Event" });
   show(
     root,
@@ -74,6 +81,15 @@ export function log(frame) {
       later(position > 0 ? eventAt(position, who, ends) : list.first.then(() => contents(who, filter, ends))),
     );
     side.scrollTop = 0;
+  }
+
+  /** What there is changes quickly while there is little. */
+  function recount() {
+    if (chosen > 0 || side.contains(document.activeElement)) return;
+    contents(who, filter, renewed()).then(
+      (found) => chosen > 0 || show(side, found),
+      () => {}, // the next event asks again
+    );
   }
   choose();
   return (next) => {

@@ -4,6 +4,8 @@ import { actions } from "./actions.js";
 import { here } from "./address.js";
 import { announce } from "./announce.js";
 import { ask, isLeft, Problem, send } from "./api.js";
+import { append } from "./append.js";
+import { carryTime } from "./asof.js";
 import { learn } from "./clock.js";
 import { cluster } from "./cluster.js";
 import { h, show } from "./dom.js";
@@ -54,6 +56,7 @@ const views = new Map(
     sql: [sql, "state"],
     cluster: [cluster, "cluster"],
     find: [find, "log"],
+    append: [append, "log"],
   }),
 );
 
@@ -92,6 +95,7 @@ function route(isWanted) {
   const focused = main.contains(document.activeElement) ? document.activeElement : null;
   main.className = next === "find" ? "log" : next; // they look the same
   main.replaceChildren();
+  delete main.dataset["time"];
   main.scrollTop = 0;
   update = view({
     root: main,
@@ -256,6 +260,7 @@ function expand() {
 addEventListener("hashchange", () => route(true));
 addEventListener("beforeprint", expand);
 addEventListener("keydown", keys);
+for (const type of ["pointerover", "focusin", "click"]) main.addEventListener(type, carryTime, { capture: true });
 addEventListener("input", keepOut, { capture: true });
 document.querySelector(".skip")?.addEventListener("click", () => main.focus());
 leave.addEventListener("click", () => {

@@ -17,7 +17,7 @@ export class Moment {
     this.state = state;
     this.who = who;
     this.renewed = latest(signal);
-    this.values = h("div", { class: "values" });
+    this.values = h("div", { class: "values loading" });
     this.event = h("aside", { "aria-label": "The event of this step" });
   }
 

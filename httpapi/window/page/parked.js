@@ -2,15 +2,14 @@
 
 import { act } from "./act.js";
 import { links, to } from "./address.js";
-import { ask, path } from "./api.js";
+import { ask, noneIfRefused, path } from "./api.js";
 import { h } from "./dom.js";
 import { long } from "./longtext.js";
-import { noneIfRefused } from "./related.js";
 import { count, distance, exactly, isAfter } from "./words.js";
 
 /**
  * @typedef {{ position: number, stream: string, type: string, key?: string, holds?: boolean, attempts: number,
- *   time: string, reason?: string, group: string, event?: Origin | undefined }} Parked
+ *   time: string, reason?: string, group: string, ofProcess?: boolean, event?: Origin | undefined }} Parked
  * @typedef {{ time: string, tags?: string[] | undefined }} Origin when a parked event happened, and whose it is
  * @typedef {{ failed: number, unkeyed?: number }} Failed rows that stopped, and events without a row; unkeyed: only these
  */
@@ -99,7 +98,7 @@ export const parkedHead = (mayAct) =>
 
 /** One of them. @param {Parked} parked @param {string | undefined} common the reason that stands above the table @param {boolean} mayAct @param {() => void} changed */
 export function parkedRow(
-  { position, stream, type, key, holds, attempts, time, reason, group, event },
+  { position, stream, type, key, holds, attempts, time, reason, group, ofProcess, event },
   common,
   mayAct,
   changed,
@@ -142,7 +141,13 @@ export function parkedRow(
           "p",
           { class: "buttons" },
           act("Retry", doing("retry"), { about, done: `${about} is handed out again.` }),
-          act("Drop", doing("drop"), { about, sure: "Drop it for good", done: `${about} is dropped.` }),
+          !ofProcess &&
+            act("Drop", doing("drop"), {
+              about,
+              effect: `No worker of ${group} will handle it. It stays in the log.`,
+              sure: "Drop it for good",
+              done: `${about} is dropped.`,
+            }),
         ),
       ),
   );

@@ -1,7 +1,7 @@
 // All that has a name and that somebody may look for.
 
 import { links, to } from "./address.js";
-import { ask, isID, path } from "./api.js";
+import { ask, isID, noneIfRefused, path, send } from "./api.js";
 import { mayAdminister } from "./rights.js";
 import { number } from "./words.js";
 
@@ -9,11 +9,12 @@ import { number } from "./words.js";
 
 const each = 5; // things of a kind
 const limit = each + 1; // the last one only shows that there are more
+const scanned = 3; // pages of 10,000 rows in which a key is looked for in any case of letters
 const categories = 30; // the largest ones, in which a number is looked for
 
 /** What changes rarely is asked for once while somebody types. */
 export class Places {
-  /** @type {Promise<{ projections: string[], groups: string[], types: string[], categories: string[], isAdmin: boolean }> | null} */
+  /** @type {Promise<{ projections: string[], groups: string[], types: string[], categories: string[], isAdmin: boolean, last: number }> | null} */
   #known = null;
 
   /** Forgets what was asked. */
@@ -34,12 +35,14 @@ export class Places {
       list("/v1/names", { kind: "tag", prefix: text, limit }, signal),
       Promise.all(known.projections.map((name) => rowsOf(name, [...new Set([text, dashed])], signal))),
     ]);
+    if (streams.length === 0) streams.push(...(await inOtherCase("/v1/streams", {}, dashed, signal)));
+    if (tags.length === 0) tags.push(...(await inOtherCase("/v1/names", { kind: "tag" }, text, signal)));
     const isThere = streams.some(({ stream }) => stream === dashed);
     const deleted = known.isAdmin && !isThere ? await deletedStream(dashed, signal) : [];
     const has = (/** @type {string} */ name) => name.toLowerCase().includes(text.toLowerCase());
     /** @type {Found[]} */
     const found = [
-      ...events(text),
+      ...events(text, known.last),
       ...byID,
       ...streams.map(({ stream }) => ({
         kind: "Stream",
@@ -58,8 +61,11 @@ export class Places {
           return {
             kind: isProcess ? `Process ${projection}` : `Row of ${projection}`,
             name: key,
-            address: links.row(projection, key),
-            all: to(["projection", projection], { prefix: key.startsWith(text) ? text : dashed }),
+            address: isProcess ? links.stream(key) : links.row(projection, key),
+            all: to(
+              ["projection", projection],
+              key.startsWith(text) ? { prefix: text } : key.startsWith(dashed) ? { prefix: dashed } : { search: text },
+            ),
           };
         }),
       ),
@@ -68,7 +74,8 @@ export class Places {
         ? [{ kind: "Actions", name: "What people did", address: to(["actions"]) }]
         : []),
     ];
-    const isExact = (/** @type {Found} */ { name }) => [text, dashed].includes(name);
+    const isExact = (/** @type {Found} */ { name }) =>
+      [text, dashed].some((one) => one.toLowerCase() === name.toLowerCase());
     /** @type {Map<string, number>} */
     const many = new Map();
     return [...numbered, ...found.filter(isExact), ...found.filter((one) => !isExact(one))].flatMap((one) => {
@@ -122,8 +129,30 @@ async function deletedStream(name, signal) {
 /** Rows whose keys begin with one of some texts. @param {string} name @param {string[]} texts @param {AbortSignal} signal */
 async function rowsOf(name, texts, signal) {
   const all = texts.map((prefix) => list(path`/v1/projections/${name}/rows`, { prefix, limit }, signal));
-  return (await Promise.all(all)).flat();
+  const found = (await Promise.all(all)).flat();
+  return found.length > 0 ? found : rowsInAnyCase(name, texts[0] ?? "", signal);
 }
+
+/** The node finds these only by looking at each key with the same first letter. @param {string} name @param {string} text @param {AbortSignal} signal */
+async function rowsInAnyCase(name, text, signal) {
+  if (text.length < 3 || text.length > 200 || text.toLowerCase() === text.toUpperCase()) return [];
+  const [first = ""] = text;
+  const where = `key.matches(${JSON.stringify(`(?i)^${text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")}`)})`;
+  const found = [];
+  for (const prefix of new Set([first.toUpperCase(), first.toLowerCase()])) {
+    for (let [after, pages] = ["", 0]; after !== undefined && pages < scanned && found.length === 0; pages++) {
+      const query = { prefix, where, after, limit, consistency: "local" };
+      const page = await ask(path`/v1/projections/${name}/rows`, { query, signal }).catch(noneIfRefused);
+      found.push(...(page?.rows ?? []));
+      after = page?.next;
+    }
+  }
+  return found;
+}
+
+/** Names that begin with a text in lower case, as most are written. @param {string} path @param {Record<string, string>} query @param {string} text @param {AbortSignal} signal */
+const inOtherCase = (path, query, text, signal) =>
+  text === text.toLowerCase() ? [] : list(path, { ...query, prefix: text.toLowerCase(), limit }, signal);
 
 /** The event with an id that a server created. @param {string} id @param {AbortSignal} signal @returns {Promise<Found[]>} */
 async function withID(id, signal) {
@@ -139,10 +168,11 @@ async function withID(id, signal) {
   }
 }
 
-/** A number is the position of an event. @param {string} text @returns {Found[]} */
-function events(text) {
+/** A number is the position of an event, if the log is that long. @param {string} text @param {number} last position of the log @returns {Found[]} */
+function events(text, last) {
   if (!/^#?[\d,]+$/.test(text)) return [];
   const position = Number(text.replace(/[#,]/g, ""));
+  if (position > last && !text.startsWith("#")) return []; // it may be a barcode
   return [{ kind: "Event", name: number(position), address: links.event(position) }];
 }
 
@@ -164,8 +194,9 @@ async function list(path, query, signal) {
 }
 
 async function names() {
-  const [who, projections, groups, types, largest] = await Promise.all([
+  const [who, newest, projections, groups, types, largest] = await Promise.all([
     ask("/v1/whoami"),
+    send("/v1/events", { query: { order: "desc", limit: 1, preview: 1, consistency: "local" } }).catch(noneIfRefused),
     list("/v1/projections", {}),
     list("/v1/groups", { limit: 1000 }),
     list("/v1/names", { kind: "type", order: "events", limit: 1000 }),
@@ -180,5 +211,6 @@ async function names() {
     types: of(types),
     categories: of(largest),
     isAdmin: mayAdminister(who),
+    last: Number(newest?.headers.get("Cairn-Position") ?? 999_999_999), // a narrow token doesn't learn it
   };
 }

@@ -2,6 +2,7 @@
 
 import { valueAt } from "./column.js";
 import { draw, show } from "./dom.js";
+import { isNumber, write } from "./json.js";
 
 /**
  * Draws the value at a JSON pointer over the steps of a slider.
@@ -10,7 +11,9 @@ import { draw, show } from "./dom.js";
  * @param {import("./steps.js").Step[]} steps
  */
 export function plot(place, pointer, steps) {
-  const values = steps.map((step) => Number(JSON.stringify(valueAt(step.state, pointer))));
+  const values = steps
+    .map((step) => valueAt(step.state, pointer))
+    .map((value) => (isNumber(value) ? Number(write(value)) : Number.NaN));
   const known = values.filter(Number.isFinite);
   const low = Math.min(...known);
   const high = Math.max(...known);

@@ -1,9 +1,11 @@
 // What a person can do with a process. The node decides, and says what will happen: see internal/flow/DESIGN.md.
+
 import { act } from "./act.js";
 import { report } from "./announce.js";
 import { ask, path } from "./api.js";
 import { h } from "./dom.js";
 import { parse, write } from "./json.js";
+import { at } from "./words.js";
 
 /** @typedef {import("./processes.js").Process} Process */
 
@@ -21,9 +23,9 @@ function resultOf(text) {
  * @param {Process} process
  * @param {() => Promise<Process | undefined>} current reads it again
  * @param {() => void} changed
- * @param {boolean} [withReason] whether one can say why it ends, and cancel it
+ * @param {boolean} [isAlone] on its own page: there one can also cancel it, and say why
  */
-export function processButtons(process, current, changed, withReason) {
+export function processButtons(process, current, changed, isAlone) {
   const { key: about, group, tag, state, needs, open } = process;
   /**
    * Tells the process something, unless it has gone on since the page showed it.
@@ -48,19 +50,53 @@ export function processButtons(process, current, changed, withReason) {
   const done = telling("retry", () => ({ result: resultOf(result.value) }));
   const cancel = telling("cancel", () => ({ reason: reason.value.trim() || "a person has cancelled it" }));
   const end = telling("end", () => ({ reason: reason.value.trim() }));
-  const waking = state.waiting?.until ? { about, sure: "Wake it, as if its time were up" } : { about };
-  return h(
-    "p",
-    { class: "buttons" },
-    needs === undefined && state.waiting && act("Wake", telling("wake"), waking),
-    unsure
-      ? [
-          act("It has not happened", notDone, { about, sure: `Do ${unsure.step} again` }),
-          result,
-          act("It has happened", done, { about }),
-        ]
-      : open.length > 0 && act("Retry", telling("retry"), { about }),
-    withReason && [reason, act("Cancel", cancel, { about, sure: "Cancel it, and undo its steps" })],
-    act("End", end, { about, sure: "End it, and undo nothing" }),
-  );
+  const buttons = [
+    needs === undefined && state.waiting && act("Wake", telling("wake"), { about, ...waking(state.waiting) }),
+    unsure && [
+      act("It has not happened", notDone, {
+        about,
+        sure: `Do ${unsure.step} again`,
+        effect: `A worker does ${unsure.step} now. If it has happened after all, it happens twice.`,
+      }),
+      result,
+      act("It has happened", done, {
+        about,
+        sure: `Go on without doing ${unsure.step}`,
+        effect: `The process goes on, as if ${unsure.step} had returned this result.`,
+      }),
+    ],
+    !unsure &&
+      open.length > 0 &&
+      act("Retry", telling("retry"), {
+        about,
+        effect: "A worker tries the step again at once. Correct the cause first.",
+      }),
+    isAlone && [
+      reason,
+      act("Cancel", cancel, { about, sure: "Cancel it, and undo its steps", effect: cancelling(process) }),
+    ],
+    act("End", end, {
+      about,
+      sure: "End it, and undo nothing",
+      effect: "It stops for good. What it has done stays done: nothing is undone.",
+    }),
+  ];
+  return h("div", { class: isAlone ? "explained" : "buttons" }, buttons);
+}
+
+/** What Wake does. @param {NonNullable<import("./processes.js").State["waiting"]>} waiting */
+function waking({ for: types = [], until }) {
+  if (!until) return { effect: "It looks again for what it waits for, and waits on if that isn't there." };
+  const effect =
+    types.length > 0
+      ? `It stops waiting for ${types.join(" or ")}, and goes on as if that had not come in time. This may make it fail.`
+      : `It stops waiting now, and not at ${at(until)}. It goes on as if its time were up.`;
+  return { effect, sure: "Wake it, as if its time were up" };
+}
+
+/** What Cancel does. @param {Process} process */
+function cancelling({ needs }) {
+  const effect =
+    "It starts no new step. Workers undo what it has done, as far as its program says how, and then it fails.";
+  return needs === undefined ? effect : `${effect} That begins only when you retry it.`;
 }

@@ -2,25 +2,28 @@
 
 import { changed, links, to } from "./address.js";
 import { ask, path } from "./api.js";
+import { AsOf, timeIn, today } from "./asof.js";
+import { warnings } from "./badge.js";
 import { definition } from "./definition.js";
-import { h, show } from "./dom.js";
-
+import { h, heading, show } from "./dom.js";
+import { firstSteps } from "./firststeps.js";
 import { every } from "./live.js";
 import { failedText } from "./parked.js";
 import { rowList } from "./projectionrows.js";
 import { renew } from "./renew.js";
+import { tableOf } from "./sqltables.js";
 import { number } from "./words.js";
 
 /**
  * @typedef {{ key: string, position: number, reason: string }} Failure
  * @typedef {{ name: string, generation: number, state: string, progress: number, definition: any, next?: Status,
  *   blocked?: { position: number, reason: string }, withdrawn?: { blocked_by: number },
- *   rows?: import("./parked.js").Failed, failures?: Failure[] }} Status
+ *   rows?: import("./parked.js").Failed, failures?: Failure[], warnings?: string[] }} Status
  */
 
 /** @type {import("./main.js").View} */
 export function projection(frame) {
-  const { root, place, signal, title } = frame;
+  const { root, place, signal, who, title } = frame;
   const name = place.path[1] ?? "";
   const isDefinition = name === "" || place.query.get("tab") === "definition";
   title(name || "A new projection");
@@ -38,12 +41,27 @@ export function projection(frame) {
     ),
     standing,
   ];
-  const head = h("h1", null, name ? h("bdi", null, name) : "A new projection");
-  const about = h("p", { class: "note" }, h("a", { href: to(["state"]) }, "Projections"));
-  show(root, h("section", { class: "now wide" }, about, head, tabs, content));
+  const then = isDefinition ? "" : timeIn(place);
+  const asOf = new AsOf(root, "These are the rows that today's definition makes of the events up to then.");
+  asOf.show(then);
+  const sql =
+    who.sql &&
+    h("a", { class: "button", href: to(["sql"], { draft: `select * from ${tableOf(name)}` }) }, "Ask in SQL");
+  const head = heading(
+    h("a", { href: to(["state"]) }, "State"),
+    name ? h("bdi", null, name) : "A new projection",
+    !isDefinition && [sql, asOf.menu.element],
+  );
+  const guide = h("div", { class: "guide" });
+  show(root, h("section", { class: "now" }, head, asOf.line, tabs, content, guide));
+  if (!isDefinition)
+    firstSteps(who, signal).then(
+      (steps) => show(guide, steps?.querySelector("[aria-current]") && steps),
+      () => {}, // the rows are there without them
+    );
   if (name) every(2000, signal, async () => tell(await ask(path`/v1/projections/${name}`, { query, signal })));
   if (isDefinition) definition(frame, content, name);
-  else show(content, rowList(frame, name));
+  else show(content, rowList(frame, name, then));
 
   /** @param {Status} status */
   function tell(status) {
@@ -51,24 +69,26 @@ export function projection(frame) {
       standing,
       [{ ...status, position: 0, head: 0 }],
       () => "standing",
-      (one) => h("div", null, standingOf(one, changed(place, { stopped: "all" }))),
+      (one) => {
+        const said = h("div", null, standingOf(one, changed(place, { stopped: "all" })));
+        if (said.hasChildNodes()) said.prepend(today());
+        return said;
+      },
     );
   }
 }
 
 /** What a person should know about the rows before reading them. @param {Status} status @param {string} all the address with all failures */
-function standingOf({ name, state, progress, next, blocked, withdrawn, rows, failures = [] }, all) {
+function standingOf({ name, state, progress, next, blocked, withdrawn, rows, failures = [], warnings: said }, all) {
   const built = (/** @type {number} */ part) => `${Math.floor(100 * part)} %`;
   const stop = next?.blocked ?? blocked;
   const more = (rows?.failed ?? 0) - failures.length;
   return [
-    state === "building" && h("p", { class: "careful" }, `It is being built: ${built(progress)}.`),
-    next &&
-      h(
-        "p",
-        { class: "careful" },
-        `A newer definition is being built: ${built(next.progress)}. The rows are by the old one.`,
-      ),
+    warnings([
+      state === "building" && `It is being built: ${built(progress)}.`,
+      next && `A newer definition is being built: ${built(next.progress)}. The rows are by the old one.`,
+      ...(next?.warnings ?? said ?? []),
+    ]),
     stop &&
       h(
         "p",

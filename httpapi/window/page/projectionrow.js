@@ -15,7 +15,7 @@ export function row(frame) {
     name: key,
     about: ["Row of projection ", h("a", { href: links.projection(projection) }, projection)],
     missing: "There is no such row.",
-    list: to(["projection", projection], { prefix: key }),
+    list: to(["projection", projection], { search: key }),
     state,
     isRow: true,
     steps: (until) => ofRow(projection, key, until, stepsWanted(frame.place), frame.signal),

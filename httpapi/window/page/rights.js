@@ -11,6 +11,9 @@ export const mayReadAll = (who) => !who.required || who.admin === true || (who.r
 export const mayAdminister = (who) => !who.required || who.admin === true;
 
 /** @param {Identity} who */
+export const mayAppend = (who) => mayAdminister(who) || (who.append ?? []).length > 0;
+
+/** @param {Identity} who */
 export const mayListGroups = (who) => mayReadAll(who) || who.work?.includes("*") === true;
 
 /** Whether a token may see the parked events of a group. @param {Identity} who @param {string} group */

@@ -2,20 +2,31 @@
 // erasures would have to reach its copies of the data.
 import { note, to } from "./address.js";
 import { ask, isLeft } from "./api.js";
-import { copies, h, show } from "./dom.js";
-import { complaint, latest } from "./later.js";
-import { table } from "./table.js";
+import { AsOf, timeIn } from "./asof.js";
+import { warnings } from "./badge.js";
+import { copies, h, heading, show } from "./dom.js";
+import { complaint, later, latest } from "./later.js";
+import { sheetOf } from "./sheet.js";
+import { tableList } from "./sqltables.js";
+import { forgetQuestion, Table } from "./table.js";
 import { number } from "./words.js";
 
 const example = "select type, count(*) as events from events group by 1 order by 2 desc";
 const patience = 3600; // seconds; the first question copies the tables
 
+const about =
+  "The SQL is that of SQLite. It keeps 15 digits of a number with a fraction, while the table of a projection keeps all. " +
+  "The tables are copies on this machine, and keep erased data until your next question.";
+
 /** @type {import("./main.js").View} */
 export function sql({ root, place, signal, who, title }) {
   title("SQL");
-  const head = [h("p", { class: "note" }, h("a", { href: to(["state"]) }, "Projections")), h("h1", null, "Ask in SQL")];
-  if (!who.sql) return show(root, h("section", { class: "now wide" }, head, elsewhere()));
+  const above = h("a", { href: to(["state"]) }, "State");
+  if (!who.sql) return show(root, h("section", { class: "now" }, heading(above, "Ask in SQL"), elsewhere()));
   const renewed = latest(signal);
+  const then = timeIn(place);
+  const asOf = new AsOf(root, "Questions are answered with the tables as they were then.");
+  asOf.show(then);
   const text = h("textarea", {
     id: "query",
     rows: 4,
@@ -23,21 +34,31 @@ export function sql({ root, place, signal, who, title }) {
     autocapitalize: "off",
     class: "mono query",
     keydown: keys,
+    change: () => note({ draft: text.value }),
   });
   text.value = place.query.get("draft") ?? example; // an address only fills the field: a link must not start work
   const status = h("div", { role: "status" });
-  const rows = h("div", { class: "rowtable" });
+  const rows = h("div");
   const stop = h("button", { type: "button", hidden: true, click: end }, "Stop");
-  const label = h("label", { for: "query" }, "Query");
-  const about =
-    "The SQL is that of SQLite. Each projection is a table, with _ for - in its name, and the table events has all events. " +
-    "The tables are copies on this machine, and keep erased data until your next question.";
-  const buttons = h("p", { class: "buttons" }, h("button", { type: "button", click: run }, "Ask"), stop);
+  const buttons = h(
+    "p",
+    { class: "buttons" },
+    h("button", { type: "button", class: "primary", click: run }, "Ask"),
+    stop,
+  );
+  const form = [h("label", { for: "query" }, "Query"), text, h("p", { class: "note" }, about), buttons];
   show(
     root,
-    h("section", { class: "now wide" }, head, h("p", { class: "note" }, about), label, text, buttons, status, rows),
+    h("section", { class: "now" }, heading(above, "Ask in SQL", asOf.menu.element), asOf.line, form, status, rows),
+    h("aside", { "aria-label": "Tables" }, h("h2", null, "Tables"), later(tableList(who, insert, signal))),
   );
   let asked = text.value;
+
+  /** @param {string} name */
+  function insert(name) {
+    text.setRangeText(name, text.selectionStart, text.selectionEnd, "end");
+    text.focus();
+  }
 
   /** @param {KeyboardEvent} event */
   function keys({ key, ctrlKey, metaKey }) {
@@ -53,29 +74,22 @@ export function sql({ root, place, signal, who, title }) {
 
   async function run() {
     const ends = renewed();
-    if (text.value !== asked) note({ if: null, by: null, sort: null, down: null }); // they were about other columns
+    if (text.value !== asked) forgetQuestion();
     asked = text.value;
     note({ draft: asked });
     show(rows);
     show(status, h("p", { class: "note" }, "Asking … The first time takes longer, because the tables are copied."));
     stop.hidden = false;
     try {
+      const request = { method: "POST", query: { at_time: then }, body: asked, media: "text/plain", within: patience };
       /** @type {{ columns: string[], rows: any[][], more: boolean, warnings: string[] }} */
-      const found = await ask("/sql", {
-        method: "POST",
-        body: asked,
-        media: "text/plain",
-        within: patience,
-        signal: ends,
-      });
+      const found = await ask("/sql", { ...request, signal: ends });
       const cut = `There are more rows than these ${number(found.rows.length)}. ‘cairn sql -o csv’ writes all of them.`;
-      const warnings = [...found.warnings, ...(found.more ? [cut] : [])];
-      show(
-        status,
-        h("p", { class: "hidden" }, "Answered."),
-        warnings.map((warning) => h("p", { class: "careful" }, warning)),
-      );
-      show(rows, table({ names: found.columns, lines: found.rows.map((values) => ({ values })) }, "answer", ends));
+      show(status, h("p", { class: "hidden" }, "Answered."), warnings([...found.warnings, found.more && cut]));
+      const table = new Table("answer", ends, { past: then });
+      const lines = found.rows.map((values) => ({ values }));
+      table.show(sheetOf(found.columns, lines));
+      show(rows, table.element);
     } catch (error) {
       if (isLeft(error)) return;
       show(status, complaint(error));

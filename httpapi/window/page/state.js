@@ -2,6 +2,7 @@
 
 import { changed, go, links, to } from "./address.js";
 import { ask, each, isLeft, path } from "./api.js";
+import { badge } from "./badge.js";
 import { h, show } from "./dom.js";
 import { complaint, later, latest } from "./later.js";
 import { failedText } from "./parked.js";
@@ -13,7 +14,7 @@ export function state({ root, place, signal, who, title }) {
   title("State");
   let prefix = place.query.get("prefix") ?? "";
   const renewed = latest(signal);
-  const streams = h("tbody");
+  const streams = h("tbody", { class: "loading" });
   const more = h("button", { type: "button", class: "quiet more", hidden: true }, "More");
   const field = h("input", {
     "aria-label": "Streams that begin with",
@@ -33,7 +34,7 @@ export function state({ root, place, signal, who, title }) {
     const table = h(
       "table",
       { class: "lines" },
-      h("thead", null, h("tr", null, h("th", { scope: "col" }, "Stream"), h("th", { scope: "col" }, "Events"))),
+      h("thead", null, h("tr", null, h("th", { scope: "col" }, "Stream"), h("th", { scope: "col" }, "Version"))),
       streams,
     );
     show(root, h("section", { class: "now" }, h("h1", null, "Streams"), field, table, more), side);
@@ -91,7 +92,7 @@ function streamRow({ stream, version }) {
   );
 }
 
-/** @typedef {{ name: string, state: string, guarding: boolean, progress?: number, rows?: import("./parked.js").Failed }} Projection */
+/** @typedef {{ name: string, state: string, guarding: boolean, progress?: number, rows?: import("./parked.js").Failed, warnings?: string[] }} Projection */
 
 /** @param {import("./main.js").Identity} who @param {AbortSignal} signal */
 async function projections(who, signal) {
@@ -107,25 +108,43 @@ async function projections(who, signal) {
     : await each(names, (name) => path`/v1/projections/${name}`, { query, signal });
   return [
     found.length === 0 && h("p", { class: "note" }, none),
-    h("ul", { class: "names" }, found.map(item)),
-
-    mayReadAll(who) &&
-      h("p", null, h("a", { href: to(["projection"]) }, mayAdminister(who) ? "Define a new one" : "Try a new one")),
-    h("p", null, h("a", { href: to(["sql"]) }, "Ask in SQL")),
+    h("ul", { class: "projections" }, found.map(item)),
+    h(
+      "p",
+      { class: "buttons" },
+      mayReadAll(who) &&
+        h(
+          "a",
+          { class: "button", href: to(["projection"]) },
+          mayAdminister(who) ? "Define a new one" : "Try a new one",
+        ),
+      who.sql && h("a", { class: "button", href: to(["sql"]) }, "Ask in SQL"),
+    ),
+    !who.sql &&
+      found.length > 0 &&
+      h(
+        "p",
+        { class: "note" },
+        h("a", { href: to(["sql"]) }, "SQL"),
+        " needs the command ",
+        h("code", null, "cairn ui"),
+        ".",
+      ),
   ];
 }
 
 /** @param {Projection} projection */
-function item({ name, state, guarding, progress, rows }) {
-  const about = [
-    guarding && "guards appends",
-    state === "building" && `being built, ${Math.floor(100 * (progress ?? 0))} %`,
-  ].filter(Boolean);
+function item({ name, state, guarding, progress, rows, warnings = [] }) {
+  const marks = [
+    guarding && badge("guards appends"),
+    state === "building" && badge(`being built, ${Math.floor(100 * (progress ?? 0))} %`, "going"),
+    rows && rows.failed > 0 && badge(failedText(rows), "bad"),
+    warnings.length > 0 && badge("has a warning", "warn"),
+  ];
   return h(
     "li",
     null,
     h("a", { href: links.projection(name) }, name),
-    about.length > 0 && h("span", { class: "note" }, ` ${about.join(", ")}`),
-    rows && rows.failed > 0 && h("span", { class: "careful" }, ` ${failedText(rows)}`),
+    marks.map((mark) => mark && [" ", mark]),
   );
 }

@@ -1,12 +1,12 @@
 // A history as a statement: a line for each event, with the number of the state that somebody follows.
 
 import { changed } from "./address.js";
-import { amount, change, isAsLarge } from "./amount.js";
-import { numbers, places, valueAt } from "./column.js";
-import { h, show } from "./dom.js";
+import { amount, change, isAsLarge, places } from "./amount.js";
+import { numbers, valueAt } from "./column.js";
+import { h, mark, show } from "./dom.js";
 import { summary } from "./eventlist.js";
 import { dotted, isObject } from "./json.js";
-import { when, zone } from "./words.js";
+import { number, when, zone } from "./words.js";
 
 /** @typedef {import("./steps.js").Step} Step @typedef {import("./address.js").Place} Place */
 
@@ -19,6 +19,44 @@ import { when, zone } from "./words.js";
  */
 export const followed = (steps, place, isRow) => place.query.get("plot") ?? (isRow ? (numbers(steps)[0] ?? "") : "");
 
+const few = 10; // lines that are shown until somebody asks for all
+
+export class Statement {
+  #table = h("table");
+  #all = h("button", { type: "button", class: "quiet expands", click: () => this.#unfold() });
+  element = h("div", { class: "past-of folded", hidden: true }, h("h2", null, "History"), this.#table, this.#all);
+
+  /**
+   * @param {import("./steps.js").Steps} found
+   * @param {Place} place
+   * @param {string} pointer of the number that is followed; "" = none
+   * @param {(pointer: string) => void} choose gets the number that somebody wants to follow
+   */
+  write(found, place, pointer, choose) {
+    statement(this.#table, found, place, pointer, choose);
+    for (const line of [...(this.#table.tBodies[0]?.rows ?? [])].slice(few))
+      line.classList.toggle("further-down", !line.matches(".rest"));
+    const n = found.steps.length;
+    this.#all.textContent = found.earlier ? `The last ${number(n)} events` : `All ${number(n)} events`;
+    this.#all.hidden = n <= few;
+    if (place.query.has("all")) this.#unfold();
+  }
+
+  /** Marks the event up to which the page shows the state, and those that came later. @param {number} position */
+  mark(position) {
+    mark(this.#table, position);
+    for (const link of this.#table.querySelectorAll("[data-position]"))
+      link.closest("tr")?.classList.toggle("afterwards", Number(link.getAttribute("data-position")) > position);
+    if (this.#table.querySelector(".further-down [aria-current]")) this.#unfold();
+  }
+
+  #unfold() {
+    const hasFocus = document.activeElement === this.#all;
+    this.element.classList.remove("folded");
+    if (hasFocus) this.#table.querySelector(".further-down")?.querySelector("a")?.focus();
+  }
+}
+
 /**
  * @param {HTMLTableElement} table
  * @param {import("./steps.js").Steps} found
@@ -26,7 +64,7 @@ export const followed = (steps, place, isRow) => place.query.get("plot") ?? (isR
  * @param {string} pointer of the number that is followed; "" = none
  * @param {(pointer: string) => void} choose gets the number that somebody wants to follow
  */
-export function statement(table, { steps, earlier, deleted }, place, pointer, choose) {
+function statement(table, { steps, earlier, deleted }, place, pointer, choose) {
   const values = steps.map((step) => valueAt(step.state, pointer));
   const digits = places(values);
   const isMixed = steps.some(({ stream }) => stream !== steps[0]?.stream);
@@ -43,7 +81,7 @@ export function statement(table, { steps, earlier, deleted }, place, pointer, ch
         { scope: "row" },
         h(
           "a",
-          { href: changed(place, { at: step.position, with: null }), "data-position": step.position },
+          { href: changed(place, { at: step.position, with: null, time: null }), "data-position": step.position },
           h("bdi", null, step.type),
         ),
         isMixed && [" ", h("bdi", { class: "mono" }, step.stream)],
@@ -60,7 +98,7 @@ export function statement(table, { steps, earlier, deleted }, place, pointer, ch
         h(
           "a",
           {
-            href: changed(place, { at: step.position, with: "now" }),
+            href: changed(place, { at: step.position, with: "now", time: null }),
             title: "Compare with now",
             "aria-label": "Compare with now",
           },
@@ -69,7 +107,7 @@ export function statement(table, { steps, earlier, deleted }, place, pointer, ch
       ),
     );
   });
-  const before = changed(place, { at: (steps[0]?.position ?? 1) - 1, with: null });
+  const before = changed(place, { at: (steps[0]?.position ?? 1) - 1, with: null, time: null });
   const rest = earlier
     ? [
         "There are more. ",

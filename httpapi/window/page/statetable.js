@@ -3,7 +3,8 @@
 import { links } from "./address.js";
 import { arrow, differences, named, shown } from "./difference.js";
 import { h } from "./dom.js";
-import { Exact, flatten } from "./json.js";
+import { dotted, flatten, isNumber } from "./json.js";
+import { kindOf, ranked } from "./kinds.js";
 
 import { number, when } from "./words.js";
 
@@ -27,9 +28,9 @@ export function stateTable(before, { state, origins }, step, toPlot) {
   const values = flatten(state);
   if (changes.size > 0) values.delete(""); // the state is empty now
   for (const { pointer, after } of changes.values()) if (after === undefined) values.set(pointer, undefined);
-  const rows = [...values].slice(0, most).map(([pointer, value]) => {
+  const members = [...values].map(([pointer, value]) => ({ pointer, value, kind: kindOf(dotted(pointer), [value]) }));
+  const rows = ranked(members.slice(0, most)).map(({ pointer, value }) => {
     const change = changes.get(pointer);
-    const isNumber = typeof value === "number" || value instanceof Exact;
     const name = h("bdi", null, named(pointer));
     return h(
       "tr",
@@ -37,9 +38,9 @@ export function stateTable(before, { state, origins }, step, toPlot) {
       h(
         "th",
         { scope: "row" },
-        isNumber ? h("a", { href: toPlot(pointer), title: "Draw it over the slider" }, name) : name,
+        isNumber(value) ? h("a", { href: toPlot(pointer), title: "Draw it over the slider" }, name) : name,
       ),
-      h("td", null, change ? arrow(change) : shown(value)),
+      h("td", null, change ? arrow(change) : shown(value, pointer)),
       h("td", { class: "note" }, origin(change && step ? step : setBy.get(pointer), origins, step)),
     );
   });

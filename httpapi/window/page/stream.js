@@ -1,11 +1,14 @@
 // One stream. First comes the thing that it is about: its row in a projection, or else the data of its events merged.
 import { actionList } from "./actions.js";
 import { changed, links, to } from "./address.js";
-import { Problem, path, send } from "./api.js";
+import { ask, noneIfRefused, Problem, path, send } from "./api.js";
+import { timeIn, today } from "./asof.js";
 import { h, show } from "./dom.js";
 import { complaint } from "./later.js";
-import { isProcess, processPanel } from "./processes.js";
-import { categoryOf, rowsNamed, sharing, subjectsOf } from "./related.js";
+import { categoryOf } from "./named.js";
+import { processView } from "./process.js";
+import { isProcess } from "./processes.js";
+import { projectionsOf, rowsNamed } from "./related.js";
 import { mayAdminister } from "./rights.js";
 import { newestOfRow, ofRow, ofStream, stepsWanted, withRow } from "./steps.js";
 import { rowsChanged } from "./streamrows.js";
@@ -15,36 +18,62 @@ import { number } from "./words.js";
 
 /** @typedef {Awaited<ReturnType<typeof rowsNamed>>} Rows */
 
-const merged = "$merged"; // in an address, in the place of a projection
+// In an address, in the place of a projection.
+const [merged, asProcess] = ["$merged", "$process"];
 
 /** @type {import("./main.js").View} */
 export function stream(frame) {
-  const name = frame.place.path[1] ?? "";
+  const { place, who, signal } = frame;
+  const name = place.path[1] ?? "";
   frame.title(name);
   /** @type {ReturnType<typeof timeline> | undefined} */
   let update;
-  (name.startsWith("$") ? Promise.resolve([]) : rowsNamed(name, frame.who, frame.signal)).then(
-    (rows) => {
-      if (!frame.signal.aborted) update = begin(frame, name, rows);
-    },
-    (error) => frame.signal.aborted || show(frame.root, complaint(error)),
-  );
-  return (next) => update?.(next) ?? false;
+  begin().catch((error) => signal.aborted || show(frame.root, complaint(error)));
+  // At another time it may have had other rows.
+  return (next) => [timeIn(place), ""].includes(timeIn(next)) && (update?.(next) ?? false);
+
+  async function begin() {
+    const isOwn = name.startsWith("$");
+    const [rows, isBegun] = isOwn
+      ? [[], false]
+      : await Promise.all([rowsOf(name, who, timeIn(place), signal), beginsProcess(name, signal)]);
+    if (signal.aborted) return;
+    const process = isBegun || rows.some(({ state }) => isProcess(state)) ? [asProcess] : [];
+    const all = [...process, ...rows.map(({ projection }) => projection), merged];
+    const shown = all.find((one) => one === place.query.get("of")) ?? all[0];
+    const links = all.length > 1 && tabs(place, all, shown);
+    const row = rows.find(({ projection }) => projection === shown);
+    update = shown === asProcess ? processView(frame, name, links) : asState(frame, name, row, links);
+  }
 }
 
-/** @param {import("./main.js").Frame} frame @param {string} name @param {Rows} rows those that have its name */
-function begin(frame, name, rows) {
+/** The rows that have the name of a stream now, or had it at a time. @param {string} name @param {import("./main.js").Identity} who @param {string} then @param {AbortSignal} signal */
+async function rowsOf(name, who, then, signal) {
+  const projections = await projectionsOf(who, signal);
+  const [now, past] = await Promise.all([
+    rowsNamed(name, projections, "", signal),
+    then ? rowsNamed(name, projections, then, signal) : [],
+  ]);
+  return [...past, ...now].filter(
+    (row, i, all) => all.findIndex(({ projection }) => projection === row.projection) === i,
+  );
+}
+
+/** Whether a stream is that of a process, which has no row once it has ended. @param {string} name @param {AbortSignal} signal */
+async function beginsProcess(name, signal) {
+  const query = { limit: 1, preview: 1, consistency: "local" };
+  const page = await ask(path`/v1/streams/${name}/events`, { query, signal }).catch(noneIfRefused);
+  return ["Begun", "Ended"].some((type) => page?.events[0]?.type === `${categoryOf(name)}.${type}`);
+}
+
+/** @param {import("./main.js").Frame} frame @param {string} name @param {Rows[number] | undefined} row @param {import("./dom.js").Child} tabs */
+function asState(frame, name, row, tabs) {
   const { place, who, signal } = frame;
-  const wanted = place.query.get("of");
-  const row = wanted === merged ? undefined : (rows.find(({ projection }) => projection === wanted) ?? rows[0]);
-  const process = rows.find(({ state }) => isProcess(state));
   const isOwn = name.startsWith("$");
   const talk = new Talk(name, who, signal);
   const others = h("div", { class: "its-rows" });
-  const related = h("div");
   const newestRow = row && newestOfRow(row.projection, name, signal);
   let last = 0;
-  let tags = "";
 
   /** @param {number} until */
   async function steps(until) {
@@ -67,13 +96,6 @@ function begin(frame, name, rows) {
       (changes) => show(others, changes),
       () => show(others), // the event beside it says why
     );
-    const all = [...new Set(steps.toReversed().flatMap(({ event }) => (event ? subjectsOf(event) : [])))];
-    if (all.toSorted().join() === tags) return;
-    tags = all.toSorted().join();
-    sharing(name, all, who, signal).then(
-      (found) => show(related, found),
-      (error) => show(related, complaint(error)),
-    );
   }
 
   const category = h("a", { href: to(["log"], { category: categoryOf(name) }) }, h("bdi", null, categoryOf(name)));
@@ -87,18 +109,18 @@ function begin(frame, name, rows) {
         : ", the data of its events merged",
     ],
     above: [
-      rows.length > 0 && tabs(place, rows, row?.projection ?? merged),
+      tabs,
       row?.failed &&
         h(
           "p",
           { class: "problem" },
           `The row has stopped at event ${number(row.failed.position)}: ${row.failed.reason}`,
+          today(),
         ),
-      process && processPanel(process.projection, name, who, signal),
       others,
       talk.element,
     ],
-    below: !isOwn && [related, actionList(who, signal, { stream: name, few: true })],
+    below: !isOwn && actionList(who, signal, { stream: name, few: true }),
     missing: mayAdminister(who)
       ? "There is no such stream now."
       : "There is no such stream now. If it was deleted, an administrator sees here who did that, and when.",
@@ -117,16 +139,19 @@ function begin(frame, name, rows) {
   });
 }
 
-/** Links to the states that a stream has. @param {import("./address.js").Place} place @param {Rows} rows @param {string} shown */
-const tabs = (place, rows, shown) =>
+/** Links to the states that a stream has. @param {import("./address.js").Place} place @param {string[]} all @param {string | undefined} shown */
+const tabs = (place, all, shown) =>
   h(
     "nav",
     { class: "tabs", "aria-label": "State shown" },
-    [...rows.map(({ projection }) => projection), merged].map((of) =>
+    all.map((of) =>
       h(
         "a",
-        { href: changed(place, { of, plot: null, at: null, with: null }), "aria-current": of === shown && "page" },
-        of === merged ? "Merged data" : of,
+        {
+          href: changed(place, { of, plot: null, at: null, with: null, event: null }),
+          "aria-current": of === shown && "page",
+        },
+        of === merged ? "Merged data" : of === asProcess ? "Timeline" : of,
       ),
     ),
   );

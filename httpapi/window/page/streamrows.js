@@ -1,19 +1,23 @@
 // The rows of projections that the last event of a stream changed.
 
 import { links } from "./address.js";
-import { amount, decimals } from "./amount.js";
 import { ask, path } from "./api.js";
+import { badge } from "./badge.js";
 import { differences } from "./difference.js";
 import { h } from "./dom.js";
-import { dotted, plain } from "./json.js";
+import { dotted } from "./json.js";
 import { doing, isProcess } from "./processes.js";
+import { worded } from "./value.js";
 import { shortened } from "./words.js";
 
 const most = 3; // values that are named of each row
 
 /** @param {number} position of the event @param {(projection: string, key: string) => boolean} isShown whether the page has a row already @param {AbortSignal} signal */
 export async function rowsChanged(position, isShown, signal) {
-  const found = await ask(path`/v1/events/${position}/changes`, { query: { consistency: "local" }, signal });
+  const found = await ask(path`/v1/events/${position}/changes`, {
+    query: { consistency: "local", min_position: position },
+    signal,
+  });
   /** @typedef {{ projection: string, key: string, before?: any, after?: any, failed?: string }} Effect */
   return found.changes.map((/** @type {Effect} */ { projection, key, before, after, failed }) => {
     if (isShown(projection, key)) return null;
@@ -23,7 +27,7 @@ export async function rowsChanged(position, isShown, signal) {
       null,
       h("a", { href: links.row(projection, key) }, h("bdi", null, key), " in ", projection),
       failed
-        ? h("span", { class: "careful" }, " stopped")
+        ? [" ", badge("stopped", "bad")]
         : after === undefined
           ? h("span", { class: "note" }, " ended")
           : isProcess(after)
@@ -34,7 +38,7 @@ export async function rowsChanged(position, isShown, signal) {
                   " ",
                   h("span", { class: "note" }, dotted(pointer)),
                   " ",
-                  h("bdi", null, amount(after, decimals(after)) || shortened(plain(after), 60)),
+                  h("bdi", null, shortened(worded(after, dotted(pointer)), 60)),
                 ]),
     );
   });

@@ -1,191 +1,229 @@
-// A table that answers questions: it counts, chooses, sorts and sums its rows, and saves them. The address has the question.
+// A table that answers questions: it finds, sorts and sums its rows, and saves them. The address has the question.
 import { here, note } from "./address.js";
-import { amount } from "./amount.js";
-import { places } from "./column.js";
-import { chip, chooser, conditionsIn } from "./conditions.js";
+import { warnings } from "./badge.js";
+import { clusterTime } from "./clock.js";
+import { chip, chooser } from "./conditions.js";
+import { csv } from "./csv.js";
+import { decimalOf } from "./decimal.js";
 import { h, show } from "./dom.js";
-import { isObject } from "./json.js";
-import { chosen, csv, isEmpty, kindsOf, sorted, sum, summed, textOf } from "./sheet.js";
-import { line, saves } from "./value.js";
-import { count, distance, exactly, number, shortened, when, zone } from "./words.js";
+import { grid } from "./grid.js";
+import { keepsDigits } from "./json.js";
+import { isEmpty } from "./kinds.js";
+import { menu } from "./menu.js";
+import { answer, hasNumbers, valuesOf } from "./sheet.js";
+import { saves } from "./value.js";
+import { count, number } from "./words.js";
 
-/** @typedef {import("./sheet.js").Sheet} Sheet @typedef {import("./sheet.js").Kind} Kind */
+/** @typedef {import("./sheet.js").Sheet} Sheet @typedef {import("./sheet.js").Question} Question */
 
 const first = 100; // rows that are shown at once
 const further = 1000; // rows that More adds
-const room = 120; // characters of a value
 
-/**
- * @param {Sheet} sheet
- * @param {string} name of the table, and of its file
- * @param {AbortSignal} signal ends with the table
- */
-export function table(sheet, name, signal) {
-  const { query } = here();
-  const kinds = kindsOf(sheet);
-  let conditions = conditionsIn(query.get("if"));
-  let [sort, isDown] = [query.get("sort") ?? "", query.has("down")];
-  let shown = first;
-  let answer = sheet;
-  const status = h("span", { role: "status", class: "counted" });
-  const chips = h("span", { class: "buttons" });
-  const by = h(
-    "select",
-    { "aria-label": "Sum by", change: ask },
-    h("option", { value: "" }, "Sum by …"),
-    sheet.names.map((column, i) =>
-      h("option", { value: column }, `Sum by ${kinds[i] === "time" ? "day of " : ""}${column}`),
-    ),
-  );
-  by.value = sheet.names.includes(query.get("by") ?? "") ? (query.get("by") ?? "") : "";
-  const choose = chooser(sheet, kinds, (condition) => {
-    conditions = [...conditions, condition];
-    ask();
-  });
-  const place = h("div", { class: "scrolls", role: "group", "aria-label": `Table of ${name}`, tabindex: 0 });
-  const more = h("button", { type: "button", class: "quiet further", click: showMore });
-  addEventListener("beforeprint", () => draw(true), { signal });
-  addEventListener("afterprint", () => draw(), { signal });
-  draw();
-  return [
-    h(
+/** A list in an address. What can't be read is left out. @param {string | null} text @returns {any[]} */
+function listIn(text) {
+  try {
+    return [...JSON.parse(text ?? "[]")];
+  } catch {
+    return [];
+  }
+}
+
+/** @param {URLSearchParams} query @returns {Question} */
+const questionIn = (query) => ({
+  search: query.get("search") ?? "",
+  conditions: listIn(query.get("if")).filter(
+    (one) => Array.isArray(one) && one.length === 3 && one.every((part) => typeof part === "string"),
+  ),
+  by: query.get("by") ?? "",
+  sort: query.get("sort") ?? "",
+  isDown: query.has("down"),
+  hidden: listIn(query.get("hide")),
+  switched: listIn(query.get("sums")),
+});
+
+/** @param {Question} question */
+function queryOf({ search, conditions, by, sort, isDown, hidden, switched }) {
+  const list = (/** @type {any[]} */ all) => (all.length > 0 ? JSON.stringify(all) : null);
+  const order = { sort: sort || null, down: sort && isDown ? "true" : null };
+  return {
+    search: search || null,
+    if: list(conditions),
+    by: by || null,
+    ...order,
+    hide: list(hidden),
+    sums: list(switched),
+  };
+}
+
+/** Takes the question out of the address, because it was about other columns. */
+export const forgetQuestion = () => note(queryOf(questionIn(new URLSearchParams())));
+
+/** A list with a name if it lacked it, and otherwise without. @param {string[]} names @param {string} name */
+const toggled = (names, name) => (names.includes(name) ? names.filter((one) => one !== name) : [...names, name]);
+
+export class Table {
+  #question = questionIn(here().query);
+  /** @type {Sheet} */
+  #sheet = { columns: [], lines: [] };
+  #shown = first;
+
+  /**
+   * @param {string} name of the table, and of its file
+   * @param {AbortSignal} signal ends with the table
+   * @param {{ past?: string, tool?: Element, remark?: Element }} [more] past: the time as of which it is; tool: one more; remark: what stands beside the number of rows
+   */
+  constructor(name, signal, { past = "", tool, remark } = {}) {
+    this.past = past;
+    const search = h("input", {
+      type: "search",
+      "aria-label": "Search the rows",
+      placeholder: "Search the rows",
+      autocomplete: "off",
+      spellcheck: "false",
+      input: () => this.#ask({ search: search.value }),
+    });
+    search.value = this.#question.search;
+    this.chooser = chooser(
+      () => ({ ...this.#sheet, lines: this.#answer({ by: "", sort: "" }).lines }),
+      () => this.#now,
+      (condition) => this.#ask({ conditions: [...this.#question.conditions, condition] }),
+    );
+    this.by = h("select", { "aria-label": "Sum by", change: () => this.#ask({ by: this.by.value }) });
+    this.columns = menu("Columns");
+    this.status = h("span", { role: "status", class: "counted" });
+    this.chips = h("span", { class: "buttons" });
+    this.notes = h("div");
+    this.place = h("div", { class: "scrolls", role: "group", "aria-label": `Table of ${name}`, tabindex: 0 });
+    this.more = h("button", { type: "button", class: "further", click: () => this.#showMore() });
+    const file = `${name}${past && `-as-of-${past.slice(0, 19).replaceAll(":", "")}Z`}.csv`;
+    const save = saves(() => csv(this.#answer()), file, "CSV");
+    this.element = h(
       "div",
-      { class: "tools" },
-      status,
-      chips,
-      choose,
-      by,
-      saves(() => csv(answer), `${name}.csv`, "CSV"),
-    ),
-    place,
-    more,
-  ];
-
-  function ask() {
-    shown = first;
-    const all = conditions.length > 0 ? JSON.stringify(conditions) : null;
-    note({ if: all, by: by.value || null, sort: sort || null, down: sort && isDown ? "true" : null });
-    draw();
+      { class: "table" },
+      h(
+        "div",
+        { class: "tools" },
+        search,
+        this.chooser,
+        h("div", { class: "buttons" }, this.by, this.columns.element, tool, save),
+      ),
+      h("div", { class: "asked" }, this.status, this.chips, remark),
+      this.notes,
+      this.place,
+      this.more,
+    );
+    addEventListener("beforeprint", () => this.#draw(true), { signal });
+    addEventListener("afterprint", () => this.#draw(), { signal });
   }
 
-  function showMore() {
-    const next = shown;
-    shown += further;
-    draw();
-    const row = place.querySelectorAll("tbody tr")[next];
+  /** Shows other rows. The question stays. @param {Sheet} sheet */
+  show(sheet) {
+    const isOther = JSON.stringify(sheet.columns) !== JSON.stringify(this.#sheet.columns);
+    this.#sheet = sheet;
+    if (isOther) this.#offerColumns();
+    this.#draw();
+  }
+
+  /** Whether somebody reads or selects in the rows, so that they must not move. */
+  get isRead() {
+    const selection = getSelection();
+    const isSelected = selection !== null && !selection.isCollapsed && this.place.contains(selection.anchorNode);
+    return isSelected || this.place.querySelector("tbody:focus-within") !== null;
+  }
+
+  get #now() {
+    return this.past ? Date.parse(this.past) : clusterTime();
+  }
+
+  /** @param {Partial<Question>} [changes] */
+  #answer(changes) {
+    return answer(this.#sheet, { ...this.#question, ...changes }, this.#now);
+  }
+
+  /** @param {Partial<Question>} changes */
+  #ask(changes) {
+    this.#question = { ...this.#question, ...changes };
+    this.#shown = first;
+    note(queryOf(this.#question));
+    this.#draw();
+  }
+
+  #offerColumns() {
+    const { columns } = this.#sheet;
+    const options = columns.map(({ name, kind }) =>
+      h(
+        "option",
+        { value: name, selected: name === this.#question.by },
+        `Sum by ${kind === "time" ? "day of " : ""}${name}`,
+      ),
+    );
+    show(this.by, h("option", { value: "" }, "Sum by …"), options);
+    /** @param {"hidden" | "switched"} list @param {string} name @param {boolean} usually @param {string} label */
+    const box = (list, name, usually, label) =>
+      h("input", {
+        type: "checkbox",
+        "aria-label": label,
+        checked: usually !== this.#question[list].includes(name),
+        change: () => this.#ask({ [list]: toggled(this.#question[list], name) }),
+      });
+    const lines = columns.slice(1).map((column) => {
+      const { name, isSummed } = column;
+      return h(
+        "p",
+        { class: "column" },
+        h("label", null, box("hidden", name, true, `Show ${name}`), h("bdi", null, name)),
+        hasNumbers(column) && h("label", { class: "note" }, box("switched", name, isSummed, `Sum ${name}`), "Sum"),
+      );
+    });
+    show(this.columns.panel, lines.length > 0 ? lines : h("p", { class: "note" }, "There are no other columns."));
+  }
+
+  #showMore() {
+    const next = this.#shown;
+    this.#shown += further;
+    this.#draw();
+    const row = this.place.querySelectorAll("tbody tr")[next];
     if (!(row instanceof HTMLElement)) return;
     row.tabIndex = -1;
     row.focus({ preventScroll: true });
   }
 
-  /** @param {string} column @param {number} i */
-  function order(column, i) {
-    [sort, isDown] = [column, sort === column && !isDown];
-    ask();
-    place.querySelectorAll("button")[i]?.focus();
+  /** @param {import("./rowtests.js").Condition} condition */
+  #remove(condition) {
+    this.#ask({ conditions: this.#question.conditions.filter((one) => one !== condition) });
+    this.chooser.querySelector("input")?.focus();
   }
 
-  function draw(isPrinted = false) {
-    const left = chosen(sheet, conditions);
-    const found = by.value ? summed(left, kinds, sheet.names.indexOf(by.value)) : left;
-    const own = by.value ? kindsOf(found) : kinds;
-    const i = found.names.indexOf(sort);
-    answer = i < 0 ? found : { ...found, lines: sorted(found.lines, i, own[i] ?? "text", isDown) };
-    const all = count(sheet.lines.length, "row");
-    status.textContent = conditions.length > 0 ? `${number(left.lines.length)} of ${all}` : all;
+  #draw(isPrinted = false) {
+    const { search, conditions, sort, isDown, hidden, by } = this.#question;
+    const found = this.#answer();
+    const all = count(this.#sheet.lines.length, "row");
+    const counted = conditions.length > 0 || search ? `${number(found.chosen)} of ${all}` : all;
+    if (this.status.textContent !== counted) this.status.textContent = counted;
     show(
-      chips,
-      conditions.map((condition) => chip(condition, () => remove(condition))),
+      this.chips,
+      conditions.map((condition) => chip(condition, () => this.#remove(condition))),
     );
-    const heads = answer.names.map((column, j) => ({
-      "aria-sort": j === i && (isDown ? "descending" : "ascending"),
-      title: h(
-        "button",
-        { type: "button", click: () => order(column, j) },
-        h("bdi", null, column),
-        own[j] === "time" && h("small", null, ` ${zone()}`),
-      ),
-    }));
-    show(place, grid(answer, own, { heads, shown: isPrinted ? answer.lines.length : shown, isPrinted }));
-    more.hidden = answer.lines.length <= shown;
-    more.textContent = `More: these are ${number(shown)} of ${number(answer.lines.length)}`;
+    show(this.columns.button, hidden.length > 0 ? `Columns, ${hidden.length} hidden` : "Columns");
+    show(this.notes, warnings([!keepsDigits && tooOld, ...(by ? this.#leftOut() : [])]));
+    const choose = (/** @type {string} */ name) => this.#ask({ sort: name, isDown: sort === name && !isDown });
+    const size = isPrinted ? { room: Number.POSITIVE_INFINITY } : { shown: this.#shown };
+    const heads = () => [...this.place.querySelectorAll("thead button")].filter((one) => one instanceof HTMLElement);
+    const focused = heads().findIndex((head) => head.matches(":focus"));
+    show(this.place, grid(found, { order: { sort, isDown, choose }, past: this.past, ...size }));
+    heads()[focused]?.focus({ preventScroll: true });
+    this.more.hidden = found.lines.length <= this.#shown;
+    this.more.textContent = `More: these are ${number(this.#shown)} of ${number(found.lines.length)}`;
   }
 
-  /** @param {import("./sheet.js").Condition} condition */
-  function remove(condition) {
-    conditions = conditions.filter((one) => one !== condition);
-    ask();
-    choose[0]?.focus();
+  /** What the sums of groups lack. */
+  #leftOut() {
+    const { columns, lines } = this.#answer({ by: "", sort: "" });
+    return columns.map(({ name, at, isSummed }) => {
+      const n = isSummed ? valuesOf(lines, at).filter((value) => !isEmpty(value) && !decimalOf(value)).length : 0;
+      return n > 0 && `The sums of ${name} are without ${count(n, "text")}.`;
+    });
   }
 }
 
-/**
- * The table itself. With heads it also has the sums of all its lines.
- * @param {Sheet} sheet
- * @param {Kind[]} [kinds]
- * @param {{ heads?: { "aria-sort": string | false, title: Node }[], shown?: number, isPrinted?: boolean }} [how]
- */
-export function grid(
-  { names, lines },
-  kinds = kindsOf({ names, lines }),
-  { heads, shown = lines.length, isPrinted } = {},
-) {
-  if (lines.length === 0) return h("p", { class: "note" }, "None.");
-  const some = lines.slice(0, shown);
-  const digits = names.map((_, i) => places(some.slice(0, further).map(({ values }) => values[i])));
-  /** @param {any} value @param {number} i */
-  const content = (value, i) => {
-    const most = isPrinted ? Number.POSITIVE_INFINITY : room;
-    if (isEmpty(value)) return null;
-    if (kinds[i] === "time")
-      return h("time", { datetime: value, title: exactly(value) }, when(value), " ", h("small", null, distance(value)));
-    const text = kinds[i] === "number" && digits[i] ? amount(value, digits[i]) : ""; // a whole number may be an id
-    return isObject(value) ? line(value, most) : h("bdi", null, text || shortened(textOf(value), most));
-  };
-  /** @param {import("./dom.js").Child[]} cells */
-  const row = (cells) =>
-    h(
-      "tr",
-      null,
-      cells.map((cell, i) =>
-        i === 0
-          ? h("th", { scope: "row" }, cell)
-          : h("td", { class: kinds[i] !== "number" && "text", "data-name": names[i] }, cell),
-      ),
-    );
-  const hasSums = heads && lines.length > 1 && kinds.includes("number", 1);
-  return h(
-    "table",
-    { class: "lines rowlines" },
-    h(
-      "thead",
-      null,
-      h(
-        "tr",
-        null,
-        names.map((name, i) =>
-          h(
-            "th",
-            { scope: "col", class: kinds[i] !== "number" && "text", "aria-sort": heads?.[i]?.["aria-sort"] },
-            heads?.[i]?.title ?? h("bdi", null, name),
-          ),
-        ),
-      ),
-    ),
-    h(
-      "tbody",
-      null,
-      some.map(({ values, head }) => row(values.map((value, i) => (i === 0 && head ? head() : content(value, i))))),
-    ),
-    hasSums &&
-      h(
-        "tfoot",
-        null,
-        row(
-          names.map((_, i) =>
-            i === 0 ? `Sum of all ${number(lines.length)}` : kinds[i] === "number" && content(sum(lines, i), i),
-          ),
-        ),
-      ),
-  );
-}
+const tooOld = "This browser is too old to read numbers with more than 15 digits. It rounds them.";

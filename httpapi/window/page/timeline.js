@@ -1,28 +1,32 @@
 // A state with a slider over its events: what it was after each of them, and who set each value.
 
 import { changed, go } from "./address.js";
-import { Problem } from "./api.js";
-import { asOf } from "./asof.js";
-import { h, mark, show } from "./dom.js";
+import { ask, Problem } from "./api.js";
+import { AsOf, timeIn } from "./asof.js";
+import { h, heading, show } from "./dom.js";
 import { complaint } from "./later.js";
 import { every } from "./live.js";
 import { Moment } from "./moment.js";
+import { learnCategories } from "./named.js";
+import { Sharing } from "./sharing.js";
 import { Slider } from "./slider.js";
-import { followed, headline, statement } from "./statement.js";
+import { followed, headline, Statement } from "./statement.js";
+import { isAfter } from "./words.js";
 
 /**
  * @typedef {import("./steps.js").Step} Step
  * @typedef {import("./steps.js").Steps} Steps
+ * @typedef {import("./dom.js").Child} Child
+ * @typedef {{ name: string, about: Child[], state: string, steps: (until: number) => Promise<Steps>, newest: () => Promise<number>,
+ *   missing: string, list: string, isRow: boolean, above?: Child, below?: Child, shows?: (position: number) => void }} Subject
+ *   state is the path of the state. newest changes with each new event; 0 = there is none. missing says so, and list is the address
+ *   of others with such names. shows gets the position as of which the state is shown: Infinity = now, 0 = there is none.
  */
 
 /**
+ * The address names a moment by the position of a step (at), or by a time. Without both it is now.
  * @param {import("./main.js").Frame} frame
- * @param {{ name: string, about: import("./dom.js").Child[], state: string, steps: (until: number) => Promise<Steps>,
- *   newest: () => Promise<number>, missing: string, list: string, isRow: boolean, above?: import("./dom.js").Child,
- *   below?: import("./dom.js").Child, shows?: (position: number) => void }} what shows gets the position as of which the state is
- *   shown: Infinity = now, 0 = there is none. state is the
- *   path of the state. newest changes with each new event; 0 = there is none. missing says so, and list is the address of others
- *   with such names.
+ * @param {Subject} what
  */
 export function timeline({ root, place, signal, who }, what) {
   /** @type {Steps} */
@@ -32,14 +36,14 @@ export function timeline({ root, place, signal, who }, what) {
 
   const slider = new Slider(slide);
   const moment = new Moment(what.state, who, signal);
-  const history = h("table");
+  const history = new Statement();
+  const sharing = new Sharing(what.name, who, signal);
+  const asOf = new AsOf(root);
   const figure = h("p", { class: "headline" });
-  const day = asOf(what.state, signal, (at) => go(changed(place, { at, with: null })));
-  const head = [h("h1", { class: "mono" }, h("bdi", null, what.name)), h("p", { class: "note" }, what.about)];
-  const jump = h("button", { type: "button", class: "quiet jump", click: () => past.scrollIntoView() }, "History ↓");
-  const now = h("section", { class: "now" }, head, jump, what.above, figure, slider.element, moment.values);
-  const past = h("div", { class: "past-of" }, h("div", { class: "over" }, h("h2", null, "History"), day), history);
-  show(root, now, moment.event, h("section", { class: "then" }, what.below, past));
+  const head = heading(what.about, h("bdi", { class: "mono" }, what.name), asOf.menu.element);
+  const now = h("section", { class: "now" }, head, what.above, figure, slider.element, asOf.line, moment.values);
+  show(root, now, h("section", { class: "then" }, history.element, sharing.element, what.below), moment.event);
+  const categories = learnCategories(who, signal).catch(() => {}); // without them, no value is a link
   every(1000, signal, turn);
 
   /** Reads the steps again when there are new ones. */
@@ -47,7 +51,11 @@ export function timeline({ root, place, signal, who }, what) {
     if (known > 0 && !isNewest) return;
     try {
       const newest = await what.newest();
-      if (newest === 0) return clear();
+      if (newest === 0) {
+        known = 0;
+        history.element.hidden = true;
+        return clear(nothing(what));
+      }
       if (newest === known) return;
       await load();
       known = newest; // after an error it is read again
@@ -57,21 +65,38 @@ export function timeline({ root, place, signal, who }, what) {
     }
   }
 
-  /** Shows nothing: there is no event yet, or none any more. */
-  function clear() {
-    known = 0;
-    past.hidden = jump.hidden = slider.element.hidden = true;
-    moment.clear(nothing(what));
+  /** Shows no state: there is no event yet, or none any more. @param {Child} why */
+  function clear(why) {
+    slider.element.hidden = true;
+    moment.clear(why);
     show(figure);
+    asOf.show(timeIn(place));
+    sharing.show([], "");
     what.shows?.(0);
   }
 
+  /** The position in the address; 0 = none. */
+  function at() {
+    return Number(place.query.get("at"));
+  }
+
+  /** Whether a step had happened at the moment that the address names. @param {Step} step */
+  function hasHappened(step) {
+    if (at() > 0) return step.position <= at();
+    return timeIn(place) === "" || !isAfter(step.time, timeIn(place));
+  }
+
+  /** Whether that moment is before the steps that were read, and there are earlier ones. */
+  function isEarlier() {
+    return found.earlier && !found.steps.some(hasHappened);
+  }
+
   async function load() {
-    const at = Number(place.query.get("at"));
-    found = await what.steps(0);
-    isNewest = !(at > 0 && found.earlier && at < (found.steps[0]?.position ?? 0));
-    if (!isNewest) found = await what.steps(at);
-    past.hidden = jump.hidden = slider.element.hidden = false;
+    [found] = await Promise.all([what.steps(0), categories]);
+    const until = isEarlier() ? at() || (await positionAt(what.state, timeIn(place), signal)) : 0;
+    isNewest = until === 0;
+    if (until > 0) found = await what.steps(until);
+    history.element.hidden = false;
     slider.steps = found.steps;
     list();
     pick();
@@ -80,32 +105,39 @@ export function timeline({ root, place, signal, who }, what) {
   /** Writes the statement, with the number that the address names. */
   function list() {
     const pointer = followed(found.steps, place, what.isRow);
-    statement(history, found, place, pointer, (plot) => go(changed(place, { plot }), { passing: true }));
+    history.write(found, place, pointer, (plot) => go(changed(place, { plot }), { passing: true }));
     slider.plot(pointer);
   }
 
-  /** Shows the step that the address names. */
+  /** Shows the step that the address names, and all else as of its moment. */
   function pick() {
-    const at = Number(place.query.get("at")) || Number.POSITIVE_INFINITY;
-    const step = found.steps.findLast((step) => step.position <= at) ?? found.steps[0];
-    if (!step) return;
-    slider.move(step, isNow(step));
-    mark(history, step.position);
+    const asked = at() > 0 ? "" : timeIn(place);
+    const step = found.steps.findLast(hasHappened) ?? (asked ? undefined : found.steps[0]);
+    history.mark(step?.position ?? 0);
+    if (!step) return clear(h("p", null, found.deleted || "There was nothing at that time."));
+    const time = asked || (isLast(step) ? "" : step.time);
+    asOf.show(time);
+    slider.element.hidden = false;
+    slider.move(step, time === "");
     show(figure, headline(found.steps, step, followed(found.steps, place, what.isRow)));
-    what.shows?.(isNow(step) ? Number.POSITIVE_INFINITY : step.position);
+    sharing.show(
+      found.steps.flatMap(({ event, position }) => (event && position <= step.position ? [event] : [])),
+      time,
+    );
+    what.shows?.(time ? step.position : Number.POSITIVE_INFINITY);
     const toPlot = (/** @type {string} */ pointer) => changed(place, { plot: pointer });
-    if (place.query.get("with") === "now" && !isNow(step)) moment.compare(step, toPlot, changed(place, { with: null }));
+    if (place.query.get("with") === "now" && time) moment.compare(step, toPlot, changed(place, { with: null }));
     else moment.show(step, !found.earlier && !found.deleted && step === found.steps[0], toPlot);
   }
 
   /** @param {Step} step */
-  function isNow(step) {
+  function isLast(step) {
     return isNewest && step === found.steps.at(-1);
   }
 
   /** @param {Step} step */
   function slide(step) {
-    go(changed(place, { at: isNow(step) ? null : step.position }), { passing: true });
+    go(changed(place, { at: isLast(step) ? null : step.position, time: null }), { passing: true });
   }
 
   return (/** @type {import("./address.js").Place} */ next) => {
@@ -113,12 +145,9 @@ export function timeline({ root, place, signal, who }, what) {
     if (["all", "of"].some((name) => next.query.get(name) !== place.query.get(name))) return false;
     const isOther = next.query.get("plot") !== place.query.get("plot");
     place = next;
-    const at = Number(place.query.get("at"));
-    const isHere =
-      at === 0
-        ? isNewest
-        : at >= (found.steps[0]?.position ?? 0) && (isNewest || at <= (found.steps.at(-1)?.position ?? 0));
-    if (!isHere) load().catch((error) => show(moment.values, complaint(error)));
+    if (found.steps.length === 0) return false;
+    const isLater = !isNewest && !(at() > 0 && at() <= (found.steps.at(-1)?.position ?? 0));
+    if (isEarlier() || isLater) load().catch((error) => show(moment.values, complaint(error)));
     else {
       if (isOther) list();
       pick();
@@ -127,8 +156,18 @@ export function timeline({ root, place, signal, who }, what) {
   };
 }
 
-/** What stands where there is no state yet. @param {{ name: string, missing: string, list: string }} what */
+/** The position of the last event of a state up to a time; 0 = there was no state. @param {string} state @param {string} time @param {AbortSignal} signal @returns {Promise<number>} */
+async function positionAt(state, time, signal) {
+  try {
+    return (await ask(state, { query: { at_time: time, consistency: "local" }, signal })).position;
+  } catch (error) {
+    if (error instanceof Problem && error.code === "not-found") return 0;
+    throw error;
+  }
+}
+
+/** What stands where there is no state yet. @param {Subject} what */
 const nothing = ({ missing, list }) => [
   h("p", null, `${missing} It would appear here with its first event.`),
-  h("p", null, h("a", { href: list }, "Those whose names begin so")),
+  h("p", null, h("a", { href: list }, "Those with a similar name")),
 ];

@@ -49,11 +49,13 @@ export function timerRow(timer, changed) {
       null,
       sleeper
         ? act(`Cancel and wake ${sleeper}`, cancel, {
+            effect: "The process stops waiting, and goes on as if its time were up. This may make it fail.",
             sure: `Wake ${sleeper}, as if its time were up`,
             done: `The timer is cancelled, and ${sleeper} no longer waits for it.`,
           })
         : act("Cancel", cancel, {
             sure: "Cancel it for good",
+            effect: "Its events will never be appended.",
             about: first && `${first.type} of ${first.stream}${tags}`,
             done: "The timer is cancelled.",
           }),

@@ -1,8 +1,11 @@
 // A JSON value as people read it: indented, with its parts in colours. Large ones begin with their first lines.
 
+import { amount } from "./amount.js";
+import { stateBadge } from "./badge.js";
 import { h } from "./dom.js";
-import { dotted, flatten, isObject, plain, write } from "./json.js";
-import { shortened, size } from "./words.js";
+import { dotted, flatten, isNumber, isObject, plain, write } from "./json.js";
+import { isEmpty, kindOf, ranked } from "./kinds.js";
+import { at, day, isDay, isTime, shortened, size } from "./words.js";
 
 const first = 4000; // characters shown at once
 const most = 200_000; // after that a browser becomes slow; the rest is a download
@@ -70,6 +73,32 @@ function cut(pieces, room) {
   return shown;
 }
 
+/** A value as text, the way the whole page writes it. @param {any} value @param {string} name of its member */
+export function worded(value, name) {
+  if (isTime(value)) return at(value);
+  if (isDay(value)) return day(value);
+  return isNumber(value) && kindOf(name, [value]) === "amount" ? amount(value) : plain(value);
+}
+
+/** The few values of a state that say most about it, in one line. @param {any} state */
+export function gist(state) {
+  const all = [...flatten(state)].filter(([pointer, value]) => pointer !== "" && !isEmpty(value));
+  const members = all.map(([pointer, value]) => ({
+    name: dotted(pointer),
+    value,
+    kind: kindOf(dotted(pointer), [value]),
+  }));
+  const first = ranked(members).filter(({ kind }, i, some) => some.findIndex((one) => one.kind === kind) > i - 2);
+  return first
+    .slice(0, 5)
+    .map(({ name, value, kind }) => [
+      h("b", null, shortened(name, 40)),
+      " ",
+      kind === "state" ? stateBadge(value) : h("bdi", null, shortened(worded(value, name), 60)),
+      "  ",
+    ]);
+}
+
 /** The beginning of an object in one line: names and values without quotes. @param {any} value @param {number} [room] */
 export function line(value, room = 300) {
   if (!isObject(value)) return [shortened(plain(value), room)];
@@ -77,8 +106,8 @@ export function line(value, room = 300) {
   const shown = [];
   for (const [pointer, one] of flatten(value)) {
     if (room <= 0) return [...shown, "…"];
-    const text = shortened(plain(one), room);
     const name = shortened(dotted(pointer), 80);
+    const text = shortened(worded(one, name), room);
     shown.push(h("b", null, name), " ", h("bdi", null, text), "  ");
     room -= name.length + text.length;
   }
@@ -92,7 +121,7 @@ export function line(value, room = 300) {
  * @param {string} name
  */
 export function saves(content, file, name) {
-  return h("button", { type: "button", class: "quiet", click: save }, name);
+  return h("button", { type: "button", click: save }, name);
   async function save() {
     const text = typeof content === "string" ? content : await content();
     const url = URL.createObjectURL(new Blob([text]));

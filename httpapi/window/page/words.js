@@ -15,8 +15,8 @@ const clock = (time) =>
 
 /** 21 Dec, and the year where it isn't this one. @param {Date} time @param {boolean} [withYear] */
 function date(time, withYear = time.getFullYear() !== new Date(clusterTime()).getFullYear()) {
-  const [, month, day] = time.toDateString().split(" ");
-  return `${Number(day)} ${month}${withYear ? ` ${time.getFullYear()}` : ""}`;
+  const [, month, ofMonth] = time.toDateString().split(" ");
+  return `${Number(ofMonth)} ${month}${withYear ? ` ${time.getFullYear()}` : ""}`;
 }
 
 /** The last moment of a day, in the reader's own zone. @param {Date} time */
@@ -48,6 +48,19 @@ export const isTime = (value) =>
   /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/.test(value) &&
   !Number.isNaN(Date.parse(value));
 
+/** Whether a value is a day that there is, such as 2026-12-21. @param {any} value */
+export const isDay = (value) =>
+  typeof value === "string" && value.length === 10 && new Date(`${value}T00:00Z`).toJSON()?.slice(0, 10) === value;
+
+/** 21 Dec 2026. A day is the same in every zone. @param {string} text */
+export const day = (text) => date(new Date(`${text}T12:00`), true);
+
+/** 2026-12-21 14:05:09, in the reader's own zone, with milliseconds if it has some. @param {string} time */
+export function localTime(time) {
+  const then = new Date(time);
+  return `${dayOf(then)} ${clock(then)}${then.toISOString().slice(-5, -1).replace(".000", "")}`;
+}
+
 /** With the day, all digits and the zone, for the one event that is read closely. @param {string} time */
 export function exactly(time) {
   const then = new Date(time);
@@ -66,14 +79,30 @@ export function lasting(milliseconds) {
   return count(Math.round(seconds / 86400), "day");
 }
 
-/** How long ago something was, or in how long it will be. @param {string} time */
-export function distance(time) {
-  const d = Date.parse(time) - clusterTime();
-  return d > 0 ? `in ${lasting(d)}` : `${lasting(d)} ago`;
+/** @param {string} length @param {boolean} isLater @param {string | undefined} then */
+function away(length, isLater, then) {
+  if (then) return `${length} ${isLater ? "later" : "before"}`;
+  return isLater ? `in ${length}` : `${length} ago`;
 }
 
+/** How long ago something was, or in how long it will be. @param {string} time @param {string} [then] from when it counts; none = now */
+export function distance(time, then) {
+  const d = Date.parse(time) - (then ? Date.parse(then) : clusterTime());
+  return away(lasting(d), d > 0, then);
+}
+
+/** The same for a day. @param {string} text such as 2026-12-21 @param {string} [then] */
+export function daysAway(text, then) {
+  const days = (Date.parse(text) - Date.parse(dayOf(new Date(then || clusterTime())))) / 86_400_000;
+  if (days === 0) return then ? "that day" : "today";
+  return away(count(Math.abs(days), "day"), days > 0, then);
+}
+
+/** With nine digits behind the seconds, times in UTC are in the order of the alphabet. @param {string} time */
+const padded = (time) => time.replace(/(?:\.(\d+))?Z$/, (_, fraction = "") => `.${fraction.padEnd(9, "0")}`);
+
 /** Whether a time of a response is after another one, to the nanosecond, which Date does not know. @param {string} time @param {string} other */
-export const isAfter = (time, other) => time.replace("Z", "") > other.replace("Z", "");
+export const isAfter = (time, other) => padded(time) > padded(other);
 
 /** @param {number} bytes */
 export function size(bytes) {

@@ -44,7 +44,7 @@ export function work({ root, place, signal, who, title }) {
     parked,
   );
   const origins = new Origins();
-  const groups = h("tbody");
+  const groups = h("tbody", { class: "loading" });
   const timers = h("tbody");
   const noTimers = h("p", { class: "note" });
   const side = h("aside", { "aria-label": only ? "Group" : "Event" });
@@ -67,6 +67,12 @@ export function work({ root, place, signal, who, title }) {
     h("h2", null, "Processes"),
     h("table", { class: "lines timers" }, processHead(mayAct), processes),
     moreProcesses,
+    mayReadAll(who) &&
+      h(
+        "p",
+        { class: "note more" },
+        h("a", { href: to(["state"], { prefix: `${only}-` }) }, "All processes, also those that have ended"),
+      ),
   );
   const list = h("div", null, h("h2", null, "Groups"), h("table", { class: "lines" }, groupHead(), groups));
   const then = h(
@@ -119,8 +125,7 @@ export function work({ root, place, signal, who, title }) {
         time.textContent = distance(time.getAttribute("datetime") ?? "");
       say(found);
       if (!only || event > 0) return;
-      const group = found.shown.find(runsProcesses);
-      const { running, more } = group ? await processesOf(group, signal) : { running: [], more: false };
+      const { group, running, more } = found.processes;
       if (group)
         renew(
           processes,
@@ -128,7 +133,7 @@ export function work({ root, place, signal, who, title }) {
           ({ key }) => key,
           (one) => processRow(one, group, mayAct, turn),
         );
-      inProgress.hidden = running.length === 0;
+      inProgress.hidden = !group;
       moreProcesses.hidden = !more;
       renew(details, found.shown, nameOf, (group) => groupDetails(group, mayAct, turn));
       if (found.shown.length === 0) show(details, h("p", null, `There is no group ${only}.`));
@@ -173,7 +178,8 @@ export function work({ root, place, signal, who, title }) {
 
 /**
  * @typedef {{ groups: Group[], held: boolean, shown: Group[], entries: import("./attention.js").Entry[], all: import("./attention.js").Entry[],
- *   parked: import("./parked.js").Parked[], more: boolean, timers: import("./timers.js").Timer[], moreTimers: boolean }} Found
+ *   parked: import("./parked.js").Parked[], more: boolean, timers: import("./timers.js").Timer[], moreTimers: boolean,
+ *   processes: { group: Group | undefined, running: import("./processes.js").Process[], more: boolean } }} Found
  *   all: also those of other groups; shown: the group that is chosen; parked: its events with the cause that is chosen
  */
 
@@ -187,20 +193,33 @@ export function work({ root, place, signal, who, title }) {
  */
 async function read(who, only, cause, signal) {
   const query = { consistency: "local" };
-  const [{ groups, held }, { timers, next }, { entries }] = await Promise.all([
+  const [{ groups, held }, { timers, next }, attention] = await Promise.all([
     groupsOf(who, signal),
     mayAdminister(who) ? ask("/v1/timers", { query: { limit: 100 }, signal }) : { timers: [], next: undefined },
     ask("/v1/attention", { query, signal }),
   ]);
-  const rest = { groups, held, all: entries, timers, moreTimers: next !== undefined };
-  const none = { parked: [], more: false };
-  if (!only) return { ...rest, entries, shown: [], ...none };
-  const shown = groups.filter((group) => group.name === only);
+  const ofProcesses = (/** @type {string} */ name) =>
+    groups.some((group) => group.name === name && runsProcesses(group));
   /** @type {import("./attention.js").Entry[]} */
-  const its = entries.filter((/** @type {import("./attention.js").Entry} */ entry) => entry.group === only);
+  const entries = attention.entries.map((/** @type {{ group: string }} */ one) => ({
+    ...one,
+    ofProcesses: ofProcesses(one.group),
+  }));
+  const none = { parked: [], more: false };
+  const shown = groups.filter((group) => group.name === only);
+  const group = shown.find(runsProcesses);
+  const processes = { group, ...(group ? await processesOf(group, signal) : { running: [], more: false }) };
+  const rest = { groups, held, all: entries, timers, moreTimers: next !== undefined, shown, processes };
+  if (!only) return { ...rest, entries, ...none };
+  const its = entries.filter((entry) => entry.group === only);
   const chosen = its.filter((entry) => cause && entry.cause === cause);
-  if (chosen.length === 0) return { ...rest, shown, entries: its, ...none };
-  return { ...rest, shown, entries: chosen, ...(await parkedOf(only, { cause, signal })) };
+  if (chosen.length === 0) return { ...rest, entries: its, ...none };
+  const { parked, more } = await parkedOf(only, { cause, signal });
+  const marked = parked.map((one) => ({
+    ...one,
+    ofProcess: processes.running.some(({ open }) => open.includes(one.position)),
+  }));
+  return { ...rest, entries: chosen, parked: marked, more };
 }
 
 /** Why nothing is handed out, and the button that ends it. @param {boolean} mayAct @param {() => void} changed */

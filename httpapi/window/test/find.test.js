@@ -20,7 +20,7 @@ test("one field finds everything that has a name", async () => {
     ["customer:1042", "Tag", "customer:1042", /tag=customer%3A1042$/],
     ["mailer", "Group", "mailer", /#\/work\/mailer$/],
     ["42", "Stream", "account-42", /#\/stream\/account-42$/],
-    ["43", "Event", "43", /event=43$/],
+    ["13", "Event", "13", /event=13$/],
   ])) {
     await field.fill(typed);
     await first.getByText(name, { exact: true }).waitFor();

@@ -128,17 +128,21 @@ test("a history is a statement: who changed the balance, by how much, and what i
     .getByRole("row", { name: /FundsDeposited/ })
     .getByRole("link", { name: "Compare with now" })
     .click();
-  await page.getByRole("row", { name: /^balance 6349.21 → 6250.02 FundsWithdrawn/ }).waitFor();
+  await page.getByRole("row", { name: /^balance 6,349.21 → 6,250.02 FundsWithdrawn/ }).waitFor();
   await history.getByRole("combobox", { name: "Number that is followed" }).selectOption("last.amount");
   await history.getByRole("row", { name: /FundsWithdrawn .* −55.79 21.70/ }).waitFor();
-  const day = page.getByLabel("As of");
-  await day.fill("2020-01-01");
-  await page.getByText("There was nothing on that day yet.").waitFor();
-  await page.getByLabel("Time of that day").fill("18:00");
-  await page.getByText("There was nothing at that time yet.").waitFor();
-  await page.getByLabel("Time of that day").clear();
-  await day.fill(new Date().toISOString().slice(0, 10));
-  await page.waitForURL((url) => !url.hash.includes("at="));
+  /** @param {string} day @param {string} time */
+  const asOf = async (day, time) => {
+    await page.getByRole("button", { name: "As of" }).click();
+    await page.getByLabel("Day", { exact: true }).fill(day);
+    await page.getByLabel("Time of that day").fill(time);
+    await page.getByRole("button", { name: "Show" }).click();
+  };
+  await asOf("2020-01-01", "18:00");
+  await page.getByText("As of 1 Jan 2020, 18:00:00").waitFor();
+  await page.getByText("There was nothing at that time.").waitFor();
+  await asOf("2999-01-01", "");
+  await page.waitForURL((url) => !/[?&](at|time)=/.test(url.hash));
   await page.getByRole("complementary").getByText(`Position ${last}.`).waitFor();
 });
 
@@ -192,6 +196,7 @@ test("the rows of a projection are a table, in which a condition finds some", as
   const page = await window.open("#/projection/debts");
   await page.getByRole("columnheader", { name: "balance" }).waitFor();
   await page.getByRole("row", { name: "debt-2 1,200.0 o2" }).waitFor();
+  await page.getByRole("button", { name: "Load" }).click();
   const condition = page.getByRole("textbox", { name: "Condition" });
   await condition.fill("state.balance < 0");
   await page.getByRole("row", { name: "debt-1 −3.5 o1" }).waitFor();
@@ -202,6 +207,7 @@ test("the rows of a projection are a table, in which a condition finds some", as
     .getByRole("alert")
     .getByText(/line 1/)
     .waitFor();
+  await page.keyboard.press("Escape");
   await page.getByRole("link", { name: "Definition" }).click();
   const definition = page.getByRole("textbox", { name: "Definition" });
   await page.waitForFunction(
@@ -224,7 +230,7 @@ test("a table counts the rows of all pages, and a long history can be shown whol
   await window.ask("/v1/projections/seats/rows/seat-0");
   const page = await window.open("#/projection/seats");
   await page.locator("tfoot").getByText("Sum of all 1,020").waitFor();
-  await page.locator("tfoot").getByText("2040").waitFor();
+  await page.locator("tfoot").getByText("2,040").waitFor();
   await page.goto(`${window.node}/ui/#/stream/seat-0`);
   await page.getByText("up to 10,000 at once").click();
   await page.locator(".statement tbody tr").nth(510).waitFor();

@@ -74,12 +74,13 @@ test("4: which orders are stuck, since when, and why?", async () => {
   const page = await find("open-orders");
   await page.getByText("150 rows").waitFor();
   const only = page.getByLabel("Only rows where");
-  await only.selectOption({ label: "step is waits for packing (3)" });
-  await only.selectOption({ label: "placed is older than 2 days" });
+  await only.pressSequentially("step is waits for pac");
+  await page.getByRole("option", { name: "step is waits for packing 3" }).waitFor();
+  await only.pressSequentially("\nplaced older than 2 days\n");
   await page.getByRole("status").getByText("2 of 150 rows").waitFor();
   await page.getByRole("button", { name: /^total/ }).click();
   await page.getByRole("button", { name: /^total/ }).click();
-  await window.needs(page, 2); // and two choices
+  await window.needs(page, 2); // and two conditions
   await page.reload(); // the address has the question
   await row(page, "Sum of all 2 0.3").waitFor();
   assert.match(await page.locator("tbody").innerText(), /^order-2.*17 days ago.*order-1.*18 days ago/s);
@@ -89,7 +90,7 @@ test("4: which orders are stuck, since when, and why?", async () => {
   ]);
   assert.match(
     await readFile(await download.path(), "utf8"),
-    /^Row,placed,step,total\norder-2,\S+Z,waits for packing,0.2\norder-1,.*\n$/,
+    /^\ufeffRow,step,placed \(.+\),total\norder-2,waits for packing,[\d :.-]+,0.2\norder-1,.*\n$/,
   );
   await page.goto(`${window.node}/ui/#/stream/order-1`);
   await row(page, "OrderPacked to order-1 refused not enough in stock").waitFor();
@@ -126,8 +127,7 @@ test("8: what is the turnover, with and without SQL?", async (t) => {
   const page = await window.open("#/projection/open-orders");
   await page.getByLabel("Sum by").selectOption("step");
   await row(page, "waits for payment 147 1,131.9").waitFor();
-  await page.getByRole("link", { name: "Ask in SQL" }).click();
-  await page.getByText("Nodes don't answer SQL.").waitFor();
+  assert.equal(await page.getByRole("link", { name: "Ask in SQL" }).count(), 0, "nodes don't answer it");
 
   const command = window.start("ui", "--no-browser");
   t.after(() => command.kill());
@@ -136,8 +136,16 @@ test("8: what is the turnover, with and without SQL?", async (t) => {
   await page.getByRole("link", { name: "Ask in SQL" }).click();
   await page.getByRole("button", { name: "Ask" }).click();
   await row(page, "Sum of all 150 1,132.5").waitFor();
+  await page.getByRole("complementary", { name: "Tables" }).getByText("open_orderskeyplacedsteptotal").waitFor();
   await page.getByText("keep erased data until your next question").waitFor();
   await window.needs(page, 2);
+  await page.goto(`${page.url()}&time=${(await lastOf("account-1207")).time}`);
+  await page.getByText("with the tables as they were then").waitFor();
+  await page
+    .getByLabel("Query")
+    .fill("select type, count(*) from events where stream in ('shelf-1', 'account-1207') group by 1");
+  await page.keyboard.press("Control+Enter");
+  await row(page, "Sum of all 2 3").waitFor(); // the shelf was counted later
   await page.getByLabel("Query").fill("select nothing_here from open_orders");
   await page.keyboard.press("Control+Enter");
   await page.getByRole("alert").getByText("nothing_here").waitFor();
@@ -172,7 +180,10 @@ test("processes are woken, retried and ended", async () => {
   const page = await window.open("#/work/fulfil");
   const press = (/** @type {string} */ name) => page.getByRole("button", { name }).click();
   await page.getByRole("row", { name: "fulfil.Woken fulfil for trip:1" }).waitFor();
+  await page.getByRole("link", { name: "Open the processes" }).waitFor();
+  assert.equal(await page.getByRole("button", { name: "Drop" }).count(), 0, "a process can't go on without its event");
   await press("Wake fulfil-1");
+  await page.getByText("It stops waiting for Paid, and goes on as if that had not come in time.").waitFor();
   await press("Wake it, as if its time were up fulfil-1");
   await page.getByText("fulfil-1 goes on, as if the time of its wait were up.").waitFor();
   const { type, id, tags } = await lastOf("fulfil");
@@ -184,9 +195,11 @@ test("processes are woken, retried and ended", async () => {
   assert.deepEqual((await lastOf("fulfil-2")).data, { id: "step-2" });
   await page.getByLabel("Its result, as JSON: fulfil-3").fill("14A");
   await press("It has happened fulfil-3");
+  await press("Go on without doing Booked fulfil-3");
   await page.getByText("The result must be JSON").waitFor();
   await page.getByLabel("Its result, as JSON: fulfil-3").fill('"14A"');
   await press("It has happened fulfil-3");
+  await press("Go on without doing Booked fulfil-3");
   await page.getByText("fulfil-3 goes on.").waitFor();
   const step = await lastOf("fulfil-3");
   assert.deepEqual(
@@ -200,9 +213,16 @@ test("processes are woken, retried and ended", async () => {
   await press("Cancel fulfil-4");
   await press("Cancel it, and undo its steps fulfil-4");
   await page.getByText("fulfil-4 is cancelled, but nothing is undone yet").waitFor();
+  await page.getByText("being cancelled").waitFor();
   await press("End fulfil-4");
   await press("End it, and undo nothing fulfil-4");
   await page.getByText("fulfil-4 has ended.").waitFor();
+  const spans = page.getByRole("list", { name: "Timeline" });
+  await spans.getByText("ended by a person").waitFor();
+  assert.match(
+    await spans.innerText(),
+    /Paid.*1 failed attempt.*the airline did not answer.*Cancelled by a person.*It ended/s,
+  );
   assert.deepEqual((await lastOf("fulfil-4")).data, { failure: "the customer has called" });
   assert.equal((await window.ask("/v1/groups/fulfil")).parked, 0);
   assert.doesNotMatch(await window.cairn("process", "list", "fulfil"), /trip:4/);
@@ -268,6 +288,7 @@ test("paper has all rows, and a faulty condition has none", async () => {
   const pages = (await page.pdf({ format: "A4" })).toString("latin1").match(/\/Type \/Page\b/g) ?? [];
   assert.equal(await page.title(), "150");
   assert(pages.length >= 3, `${pages.length} pages`);
+  await page.getByRole("button", { name: "Load" }).click();
   await page.getByRole("textbox", { name: "Condition" }).fill("state.step = 'waits for parcel'");
   await page.getByRole("alert").waitFor();
   assert.equal(await page.getByRole("row").count(), 0);

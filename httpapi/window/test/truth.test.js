@@ -43,7 +43,7 @@ test("a new projection never takes the place of one with its name", async () => 
   await window.ask("/v1/projections/kept", { match: { category: "kept" } }, "PUT");
   const page = await window.open("#/projection");
   await page.getByText("Nothing is stored.").waitFor();
-  await page.getByRole("textbox", { name: "Name" }).fill("kept");
+  await page.getByRole("textbox", { name: "Definition" }).fill("name: kept\nmatch: {category: other}");
   await page.getByRole("button", { name: "Define it" }).click();
   await page.getByText("There is a projection with this name already.").waitFor();
   assert.deepEqual((await window.ask("/v1/projections/kept")).definition.match, { category: "kept" });

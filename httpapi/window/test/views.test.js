@@ -19,7 +19,15 @@ await window.ask("/v1/append", { events: [{ stream: long, type: "TimedOut" }], i
 const said = Array.from({ length: 40 }, (_, i) => ({ who: i % 2 ? "assistant" : "user", text: `Line ${i} of a talk` }));
 await window.append("talk-1", "ItemsAdded", {}, { meta: { said } });
 
+const tags = ["trip:1"];
+await window.append("trip-1", "trip.Begun", { after: position }, { tags });
+await window.append("trip-1", "trip.Failed", { step: long.slice(0, 100), failure: long }, { tags });
+await window.append("trip-1", "trip.Waiting", { id: "a", for: ["Paid"] }, { tags });
+
 const views = [
+  "#/stream/trip-1",
+  "#/append",
+  `#/projection/account?time=${new Date().toISOString()}`,
   "#/log",
   `#/log?event=${position}`,
   "#/state",

@@ -32,8 +32,8 @@ test("a person retries one parked event, drops another, and pauses the group", a
   await page.getByRole("link", { name: "mailer: 2 events" }).click();
   await page.getByRole("button", { name: "Retry OrderPaid of order-1" }).click();
   await page.getByRole("button", { name: "Retry OrderPaid of order-1" }).waitFor({ state: "detached" });
-  await page.getByRole("button", { name: "Drop OrderPaid of order-2" }).click();
-  assert.equal((await window.ask("/v1/groups/mailer")).parked, 1, "one press drops nothing");
+  await page.getByRole("button", { name: "Drop OrderPaid of order-2" }).dblclick();
+  assert.equal((await window.ask("/v1/groups/mailer")).parked, 1, "one press drops nothing, nor does a double click");
   await page.getByRole("button", { name: "Drop it for good OrderPaid of order-2" }).click();
   await page.getByText("mailer: nothing.").waitFor();
   assert.equal((await window.ask("/v1/groups/mailer")).waiting, 1);
@@ -264,23 +264,28 @@ test("a process says what it waits for, and a conversation what was said", async
   const waiting = { id: "x", for: ["PaymentReceived", "OrderCancelled"] };
   await window.append("fulfil-71", "Row", { begun: since, since, steps: 1, did: ["StockReserved"], waiting });
   const page = await window.open("#/work/fulfil");
-  const row = page.getByRole("row", { name: /^fulfil-71 waits for PaymentReceived or OrderCancelled/ });
+  const row = page.getByRole("row", { name: /^fulfil-71 waiting waits for PaymentReceived or OrderCancelled/ });
   await row.getByText("StockReserved").waitFor();
   const failed = { begun: since, since, steps: 1, did: ["DepositCharged"], failure: "the card is blocked" };
   await window.append("fulfil-72", "Row", failed);
-  await page.getByRole("row", { name: /^fulfil-72 DepositCharged has failed: the card is blocked/ }).waitFor();
+  await page.getByRole("row", { name: /^fulfil-72 running DepositCharged has failed: the card is blocked/ }).waitFor();
   await window.append("order-71", "OrderPlaced", {}, { tags: ["order:71"] });
   await park("fulfil", "nobody knows whether Booked has happened");
   await page
-    .getByRole("row", { name: /^fulfil-71 needs a person: nobody knows whether Booked has happened/ })
+    .getByRole("row", { name: /^fulfil-71 parked needs a person: nobody knows whether Booked has happened/ })
     .waitFor();
   const more = page.getByRole("link", { name: "There are more" });
   assert.equal(await more.count(), 0);
   const events = Array.from({ length: 99 }, (_, i) => ({ stream: `fulfil-8${i}`, type: "Row", data: failed }));
   await window.ask("/v1/append", { events });
   await more.waitFor();
+  await window.append("fulfil-99", "Row", failed);
+  await window.append("order-99", "OrderPlaced", {}, { tags: ["order:99"] });
+  await park("fulfil", "no address");
+  await page.getByRole("row", { name: /^fulfil-99 parked/ }).waitFor(); // although it is not among the first
   await page.getByRole("link", { name: "fulfil-71" }).click();
   await page.getByText("Now it needs a person: nobody knows whether Booked has happened").waitFor();
+  await page.getByRole("navigation", { name: "State shown" }).getByRole("link", { name: "fulfil" }).click();
   await page.getByRole("row", { name: /^waiting.for .*PaymentReceived/ }).waitFor();
   const said = [
     { who: "user", text: "A train to Lisbon?" },
