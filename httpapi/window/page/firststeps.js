@@ -24,12 +24,14 @@ export async function firstSteps(who, signal, view = "") {
   const { names } = await ask("/v1/names", { query: { kind: "category", order: "events", limit: fewEvents }, signal });
   const events = names.filter(({ name }) => !name.startsWith("$")).reduce((n, one) => n + one.events, 0);
   if (events >= fewEvents) return null;
-  /** @type {[{ projections: { name: string, guarding: boolean }[] }, { refusals: { projection?: string }[] }]} */
+  /** @type {[{ projections: { name: string, guarding: boolean, state: string }[] }, { refusals: { projection?: string }[] }]} */
   const [{ projections }, { refusals }] = await Promise.all([
     ask("/v1/projections", { signal }),
     ask("/v1/refusals", { query: { nodes: "all" }, signal }),
   ]);
-  const hasExample = projections.some(({ name, guarding }) => name === "account" && guarding);
+  const hasExample = projections.some(
+    ({ name, guarding, state }) => name === "account" && (guarding || state === "building"),
+  );
   const steps = [
     {
       title: "Append an event",

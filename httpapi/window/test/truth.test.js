@@ -174,3 +174,18 @@ test("the store's own streams can be looked at, and a first event needs no faile
   await page.getByRole("row").first().waitFor();
   assert.deepEqual(failed, []);
 });
+
+test("what a node warns of is shown with its projection and its group", async () => {
+  await window.ask("/v1/projections/warned", { match: { category: "warned" } }, "PUT");
+  await window.ask("/v1/groups/warned", { match: { category: "warned" } }, "PUT");
+  const page = await window.browser.newPage();
+  const warnings = ["It can never match."];
+  const status = await window.ask("/v1/projections/warned");
+  const group = await window.ask("/v1/groups/warned");
+  await page.route("**/v1/projections/warned?*", (route) => route.fulfill({ json: { ...status, warnings } }));
+  await page.route("**/v1/groups?*", (route) => route.fulfill({ json: { groups: [{ ...group, warnings }] } }));
+  await page.goto(`${window.node}/ui/#/projection/warned`);
+  await page.getByText("It can never match.").waitFor();
+  await page.goto(`${window.node}/ui/#/work/warned`);
+  await page.getByRole("complementary").getByText("It can never match.").waitFor();
+});

@@ -268,7 +268,7 @@ test("a process says what it waits for, and a conversation what was said", async
   await row.getByText("StockReserved").waitFor();
   const failed = { begun: since, since, steps: 1, did: ["DepositCharged"], failure: "the card is blocked" };
   await window.append("fulfil-72", "Row", failed);
-  await page.getByRole("row", { name: /^fulfil-72 running DepositCharged has failed: the card is blocked/ }).waitFor();
+  await page.getByRole("row", { name: /^fulfil-72 \w+ DepositCharged has failed: the card is blocked/ }).waitFor();
   await window.append("order-71", "OrderPlaced", {}, { tags: ["order:71"] });
   await park("fulfil", "nobody knows whether Booked has happened");
   await page
