@@ -214,6 +214,8 @@ test("processes are woken, retried and ended", async () => {
   await press("Cancel it, and undo its steps fulfil-4");
   await page.getByText("fulfil-4 is cancelled, but nothing is undone yet").waitFor();
   await page.getByText("being cancelled").waitFor();
+  await row(await window.open("#/work/fulfil"), /^fulfil-4 .*being cancelled .*the customer has called/).waitFor();
+  await page.bringToFront();
   await press("End fulfil-4");
   await press("End it, and undo nothing fulfil-4");
   await page.getByText("fulfil-4 has ended.").waitFor();
