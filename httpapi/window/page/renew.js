@@ -29,6 +29,7 @@ export function renew(parent, items, key, make) {
       contents.set(made, content);
       if (child) {
         if (child === next) next = made;
+        keepTyped(child, made);
         child.replaceWith(made);
         if (focused && child.contains(focused)) twin(focused, made).focus();
       }
@@ -45,6 +46,12 @@ export function renew(parent, items, key, make) {
       focused.focus(); // it was only moved
     else if (around instanceof HTMLElement) focusable(around).focus({ preventScroll: true });
   }
+}
+
+/** Copies what somebody has typed into the fields with the same names. @param {Element} old @param {Element} item */
+function keepTyped(old, item) {
+  const typed = new Map([...old.querySelectorAll("input")].map(({ name, value }) => [name, value]));
+  for (const field of item.querySelectorAll("input")) field.value = typed.get(field.name) ?? field.value;
 }
 
 /** What takes the place of an element in a new item, or else the item. @param {Element} old @param {HTMLElement} item */
