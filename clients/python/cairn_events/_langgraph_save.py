@@ -18,7 +18,7 @@ from ._langgraph_read import Reads
 from ._langgraph_said import News
 from ._langgraph_thread import RUN, SAVED, WRITTEN, Known, Thread, around_of, place_of, remember, tag
 from ._langgraph_turn import Way
-from ._langgraph_value import inline, pack
+from ._langgraph_value import Snapshot, inline, pack, snapshot
 from .errors import ConditionFailed, NotFound
 from .types import Condition
 
@@ -31,6 +31,12 @@ class Saves(Reads):
                    new_versions: ChannelVersions) -> RunnableConfig:
         place = place_of(config)
         thread, graph, id = self._thread(place["thread_id"]), place.get("checkpoint_ns") or "", checkpoint["id"]
+        metadata = get_checkpoint_metadata(config, metadata)
+        again = thread.known.get((graph, id))  # the same checkpoint is saved once more
+        last = thread.known.get((graph, place.get("checkpoint_id") or ""))  # if it is not known, this checkpoint keeps all values
+        sources = {channel: _source(channel, checkpoint, new_versions, again, last) for channel in checkpoint["channel_values"]}
+        changed: Checkpoint = {**checkpoint, "channel_values": {name: one for name, one in checkpoint["channel_values"].items() if sources[name] == id}}
+        value = snapshot(self.serde, {"checkpoint": changed, "metadata": dict(metadata)})
         thread.awaited.setdefault((graph, id), Future())
         around = [other for other, _ in around_of(place)]
         try:
@@ -38,7 +44,7 @@ class Saves(Reads):
                 if other in around:  # the graph around this one begins the thread
                     await way.wait(saving, _PATIENCE)
             async with self._saving(way, thread, place):
-                await self._save(way, thread, place, checkpoint, get_checkpoint_metadata(config, metadata), new_versions)
+                await self._save(way, thread, place, changed, metadata, sources, value)
                 for early in thread.early.pop((graph, id), ()):
                     await self._write(way, thread, thread.known[graph, id], *early)
         finally:
@@ -47,52 +53,49 @@ class Saves(Reads):
         return {"configurable": {"thread_id": thread.id, "checkpoint_ns": graph, "checkpoint_id": id}}
 
     async def _save(self, way: Way, thread: Thread, place: Mapping[str, Any], checkpoint: Checkpoint, metadata: CheckpointMetadata,
-                    new_versions: ChannelVersions) -> None:
+                    sources: Mapping[str, str], value: Snapshot) -> None:
         graph, id, parent = place.get("checkpoint_ns") or "", checkpoint["id"], place.get("checkpoint_id")
         last = await self._find(way, thread, graph, parent) if parent else None
         if parent and not last:
             raise thread.overtaken()
-        again = thread.known.get((graph, id))  # the same checkpoint is saved once more
-        sources = {channel: _source(channel, checkpoint, new_versions, again, last) for channel in checkpoint["channel_values"]}
-        values = {channel: value for channel, value in checkpoint["channel_values"].items() if sources[channel] == id}
 
         name, now = new_id(), time.monotonic()
         run, cause = _origin(thread, place, metadata, last, name)
-        news = thread.heard.news(values.items(), now - last.time if last and last.time and run != name else None)
+        news = thread.heard.news(checkpoint["channel_values"].items(), now - last.time if last and last.time and run != name else None)
         event = Event(SAVED, id=name, tags=[tag("namespace", graph), tag("checkpoint", id, graph)])
         # A trace of a conversation leaves out steps in which nothing is said, unless a run begins there.
         if news.said or run == name or not thread.heard.any:
             event.correlation_id, event.causation_id = thread.case_of(place), cause
         head = {"thread": thread.id, "namespace": graph, "checkpoint": id, "from": sources}
         head |= ({"parent": parent} if parent else {}) | ({"run": run} if run != name else {})
-        value = {"checkpoint": {**checkpoint, "channel_values": values}, "metadata": dict(metadata)}
         position = await self._append(way, thread, place, event, head, value, news, thread.alone(place, parent, last))
         remember(thread.known, (graph, id), Known(position, name, run, sources, checkpoint["channel_versions"], now))
 
     async def _put_writes(self, way: Way, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task: str, path: str) -> None:
         place = place_of(config)
         thread, graph, id = self._thread(place["thread_id"]), place.get("checkpoint_ns") or "", place["checkpoint_id"]
+        numbered = [[channel, WRITES_IDX_MAP.get(channel, i), one] for i, (channel, one) in enumerate(writes)]
+        value = snapshot(self.serde, {"task": task, "path": path, "writes": numbered})
         async with self._saving(way, thread, place):
             if checkpoint := await self._find(way, thread, graph, id):
-                await self._write(way, thread, checkpoint, place, writes, task, path)
+                await self._write(way, thread, checkpoint, place, writes, task, value)
             elif RUN in place:
                 # LangGraph may bring the checkpoint later, and may even wait for this call first. Until then the writes are of no use.
-                remember(thread.early, (graph, id), [*thread.early.get((graph, id), ()), (place, [*writes], task, path)])
+                remember(thread.early, (graph, id), [*thread.early.get((graph, id), ()), (place, [*writes], task, value)])
             else:
                 raise thread.overtaken()
 
     async def _write(self, way: Way, thread: Thread, checkpoint: Known, place: Mapping[str, Any], writes: Sequence[tuple[str, Any]], task: str,
-                     path: str) -> None:
+                     value: Snapshot) -> None:
         graph, id = place.get("checkpoint_ns") or "", place["checkpoint_id"]
         news = thread.heard.questions(writes, task)  # the rest is said with the next checkpoint
         event = Event(WRITTEN, tags=[tag("namespace", graph), tag("writes", id, graph)])
         if news.said:
             event.correlation_id, event.causation_id = thread.case_of(place), checkpoint.run
         head = {"thread": thread.id, "namespace": graph, "checkpoint": id}
-        value = {"task": task, "path": path, "writes": [[channel, WRITES_IDX_MAP.get(channel, i), one] for i, (channel, one) in enumerate(writes)]}
         await self._append(way, thread, place, event, head, value, news, thread.alone(place, id, checkpoint))
 
-    async def _append(self, way: Way, thread: Thread, place: Mapping[str, Any], event: Event, head: dict[str, Any], value: Any, news: News,
+    async def _append(self, way: Way, thread: Thread, place: Mapping[str, Any], event: Event, head: dict[str, Any], value: Snapshot, news: News,
                       conditions: Sequence[Condition]) -> int:
         """Append an event with a value of any size, and return its position."""
         event.tags = [*event.tags, *thread.tags_of(place)]

@@ -18,14 +18,15 @@ from ._erasures import SinceRead
 from ._event import Event
 from ._langgraph_said import Heard
 from ._langgraph_turn import Turn
+from ._langgraph_value import Snapshot
 from .errors import CairnError, ConditionFailed
 from .types import Condition, QueryItem
 
 K = TypeVar("K")
 V = TypeVar("V")
 
-Early = tuple[Mapping[str, Any], Sequence[tuple[str, Any]], str, str]
-"""The place of some writes, the writes, and the id and the path of their task."""
+Early = tuple[Mapping[str, Any], Sequence[tuple[str, Any]], str, Snapshot]
+"""The place of some writes, the writes, the id of their task, and the value of their event."""
 
 SAVED = "CheckpointSaved"
 """A checkpoint with the values that it changed."""

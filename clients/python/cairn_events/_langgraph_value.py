@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import zlib
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any, cast
 
@@ -20,11 +21,25 @@ _PACKED = "+zlib"
 # What an event has besides its value.
 _HEAD = 50_000
 
+Snapshot = Future[tuple[str, bytes]]
+"""The format and the bytes of a value, or the serializer's error. It is always done."""
 
-def pack(serde: SerializerProtocol, value: Any) -> tuple[str, bytes]:
+
+def snapshot(serde: SerializerProtocol, value: Any) -> Snapshot:
+    """Serialize a value as it is now. Call it before any wait: LangGraph goes on while it saves, and a node may change the value in
+    place. An error is kept for pack, so that what came earlier is still saved."""
+    taken: Snapshot = Future()
+    try:
+        taken.set_result(serde.dumps_typed(value))
+    except Exception as error:
+        taken.set_exception(error)
+    return taken
+
+
+def pack(serde: SerializerProtocol, value: Snapshot) -> tuple[str, bytes]:
     """Return the format and the bytes of a value. A TypeError says that it could not be read again."""
     try:
-        format, blob = serde.dumps_typed(value)
+        format, blob = value.result()
         serde.loads_typed((format, blob))
     except Exception as error:
         raise TypeError(f"the state has a value that can't be saved: {error}") from error

@@ -27,6 +27,8 @@ type Data = Head & ({
     parts: Parts;
     format: string;
 });
+/** A value as the serializer has written it. */
+type Snapshot = Promise<[format: string, bytes: Uint8Array]>;
 /** The stream of one thread of LangGraph. */
 export declare class ThreadStream {
     #private;
@@ -61,8 +63,13 @@ export declare class ThreadStream {
     lost(why: string): CairnError;
     /** Returns the error of a thread that a program in another language has begun. */
     foreign(): CairnError;
+    /**
+     * Serializes a value as it is now. Call it before any wait: LangGraph goes on while it saves, and a node may change the
+     * value in place. An error is kept for `append`, so that what came earlier is still saved.
+     */
+    snapshot(value: unknown): Snapshot;
     /** Appends an event with a value of any size, and returns its position. `check` throws if something was erased that the run has read. */
-    append(event: NewEvent, head: Head, value: unknown, options: AppendOptions, check: () => Promise<void>): Promise<number>;
+    append(event: NewEvent, head: Head, value: Snapshot, options: AppendOptions, check: () => Promise<void>): Promise<number>;
     /** Returns the value of an event. `others` has its parts. */
     valueOf<T>({ data, erased, position }: Recorded, others: readonly Recorded[]): Promise<T>;
 }

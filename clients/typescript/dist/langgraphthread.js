@@ -76,10 +76,19 @@ export class ThreadStream {
         const how = "Use another thread_id, or give one of the programs a category of its own: new CairnSaver(cairn, { category })";
         return new CairnError("thread-foreign", `thread ${this.thread} was saved by LangGraph for Python, and only a program in Python can go on with it. ${how}`);
     }
+    /**
+     * Serializes a value as it is now. Call it before any wait: LangGraph goes on while it saves, and a node may change the
+     * value in place. An error is kept for `append`, so that what came earlier is still saved.
+     */
+    snapshot(value) {
+        const taken = (async () => this.#serde.dumpsTyped(value))();
+        taken.catch(() => undefined);
+        return taken;
+    }
     /** Appends an event with a value of any size, and returns its position. `check` throws if something was erased that the run has read. */
     async append(event, head, value, options, check) {
         const append = this.#sinceRead.unlessErased(check);
-        const [format, bytes] = await this.#serde.dumpsTyped(value);
+        const [format, bytes] = await value;
         const text = format === "json" ? new TextDecoder().decode(bytes) : undefined;
         if (text?.startsWith(unwritable))
             throw new TypeError(`thread ${this.thread} stays as it was: the state has a value that can't be saved, such as a bigint. Make it a text or a number`);

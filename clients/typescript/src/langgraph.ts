@@ -184,12 +184,19 @@ export class CairnSaver extends BaseCheckpointSaver {
   ): Promise<void> {
     const { checkpoint_ns: namespace = "", checkpoint_id: parent } = config.configurable ?? {};
     const { id, channel_versions: versions } = checkpoint;
-    const last = parent === undefined ? undefined : await this.#find(thread, namespace, parent);
+    // A run knows the parent, so it doesn't wait before the snapshot.
+    const last =
+      parent === undefined
+        ? undefined
+        : (thread.known.get(tagOf("checkpoint", parent, namespace)) ?? (await this.#find(thread, namespace, parent)));
     if (parent !== undefined && !last) throw overtaken(thread.stream.thread);
+    const again = thread.known.get(tagOf("checkpoint", id, namespace)); // the same checkpoint is saved once more
+    const { from, values } = changed(checkpoint, metadata, newVersions, last, again);
+    const kept: Value = { checkpoint: { ...checkpoint, channel_values: values }, metadata };
+    const snapshot = thread.stream.snapshot(kept);
     await settledAround(thread, config, namespace);
     const turn = parent === undefined ? undefined : turnOf(thread, config, namespace, parent);
     await turn?.settled();
-    const again = thread.known.get(tagOf("checkpoint", id, namespace)); // the same checkpoint is saved once more
     const known = Math.max(last?.position ?? 0, again?.position ?? 0);
     const seen = Math.max(seenBy(config), known);
     const begun = seen > 0 || (await settle(thread, metadata.parents ?? {})) || wasRefused(thread, config);
@@ -204,7 +211,6 @@ export class CairnSaver extends BaseCheckpointSaver {
     const time = Date.parse(checkpoint.ts);
     const took = last?.time !== undefined && run !== event ? time - last.time : undefined;
 
-    const { from, values } = changed(checkpoint, metadata, newVersions, last, again);
     // Only the writes have what is new in a channel without a value. An earlier run may have written some of them.
     const writes = parent && last?.hasWrites ? await writesFor(thread.stream, namespace, parent) : (turn?.writes ?? []);
     const unsaved = writes.filter(([name]) => Object.hasOwn(newVersions, name) && !Object.hasOwn(values, name));
@@ -230,7 +236,7 @@ export class CairnSaver extends BaseCheckpointSaver {
           ...(parent !== undefined && { parent }),
           ...(run !== event && { run }),
         },
-        { checkpoint: { ...checkpoint, channel_values: values }, metadata } satisfies Value,
+        snapshot,
         { conditions },
         unerased(thread, config, namespace),
       )
@@ -261,6 +267,12 @@ export class CairnSaver extends BaseCheckpointSaver {
   ): Promise<void> {
     const { stream, heard } = thread;
     const { namespace, checkpoint: id } = turn;
+    const all = writes.map(([channel, value], i): Writes["writes"][number] => [
+      channel,
+      WRITES_IDX_MAP[channel] ?? i,
+      value,
+    ]);
+    const snapshot = stream.snapshot({ task, path, writes: all } satisfies Writes);
     await settledAround(thread, config, namespace);
     // Nothing of a run that was overtaken may come back, nor of a deleted thread.
     await settle(thread, { [namespace]: id });
@@ -272,16 +284,11 @@ export class CairnSaver extends BaseCheckpointSaver {
       ...((heard.any || news.said.length > 0) && { meta: saidIn(news.said) }),
       ...(news.said.length > 0 && { correlation_id: caseOf(thread, config), causation_id: checkpoint.run }),
     };
-    const all = writes.map(([channel, value], i): Writes["writes"][number] => [
-      channel,
-      WRITES_IDX_MAP[channel] ?? i,
-      value,
-    ]);
     const saving = turn.append(checkpoint.position, (tags, alone) =>
       stream.append(
         { ...event, tags: [tagOf("namespace", namespace), ...tags, ...tagsOf(thread, config), ...stepTags(config)] },
         { thread: stream.thread, namespace, checkpoint: id },
-        { task, path, writes: all } satisfies Writes,
+        snapshot,
         { conditions: [{ stream: stream.name, exists: true }, alone] },
         unerased(thread, config, namespace),
       ),

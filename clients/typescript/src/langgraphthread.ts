@@ -32,6 +32,9 @@ export interface Head {
 /** `format` is that of the serializer. */
 type Data = Head & ({ value: unknown } | { parts: Parts; format: string });
 
+/** A value as the serializer has written it. */
+type Snapshot = Promise<[format: string, bytes: Uint8Array]>;
+
 /** LangGraph's serializer writes this instead of a value that has, for example, a bigint somewhere. */
 const unwritable = '"[unable to serialize';
 
@@ -116,16 +119,26 @@ export class ThreadStream {
     );
   }
 
+  /**
+   * Serializes a value as it is now. Call it before any wait: LangGraph goes on while it saves, and a node may change the
+   * value in place. An error is kept for `append`, so that what came earlier is still saved.
+   */
+  snapshot(value: unknown): Snapshot {
+    const taken = (async () => this.#serde.dumpsTyped(value))();
+    taken.catch(() => undefined);
+    return taken;
+  }
+
   /** Appends an event with a value of any size, and returns its position. `check` throws if something was erased that the run has read. */
   async append(
     event: NewEvent,
     head: Head,
-    value: unknown,
+    value: Snapshot,
     options: AppendOptions,
     check: () => Promise<void>,
   ): Promise<number> {
     const append: Append = this.#sinceRead.unlessErased(check);
-    const [format, bytes] = await this.#serde.dumpsTyped(value);
+    const [format, bytes] = await value;
     const text = format === "json" ? new TextDecoder().decode(bytes) : undefined;
     if (text?.startsWith(unwritable))
       throw new TypeError(

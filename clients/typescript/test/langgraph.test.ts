@@ -16,6 +16,7 @@ import {
   StateGraph,
   StateSchema,
 } from "@langchain/langgraph";
+import { emptyCheckpoint } from "@langchain/langgraph-checkpoint";
 import { Cairn, ConditionFailed, type Recorded } from "cairn-events";
 import { CairnSaver, type CairnThread } from "cairn-events/langgraph";
 import { z } from "zod";
@@ -758,4 +759,31 @@ test("after a restore, a thread goes on with what the log has", async () => {
   await faulty.ask("/do", JSON.stringify({ restore: restored }));
   const next = () => graph.invoke({ words: ["c"] }, thread("t"));
   assert.deepEqual((await next()).words, ["a", "1", "c", "3"]);
+});
+
+test("values are saved as they were at the call", async () => {
+  const saver = new CairnSaver(cairn);
+  const seats = ["1A"];
+  const metadata = { source: "loop", step: 0, parents: {} } as const;
+  const first = await saver.put(thread("t"), emptyCheckpoint(), metadata, {});
+  const second = { ...emptyCheckpoint(), channel_values: { seats }, channel_versions: { seats: 1 } };
+  const saving = [saver.putWrites(first, [["seats", seats]], "a"), saver.put(first, second, metadata, { seats: 1 })];
+  seats.push("1B");
+  await Promise.all(saving);
+  assert.deepEqual((await saver.getTuple(thread("t")))?.checkpoint.channel_values, { seats: ["1A"] });
+  assert.deepEqual((await saver.getTuple(first))?.pendingWrites, [["a", "seats", ["1A"]]]);
+});
+
+test("a change in place is made once with durability sync", async () => {
+  const graph = new StateGraph(Annotation.Root({ seats: Annotation<string[]> }))
+    .addNode("book", ({ seats }) => {
+      seats.push("1A");
+      interrupt("Shall I book?");
+      return { seats };
+    })
+    .addEdge(START, "book")
+    .compile({ checkpointer: new CairnSaver(cairn) });
+  const config = { ...thread("t"), durability: "sync" } as const;
+  await graph.invoke({ seats: [] }, config);
+  assert.deepEqual((await graph.invoke(new Command({ resume: "yes" }), config)).seats, ["1A"]);
 });

@@ -16,6 +16,7 @@ from tempfile import NamedTemporaryFile
 from typing import Annotated, Any, TypedDict
 
 from langchain_core.messages import AIMessage, HumanMessage, ToolMessage
+from langgraph.checkpoint.base import Checkpoint, empty_checkpoint
 from langgraph.func import entrypoint, task
 from langgraph.graph import END, START, MessagesState, StateGraph
 from langgraph.types import Command, Send, interrupt
@@ -484,6 +485,38 @@ class Async(WithNode):
             first.cancel()
             await asyncio.wait([first])
             self.assertEqual(texts(await asyncio.wait_for(graph.ainvoke(say("two"), T), 10))[-2:], ["two", "answer"])
+
+        self.run_async(run)
+
+    def test_values_are_saved_as_they_were_at_the_call(self) -> None:
+        async def run() -> None:
+            saver = self.saver
+            seats = ["1A"]
+            first = await saver.aput(T, empty_checkpoint(), {}, {})
+            second: Checkpoint = {**empty_checkpoint(), "channel_values": {"seats": seats}, "channel_versions": {"seats": 1}}
+            saving = asyncio.gather(saver.aput_writes(first, [("other", 1)], "a"), saver.aput_writes(first, [("seats", seats)], "b"),
+                                    saver.aput(first, second, {}, {"seats": 1}))
+            await asyncio.sleep(0)  # all have begun, and two wait for their turn
+            seats.append("1B")
+            await saving
+            new, old = [one async for one in saver.alist(T)]
+            self.assertEqual(new.checkpoint["channel_values"], {"seats": ["1A"]})
+            self.assertEqual(old.pending_writes, [("a", "other", 1), ("b", "seats", ["1A"])])
+
+        self.run_async(run)
+
+    def test_a_change_in_place_is_made_once_with_durability_sync(self) -> None:
+        def book(state: Steps) -> Steps:
+            seats: Any = state.get("value")
+            seats.append("1A")
+            interrupt("Shall I book?")
+            return {"value": seats}
+
+        async def run() -> None:
+            saver = self.saver
+            graph: Any = StateGraph(Steps).add_node("book", book).add_edge(START, "book").compile(checkpointer=saver)
+            await graph.ainvoke({"value": []}, T, durability="sync")
+            self.assertEqual((await graph.ainvoke(Command(resume="yes"), T, durability="sync"))["value"], ["1A"])
 
         self.run_async(run)
 
