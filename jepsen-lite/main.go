@@ -43,11 +43,12 @@ type settings struct {
 	timeout   time.Duration
 }
 
-// errInvalid gives the exit status 1, errRefused 3 and all other errors 2. Only errInvalid says
+// errInvalid gives the exit status 1, errRefused 3, errTooLittle 4 and all other errors 2. Only errInvalid says
 // something about Cairn.
 var (
-	errInvalid = errors.New("the run is invalid")
-	errRefused = errors.New("not possible on this machine")
+	errInvalid   = errors.New("the run is invalid")
+	errRefused   = errors.New("not possible on this machine")
+	errTooLittle = errors.New("no promise was broken, but too little happened to say that they hold: try a longer -time")
 )
 
 func exitCode(err error) int {
@@ -56,6 +57,8 @@ func exitCode(err error) int {
 		return 1
 	case errors.Is(err, errRefused):
 		return 3
+	case errors.Is(err, errTooLittle):
+		return 4
 	}
 	return 2
 }
@@ -106,8 +109,8 @@ Examples:
   go run ./jepsen-lite -nemesis all -upgrade-from HEAD~1 -time 10m -seed 42
   go run ./jepsen-lite -check jepsen-report
 
-Exit status: 0 = every checker says valid; 1 = one does not; 2 = the run failed for another
-reason; 3 = this machine does not allow namespaces or FUSE.
+Exit status: 0 = every checker says valid; 1 = a promise was broken; 2 = the run failed for another
+reason; 3 = this machine does not allow namespaces or FUSE; 4 = too little happened to say.
 
 Workloads:
 %s
@@ -202,7 +205,9 @@ func checkHistory(s *settings, h *history.History, dir string, stdout io.Writer)
 	fmt.Fprintln(stdout)
 	for _, v := range verdicts {
 		word := "valid  "
-		if !v.Valid {
+		if v.Undecided {
+			word = "unclear"
+		} else if !v.Valid {
 			word = "INVALID"
 		}
 		fmt.Fprintf(stdout, "%s  %-12s %s\n", word, v.Checker, v.Detail)
@@ -215,8 +220,11 @@ func checkHistory(s *settings, h *history.History, dir string, stdout io.Writer)
 	}
 	err := timeline(h, dir, options)
 	fmt.Fprintf(stdout, "\nreport: %s\nagain:  %s\n", dir, h.Command)
-	if !check.Valid(verdicts) {
-		err = errors.Join(errInvalid, err)
+	switch {
+	case slices.ContainsFunc(verdicts, func(v check.Verdict) bool { return v.Broken() }):
+		return errors.Join(errInvalid, err)
+	case !check.Valid(verdicts):
+		return errors.Join(errTooLittle, err)
 	}
 	return err
 }

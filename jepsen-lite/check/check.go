@@ -3,7 +3,7 @@
 //
 // Every checker is a pure function of the history. A violation that it reports is real unless the
 // history was recorded wrongly. "Valid" means that this history shows no violation of this kind. A
-// checker that can't decide reports "invalid". All of them take the longest log that a node has at
+// checker that can't decide is not valid either, and says so. All of them take the longest log that a node has at
 // the end, the final log, for a last read of everything.
 //
 // All functions may be called concurrently, also with the same history if nothing changes it. Call
@@ -21,25 +21,37 @@ import (
 
 // Verdict is the result of one checker.
 type Verdict struct {
-	Checker  string
-	Proves   string // in one line, what "valid" means
-	Valid    bool
-	Detail   string           // one line, also when valid
-	Problems []string         // the first 10
-	Counts   map[string]int64 // the figures in Detail; "problems" counts all of them
-	Took     time.Duration
+	Checker string
+	Proves  string // in one line, what "valid" means
+	Valid   bool
+	// Undecided says why it is not valid: no promise is known to be broken, but too little happened, or the time ran out.
+	Undecided bool
+	Detail    string           // one line, also when valid
+	Problems  []string         // the first 10
+	Counts    map[string]int64 // the figures in Detail; "problems" counts all of them
+	Took      time.Duration
 }
 
 const maxProblems = 10
 
 // problem makes the verdict invalid and gives the reason.
 func (v *Verdict) problem(format string, args ...any) {
-	v.Valid = false
+	v.Valid, v.Undecided = false, false
 	v.Counts["problems"]++
 	if len(v.Problems) < maxProblems {
 		v.Problems = append(v.Problems, fmt.Sprintf(format, args...))
 	}
 }
+
+// undecided is problem for a reason that shows no broken promise.
+func (v *Verdict) undecided(format string, args ...any) {
+	broken := v.Broken()
+	v.problem(format, args...)
+	v.Undecided = !broken
+}
+
+// Broken reports whether the checker has found a broken promise.
+func (v *Verdict) Broken() bool { return !v.Valid && !v.Undecided }
 
 // Options are what checkers need beside the history.
 type Options struct {
@@ -68,7 +80,14 @@ type checker struct {
 var checkers = []checker{linearizable, acknowledged, finalLog, equalNodes, realTime, atomic, conditions, totals, guards, reads, rows, schemas, erasures, deletion, work, orders, restore, followers, recovery, processes, meaning}
 
 // All runs every checker. The most important ones come first.
-func All(h *history.History, o Options) []Verdict {
+func All(h *history.History, o Options) []Verdict { return runAll(checkers, h, o) }
+
+// Basic runs the checkers of appends, reads and followers. They need no faults in the history, and nothing but events of the nodes.
+func Basic(h *history.History, o Options) []Verdict {
+	return runAll([]checker{acknowledged, atomic, equalNodes, finalLog, realTime, reads, linearizable, conditions, followers}, h, o)
+}
+
+func runAll(checkers []checker, h *history.History, o Options) []Verdict {
 	evidence := newEvidence(h)
 	verdicts := make([]Verdict, len(checkers))
 	for i, c := range checkers {

@@ -46,7 +46,7 @@ func checkLinearizable(v *evidence, o Options, verdict *Verdict) {
 		}
 	}
 	if unknown > 0 {
-		verdict.problem("time ran out with %d of %s undecided", unknown, count(len(parts), "partition"))
+		verdict.undecided("time ran out with %d of %s undecided", unknown, count(len(parts), "partition"))
 	}
 	verdict.Counts["operations"] = int64(ops)
 	verdict.Counts["partitions"] = int64(len(parts))

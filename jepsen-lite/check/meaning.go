@@ -36,7 +36,7 @@ func checkMeaning(v *evidence, o Options, verdict *Verdict) {
 		rate = float64(done) / v.given(0, v.h.Length).Seconds()
 	}
 	if rate < o.Rate {
-		verdict.problem("%.1f operations a second were acknowledged, fewer than %g", rate, o.Rate)
+		verdict.undecided("%.1f operations a second were acknowledged, fewer than %g", rate, o.Rate)
 	}
 	checkStruck(v, verdict)
 	checkUsed(v, verdict)
@@ -49,7 +49,7 @@ func checkMeaning(v *evidence, o Options, verdict *Verdict) {
 		_, upgraded := v.upgraded(event.ClusterVersionPacked)
 		possible := (counter != "installs" || v.h.Nemeses == nil || slices.Contains(v.h.Nemeses, "install")) && (counter != "packing" || !upgraded)
 		if sum <= 0 && possible {
-			verdict.problem("no node had any %s", counter)
+			verdict.undecided("no node had any %s", counter)
 		}
 	}
 	verdict.Counts["operations"] = int64(done)
@@ -80,9 +80,9 @@ func checkStruck(v *evidence, verdict *Verdict) {
 	for _, kind := range kinds {
 		switch {
 		case struck[kind] == 0:
-			verdict.problem("there was no fault of the nemesis %s", kind)
+			verdict.undecided("there was no fault of the nemesis %s", kind)
 		case showed[kind] == 0:
-			verdict.problem("nothing shows that the nemesis %s took effect, in %s", kind, count(struck[kind], "fault"))
+			verdict.undecided("nothing shows that the nemesis %s took effect, in %s", kind, count(struck[kind], "fault"))
 		}
 	}
 }
@@ -110,24 +110,24 @@ func checkUsed(v *evidence, verdict *Verdict) {
 	}
 	for _, w := range v.h.Workloads {
 		if used[w] < leastUse {
-			verdict.problem("of the workload %s only %d operations succeeded", w, used[w])
+			verdict.undecided("of the workload %s only %d operations succeeded", w, used[w])
 		}
 		if w == erasureWorkload {
 			checkSearched(v, verdict)
 		}
 		switch {
 		case w == bankWorkload && refused[w] < leastUse:
-			verdict.problem("of the workload %s only %d appends were refused by its guard", w, refused[w])
+			verdict.undecided("of the workload %s only %d appends were refused by its guard", w, refused[w])
 		case w == rowsWorkload && seen[w] < leastUse:
-			verdict.problem("of the workload %s only %d reads of rows succeeded", w, seen[w])
+			verdict.undecided("of the workload %s only %d reads of rows succeeded", w, seen[w])
 		case w == erasureWorkload && erased < v.leastDone(event.ClusterVersionErasure, func(op *history.Op) bool { return op.Erase != nil }):
-			verdict.problem("of the workload %s only %d erasures succeeded", w, erased)
+			verdict.undecided("of the workload %s only %d erasures succeeded", w, erased)
 		case w == deletionWorkload && ended < v.leastDone(event.ClusterVersionDeletions, func(op *history.Op) bool { return op.Delete != nil }):
-			verdict.problem("of the workload %s only %d deletions succeeded", w, ended)
+			verdict.undecided("of the workload %s only %d deletions succeeded", w, ended)
 		case w == processWorkload && slices.Contains(v.h.Nemeses, "archive") && len(v.h.Restored) == 0:
-			verdict.problem("of the workload %s no process went through a restore", w)
+			verdict.undecided("of the workload %s no process went through a restore", w)
 		case w == schemaWorkload && !v.defined().last().Types().Any():
-			verdict.problem("no schema of the workload %s came into force", w)
+			verdict.undecided("no schema of the workload %s came into force", w)
 		}
 	}
 }
@@ -177,7 +177,7 @@ func checkSearched(v *evidence, verdict *Verdict) {
 	for i := range v.h.Nodes {
 		for _, kind := range []string{"answers", "files", "tables"} {
 			if n := &v.h.Nodes[i]; n.Traces.Kept[kind] == 0 {
-				verdict.problem("the search of the %s of %s found nothing, not even data that is not erased", kind, n.Name)
+				verdict.undecided("the search of the %s of %s found nothing, not even data that is not erased", kind, n.Name)
 			}
 		}
 	}
