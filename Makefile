@@ -147,5 +147,5 @@ sim: ## simulate failures in virtual time: SEEDS clusters, from seed SEED on
 check: lint test race ## lint, test and race: what CI runs
 
 clean: ## delete bin/ and what tests and benchmarks left behind
-	rm -rf bin dist .cairn-bench .cairn-bench-peers .cairn-bench-peers-report .cairn-bench-restore .cairn-bench-scale .cairn-bench-scale-report .cairn-smoke jepsen-report
+	rm -rf bin dist .cairn-bench .cairn-bench-peers .cairn-bench-peers-report .cairn-bench-restore .cairn-bench-scale .cairn-bench-scale-report .cairn-smoke jepsen-report cairn-drill-*.html
 	go clean -testcache

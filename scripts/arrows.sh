@@ -45,7 +45,7 @@ allowed() {
     server/node) echo event internal internal/agents internal/archive internal/datadir log fsm fsm/index fsm/projection snapshot cluster httpapi proof client client/api ;; # client: the files of other nodes
     server) echo event internal internal/datadir log snapshot cluster server/node ;;
     offline) echo event internal internal/archive internal/datadir client/api log fsm fsm/index fsm/projection snapshot ;; # the data of a node that is stopped
-    cmd) echo bench event internal internal/agents internal/archive internal/datadir internal/flow client client/api client/process proof log fsm fsm/index fsm/projection snapshot cluster offline server ;;
+    cmd) echo bench jepsen-lite event internal internal/agents internal/archive internal/datadir internal/flow client client/api client/process proof log fsm fsm/index fsm/projection snapshot cluster offline server ;;
     jepsen-lite/sim) echo event internal log client snapshot fsm cluster server/node jepsen-lite ;;
     jepsen-lite) echo event internal internal/archive log client client/api client/process proof fsm/projection offline ;; # the checkers fold the log themselves; offline restores the archive
     bench) echo client event internal ;; # internal: how nodes are started

@@ -28,10 +28,21 @@ simulated() {
   sed -n 's/^ *sim_test.go:[0-9]*: \([a-z -]*\): [0-9,]* problem.*/\1/p' "$out/$1.txt" | sort -u
 }
 
+# drilled NAME -drill FLAGS…: the same for 'cairn cluster drill', on the ports of scripts/cluster.sh.
+drilled() {
+  export CAIRN_BIN=$out CAIRN_DATA=$out/drilled-$1
+  [ -x "$out/cairn" ] || go build -o "$out/cairn" ./cmd/cairn
+  CAIRN_FAULT_BUG=$1 scripts/cluster.sh up 3 >"$out/$1.txt" 2>&1
+  "$out/cairn" cluster drill --node 127.0.0.1:7010 --output text --report "$out/$1.html" "${@:3}" >>"$out/$1.txt" 2>&1 || true
+  scripts/cluster.sh down >/dev/null
+  sed -n 's/^BROKEN  *//p' "$out/$1.txt"
+}
+
 # try NAME FLAGS…: a run that must be invalid.
 try() {
   local run=real begun=$SECONDS found
   [ "$2" != -seeds ] || run=simulated
+  [ "$2" != -drill ] || run=drilled
   # What found it, but for "meaning": so short a run may not mean much.
   found=$($run "$@" | sed /meaning/d | paste -sd, -)
   printf '%-16s %-42s %3d s  %s\n' "$1" "${*:2}" $((SECONDS - begun)) "${found:-NOT FOUND, see $out/$1.txt}"
@@ -76,5 +87,9 @@ chance-keys -nodes 3 -workload process,streams,follow -nemesis archive -time 10s
 kept-streams -nodes 3 -workload deletion -nemesis none -time 10s
 old-streams -nodes 3 -workload deletion -nemesis none -time 10s
 kept-bytes -nodes 3 -workload deletion -nemesis none -time 10s
+no-conditions -drill --time 10s
+double-retry -drill --time 10s
+stale-reads -drill --time 20s --rate 500
+skip-at-live -drill --time 20s --rate 200
 TRIES
 exit $failed

@@ -63,7 +63,7 @@ failure of two. An even number survives no more failures than one less.`,
 			return nil
 		},
 		RunE: a.request(a.clusterTransfer),
-	}, a.newRemove())
+	}, a.newRemove(), a.newDrill())
 	return cmd
 }
 

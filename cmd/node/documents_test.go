@@ -23,6 +23,8 @@ var elsewhere = []struct{ command, by string }{
 	{"kubectl ", "nothing: deploy/ checks the manifests alone"},
 	{"sudo ", "scripts/systemd.sh, but for certificates"},
 	{"scripts/cluster.sh ", "scripts/smoke.sh"},
+	{"scripts/break-", "scripts/smoke.sh for the first of them"},
+	{"cairn cluster drill ", "TestDrill_Holds of cmd/cairn, because it runs for minutes"},
 	{"cairn work ", "TestWork_Program of cmd/cairn, because it goes on until it is interrupted"},
 	{"cairn group push ", "TestGroupPush of cmd/cairn, because it speaks to another system"},
 	{"psql ", "TestMoving of cmd/cairn, from the lines that the command writes"},

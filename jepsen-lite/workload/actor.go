@@ -60,10 +60,15 @@ func (a *actor) run(ctx context.Context, pause time.Duration, step func(*actor, 
 // anyNode returns the number of a node, from 0.
 func (a *actor) anyNode() int { return a.rng.IntN(len(a.of.clients)) }
 
+// name makes the name of a stream, a tag or an id within the scope.
+func (a *actor) name(format string, args ...any) string {
+	return a.of.opts.Scope.Prefix() + fmt.Sprintf(format, args...)
+}
+
 // event makes an event with a new id and size bytes of filling.
 func (a *actor) event(stream, typ string, amount int64, size int) event.Event {
 	a.made++
-	e := event.Event{Stream: stream, Type: typ, ID: fmt.Sprintf("%s-%d-%d", a.workload, a.number, a.made), IDChosen: true}
+	e := event.Event{Stream: stream, Type: a.of.opts.Scope.typeName(typ), ID: a.name("%s-%d-%d", a.workload, a.number, a.made), IDChosen: true}
 	ballast := make([]byte, size)
 	for i := range ballast {
 		ballast[i] = 'a' + byte(a.rng.IntN(26))
@@ -74,14 +79,20 @@ func (a *actor) event(stream, typ string, amount int64, size int) event.Event {
 
 // append sends an append to a node and records the result.
 func (a *actor) append(ctx context.Context, node int, what event.Append) (client.Result, history.Outcome) {
+	answer, op := a.appendWith(ctx, a.of.clients[node], a.of.opts.Nodes[node].Name, what)
+	return answer, op.Outcome
+}
+
+// appendWith is append for any client.
+func (a *actor) appendWith(ctx context.Context, c *client.Client, node string, what event.Append) (client.Result, history.Op) {
 	sent := &history.Append{Conditions: conditions(what.Conditions), Settles: what.Settles}
 	for i := range what.Events {
 		sent.Events = append(sent.Events, Seen(&what.Events[i]))
 	}
 	op := history.Op{
-		Client: a.number, Workload: a.workload, Node: a.of.opts.Nodes[node].Name, Append: sent, Start: a.of.opts.Recorder.Now(),
+		Client: a.number, Workload: a.workload, Node: node, Append: sent, Start: a.of.opts.Recorder.Now(),
 	}
-	answer, err := a.of.clients[node].AppendMany(ctx, what)
+	answer, err := c.AppendMany(ctx, what)
 	op.End = a.of.opts.Recorder.Now()
 	op.Outcome, op.Code, op.Detail = outcome(err)
 	op.Refusal = refusal(err)
@@ -92,10 +103,10 @@ func (a *actor) append(ctx context.Context, node int, what event.Append) (client
 		}
 	}
 	a.of.opts.Recorder.Op(op)
-	return answer, op.Outcome
+	return answer, op
 }
 
-// read reads from a node and records the result. Stream "" is the whole log.
+// read reads from a node and records the result. Stream "" is the whole log, or all of the scope.
 func (a *actor) read(ctx context.Context, node int, what history.Read) (seen []history.Event, ok bool) {
 	c, o := a.of.clients[node], client.ReadOptions{Limit: what.Limit, Local: what.Local, MinPosition: what.MinPosition, Raw: what.Raw}
 	op := history.Op{
@@ -105,7 +116,7 @@ func (a *actor) read(ctx context.Context, node int, what history.Read) (seen []h
 	var err error
 	if what.Stream == "" {
 		o.After = what.After
-		page, err = c.Events(ctx, event.Filter{}, o)
+		page, err = c.Events(ctx, a.of.opts.Scope.Filter(), o)
 	} else {
 		o.From = what.After + 1
 		page, err = c.ReadStream(ctx, what.Stream, o)

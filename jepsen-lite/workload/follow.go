@@ -32,6 +32,8 @@ type follower struct {
 	stop   context.CancelFunc
 	ended  chan struct{}
 	wanted atomic.Uint64 // the position that it must reach before it ends; 0 = not known yet
+	// hangUp ends the connection. A quiet one would tell only with its next heartbeat how far the log has come.
+	hangUp atomic.Pointer[context.CancelFunc]
 
 	connection int
 	asOf       uint64 // minimum position that this connection asked for
@@ -41,18 +43,24 @@ type follower struct {
 
 // follow starts the followers.
 func (r *Run) follow(ctx context.Context) {
-	for i, who := range []history.Follower{
+	all := []history.Follower{
 		{Form: "sse"},
 		{Form: "ndjson"},
 		{Form: "sse", Prefix: "append-"},
 		{Form: "ndjson", Types: []string{"Left", "Arrived", "PaidIn"}},
 		{Form: "sse", Types: []string{"Begun", "NameTaken"}, Prefix: "streams-"},
-	} {
+	}
+	var transport http.RoundTripper = &http.Transport{DisableKeepAlives: true, ResponseHeaderTimeout: attempt, DialContext: r.opts.Dial}
+	if s := r.opts.Scope; s != nil {
+		all = []history.Follower{{Form: "sse", Prefix: s.Prefix(), After: s.After}, {Form: "ndjson", Prefix: s.Prefix(), After: s.After}}
+		transport = s.Transport
+	}
+	for i, who := range all {
 		who.ID = i + 1
 		running, stop := context.WithCancel(ctx)
 		f := &follower{
 			of: r, who: who, stop: stop, ended: make(chan struct{}), rng: rand.New(rand.NewPCG(r.opts.Seed, uint64(1000+i))),
-			http: &http.Client{Transport: &http.Transport{DisableKeepAlives: true, ResponseHeaderTimeout: attempt, DialContext: r.opts.Dial}},
+			http: &http.Client{Transport: transport}, through: who.After,
 		}
 		r.followers = append(r.followers, f)
 		go f.run(running) // finish waits for it
@@ -77,15 +85,15 @@ func (f *follower) finish(ctx context.Context, position uint64) history.Follower
 func (f *follower) run(ctx context.Context) {
 	defer close(f.ended)
 	for ctx.Err() == nil {
-		wanted := f.wanted.Load()
-		if wanted > 0 && f.through >= wanted {
+		if f.done() {
 			return
 		}
 		life := time.Second + time.Duration(f.rng.Int64N(int64(9*time.Second)))
-		if wanted > 0 {
+		if f.wanted.Load() > 0 {
 			life = 2 * time.Second
 		}
 		once, cancel := context.WithTimeout(ctx, life)
+		f.hangUp.Store(&cancel)
 		f.note(f.connect(once))
 		cancel()
 		select {
@@ -95,6 +103,12 @@ func (f *follower) run(ctx context.Context) {
 	}
 }
 
+// done reports whether it has all that it must get.
+func (f *follower) done() bool {
+	wanted := f.wanted.Load()
+	return wanted > 0 && f.through >= wanted
+}
+
 // connect follows the log at one node until the connection ends.
 func (f *follower) connect(ctx context.Context) error {
 	node := f.of.opts.Nodes[f.rng.IntN(len(f.of.opts.Nodes))]
@@ -102,6 +116,9 @@ func (f *follower) connect(ctx context.Context) error {
 	query := url.Values{"type": f.who.Types}
 	if f.who.Prefix != "" {
 		query.Set("stream_prefix", f.who.Prefix)
+	}
+	if s := f.of.opts.Scope; s != nil {
+		query.Set("category", s.Category)
 	}
 	sse := f.who.Form == "sse"
 	if !sse {
@@ -119,7 +136,9 @@ func (f *follower) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	request.Header.Set("Authorization", "Bearer "+node.Token)
+	if node.Token != "" {
+		request.Header.Set("Authorization", "Bearer "+node.Token)
+	}
 	if sse {
 		request.Header.Set("Accept", "text/event-stream")
 		if f.lastID != "" {
@@ -133,7 +152,8 @@ func (f *follower) connect(ctx context.Context) error {
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
 		problem, _ := io.ReadAll(io.LimitReader(answer.Body, 4096)) // the status says enough
-		if answer.StatusCode == http.StatusServiceUnavailable {
+		byProxy := f.of.opts.Scope != nil && (answer.StatusCode > http.StatusInternalServerError || answer.StatusCode == http.StatusTooManyRequests)
+		if answer.StatusCode == http.StatusServiceUnavailable || byProxy {
 			return fmt.Errorf("status %d: %s", answer.StatusCode, problem)
 		}
 		return &nonsenseError{fmt.Sprintf("status %d: %s", answer.StatusCode, problem)}
@@ -144,7 +164,7 @@ func (f *follower) connect(ctx context.Context) error {
 	if sse {
 		return f.messages(node.Name, lines)
 	}
-	for lines.Scan() {
+	for !f.done() && lines.Scan() {
 		if err := f.line(node.Name, lines.Bytes()); err != nil {
 			return err
 		}
@@ -181,7 +201,7 @@ func wholeLines(data []byte, atEOF bool) (advance int, token []byte, err error) 
 // messages reads server-sent events.
 func (f *follower) messages(node string, lines *bufio.Scanner) error {
 	var id, name, data string
-	for lines.Scan() {
+	for !f.done() && lines.Scan() {
 		field, value, _ := strings.Cut(lines.Text(), ": ")
 		switch field {
 		case "id":

@@ -23,7 +23,7 @@ const ballast = 120
 // version is the last known one.
 func (a *actor) stepAppend(ctx context.Context) {
 	round := a.group.next() / (crowd * appendsOfAStream)
-	stream := fmt.Sprintf("append-%d-%d", round, a.rng.IntN(crowd))
+	stream := a.name("append-%d-%d", round, a.rng.IntN(crowd))
 	node := a.anyNode()
 	if a.rng.IntN(10) < 4 {
 		a.read(ctx, node, history.Read{Stream: stream, Limit: 1000})
@@ -125,13 +125,13 @@ type statement struct {
 
 // stepUnique tries to take a name for which other clients compete.
 func (a *actor) stepUnique(ctx context.Context) {
-	name := fmt.Sprintf("name:%d", a.group.next()/4)
-	taken := a.event(fmt.Sprintf("unique-%d", a.number), "NameTaken", 0, ballast)
+	name := a.name("name:%d", a.group.next()/4)
+	taken := a.event(a.name("unique-%d", a.number), "NameTaken", 0, ballast)
 	taken.Tags = []string{name}
 	a.append(ctx, a.anyNode(), event.Append{
 		Events: []event.Event{taken},
 		Conditions: []event.Condition{{
-			Kind: event.NoMatch, Query: event.Query{Items: []event.QueryItem{{Tags: []string{name}}}},
+			Kind: event.NoMatch, Query: event.Query{Category: a.of.opts.Scope.Filter().Category, Items: []event.QueryItem{{Tags: []string{name}}}},
 		}},
 	})
 }
@@ -139,7 +139,7 @@ func (a *actor) stepUnique(ctx context.Context) {
 // stepRetry sends a new append, or again one whose outcome is unknown.
 func (a *actor) stepRetry(ctx context.Context) {
 	if a.open == nil {
-		stream := fmt.Sprintf("retry-%d-%d", a.number, a.made/appendsOfAStream)
+		stream := a.name("retry-%d-%d", a.number, a.made/appendsOfAStream)
 		what := event.Append{Events: []event.Event{a.event(stream, "Tried", 0, ballast)}}
 		if a.rng.IntN(2) == 0 {
 			what.Events = append(what.Events, a.event(stream+"-too", "Tried", 0, ballast))
@@ -159,12 +159,12 @@ func (a *actor) stepRetry(ctx context.Context) {
 // stepReadback appends, and reads the result at another node as of its position.
 func (a *actor) stepReadback(ctx context.Context) {
 	node := a.anyNode()
-	what := event.Append{Events: []event.Event{a.event(fmt.Sprintf("readback-%d-%d", a.number, a.made/appendsOfAStream), "Written", 0, ballast)}}
+	what := event.Append{Events: []event.Event{a.event(a.name("readback-%d-%d", a.number, a.made/appendsOfAStream), "Written", 0, ballast)}}
 	answer, outcome := a.append(ctx, node, what)
 	if outcome != history.OK {
 		return
 	}
-	other := (node + 1 + a.rng.IntN(len(a.of.clients)-1)) % len(a.of.clients)
+	other := (node + 1 + a.rng.IntN(max(1, len(a.of.clients)-1))) % len(a.of.clients) // one address may be a proxy
 	a.read(ctx, other, history.Read{Stream: what.Events[0].Stream, Local: true, MinPosition: answer.Last, Limit: 1000})
 	// It also reads the end of the whole log, at any node.
 	a.read(ctx, a.anyNode(), history.Read{After: max(answer.Last, 20) - 20, Limit: 100, Local: a.rng.IntN(2) == 0})

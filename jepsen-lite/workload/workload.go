@@ -37,7 +37,8 @@ type Options struct {
 	Rate     float64 // operations a second, of all clients together
 	Seed     uint64
 	Recorder *history.Recorder
-	Dial     Dial // nil = connect over the network
+	Dial     Dial   // nil = connect over the network
+	Scope    *Scope // nil = the workloads have the cluster to themselves
 }
 
 // Dial connects to an address, as net.Dialer.DialContext does.
@@ -128,9 +129,15 @@ func (r *Run) hide(position uint64) {
 
 // Start starts the workloads. They run until Stop.
 func Start(ctx context.Context, o Options) (*Run, error) {
-	r := &Run{opts: o}
+	if err := o.Scope.allows(o.Names); err != nil {
+		return nil, err
+	}
+	r, config := &Run{opts: o}, client.Config{AttemptTimeout: attempt, RetryFor: -1}
+	if o.Scope != nil {
+		config.CA = o.Scope.CA
+	}
 	for _, n := range o.Nodes {
-		c, err := o.Dial.Client(n, client.Config{AttemptTimeout: attempt, RetryFor: -1})
+		c, err := o.Dial.Client(n, config)
 		if err != nil {
 			return nil, err
 		}
@@ -178,6 +185,9 @@ func (r *Run) Stop() {
 func (r *Run) Finish(ctx context.Context, position uint64) []history.Follower {
 	for _, f := range r.followers { // all first, so that they catch up side by side
 		f.wanted.Store(position)
+		if hangUp := f.hangUp.Load(); hangUp != nil {
+			(*hangUp)()
+		}
 	}
 	var found []history.Follower
 	for _, f := range r.followers {

@@ -1,0 +1,228 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/internal/sleep"
+	"cairn/jepsen-lite/drill"
+)
+
+const (
+	// mostDrillSteps bounds the memory of a drill.
+	mostDrillSteps = 150_000
+	// drillPatience is how long a drill waits at its end for a cluster that does not respond.
+	drillPatience = time.Minute
+	// drillMargin is how long a drill runs before and after its command.
+	drillMargin = 3 * time.Second
+
+	exitDrillBroken, exitDrillUnclear = 3, 4
+)
+
+// drillFlags are those of 'cairn cluster drill'.
+type drillFlags struct {
+	length  time.Duration
+	rate    int
+	report  string
+	command []string
+}
+
+func (a *app) newDrill() *cobra.Command {
+	var f drillFlags
+	cmd := &cobra.Command{
+		Use:   "drill [-- COMMAND…]",
+		Short: "Check what clients see while you break the cluster",
+		Long: `Check a running cluster, also production, while you kill, pause or disconnect its nodes.
+The drill appends, retries, competes, reads and follows at a low rate, and shows what
+clients feel. At the end it says whether anything was lost, doubled, out of order or
+stale, and writes a page with the delays. Ctrl-C ends it early, with a verdict.
+
+It uses only new streams of the category cairndrill, and deletes them unless a promise
+was broken. Their headers stay in the log. Programs, groups and projections that take
+all events get these, too.
+
+With an admin's token it makes a narrow one for itself, and revokes that at the end.
+Any other token needs --append, --read and --delete for 'cairndrill-*'.
+
+It uses the addresses that you name, and those that the nodes advertise if they respond.
+With --pin everything goes through your addresses, such as that of a proxy.
+
+With a COMMAND it runs until that has ended, and --time is only the limit.
+
+It exits with 0 if all promises held, 3 if one was broken, and 4 if too little happened
+to say. 1 means that it could not run.`,
+		Example: `  cairn cluster drill --time 5m
+  cairn cluster drill --context production --pin --report drill.html
+  cairn cluster drill -- ssh db2 sudo systemctl restart cairn-node`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if f.command = args; len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
+				return usagef(cmd, "put -- before the command that breaks things")
+			}
+			if len(args) > 0 && !cmd.Flags().Changed("time") {
+				f.length = min(time.Hour, mostDrillSteps/time.Duration(max(f.rate, 1))*time.Second)
+			}
+			switch {
+			case f.length < time.Second || f.rate < 1 || f.rate > 1000:
+				return usagef(cmd, "--time must be at least 1s, and --rate between 1 and 1000")
+			case f.length.Seconds()*float64(f.rate) > mostDrillSteps || f.length > 2*time.Hour:
+				return usagef(cmd, "a drill keeps all its steps in memory, so it takes at most %s and two hours: lower --time or --rate", thousands(mostDrillSteps))
+			}
+			return a.drill(cmd.Context(), f)
+		},
+	}
+	durationVar(cmd.Flags(), &f.length, "time", time.Minute, "how long it runs")
+	cmd.Flags().IntVar(&f.rate, "rate", 20, "steps a second, beside ten appends that measure the delay")
+	cmd.Flags().StringVar(&f.report, "report", "", "HTML file to write (default cairn-drill-DATE-TIME.html)")
+	return cmd
+}
+
+func (a *app) drill(ctx context.Context, f drillFlags) error {
+	a.serves.Store(true) // after Ctrl-C it still reads back, checks and cleans up
+	if len(f.command) > 0 {
+		if _, err := exec.LookPath(f.command[0]); err != nil {
+			return err
+		}
+	}
+	o, release, err := a.drillOptions(ctx, f)
+	if err != nil {
+		return err
+	}
+	defer release()
+	d, err := drill.New(ctx, o)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	report, err := createReport(f.report)
+	if err != nil {
+		return err
+	}
+	defer report.Close()
+	fmt.Fprintf(a.stderr, "The drill writes about %d small events a second to new streams %s*, and deletes them at the end.\nIt works through %s.\n",
+		10+f.rate, d.Prefix(), printable(strings.Join(o.Addresses, ", ")))
+
+	r, err := a.runDrill(ctx, d, f)
+	if err != nil {
+		return err
+	}
+	cleanUpDrill(context.WithoutCancel(ctx), d, r)
+	written := errors.Join(r.WriteHTML(report), report.Close())
+	if written != nil {
+		fmt.Fprintf(a.stderr, "cairn: write the report: %v\n", written)
+	}
+	if err := a.printDrill(r, report.Name()); err != nil {
+		return err
+	}
+	switch {
+	case r.Verdict == drill.Broken:
+		return &reportedError{nodeError(exitDrillBroken)}
+	case r.Verdict == drill.Unclear:
+		return &reportedError{nodeError(exitDrillUnclear)}
+	case written != nil:
+		return &reportedError{written}
+	}
+	return nil
+}
+
+// createReport creates the file before the drill, so that no drill runs in vain. Without a name it replaces no file.
+func createReport(name string) (*os.File, error) {
+	if name != "" {
+		return os.Create(name)
+	}
+	return os.OpenFile(time.Now().Format("cairn-drill-20060102-150405.html"), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+}
+
+// runDrill runs the drill for its time, or beside its command.
+func (a *app) runDrill(ctx context.Context, d *drill.Drill, f drillFlags) (*drill.Result, error) {
+	limited, cancel := context.WithTimeout(ctx, f.length)
+	defer cancel()
+	if len(f.command) == 0 {
+		fmt.Fprintf(a.stderr, "Now break things. The drill ends after %s, or with Ctrl-C.\n\n", f.length)
+		return d.Run(limited, drillPatience)
+	}
+	running, stop := context.WithCancel(context.WithoutCancel(ctx))
+	ended := make(chan error, 1)
+	go func() {
+		defer stop()
+		ended <- a.breakThings(limited, f.command)
+	}()
+	fmt.Fprintln(a.stderr)
+	r, err := d.Run(running, drillPatience)
+	cancel()
+	if failed := <-ended; failed != nil && err == nil {
+		r.Doubt(fmt.Sprintf("The command did not succeed: %v.", failed))
+	}
+	return r, err
+}
+
+// breakThings runs the command. If ctx ends first, the command gets some time to repair what it has broken.
+func (a *app) breakThings(ctx context.Context, args []string) error {
+	if err := sleep.For(ctx, drillMargin); err != nil {
+		return errors.New("the drill ended before it began")
+	}
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, a.stderr, a.stderr // stdout has only the verdict
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, 30*time.Second
+	err := cmd.Run()
+	if ctx.Err() != nil {
+		return errors.New("the drill ended first")
+	}
+	_ = sleep.For(ctx, drillMargin) // it may end earlier
+	return err
+}
+
+// cleanUpDrill deletes the streams, unless they show what went wrong.
+func cleanUpDrill(ctx context.Context, d *drill.Drill, r *drill.Result) {
+	if r.Verdict == drill.Broken {
+		r.Notes = append(r.Notes, fmt.Sprintf("The streams stay, so that you can look at them: cairn streams --prefix %s", d.Prefix()))
+	} else if left, err := d.CleanUp(ctx); err != nil {
+		r.Notes = append(r.Notes, fmt.Sprintf("%s are not deleted (%s). 'cairn expire %s --after 1d' would delete them.", counted(left, "stream"), oneLine(explain(err)), drill.Category))
+	}
+}
+
+func (a *app) printDrill(r *drill.Result, report string) error {
+	if !a.text() {
+		return a.printJSON(struct {
+			*drill.Result
+			Report string `json:"report"`
+		}{r, report})
+	}
+	var b strings.Builder
+	b.WriteString("\n")
+	for _, p := range r.Promises {
+		writePromise(&b, p)
+	}
+	if r.Verdict == drill.Broken {
+		b.WriteString("These positions count only the events of the drill.\n")
+	}
+	fmt.Fprintf(&b, "\n%s and %s succeeded, and subscribers got %s.\n", counted(r.Appends, "append"), counted(r.Reads, "read"), counted(r.Deliveries, "event"))
+	if r.Failed > 0 {
+		fmt.Fprintf(&b, "%s failed, for example: %s\n", counted(r.Failed, "single attempt"), oneLine(r.Failure))
+	}
+	b.WriteString(r.Felt() + "\n")
+	for _, note := range r.Notes {
+		b.WriteString(oneLine(note) + "\n")
+	}
+	_, err := fmt.Fprintf(a.stdout, "%sThe report is in %s\n\n%s\n", b.String(), printable(report), oneLine(r.Summary))
+	return err
+}
+
+func writePromise(w io.Writer, p drill.Promise) {
+	word := string(p.Verdict)
+	if p.Verdict == drill.Broken {
+		word = "BROKEN"
+	}
+	fmt.Fprintf(w, "%-8s %s\n", word, p.Text)
+	for _, problem := range p.Problems {
+		fmt.Fprintf(w, "           %s\n", oneLine(problem))
+	}
+}

@@ -1,0 +1,113 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"cairn/client"
+	"cairn/event"
+	"cairn/jepsen-lite/drill"
+)
+
+// drillOptions finds the addresses and the token of a drill. release revokes a token that was made for it.
+func (a *app) drillOptions(ctx context.Context, f drillFlags) (o drill.Options, release func(), err error) {
+	c, status, err := a.connect(ctx)
+	if err != nil {
+		return o, nil, err
+	}
+	t := a.chosen
+	o = drill.Options{Client: client.Config{Nodes: t.nodes, CA: t.ca, Token: t.token, Fixed: a.pin}, Rate: float64(f.rate)}
+	o.Say = func(at time.Duration, sentence string) {
+		fmt.Fprintf(a.stderr, "%6s  %s\n", drill.Clock(at.Seconds()), printable(sentence))
+	}
+	if o.Addresses = a.drillAddresses(ctx, o.Client, status); len(o.Addresses) == 0 {
+		c.Close()
+		return o, nil, errors.New("the drill needs an address with http:// or https:// that responds")
+	}
+	if !t.chosen { // the other default addresses may be those of another cluster
+		o.Client.Nodes = o.Addresses
+	}
+	token, err := drillToken(ctx, c, f.length)
+	if err != nil || token.Secret == "" {
+		c.Close()
+		return o, func() {}, err
+	}
+	o.Client.Token = token.Secret
+	fmt.Fprintf(a.stderr, "The drill has made the token %s, which allows only its streams.\n", token.Name)
+	return o, func() {
+		defer c.Close()
+		if err := c.RevokeToken(context.WithoutCancel(ctx), token.Name); err != nil {
+			fmt.Fprintf(a.stderr, "cairn: the token %s is not revoked, and expires by itself: %s\n", token.Name, oneLine(explain(err)))
+		}
+	}, nil
+}
+
+// drillAddresses returns the addresses that the user has named, and those of members that respond.
+func (a *app) drillAddresses(ctx context.Context, config client.Config, status client.Cluster) (all []string) {
+	add := func(address string, named bool) {
+		if address == "" || strings.HasPrefix(address, "unix:") {
+			return
+		}
+		if address = strings.TrimRight(address, "/"); !strings.Contains(address, "://") {
+			address = "http://" + address
+		}
+		// As for all clients, a token for https:// is never sent without TLS.
+		plain := strings.HasPrefix(address, "http://") && !slices.ContainsFunc(config.Nodes, func(n string) bool { return !strings.HasPrefix(n, "https://") })
+		if !slices.Contains(all, address) && (named || !plain && responds(ctx, config, address, status.Log)) {
+			all = append(all, address)
+		}
+	}
+	if a.chosen.chosen || config.Fixed {
+		for _, address := range config.Nodes {
+			add(address, a.chosen.chosen)
+		}
+	}
+	if !config.Fixed {
+		for _, m := range status.Members {
+			add(m.HTTP, false)
+		}
+	}
+	return all
+}
+
+// responds reports whether a node of a log responds at an address.
+func responds(ctx context.Context, config client.Config, address, log string) bool {
+	config.Nodes, config.Fixed = []string{address}, true
+	c, err := client.New(config)
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	s, err := c.Discover(ctx)
+	return err == nil && s.Log == log
+}
+
+// drillToken makes a token that allows only the streams of drills, if the caller is an admin. Otherwise it returns none.
+func drillToken(ctx context.Context, c *client.Client, length time.Duration) (client.Token, error) {
+	who, err := c.WhoAmI(ctx)
+	if err != nil || !who.Required {
+		return client.Token{}, err
+	}
+	streams := []string{drill.Category + "-*"}
+	if !who.Admin {
+		allows := func(patterns []string) bool {
+			return slices.ContainsFunc(patterns, func(p string) bool {
+				prefix, open := strings.CutSuffix(p, "*")
+				return open && strings.HasPrefix(drill.Category+"-", prefix)
+			})
+		}
+		if !allows(who.Append) || !allows(who.Read) || !allows(who.Delete) {
+			err = fmt.Errorf("your token lacks a right for the drill; an admin can make one: cairn token create drill --append '%[1]s' --read '%[1]s' --delete '%[1]s'", streams[0])
+		}
+		return client.Token{}, err
+	}
+	return c.CreateToken(ctx, client.Token{
+		Name: "drill-" + strings.ToLower(rand.Text()[:8]), Expires: time.Now().Add(length + time.Hour),
+		Rights: event.Rights{Append: streams, Read: streams, Delete: streams},
+	})
+}

@@ -1,0 +1,147 @@
+// Package drill checks a running cluster, also one with real data, while somebody else breaks it. It runs those workloads of
+// jepsen-lite that can keep to streams of their own, and gives their history to the same checkers.
+//
+// A drill reads and changes no other data. Its memory grows with its own operations, and not with the log. It knows only what
+// clients see, so it can't tell which faults there were. 'cairn cluster drill' calls it.
+package drill
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"cairn/client"
+	"cairn/jepsen-lite/history"
+	"cairn/jepsen-lite/workload"
+)
+
+// Category is that of all streams of all drills.
+const Category = "cairndrill"
+
+// steadyPause is the time between two appends of the client whose delays are reported.
+const steadyPause = 100 * time.Millisecond
+
+// Options say what a drill runs against.
+type Options struct {
+	// Client is how real programs reach the cluster. Its token must allow to append to, read and delete the streams of Category.
+	Client client.Config
+	// Addresses are those of nodes or proxies, as http:// or https://. Each step goes to one of them, and is tried once.
+	Addresses []string
+	Rate      float64 // steps a second
+	// Say gets what clients feel, a sentence at a time, with the time since the start. No two calls overlap.
+	Say func(at time.Duration, sentence string)
+}
+
+// Drill is one run. Call Run and then CleanUp, from one goroutine.
+type Drill struct {
+	options  Options
+	scope    *workload.Scope
+	client   *client.Client
+	logs     *logWatch
+	recorder *history.Recorder
+	feel     *feel
+	streams  []string // that it may have appended to
+}
+
+// New prepares a drill. It writes nothing yet.
+func New(ctx context.Context, o Options) (*Drill, error) {
+	logs, err := newLogWatch(o.Client.CA)
+	if err != nil {
+		return nil, err
+	}
+	c, err := client.New(o.Client)
+	if err != nil {
+		return nil, err
+	}
+	d := &Drill{options: o, client: c, logs: logs}
+	d.scope = &workload.Scope{Category: Category, Run: strings.ToLower(rand.Text()[:8]), CA: o.Client.CA, Transport: logs}
+	position, log, err := c.Position(ctx)
+	if err != nil {
+		c.Close()
+		return nil, err
+	}
+	d.scope.After = position
+	logs.note(log)
+	return d, nil
+}
+
+// Prefix returns how the names of the drill's streams begin.
+func (d *Drill) Prefix() string { return d.scope.Prefix() }
+
+// Close releases the connections.
+func (d *Drill) Close() { d.client.Close() }
+
+// Run works until ctx is done. Then it reads its events back, for which it waits up to patience, and checks everything.
+func (d *Drill) Run(ctx context.Context, patience time.Duration) (*Result, error) {
+	var err error
+	if d.recorder, err = history.NewRecorder(""); err != nil {
+		return nil, err
+	}
+	r := &Result{Began: time.Now(), Addresses: d.options.Addresses, Streams: d.Prefix() + "*"}
+	d.feel = &feel{now: d.recorder.Now, say: d.options.Say}
+	o := workload.Options{Names: workload.Scoped(), Rate: d.options.Rate, Seed: uint64(r.Began.UnixNano()), Recorder: d.recorder, Scope: d.scope}
+	for _, address := range d.options.Addresses {
+		o.Nodes = append(o.Nodes, workload.Node{Name: address, URL: address, Token: d.options.Client.Token})
+	}
+	end, cancel := context.WithCancel(context.WithoutCancel(ctx)) // followers outlast ctx
+	defer cancel()
+	run, err := workload.Start(end, o)
+	if err != nil {
+		return nil, err
+	}
+	var beside sync.WaitGroup
+	beside.Go(func() { run.Steady(ctx, d.client, steadyPause, d.feel.appended) })
+	beside.Go(func() { d.feel.watch(ctx) })
+	for _, address := range d.options.Addresses {
+		beside.Go(func() { d.watchLeader(ctx, &http.Client{Transport: d.logs}, address) })
+	}
+	<-ctx.Done()
+	length := d.recorder.Now()
+	run.Stop()
+	beside.Wait()
+
+	d.options.Say(d.recorder.Now(), "reading everything back")
+	h := history.History{Length: length}
+	last, err := d.readBack(end, patience, &h, r)
+	following, stop := context.WithTimeout(end, patience/2)
+	defer stop()
+	if err != nil { // there is no position to wait for
+		stop()
+	}
+	h.Followers = run.Finish(following, last)
+	whole, saveErr := d.recorder.Finish(h)
+	d.streams = streamsOf(whole)
+	r.judge(whole, last, err, d.logs.seen())
+	d.feel.describe(r, length)
+	return r, saveErr
+}
+
+// streamsOf returns the streams to which an append may have been written.
+func streamsOf(h *history.History) (streams []string) {
+	seen := map[string]bool{}
+	for i := range h.Ops {
+		if op := &h.Ops[i]; op.Append != nil && op.Outcome != history.Refused {
+			for _, e := range op.Append.Events {
+				if !seen[e.Stream] {
+					seen[e.Stream], streams = true, append(streams, e.Stream)
+				}
+			}
+		}
+	}
+	return streams
+}
+
+// CleanUp deletes the drill's streams, and returns how many are left after an error.
+func (d *Drill) CleanUp(ctx context.Context) (left int, err error) {
+	for i, stream := range d.streams {
+		_, err := d.client.Delete(ctx, stream, client.DeleteOptions{})
+		if err != nil && !client.IsNotFound(err) {
+			return len(d.streams) - i, fmt.Errorf("delete %s: %w", stream, err)
+		}
+	}
+	return 0, nil
+}

@@ -1,0 +1,124 @@
+package drill
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"cairn/jepsen-lite/history"
+)
+
+// others is the stream of events that stand for those of other programs. The checkers expect no client to have sent it.
+const others = "$other-programs"
+
+// renumber makes a history look as if the drill had had the log to itself, because the checkers expect positions without gaps.
+// The new position of an event is its rank among the drill's events, and that of a moment is how many of them there were then.
+//
+//	real positions   100  101  102  103  104  105
+//	events            a    .    .    b    c    .
+//	new positions     1    1    1    2    3    3
+//
+// A client may have been told of an event at a position where the log has none of the drill. That must not pass for the position
+// before it, so it gets a rank, too, and an event of the stream others stands there. last is the real position at which the logs end.
+func renumber(h *history.History, last uint64) {
+	h.Deliveries = slices.DeleteFunc(h.Deliveries, func(d history.Delivery) bool { return d.Event.Position > last })
+	events := eventsOf(h)
+	var taken []uint64
+	for _, e := range events {
+		taken = append(taken, e.Position)
+	}
+	for i := range h.Ops {
+		if a := h.Ops[i].Append; a != nil && h.Ops[i].Outcome == history.OK {
+			for n := range a.Events {
+				taken = append(taken, a.First+uint64(n))
+			}
+			taken = append(taken, a.Last)
+		}
+	}
+	slices.Sort(taken)
+	taken = slices.Compact(taken)
+	rank := func(positions ...*uint64) {
+		for _, p := range positions {
+			n, found := slices.BinarySearch(taken, *p)
+			if *p = uint64(n); found {
+				*p++
+			}
+		}
+	}
+
+	for _, e := range events {
+		rank(&e.Position)
+	}
+	for i := range h.Ops {
+		if a := h.Ops[i].Append; a != nil {
+			rank(&a.First, &a.Last)
+		}
+		if r := h.Ops[i].Read; r != nil {
+			if rank(&r.Position, &r.MinPosition); r.Stream == "" { // otherwise After is a version
+				rank(&r.After)
+			}
+		}
+	}
+	for i := range h.Followers {
+		f := &h.Followers[i]
+		f.Through = min(f.Through, last)
+		rank(&f.After, &f.Through)
+	}
+	for i := range h.Nodes {
+		h.Nodes[i].Events = fill(h.Nodes[i].Events, uint64(len(taken)))
+	}
+}
+
+// eventsOf returns all events that were read.
+func eventsOf(h *history.History) (all []*history.Event) {
+	add := func(events []history.Event) {
+		for i := range events {
+			all = append(all, &events[i])
+		}
+	}
+	for i := range h.Nodes {
+		add(h.Nodes[i].Events)
+	}
+	for i := range h.Ops {
+		if r := h.Ops[i].Read; r != nil {
+			add(r.Events)
+		}
+	}
+	for i := range h.Deliveries {
+		all = append(all, &h.Deliveries[i].Event)
+	}
+	return all
+}
+
+// fill returns a log with events of the stream others in its gaps, up to a position.
+func fill(events []history.Event, last uint64) (log []history.Event) {
+	version := uint64(0)
+	fillTo := func(position uint64) {
+		for uint64(len(log)) < position {
+			version++
+			e := history.Event{Position: uint64(len(log)) + 1, Version: version, Stream: others, ID: strconv.FormatUint(version, 10)}
+			if len(log) > 0 {
+				e.Time = log[len(log)-1].Time
+			}
+			log = append(log, e)
+		}
+	}
+	for _, e := range events {
+		fillTo(e.Position - 1)
+		log = append(log, e)
+	}
+	fillTo(last)
+	return log
+}
+
+// allowRetries adds an attempt of unknown outcome before each append that was acknowledged as a duplicate. An ordinary client and a
+// proxy send an append again by themselves, and the history has only the last response.
+func allowRetries(h *history.History) {
+	for _, op := range h.Ops {
+		if a := op.Append; a != nil && a.Duplicate {
+			op.Outcome, op.Append = history.Unknown, &history.Append{Events: a.Events, Conditions: a.Conditions}
+			h.Ops = append(h.Ops, op)
+		}
+	}
+	slices.SortStableFunc(h.Ops, func(a, b history.Op) int { return cmp.Compare(a.Start, b.Start) })
+}

@@ -1,0 +1,99 @@
+package drill
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"cairn/client"
+	"cairn/internal/sleep"
+)
+
+const (
+	// leaderPause is the time between two questions to an address who leads.
+	leaderPause = time.Second
+	// responseTime is how long a response to such a question, or to a subscriber, may take to begin.
+	responseTime = 3 * time.Second
+)
+
+// logWatch is a transport that notes from which logs responses come. Each request has a connection of its own, so that a proxy may
+// send it to another node than the last one.
+type logWatch struct {
+	next http.RoundTripper
+
+	mu   sync.Mutex
+	logs []string
+}
+
+func newLogWatch(ca []byte) (*logWatch, error) {
+	next := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSHandshakeTimeout: responseTime, ResponseHeaderTimeout: responseTime}
+	if ca != nil {
+		next.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
+		if !next.TLSClientConfig.RootCAs.AppendCertsFromPEM(ca) {
+			return nil, errors.New("the CA has no certificate")
+		}
+	}
+	return &logWatch{next: next}, nil
+}
+
+// RoundTrip implements http.RoundTripper.
+func (w *logWatch) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := w.next.RoundTrip(request)
+	if err == nil {
+		w.note(response.Header.Get("Cairn-Log"))
+	}
+	return response, err
+}
+
+func (w *logWatch) note(log string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if log != "" && !slices.Contains(w.logs, log) {
+		w.logs = append(w.logs, log)
+	}
+}
+
+func (w *logWatch) seen() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.logs)
+}
+
+// watchLeader asks an address who leads, until ctx is done.
+func (d *Drill) watchLeader(ctx context.Context, c *http.Client, address string) {
+	for {
+		if s, ok := d.status(ctx, c, address); ok {
+			d.logs.note(s.Log)
+			d.feel.sawLeader(s.Leader, s.Term)
+		}
+		if sleep.For(ctx, leaderPause) != nil {
+			return
+		}
+	}
+}
+
+// status reports no error, because nodes are expected to fail.
+func (d *Drill) status(ctx context.Context, c *http.Client, address string) (s client.Cluster, ok bool) {
+	ctx, cancel := context.WithTimeout(ctx, 2*responseTime)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address+"/v1/cluster", nil)
+	if err != nil {
+		return s, false
+	}
+	if token := d.options.Client.Token; token != "" {
+		request.Header.Set("Authorization", "Bearer "+token)
+	}
+	response, err := c.Do(request)
+	if err != nil {
+		return s, false
+	}
+	defer response.Body.Close()
+	ok = response.StatusCode == http.StatusOK && json.NewDecoder(response.Body).Decode(&s) == nil
+	return s, ok
+}
