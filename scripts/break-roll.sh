@@ -1,28 +1,14 @@
 #!/usr/bin/env bash
-# Restarts the nodes of the local cluster one after the other while clients
-# append, as for an upgrade. A node that stops hands leadership over first.
+# Restarts the nodes of the local cluster one after the other, as for an upgrade,
+# while a drill checks what clients see. A node that stops hands leadership over first.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/break.bash"
-begin
-load=
-lines=$(mktemp)
-done_() {
-  rm -f "$lines"
-  [ -z "$load" ] || kill "$load" 2>/dev/null || true
-  finish
-}
-trap done_ EXIT
-say "150,000 appends to 50 streams, while nodes 1, 2 and 3 are restarted in turn"
-for n in $(seq 150000); do
-  echo "{\"stream\":\"roll-$((n % 50))\",\"type\":\"Tried\",\"data\":$n,\"id\":\"roll-$$-$n\"}"
-done >"$lines"
-"$cairn" import "$lines" --node 127.0.0.1:7010 --node 127.0.0.1:7020 --node 127.0.0.1:7030 &
-load=$!
-for i in 1 2 3; do
-  "$cluster" stop "$i"
-  "$cluster" start "$i"
+under_drill "$@"
+stopped=
+trap '[ -z "$stopped" ] || "$cluster" start "$stopped"' EXIT
+for stopped in $(running); do
+  say "restart of node $stopped"
+  "$cluster" stop "$stopped" >/dev/null
+  "$cluster" start "$stopped" >/dev/null
 done
-wait "$load" || fail "an append failed"
-load=
-say "look at: no append failed, and all nodes have applied the same"
-"$cluster" status
+stopped=

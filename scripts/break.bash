@@ -1,5 +1,6 @@
 # What the scripts break-*.sh share; they source it. They work on the cluster of
-# scripts/cluster.sh and start one of three nodes if none runs.
+# scripts/cluster.sh and start one of three nodes if none runs. Each runs twice:
+# first it starts a drill, and the drill runs it again to break things.
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 cluster=$repo/scripts/cluster.sh
 cairn=${CAIRN_BIN:-$repo/bin}/cairn
@@ -13,6 +14,7 @@ fail() {
 
 # begin starts a cluster unless one runs.
 begin() {
+  [ -z "${CAIRN_NODE:-}" ] || fail "CAIRN_NODE is set, but this script breaks only the nodes of scripts/cluster.sh. For your own cluster, see docs/drill.md"
   if [[ $("$cluster" status 2>/dev/null) != *leader* ]]; then
     say "no cluster runs: starting three nodes"
     "$cluster" up 3
@@ -21,7 +23,7 @@ begin() {
 }
 
 # finish stops what begin started.
-finish() { [ -z "$started" ] || "$cluster" down; }
+finish() { [ -z "$started" ] || "$cluster" down >/dev/null; }
 
 # running prints the numbers of the nodes that take connections.
 running() {
@@ -45,23 +47,21 @@ leader() {
   return 1
 }
 
-# others prints the addresses of all nodes but one, as flags of cairn.
-others() {
-  local i
-  for i in $(running); do
-    [ "$i" = "$1" ] || printf -- '--node 127.0.0.1:70%s0 ' "$i"
-  done
+# in_drill says whether this is the second run.
+in_drill() { [ -n "${CAIRN_BREAK_DRILL:-}" ]; }
+
+# drill ARGUMENT… runs the script again beside 'cairn cluster drill', and returns the drill's exit status.
+drill() {
+  local i nodes=()
+  for i in $(running); do nodes+=(--node "127.0.0.1:70${i}0"); done
+  CAIRN_BREAK_DRILL=1 "$cairn" cluster drill --output text "${nodes[@]}" -- "$0" "$@"
 }
 
-# now prints milliseconds.
-now() { echo $(($(date +%s%N) / 1000000)); }
-
-# append appends one event through nodes that are given as flags, and prints how
-# long it took until it was acknowledged.
-append() {
-  local before after
-  before=$(now)
-  "$cairn" append break-demo --type Tried --data '{"by":"hand"}' "$@" >/dev/null || fail "the append failed"
-  after=$(now)
-  printf 'appended and acknowledged after %d ms\n' $((after - before))
+# under_drill ARGUMENT… returns only in the second run. The first one ends with the drill's verdict.
+under_drill() {
+  in_drill && return
+  trap finish EXIT
+  begin
+  drill "$@"
+  exit
 }

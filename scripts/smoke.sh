@@ -128,7 +128,8 @@ drive up
 drive up
 grep -q '^already up' "$out" || fail "a second up does not say so"
 say "\$ break-leader.sh 1"
-"$repo/scripts/break-leader.sh" 1 >"$out" 2>&1 || fail "break-leader.sh fails"
+(cd "$CAIRN_DATA" && "$repo/scripts/break-leader.sh" 1) >"$out" 2>&1 || fail "break-leader.sh fails"
+grep -q '^All promises held' "$out" || fail "break-leader.sh ends without a verdict"
 state 1 ready
 drive kill 1
 state 1 stopped
