@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 )
@@ -79,6 +81,48 @@ func findHeader(rows []sourceRow, o *Options) (int, error) {
 		return max(0, first), nil
 	}
 	return last, nil
+}
+
+// cents matches the digits of an amount. It leaves out shares such as 0.25, because they are also names of columns.
+var cents = regexp.MustCompile(`^[1-9].*[.,]\d\d$`)
+
+// checkHeader compares the header with the first row, because a file may have none. Its first row would be lost then. A date
+// above a date or an amount above a number is an error. Other numbers get a warning, because years are names of columns, too.
+func (t *Table) checkHeader(first []string) error {
+	if t.o.Header > 0 || t.o.names() || len(first) != len(t.Columns) {
+		return nil
+	}
+	const advice = "add a first line with the names of the columns. If this line has them, add --header %d"
+	isDate := func(cell string) bool { return !IsNumber(cell) && readDate(cell, "") != readings{} }
+	doubtful := ""
+	for i, name := range t.Columns {
+		areNumbers := IsNumber(name) && IsNumber(first[i])
+		_, n := readNumber(name)
+		isAmount := areNumbers && cents.MatchString(n.digits)
+		if isAmount || isDate(name) && isDate(first[i]) {
+			return fmt.Errorf("it looks like a row and not like a header, because it has %s: "+advice, name, t.Line)
+		}
+		if areNumbers && doubtful == "" && !isCounted(t.Columns) {
+			doubtful = name
+		}
+	}
+	if doubtful != "" {
+		t.o.Note(fmt.Sprintf("warning: line %d is taken for the header, but it has the number %s. If it is a row, "+advice, t.Line, doubtful, t.Line))
+	}
+	return nil
+}
+
+// isCounted reports whether columns are called 0, 1, 2, as pandas does it. A column of its index has no name.
+func isCounted(names []string) bool {
+	if names[0] == "" {
+		names = names[1:]
+	}
+	for i, name := range names {
+		if name != strconv.Itoa(i) {
+			return false
+		}
+	}
+	return true
 }
 
 // repeatsHeader reports whether a row is the header once more, as printed pages and joined files have it. A header with other

@@ -12,6 +12,7 @@ type layout struct {
 	merged  []string // ranges of cells such as B2:B4. They come after all rows
 	hidden  int      // rows
 	percent string   // the first cell that shows its number as a percentage
+	days    int      // the first line with a time whose whole days are not shown
 }
 
 // maxRanges is how many ranges a note names.
@@ -40,6 +41,9 @@ func (l *layout) note(header int, say func(text string)) {
 	}
 	if l.percent != "" {
 		say(fmt.Sprintf("percentages are read as the numbers that they stand for, such as 0.19 for 19%%: the first one is in cell %s", l.percent))
+	}
+	if l.days > 0 {
+		say(fmt.Sprintf("line %d: a time of 24 hours or more is read as the sheet shows it, without its whole days. To keep them, give the cell the format [h]:mm", l.days))
 	}
 	if l.hidden > 0 {
 		say(fmt.Sprintf("rows that the spreadsheet hides were read, too: %d", l.hidden))

@@ -124,6 +124,7 @@ type Table struct {
 	kinds     []kind      // by column
 	typed     bool        // its numbers have numericPoint
 	atEnd     func()      // is called after the last row; nil = nothing
+	begun     bool        // the first row was compared with the header
 	lost      bool        // a note about lost digits was given
 	asked     bool        // a note about a doubtful decimal mark was given
 	unguarded bool        // a note about an apostrophe was given
@@ -219,6 +220,12 @@ func (t *Table) Next() (Row, error) {
 				t.atEnd()
 			}
 			return Row{Line: r.line}, r.err
+		}
+		if !t.begun {
+			t.begun = true
+			if err := t.checkHeader(r.cells); err != nil {
+				return Row{Line: t.Line}, err
+			}
 		}
 		switch repeated, err := t.repeatsHeader(r.cells); {
 		case err != nil:

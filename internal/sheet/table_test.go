@@ -227,3 +227,27 @@ func TestDate(t *testing.T) {
 		}
 	}
 }
+
+// The first row of a file without a header is not lost in silence, if its values show that it is one.
+func TestTable_NoHeader(t *testing.T) {
+	const refused, warned = "1: it looks like a row", "warning: line 1 is taken for the header"
+	for _, test := range []struct {
+		file   string
+		header int
+		want   string
+	}{
+		{"A1;Chair;12,50\nA2;Desk;80\n", 0, refused},
+		{"Tea,-$3.10\nPay,$900.00\n", 0, refused},
+		{"2024-03-01,Ann\n2024-03-02,Bo\n", 0, refused},
+		{"17,Ann\n18,Bo\n", 0, warned},
+		{"Name,0.25\nAnn,13.40\n", 0, warned},
+		{"Name,12.50\nAnn,1\n", 1, `2 "Ann" "1"`},
+		{"Land,2024-03-01\nPeru,5\n", 0, `2 "Peru" "5"`},
+	} {
+		notes := ""
+		got := rows(test.file, Options{Header: test.header, Note: func(text string) { notes += text }})
+		if got = notes + got; !strings.Contains(got, test.want) || strings.Contains(got, warned) != (test.want == warned) {
+			t.Errorf("%q: got %s, want %s", test.file, got, test.want)
+		}
+	}
+}

@@ -113,6 +113,12 @@ func readNumber(cell string) (p readings, n numeral) {
 	return p, n
 }
 
+// IsNumber reports whether a cell is a number, with any decimal mark.
+func IsNumber(cell string) bool {
+	p, _ := readNumber(cell)
+	return p != readings{}
+}
+
 // shortYear matches a date with a year that yearOf refuses.
 var shortYear = regexp.MustCompile(`^\d\d?[-./ ]\w{1,9}[-./ ](?:[3-5]\d|6[0-8])\b`)
 

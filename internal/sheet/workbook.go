@@ -32,6 +32,7 @@ type workbook struct {
 type format struct {
 	date    bool
 	hours   bool // it is a time that may be longer than a day, such as 36:00
+	clock   bool // it shows a time of day, and no date
 	digits  int  // a number such as a postcode has at least so many
 	code    codeFormat
 	percent bool
@@ -172,6 +173,8 @@ var (
 	notShown = regexp.MustCompile(`"[^"]*"|\[[^\]]*\]|\\.|_.|\*.`)
 	zeros    = regexp.MustCompile(`^0+$`)
 	elapsed  = regexp.MustCompile(`(?i)\[(h+|m+|s+)\]`)
+	// timeAlone matches a number format that has hours or seconds, and no part of a date.
+	timeAlone = regexp.MustCompile(`(?i)^(?:[^a-z]|am/pm)*(?:h+(?:[^a-z]*mm?)?(?:[^a-z]*s+)?|(?:mm?[^a-z]*)?s+)(?:[^a-z]|am/pm|a/p)*$`)
 )
 
 func (b *workbook) readStyles(part string) error {
@@ -200,9 +203,11 @@ func (b *workbook) readStyles(part string) error {
 		}
 		f.percent = strings.Contains(shown, "%") || !own && (s.Format == 9 || s.Format == 10)
 		f.hours = elapsed.MatchString(code) || !own && s.Format == 46
+		f.clock = !f.hours && timeAlone.MatchString(shown)
 		if !own { // the formats that every program knows; 27 to 36 and 50 to 58 are dates in East Asia
 			n := s.Format
 			f.date = n >= 14 && n <= 22 || n >= 27 && n <= 36 || n >= 45 && n <= 47 || n >= 50 && n <= 58
+			f.clock = n >= 18 && n <= 21 || n == 32 || n == 33 || n == 45 || n == 47
 		}
 		if !f.date && !f.hours {
 			f.code = parseCodeFormat(code)

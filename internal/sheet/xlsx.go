@@ -9,6 +9,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // IsXLSX reports whether a file is a spreadsheet that OpenXLSX reads.
@@ -120,7 +121,7 @@ func (b *workbook) rows(f io.Reader, layout *layout) source {
 					layout.percent = c.Place
 				}
 			}
-			if r := b.row(row.Cells, line); countFilled(r.cells) > 0 || r.err != nil {
+			if r := b.row(row.Cells, line, layout); countFilled(r.cells) > 0 || r.err != nil {
 				if isTrue(attribute(begin, "hidden")) {
 					layout.hidden++
 				}
@@ -139,7 +140,7 @@ func attribute(e xml.StartElement, name string) string {
 	return ""
 }
 
-func (b *workbook) row(list []xlsxCell, line int) sourceRow {
+func (b *workbook) row(list []xlsxCell, line int, layout *layout) sourceRow {
 	r := sourceRow{line: line}
 	for i := range list {
 		c := &list[i]
@@ -155,6 +156,12 @@ func (b *workbook) row(list []xlsxCell, line int) sourceRow {
 		r.cells = append(append(r.cells, make([]string, at-len(r.cells))...), strings.TrimSpace(text))
 		if c.Type == "" || c.Type == "n" {
 			r.setCode(at, b.code(text, c.Style))
+		}
+		if clock, hidesDays := b.clock(c, text); clock != "" {
+			r.setCode(at, clock)
+			if hidesDays && layout.days == 0 {
+				layout.days = line
+			}
 		}
 		if was = strings.TrimSpace(was); was != r.cells[at] {
 			r.oldRaw = append(r.oldRaw, make([]string, at+1-len(r.oldRaw))...)
@@ -238,6 +245,29 @@ func (b *workbook) code(text string, style int) string {
 		return ""
 	}
 	return b.formatOf(style).code.show(n, plain)
+}
+
+// firstRealYear is where dates begin. Earlier ones are sums of hours, if their cell shows only the time.
+const firstRealYear = "1910"
+
+// clock returns the time that a cell shows instead of its text, or "". A cell with a real date keeps it, as an amount keeps
+// the digits that it does not show.
+func (b *workbook) clock(c *xlsxCell, text string) (clock string, hidesDays bool) {
+	day, clock, _ := strings.Cut(text, "T")
+	if !b.formatOf(c.Style).clock || c.Value == nil || len(day) != len(time.DateOnly) || day >= firstRealYear {
+		return "", false
+	}
+	clock = cmp.Or(clock, "00:00:00")
+	switch days, _ := strconv.ParseFloat(strings.TrimSpace(*c.Value), 64); c.Type {
+	case "d":
+		return clock, day > "1899-12-31" && day != b.epoch.Format(time.DateOnly)
+	case "", "n":
+		if days < 0 {
+			return duration(math.Mod(days, 1)), days <= -1
+		}
+		return clock, true
+	}
+	return "", false
 }
 
 // shownBool returns what a spreadsheet program shows.

@@ -171,3 +171,47 @@ func TestOpenXLSX_Codes(t *testing.T) {
 		t.Errorf("got %s, %s", got, notes)
 	}
 }
+
+// A cell that shows only a time gets no date of 1900. Its row keeps the text that ids are made of.
+func TestOpenXLSX_TimeAlone(t *testing.T) {
+	for _, test := range []struct {
+		format, typ, value, want, raw string
+		noted                         bool
+	}{
+		{"h:mm", "n", "1.25", "06:00:00", "1900-01-01T06:00:00", true},
+		{"", "n", "1.25", "06:00:00", "1900-01-01T06:00:00", true}, // format 20, which is h:mm
+		{"[$-409]h:mm:ss AM/PM;@", "n", "2", "00:00:00", "1900-01-02", true},
+		{"mm:ss.0", "n", "100.5", "12:00:00", "1900-04-09T12:00:00", true},
+		{"h:mm", "n", "-0.25", "-06:00:00", "1899-12-29T18:00:00", false},
+		{"h:mm", "d", "1899-12-31T06:00:00", "06:00:00", "1899-12-31T06:00:00", false},
+		{"h:mm", "n", "0.25", "06:00:00", "06:00:00", false},
+		{"[h]:mm", "n", "1.25", "30:00:00", "30:00:00", false},
+		{"h:mm", "n", "45323.25", "2024-02-01T06:00:00", "2024-02-01T06:00:00", false},
+		{"d.m.yy h:mm", "n", "1.25", "1900-01-01T06:00:00", "1900-01-01T06:00:00", false},
+		{"h:mm", "str", "1899-12-31", "1899-12-31", "1899-12-31", false},
+	} {
+		formats := ""
+		if test.format != "" {
+			formats = `<numFmts><numFmt numFmtId="20" formatCode="` + test.format + `"/></numFmts>`
+		}
+		file := zipped(t, map[string]string{
+			"xl/workbook.xml":            `<workbook><sheets><sheet name="A" id="a"/></sheets></workbook>`,
+			"xl/_rels/workbook.xml.rels": `<Relationships><Relationship Id="a" Target="a.xml"/></Relationships>`,
+			"xl/styles.xml":              `<styleSheet>` + formats + `<cellXfs><xf numFmtId="0"/><xf numFmtId="20"/></cellXfs></styleSheet>`,
+			"xl/a.xml":                   `<sheetData><row><c t="str"><v>Time</v></c></row><row><c s="1" t="` + test.typ + `"><v>` + test.value + `</v></c></row></sheetData>`,
+		})
+		noted := false
+		table, part, err := OpenXLSX(file, file.Size(), "", Options{Note: func(text string) { noted = noted || strings.Contains(text, "whole days") }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		row, err := table.Next()
+		_, end := table.Next()
+		if err := errors.Join(err, row.Err, part.Close()); err != nil || !errors.Is(end, io.EOF) {
+			t.Fatal(err, end)
+		}
+		if got := row.Cells[0]; got.Text != test.want || got.Raw != test.raw || noted != test.noted {
+			t.Errorf("%+v: got %+v, noted %v", test, got, noted)
+		}
+	}
+}
