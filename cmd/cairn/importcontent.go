@@ -17,7 +17,8 @@ import (
 type rowContent struct {
 	e       *event.Event
 	exact   map[string]string // by field
-	plain   map[string]string // the same, but numbers and dates in texts have one spelling, too
+	plain   map[string]string // the same, but numbers, dates and phrases in texts have one spelling, too
+	figures []string          // the plain values that are numbers or dates
 	hasDate bool
 }
 
@@ -36,12 +37,26 @@ func contentOf(e *event.Event) rowContent {
 	for _, p := range fieldsOf(e.Data) {
 		exact := exactJSON(p.Value)
 		c.exact[p.Name], c.plain[p.Name] = exact, exact
+		isFigure := p.Value.Kind() == '0'
 		if text, err := jsontext.AppendUnquote(nil, p.Value); err == nil {
 			plain, isDate := sheet.Plain(string(text))
-			c.plain[p.Name], c.hasDate = plain, c.hasDate || isDate
+			c.plain[p.Name], c.hasDate = plainPhrase(plain), c.hasDate || isDate
+			isFigure = isDate || sheet.IsNumber(string(text))
+		}
+		if isFigure {
+			c.figures = append(c.figures, c.plain[p.Name])
 		}
 	}
 	return c
+}
+
+// plainPhrase writes several words in lower case, with one space between them. A single word stays as it is, because it may
+// be a code in which case counts.
+func plainPhrase(text string) string {
+	if words := strings.Fields(text); len(words) > 1 {
+		return strings.ToLower(strings.Join(words, " "))
+	}
+	return text
 }
 
 // exactJSON returns one text for all spellings of a value. Numbers keep all digits that count.
@@ -85,6 +100,13 @@ func (c *rowContent) sameKey() countKey {
 
 // alikeKey is equal for events that agree in some fields.
 func (c *rowContent) alikeKey(names []string) countKey { return c.key(c.plain, names, "alike") }
+
+// figuresKey is equal for events with the same dates and numbers, whatever their texts and the names of their fields are. ok
+// is false unless the event has a date and one more such value.
+func (c *rowContent) figuresKey() (key countKey, ok bool) {
+	parts := append([]string{"figures", c.e.Stream, c.e.Type}, slices.Sorted(slices.Values(c.figures))...)
+	return keyOf(parts...), c.hasDate && len(c.figures) > 1
+}
 
 func (c *rowContent) key(values map[string]string, names []string, parts ...string) countKey {
 	parts = append(parts, c.e.Stream, c.e.Type)

@@ -37,7 +37,7 @@ type earlierImports struct {
 const (
 	// maxListedStreams is how many streams may be read one by one.
 	maxListedStreams = 1 << 16
-	// maxEarlierKeys limits the memory of counts to some 60 MB. A row needs up to four keys.
+	// maxEarlierKeys limits the memory of counts to some 60 MB. A row needs up to five keys.
 	maxEarlierKeys = 1 << 20
 	// maxShapes limits the work for a row. Only warnings depend on it.
 	maxShapes = 32
@@ -157,6 +157,9 @@ func (s *earlierImports) addEvent(e *event.Event) {
 	shape := slices.DeleteFunc(c.names(), func(name string) bool { return !s.fields[name] })
 	s.counts.add(c.sameKey(), 1)
 	s.counts.add(c.alikeKey(shape), 1)
+	if key, ok := c.figuresKey(); ok {
+		s.counts.add(key, 1)
+	}
 	if len(shape) > 0 && len(s.shapes) < maxShapes && !slices.ContainsFunc(s.shapes, func(other []string) bool { return slices.Equal(other, shape) }) {
 		s.shapes = append(s.shapes, shape)
 	}
@@ -172,6 +175,8 @@ func (s *earlierImports) recognize(p *parsed) error {
 	take := func(key countKey) bool { return s.counts.add(key, -1) > 0 }
 	isSame, isAlike := take(c.sameKey()), take(c.alikeKey(c.names()))
 	isAlike = isSame || isAlike || slices.ContainsFunc(s.shapes, func(shape []string) bool { return take(c.alikeKey(shape)) })
+	figures, hasFigures := c.figuresKey()
+	isReworded := hasFigures && take(figures)
 	var list *lineList
 	switch {
 	case s.flags.alike == "append":
@@ -179,6 +184,8 @@ func (s *earlierImports) recognize(p *parsed) error {
 		p.repeats, list = true, &s.notes.skipped
 	case isAlike:
 		list = &s.notes.doubtful
+	case isReworded: // never skipped, because it may be another payment of that day
+		list = &s.notes.reworded
 	case !s.flags.erasedAnew && take(erasedKey(e)):
 		list = &s.notes.unknown
 	}
@@ -226,8 +233,8 @@ func (im *importer) findFormer(ctx context.Context, c *client.Client, p *parsed)
 
 // alikeNotes are the lines that have been compared with earlier imports by more than their ids.
 type alikeNotes struct {
-	mu                                 sync.Mutex
-	skipped, doubtful, unknown, former lineList // under mu
+	mu                                           sync.Mutex
+	skipped, doubtful, reworded, unknown, former lineList // under mu
 }
 
 func (n *alikeNotes) add(list *lineList, line int) {
@@ -245,6 +252,7 @@ func (n *alikeNotes) say(printf func(format string, args ...any)) {
 	}{
 		{n.skipped, "%s skipped, because an earlier import has the same events, from rows with another spelling or other columns: %s. If the same happened once more, add --alike append"},
 		{n.doubtful, "warning: %s taken for new, but an earlier import has events that are much the same: %s. --alike skip leaves such lines out"},
+		{n.reworded, "warning: %s taken for new, but an earlier import has events with the same dates and numbers, and other texts: %s. If they are the same, leave them out with --from-line or --to-line"},
 		{n.unknown, "warning: %s taken for new, but the log has erased events of an earlier import, which can't be compared: %s"},
 		{n.former, "%s skipped, because an earlier import has the same rows, with cells that it read in another way: %s. To correct these events, erase them and add --erased-anew"},
 	} {

@@ -81,6 +81,7 @@ func TestImport_NextExport(t *testing.T) {
 func TestImport_AlikeRows(t *testing.T) {
 	f := newTestNode(t)
 	const skipped, doubtful = "skipped, because an earlier import has the same events", "warning: 1 line is taken for new, but an earlier import has events that are much the same: 2."
+	const reworded, rent = "the same dates and numbers, and other texts: 2.", "No,Day,Text,Amount\n7,2024-03-01,RENT MAY,-700\n"
 	amount := []string{"--map", "data.amount={Amount}"}
 	for i, test := range []struct {
 		first, next string
@@ -91,6 +92,13 @@ func TestImport_AlikeRows(t *testing.T) {
 		{`{"No":7,"a":{"b":1.50,"c":"ä"}}`, `{ "a": {"c": "\u00e4", "b": 1.5}, "No": 7, "d": null }`, nil, 0, skipped},
 		{`{"No":7,"a":9007199254740993}`, `{"No":7,"a":9007199254740992}`, nil, 1, ""},
 		{`{"No":7,"a":[1,2]}`, `{"No":7,"a":[2,1]}`, nil, 1, ""},
+		{rent, strings.Replace(rent, "RENT MAY", "Rent  May", 1), nil, 0, skipped},
+		{rent, strings.Replace(rent, "RENT MAY", "Order: rent", 1), nil, 1, reworded},
+		{rent, strings.Replace(rent, "RENT MAY", "Order: rent", 1), []string{"--alike", "skip"}, 1, reworded},
+		{rent, strings.Replace(rent, "Amount", "Sum", 1), nil, 1, doubtful},
+		{rent, strings.Replace(rent, "03-01", "04-01", 1), nil, 1, ""},
+		{rent, rent + "7,2024-03-01,Bike,-700\n", nil, 1, "1 row is in the log already"},
+		{"No,Day,Code\n7,2024-03-01,aB\n", "No,Day,Code\n7,2024-03-01,Ab\n", nil, 1, reworded},
 		{"No,Version\n7,1.1\n", "No,Version\n7,1.10\n", nil, 1, doubtful},
 		{"No,Amount\n7,5\n", "No,Amount,Note\n7,5,a\n", nil, 1, doubtful},
 		{"No,Amount,Note\n7,5,a\n", "No,Amount\n7,5\n", nil, 1, doubtful},
@@ -228,5 +236,19 @@ func TestImport_DateOrderOfJSON(t *testing.T) {
 	code, out, errs := runAt(t, "127.0.0.1:1", "", "import", file, "--print", "--type", "T", "--stream", "s", "--map", "time={at}", "--zone", "UTC", "--date-order", "mdy")
 	if code != 0 || !strings.Contains(out, `"time":"2024-03-04T`) {
 		t.Errorf("exit %d, %s%s", code, out, errs)
+	}
+}
+
+// The flags that the warning names bring the data back as they were.
+func TestImport_DataColumn(t *testing.T) {
+	f := newTestNode(t)
+	file := writeFile(t, "a.csv", "stream,type,data\na-1,T,\"{\"\"n\"\":[1]}\"\n")
+	const advice = "add --map 'stream={stream}' --map 'type={type}' --map 'data={data}'"
+	if code, _, errs := f.imported(t, "", file, "--dry-run"); code != 0 || !strings.Contains(errs, advice) {
+		t.Errorf("exit %d, %s, want %s", code, errs, advice)
+	}
+	code, out, errs := f.imported(t, "", file, "--print", "--map", "stream={stream}", "--map", "type={type}", "--map", "data={data}")
+	if code != 0 || !strings.Contains(out, `"data":{"n":[1]}`) || strings.Contains(errs, "warning") {
+		t.Errorf("exit %d, %s%s, want the object and no warning", code, out, errs)
 	}
 }

@@ -109,6 +109,7 @@ compared with the events that earlier imports have put into their streams, if th
 may read these. A row is skipped if it makes the same event. If it also has columns that
 --map leaves out, the event must have a date for that. Other rows that are like an earlier
 event are appended with a warning. --alike skip or --alike append decides for all of them.
+But a row with other texts is never skipped, even if its date and numbers are the same.
 
 Appended events stay. A tag lets 'cairn erase --tag' take back the data of an import. Use
 the same tag each time. --erased-anew then appends the rows again, with new ids.

@@ -6,12 +6,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
 	"time"
 	_ "time/tzdata" // for machines without time zones, such as containers
 
+	"github.com/go-json-experiment/json/jsontext"
 	"github.com/spf13/cobra"
 
 	"cairn/event"
@@ -147,7 +149,9 @@ func (f *tableFlags) rows(t *sheet.Table, line int, err error) eventFile {
 	if err != nil {
 		return func() parsed { return ended(line, err) }
 	}
-	whole := false // a note about 7.0 was given
+	whole := false  // a note about 7.0 was given
+	nested := false // a note about JSON in the column data was given
+	data := sheet.Find(t.Columns, "data")
 	return func() parsed {
 		row, err := t.Next()
 		if err != nil {
@@ -172,11 +176,38 @@ func (f *tableFlags) rows(t *sheet.Table, line int, err error) eventFile {
 		default:
 			p.event, p.err = f.event(r)
 		}
+		if p.err == nil && !nested && data >= 0 && f.keepsDataAsText(row.Cells[data].Text) {
+			nested = true
+			f.Note(fmt.Sprintf("warning: line %d: the column %s has JSON, which becomes a text in one field. If it is the data of the events, as 'cairn sql' writes them, add %s",
+				row.Line, t.Columns[data], f.mapsForData(t.Columns)))
+		}
 		if p.err == nil {
 			p.former = f.formerEvent(r, &p.event)
 		}
 		return p
 	}
+}
+
+// keepsDataAsText reports whether a cell of the column "data" has a JSON object that no flag says anything about. It stays a
+// text, because logs have such events, and the import must be able to repeat them.
+func (f *tableFlags) keepsDataAsText(cell string) bool {
+	isMapped := f.mapping != nil && (f.mapping.data != nil || f.mapping.members != nil)
+	return !isMapped && f.Note != nil && isObject(jsontext.Value(cell))
+}
+
+// mapsForData returns the flags that make the column "data" the data. With any --map, the other columns need one, too.
+func (f *tableFlags) mapsForData(columns []string) string {
+	names := []string{"data"}
+	if f.mapping == nil {
+		names = append(slices.Sorted(maps.Keys(ownColumns)), names...)
+	}
+	var flags []string
+	for _, name := range names {
+		if i := sheet.Find(columns, name); i >= 0 && (name != "type" || f.typ == "") {
+			flags = append(flags, fmt.Sprintf("--map '%s={%s}'", name, columns[i]))
+		}
+	}
+	return strings.Join(flags, " ")
 }
 
 // formerEvent returns the event that release 0.4 made of a row, or nil if that read the row in the same way or refused it.
