@@ -40,7 +40,7 @@ message says how far you can restore.
 
 If the backup is not known to reach the time or position that you ask for, the command
 restores what there is, warns on stderr, and exits with 0. In JSON "ends_early" is true then,
-and "complete_until" is the time of the last event, or of the archive's last heartbeat.
+and "complete_until" is the time up to which the backup is known to have all events.
 
 BACKUP may also be the place of an archive, which nodes keep with -archive: a directory,
 or s3://BUCKET/PREFIX. If it has several logs, the command takes the one that was live at

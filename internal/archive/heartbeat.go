@@ -26,11 +26,15 @@ type heartbeat struct {
 	Began         time.Time     `json:"began,omitzero"` // when a restore or a recovery began the log
 	// Inherited is the last position before that. After a recovery it may be more than the ancestors say.
 	Inherited uint64 `json:"inherited,omitzero"`
+	// Complete is a time before which all acknowledged events are among those up to Position. It may be long before Time: a node without
+	// a majority is alive, but doesn't know what the others have acknowledged.
+	Complete time.Time `json:"complete,omitzero"`
 }
 
 // Beat notes in the store that the cluster is alive, and that the next call follows after a time. began is when a restore or a
-// recovery began the log, zero if none did. The error is ErrNotRead if another process has begun to store: Upload looks at that.
-func (a *Archiver) Beat(ctx context.Context, every time.Duration, began time.Time) error {
+// recovery began the log, zero if none did. All events that were acknowledged before complete must have been uploaded. If it is zero, the
+// time in the last heartbeat stays. The error is ErrNotRead if another process has begun to store: Upload looks at that.
+func (a *Archiver) Beat(ctx context.Context, every time.Duration, began, complete time.Time) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.log != "" {
@@ -42,6 +46,15 @@ func (a *Archiver) Beat(ctx context.Context, every time.Duration, began time.Tim
 		return ErrNotRead
 	}
 	h := heartbeat{History: event.History{Log: a.log, Ancestors: a.Log.Ancestors()}, Time: time.Now().UTC(), Every: every, Position: a.last, Began: began.UTC()}
+	if h.Complete = complete.UTC(); complete.IsZero() {
+		last, err := readHeartbeat(ctx, a.Store, a.dir())
+		if err != nil {
+			return err
+		}
+		if last.Log == a.log && last.Position <= a.last { // otherwise events are lost
+			h.Complete = last.Complete
+		}
+	}
 	if a.Inherited != nil {
 		var err error
 		if h.Inherited, err = a.Inherited(); err != nil {

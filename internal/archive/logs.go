@@ -36,6 +36,8 @@ type Summary struct {
 	// Began is when the log was created, restored or recovered. It is zero if that can't be read, or doesn't matter.
 	Began time.Time
 	Alive time.Time // its last event or heartbeat
+	// Complete is a time before which all acknowledged events are among those up to Stored; zero = no heartbeat says so.
+	Complete time.Time
 	// WipedBy has the logs that have removed erased payloads here.
 	WipedBy []string
 
@@ -101,7 +103,7 @@ func archives(ctx context.Context, store Store) (found []archived, err error) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
-		if err == nil && m.Format > Format {
+		if err == nil && m.Format > LastFormat {
 			return nil, fmt.Errorf("%s was stored by a later release of Cairn: use that one, or name the directory of another log", store.String(dir))
 		}
 		if err == nil && m.Format == Format {
@@ -162,7 +164,7 @@ func (l *Summary) findEnd(ctx context.Context, store Store) error {
 		return err
 	}
 	l.beat, l.Began, l.Stored = claims.beat, claims.beat.Began, max(has.last, claims.position(l.Log))
-	l.inherited = max(l.inherited, claims.beat.Inherited)
+	l.inherited, l.Complete = max(l.inherited, claims.beat.Inherited), claims.beat.Complete
 	if len(has.damaged) > 0 {
 		l.Stored = max(l.Stored, has.damaged[len(has.damaged)-1].first)
 	}

@@ -105,6 +105,8 @@ type Dir struct {
 
 	Joined string                 // path of the segment that is put together; "" = there is none
 	Damage *eventlog.CorruptError // of the first damaged or missing file after the finished segments; nil = there is none
+	// Stray has the paths of files that have a segment's name, but begin inside another segment. Whoever reads the footers sets it.
+	Stray []string
 }
 
 func newDir(ctx context.Context, store Store, dir string) *Dir {
@@ -177,7 +179,24 @@ func listClaimed(ctx context.Context, store Store, dir string, m mark) (has list
 
 func (d *Dir) addFinished(p part, f File) {
 	d.Finished = append(d.Finished, p.first)
+	d.addSegment(p, f)
+}
+
+// addSegment adds the file of a finished segment. A borrowed one can also be opened where it really is.
+func (d *Dir) addSegment(p part, f File) {
 	d.files[d.PathJoin(d.path, p.name())] = dirFile{File: f, finished: true}
+	d.files[d.SegmentPath(p.first)] = dirFile{File: f, finished: true}
+}
+
+// SegmentPath returns the path of the segment that begins at a position. That of a borrowed segment is in the directory of the earlier
+// log, so errors name a file that exists.
+func (d *Dir) SegmentPath(first uint64) string {
+	name := part{first: first, finished: true}.name()
+	own := d.PathJoin(d.path, name)
+	if dir, inLog := strings.CutSuffix(d.files[own].Name, "/"+name); inLog && dir != d.dir {
+		return d.PathJoin(d.store.String(dir), name)
+	}
+	return own
 }
 
 // addNewest adds the segment after the finished ones, and notes what is wrong with it.
@@ -214,8 +233,8 @@ func (d *Dir) addNewest(has listing) error {
 			return err
 		}
 		d.Last = max(d.Last, p.first, intact.Last+1)
-		if own := d.PathJoin(d.path, p.name()); own != d.Joined {
-			d.files[own] = dirFile{File: f, finished: true}
+		if d.PathJoin(d.path, p.name()) != d.Joined {
+			d.addSegment(p, f)
 		}
 		d.Damage = cmp.Or(d.Damage, &eventlog.CorruptError{File: place, Offset: intact.Size, Reason: "its end is damaged or cut off"})
 	}

@@ -17,6 +17,9 @@ import (
 // Format is the format in BACKUP.
 const Format = 3
 
+// LastFormat is the highest format that this release knows. The others up to it are those of backups by hand.
+const LastFormat = 4
+
 // HeadFile is the file with a signed tree head, here and in other backups.
 const HeadFile = "tree-head"
 

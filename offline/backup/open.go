@@ -85,7 +85,7 @@ func describe(ctx context.Context, files *archive.Dir) (vfs.FS, string, error) {
 			if i+1 < len(files.Finished) {
 				s.Last = files.Finished[i+1] - 1
 			}
-			path := files.PathJoin(dir, logName, s.Name)
+			path := files.SegmentPath(base)
 			info, err := eventlog.SealedInfo(files, path)
 			if damage := (*eventlog.CorruptError)(nil); errors.As(err, &damage) {
 				err = nil // whoever reads the file reports it
@@ -100,6 +100,9 @@ func describe(ctx context.Context, files *archive.Dir) (vfs.FS, string, error) {
 	}
 	if err := g.Wait(); err != nil {
 		return nil, "", err
+	}
+	for _, base := range m.dropStray() {
+		files.Stray = append(files.Stray, files.SegmentPath(base))
 	}
 	m.addMissing()
 	last := int64(0)
@@ -124,6 +127,20 @@ func describe(ctx context.Context, files *archive.Dir) (vfs.FS, string, error) {
 
 // damagedHash is the hash of a segment whose footer can't be read: no segment has it.
 const damagedHash = "unknown"
+
+// dropStray removes the segments that begin inside an earlier one, and returns their first positions.
+func (m *Manifest) dropStray() (stray []uint64) {
+	var all []Segment
+	for _, s := range m.Segments {
+		if n := len(all); n > 0 && s.Base <= all[n-1].Last {
+			stray = append(stray, s.Base)
+		} else {
+			all = append(all, s)
+		}
+	}
+	m.Segments = all
+	return stray
+}
 
 // addMissing adds the segments between those that are there, so that a check names them, and a
 // restore can end before them.

@@ -232,7 +232,7 @@ func TestPlace_EndsEarly(t *testing.T) {
 		old.upload()
 		beat := event.FormatTime(time.Now().UnixNano())
 		old.append(5)
-		late := time.Now()
+		late, behind := time.Now(), old.archiver
 		old.kill()
 		says := func(o RestoreOptions, early bool, until string) {
 			t.Helper()
@@ -249,6 +249,10 @@ func TestPlace_EndsEarly(t *testing.T) {
 		says(RestoreOptions{Position: 6}, false, "")
 		says(RestoreOptions{Position: 6, Time: late}, false, "")
 		says(RestoreOptions{Position: 7}, true, beat)
+
+		// A node that has no majority is alive, but knows nothing of the events that are missing.
+		must(t, behind.Beat(t.Context(), beatEvery, time.Time{}, time.Time{}))
+		says(RestoreOptions{Time: late}, true, beat)
 
 		// The later events of the next log don't show that the old one was complete.
 		next := w.expect(RestoreOptions{}, "", old, 6)
@@ -293,6 +297,62 @@ func TestPlace_InheritedDamage(t *testing.T) {
 				t.Errorf("the check: %+v, %v", c, err)
 			}
 		}
+	})
+}
+
+// Damage in a borrowed segment is named where the file is: in the directory of the earlier log.
+func TestPlace_BorrowedDamage(t *testing.T) {
+	inWorld(t, func(w *world, old *site) {
+		old.append(100)
+		old.stop()
+		next := w.expect(RestoreOptions{}, "", old, 101)
+		next.append(2)
+		next.stop()
+		dir := w.store.String(old.log) + "/log/"
+		names, err := w.fs.List(dir)
+		must(t, err)
+		slices.Sort(names)
+		if _, err := w.fs.Stat(w.store.String(next.log) + "/log/" + names[1]); err == nil {
+			t.Fatalf("%s is not borrowed", names[1])
+		}
+		file := dir + names[1]
+		intact := readFile(t, w.fs, file)
+		for how, spoil := range map[string]func(){"flipped": func() { flip(t, w.fs, file, len(intact)/2) }, "cut": func() { w.cut(file) }} {
+			must(t, writeFile(w.fs, file, intact))
+			spoil()
+			if c, err := w.check(""); err != nil || c.Log != next.log || !slices.Equal(c.Files(), []string{file}) {
+				t.Errorf("%s: the check: %+v, %v", how, c, err)
+			}
+			if _, _, err := w.restore(RestoreOptions{}, ""); err == nil || !strings.Contains(err.Error(), file) || strings.Contains(err.Error(), "instead") {
+				t.Errorf("%s: the restore: %v", how, err)
+			}
+		}
+	})
+}
+
+// A copy of a segment under the name of another one is the file that a check names. The restore has all events.
+func TestPlace_StraySegment(t *testing.T) {
+	inWorld(t, func(w *world, s *site) {
+		s.append(100)
+		s.stop()
+		dir := w.store.String(s.log) + "/log/"
+		stray := dir + eventlog.SegmentName(2)
+		must(t, writeFile(w.fs, stray, readFile(t, w.fs, dir+eventlog.SegmentName(1))))
+		if c, err := w.check(""); err != nil || !slices.Equal(c.Files(), []string{stray}) || c.Restorable != 101 {
+			t.Errorf("the check: %+v, %v", c, err)
+		}
+		w.expect(RestoreOptions{}, "", s, 101)
+	})
+}
+
+// A backup by hand in a directory that is named after its log is not the archive of a later release, whatever its format.
+func TestPlace_BackupNamedAfterALog(t *testing.T) {
+	inWorld(t, func(w *world, s *site) {
+		s.append(5)
+		s.stop()
+		must(t, w.fs.MkdirAll(w.store.String(otherLog), 0o700))
+		must(t, (&Manifest{Format: packedFormat, Log: otherLog, Position: 1}).write(w.fs, w.store.String(otherLog)))
+		w.expect(RestoreOptions{}, "", s, 6)
 	})
 }
 

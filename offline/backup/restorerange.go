@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -65,8 +66,8 @@ func (r *restore) openEnd() (until int64, open bool) {
 	if r.survey != nil {
 		for _, l := range r.survey.Logs {
 			endsHere := l.Stored == r.last && (l == r.chosen || r.survey.Common(r.chosen, l) == r.last)
-			if endsHere && !l.ByHand && l.Alive.After(time.Unix(0, until)) {
-				until = l.Alive.UnixNano()
+			if endsHere && l.Complete.After(time.Unix(0, until)) {
+				until = l.Complete.UnixNano()
 			}
 		}
 	}
@@ -126,7 +127,7 @@ func (r *restore) damageBefore(err error) error {
 	if !archive.IsDamage(err) {
 		return unreadable(err)
 	}
-	if from, archived := r.FromFS.(*archive.Dir); archived && len(from.Ancestors) > 0 { // its old segments may not have arrived
+	if from, archived := r.FromFS.(*archive.Dir); archived && len(from.Ancestors) > 0 && !inBorrowed(from, err) { // its old segments may not have arrived
 		earlier := from.Ancestors[len(from.Ancestors)-1]
 		err = fmt.Errorf("%w; up to position %d the events are also in log %s: if that has an archive, you can restore its directory instead", err, earlier.Position, earlier.Log)
 	}
@@ -135,6 +136,12 @@ func (r *restore) damageBefore(err error) error {
 		damaged.Name = r.chosen.Name
 	}
 	return damaged
+}
+
+// inBorrowed reports whether an error is about damage in a file of an earlier log. A restore of that log would meet it, too.
+func inBorrowed(from *archive.Dir, err error) bool {
+	damage, ok := errors.AsType[*eventlog.CorruptError](err)
+	return ok && !strings.HasPrefix(damage.File, from.Path())
 }
 
 // endIn reads a segment up to the last requested append, and reports whether a later one follows.

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cairn/client/api"
+	"cairn/internal/datadir"
 	"cairn/internal/sleep"
 	eventlog "cairn/log"
 	"cairn/snapshot"
@@ -104,8 +105,11 @@ func Run(ctx context.Context, o Options) (*Summary, error) {
 	return s, errors.Join(err, l.Close())
 }
 
-// checkOwn refuses a directory with something else in the place of what a backup removes at its end, and the place of an archive.
+// checkOwn refuses a directory with something else in the place of what a backup removes at its end, the place of an archive, and a node's own log.
 func checkOwn(fs vfs.FS, dir string) error {
+	if isImage(fs, dir) {
+		return fmt.Errorf("%s has the log of a node, which a backup would overwrite: use a directory outside of the data directory", dir)
+	}
 	names, _ := fs.List(fs.PathJoin(dir, incomingName)) // usually there is none
 	for _, name := range names {
 		if uuid.Validate(name) != nil {
@@ -122,6 +126,18 @@ func checkOwn(fs vfs.FS, dir string) error {
 		}
 	}
 	return nil
+}
+
+// isImage reports whether a directory has the log and the state of a node. Its segments have the same paths as those of a backup.
+func isImage(fs vfs.FS, dir string) bool {
+	if _, err := fs.Stat(fs.PathJoin(dir, "state")); err != nil {
+		return false
+	}
+	dir, err := datadir.Canonical(fs, dir)
+	if err == nil {
+		_, err = fs.Stat(fs.PathJoin(fs.PathDir(dir), "CURRENT")) // which names the node's image
+	}
+	return err == nil
 }
 
 func (r *run) run(ctx context.Context) (*Summary, error) {

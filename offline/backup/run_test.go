@@ -513,3 +513,14 @@ func TestRun_KeepsWhatIsNotABackup(t *testing.T) {
 		t.Errorf("it has left %v, %v", names, err)
 	}
 }
+
+// The directory with a node's log looks like a backup, but is none, and its files must not be replaced.
+func TestRun_RefusesANodesLog(t *testing.T) {
+	n, mem := newSource(t, testLogID), vfs.NewMem()
+	n.fill(t, 1, 5)
+	must(t, snapshot.CreateImages(mem, "/data/logs/main"))
+	_, err := Run(t.Context(), Options{FS: mem, Dir: "/data/logs/main/gen-000001", Nodes: []Node{n}, Now: testNow})
+	if err == nil || !strings.Contains(err.Error(), "has the log of a node") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -110,7 +110,7 @@ func (s *site) upload() {
 		_, err = s.archiver.StoreOld(s.w.t.Context(), time.Time{})
 		must(s.w.t, err)
 	}
-	must(s.w.t, s.archiver.Beat(s.w.t.Context(), beatEvery, s.began))
+	must(s.w.t, s.archiver.Beat(s.w.t.Context(), beatEvery, s.began, time.Now()))
 }
 
 // kill ends a cluster without a last upload.

@@ -40,12 +40,17 @@ func (a *archiver) beat(ctx context.Context) error {
 	return nil
 }
 
+// storeBeat stores a heartbeat. It calls the archive complete only up to the last moment that this node has announced.
 func (a *archiver) storeBeat(ctx context.Context) error {
 	_, began, err := a.restored()
 	if err != nil {
 		return err
 	}
-	return a.archive.Beat(ctx, archiveHeads*a.every, began)
+	var complete time.Time
+	if a.own.Moment > 0 {
+		complete = time.Unix(0, a.own.Moment)
+	}
+	return a.archive.Beat(ctx, archiveHeads*a.every, began, complete)
 }
 
 // survey finds out whether a restore would take this log, if the other logs have changed.

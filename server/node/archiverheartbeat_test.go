@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/client/api"
+	"cairn/internal/archive"
 	"cairn/internal/eventually"
 	"cairn/offline/backup"
 )
@@ -105,5 +106,33 @@ func TestArchive_CheckFindsADamagedState(t *testing.T) {
 	}
 	if c := check(); len(c.Findings) != 1 || filepath.Base(c.Findings[0].File) != "state" || c.Restorable != c.Position {
 		t.Errorf("got %+v", c)
+	}
+}
+
+// A node without a majority can't know what the others have acknowledged. So its heartbeat says that it is alive, but not that the
+// archive is complete.
+func TestArchive_HeartbeatWithoutMajority(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	last := newWhole(t, "n1", archiving(dir))
+	others := []*whole{newWhole(t, "n2", archiving(dir), last.gossip), newWhole(t, "n3", archiving(dir), last.gossip)}
+	eventually.True(t, "three voters", func() bool { return voters(last) == 3 })
+	last.append(5)
+	appended := time.Now()
+	summary := func() archive.Summary {
+		logs, err := archive.Logs(t.Context(), dir)
+		if err != nil {
+			return archive.Summary{}
+		}
+		return logs[0]
+	}
+	eventually.True(t, "a heartbeat to cover the events", func() bool { return summary().Complete.After(appended) })
+	for _, w := range others {
+		w.stop()
+	}
+	alone := time.Now()
+	last.stop()
+	if l := summary(); l.Complete.After(alone) {
+		t.Errorf("it was alone at %s, alive at %s, and complete until %s", alone, l.Alive, l.Complete)
 	}
 }
