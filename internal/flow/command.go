@@ -294,7 +294,13 @@ func endAgain(c *command) error {
 
 func wakeNow(c *command) error {
 	id := c.sleeps.ID
+	isOpen := func(e event.Event) bool { return e.Position > c.Done }
+	awaited := slices.IndexFunc(c.heard, func(e event.Event) bool { return isOpen(e) && slices.Contains(c.sleeps.For, e.Type) })
 	switch {
+	case slices.ContainsFunc(c.heard, func(e event.Event) bool { return isOpen(e) && c.IsCancellation(&e) }):
+		id, c.done = "", "is cancelled already: it fails, and its steps are undone"
+	case awaited >= 0 && c.sleeps.Until != nil && !timeOf(&c.heard[awaited]).After(*c.sleeps.Until):
+		c.done = fmt.Sprintf("goes on with %s, which has come already", c.heard[awaited].Type)
 	case c.sleeps.Until == nil:
 		id, c.done = "", "runs up to its wait again"
 	case slices.ContainsFunc(c.heard, func(e event.Event) bool { return e.ID == id }):

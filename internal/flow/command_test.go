@@ -186,3 +186,33 @@ func TestTell_TwoUnsureSteps(t *testing.T) {
 	w.work(0)
 	w.want("OnceA OnceB", "{}")
 }
+
+// A payment comes before its order, and a person cancels while no worker runs.
+func TestTell_CancelBeforeTheFirstEvent(t *testing.T) {
+	w := newWorld(t, shop)
+	const other = "order:8"
+	w.work(2 * day)
+	add := func(typ string) { w.must(w.Add(event.Event{Type: typ, Data: []byte("1"), Tags: []string{other}})) }
+	add("Paid")
+	_, err := flow.Tell(t.Context(), w, &w.group, api.CommandCancel, &api.ProcessCommand{Process: other, Reason: "cancelled"})
+	w.must(err)
+	w.work(0)
+	add("Placed")
+	w.work(2 * day)
+	w.want("Charged Shipped Mailed", "{}") // of the first order alone
+}
+
+// The answer to a wake says what comes first.
+func TestTell_WakeComesLate(t *testing.T) {
+	for want, before := range map[string]func(*world){
+		"goes on with Paid":    func(w *world) { w.add("Paid", "1") },
+		"is cancelled already": func(w *world) { w.cancel() },
+	} {
+		w := newWorld(t, shop)
+		w.work(0)
+		before(w)
+		if got := w.mustTell(api.CommandWake, api.ProcessCommand{}).Done; !strings.HasPrefix(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -255,3 +255,19 @@ func TestCancel_LateStepAfterUndoing(t *testing.T) {
 	w.work(0)
 	w.want("Opened Charged UnCharged UnChecked UnOpened", cancelled)
 }
+
+// A condition can't be evaluated, and the time is up before a person has repaired the row.
+func TestRow_RepairedLate(t *testing.T) {
+	w := newWorld(t, func(p calls) {
+		p.do("Saw", p.wait(api.ProcessWait{Row: &api.ProcessRow{Projection: "invoices", Key: "7"}, Limit: "1h"}))
+	})
+	w.work(0)
+	w.must(w.SetRow("invoices", "7", []byte(`"broken"`)))
+	if w.work(day); len(w.backlog().Parked) == 0 {
+		t.Fatal("no person is asked")
+	}
+	w.must(w.SetRow("invoices", "7", nil))
+	w.mustTell(api.CommandRetry, api.ProcessCommand{})
+	w.work(day)
+	w.want("Saw()", "{}")
+}

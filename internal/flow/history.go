@@ -112,7 +112,7 @@ func (h *history) catchUp(ctx context.Context, log Reader, delivered *event.Even
 		return done
 	default:
 		*h = *newHistory(h.Group, h.tag)
-		h.begun, h.after, h.through = *delivered, delivered.Position, delivered.Position
+		h.begun, h.after = *delivered, delivered.Position // through stays 0, because a cancellation may have come first
 	}
 	for i := 0; i < len(fresh) && err == nil; i++ {
 		err = h.take(&fresh[i])
@@ -175,14 +175,27 @@ func (h *history) beginErased(ctx context.Context, log Reader, first *event.Even
 
 func (h *history) hear(ctx context.Context, log Reader) error {
 	all, err := log.Heard(ctx, h.tag, h.through)
-	for _, e := range all {
+	for i, e := range all {
 		h.through = e.Position
+		if e.Position < h.after && h.last == 0 && h.cancelsAhead(&e, all[:i]) {
+			h.cancelled = h.cancellationOf(&e)
+		}
 		if len(h.Tags(&e)) == 1 && (e.Position > h.after || slices.Contains(h.early, e.Position)) {
 			h.heard, h.size = append(h.heard, e), h.size+e.JSONSize()
 			h.cancelled = cmp.Or(h.cancelled, h.cancellationOf(&e))
 		}
 	}
 	return err
+}
+
+// cancelsAhead reports whether a person has cancelled the process before the event with which it begins. Nodes don't know which type
+// begins one, so they accept a cancellation as soon as any event with the tag waits for a worker.
+func (h *history) cancelsAhead(e *event.Event, before []event.Event) bool {
+	told := notesOf(e).Told
+	if told == nil || told.State != api.ProcessNotBegun || !h.IsCancellation(e) {
+		return false
+	}
+	return !slices.ContainsFunc(before, func(e event.Event) bool { return e.Type == h.begun.Type })
 }
 
 // take notes the next event of the stream.

@@ -162,6 +162,11 @@ func (t *turn) fulfilling(c *current, through uint64) ([]byte, error) {
 		from = c.slept.since
 	}
 	state, err := t.log.Row(t.ctx, c.Row, from, through)
+	if refusalOf(err) != nil && through > 0 { // a row that was repaired after the time was up was not fulfilled in time
+		if _, now := t.log.Row(t.ctx, c.Row, 0, 0); refusalOf(now) == nil {
+			return nil, now
+		}
+	}
 	if refusalOf(err) != nil {
 		err = park("the function waits for the row %s of %s: %v", c.Row.Key, c.Row.Projection, err)
 	}

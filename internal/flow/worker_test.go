@@ -59,6 +59,15 @@ type world struct {
 	beforeOutcome func()
 }
 
+// Row can't evaluate the state "broken".
+func (w *world) Row(ctx context.Context, row *api.ProcessRow, from, through uint64) ([]byte, error) {
+	state, err := w.Cluster.Row(ctx, row, from, through)
+	if string(state) == `"broken"` {
+		return nil, &flow.Refusal{Reason: "no such field"}
+	}
+	return state, err
+}
+
 // Append is that of the cluster.
 func (w *world) Append(ctx context.Context, a *event.Append) (event.Outcome, error) {
 	if f := w.meanwhile; f != nil {
