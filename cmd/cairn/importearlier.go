@@ -215,6 +215,9 @@ func (im *importer) findFormer(ctx context.Context, c *client.Client, p *parsed)
 	if isNew, err := im.hasNewStreams(ctx, c); err != nil || isNew {
 		return err
 	}
+	if err := im.findFormerStream(ctx, c, p); err != nil {
+		return err
+	}
 	there, err := c.EventByID(ctx, p.former.Stream, p.former.ID, client.ReadOptions{Raw: true})
 	if problem, ok := errors.AsType[*client.Problem](err); client.IsNotFound(err) || isForbidden(err) || ok && problem.Code == client.CodeInvalidRequest {
 		return nil
@@ -231,10 +234,28 @@ func (im *importer) findFormer(ctx context.Context, c *client.Client, p *parsed)
 	return nil
 }
 
+// findFormerStream warns once if release 0.4 would have put a row into another stream, and that stream is there.
+func (im *importer) findFormerStream(ctx context.Context, c *client.Client, p *parsed) error {
+	if p.former.Stream == p.event.Stream || im.alike.warnedOfStream {
+		return nil
+	}
+	version, err := c.Head(ctx, p.former.Stream)
+	if _, refused := errors.AsType[*client.Problem](err); refused || err == nil && version == 0 {
+		return nil
+	}
+	if err == nil {
+		im.alike.warnedOfStream = true
+		im.flags.printf("warning: line %d belongs to the stream %s, but earlier releases have put such rows into %s, because they read the cell in another way. "+
+			"To go on there, give the column the format General, or add --keep-apostrophes", p.line, printable(p.event.Stream), printable(p.former.Stream))
+	}
+	return err
+}
+
 // alikeNotes are the lines that have been compared with earlier imports by more than their ids.
 type alikeNotes struct {
 	mu                                           sync.Mutex
 	skipped, doubtful, reworded, unknown, former lineList // under mu
+	warnedOfStream                               bool     // only the goroutine that reads the file uses it
 }
 
 func (n *alikeNotes) add(list *lineList, line int) {

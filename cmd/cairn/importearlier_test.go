@@ -252,3 +252,13 @@ func TestImport_DataColumn(t *testing.T) {
 		t.Errorf("exit %d, %s%s, want the object and no warning", code, out, errs)
 	}
 }
+
+// Release 0.4 took the apostrophe for a part of the name. A new row of that customer must not begin another stream silently.
+func TestImport_StreamOfRelease04(t *testing.T) {
+	f := newTestNode(t)
+	args := []string{writeFile(t, "a.csv", "Phone,Sum\n'+49,2\n'+49,3\n"), "--type", "T", "--map", "stream=c-{Phone}"}
+	f.ok(t, `{"type":"T","stream":"c-'+49","data":{"Sum":"1"}}`, "import")
+	if code, _, errs := f.imported(t, "", args...); code != 0 || strings.Count(errs, "earlier releases have put such rows into c-'+49") != 1 {
+		t.Errorf("exit %d, %s", code, errs)
+	}
+}
