@@ -1,6 +1,6 @@
 """Client of Cairn, an event store that a cluster agrees on."""
 
-from ._checkpoint import Checkpoint, CheckpointFile
+from ._checkpoint import AsyncCheckpoint, Checkpoint, CheckpointFile
 from ._client import AsyncCairn, Cairn
 from ._decide import Decision
 from ._event import Delivery, Event, reaction_id
@@ -12,7 +12,7 @@ from ._verdicts import Park, RetryIn
 from .errors import CairnError, Closed, Conflict, OutcomeUnknown, Problem, Unavailable
 
 __all__ = [
-    "AsyncCairn", "AsyncProcess", "AsyncProcessTest", "Cairn", "CairnError", "Checkpoint", "CheckpointFile", "Closed", "Conflict",
+    "AsyncCairn", "AsyncCheckpoint", "AsyncProcess", "AsyncProcessTest", "Cairn", "CairnError", "Checkpoint", "CheckpointFile", "Closed", "Conflict",
     "Decision", "Delivery", "Event", "Failure", "OutcomeUnknown", "Park", "Problem", "Process", "ProcessTest", "RetryIn", "Step",
     "Unavailable", "reaction_id",
 ]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ipaddress
 import os
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -59,3 +60,24 @@ def addresses(nodes: str | Iterable[str] | None) -> list[Address]:
     if not found:
         raise ValueError("no node is named: pass the address of one, such as http://127.0.0.1:7010, or set CAIRN_NODE")
     return found
+
+
+def proxy_note(node: Address) -> str:
+    """Return what an error about a node that can't be reached says of the proxy that the environment names for it; "" = there is none."""
+    name = "HTTPS_PROXY" if node.secure else "HTTP_PROXY"
+    proxy = os.environ.get(name) or os.environ.get(name.lower())
+    if not proxy or node.socket or _is_local(node.host):
+        return ""
+    from urllib.request import proxy_bypass  # it takes long to import
+
+    if proxy_bypass(node.name):
+        return ""
+    host = proxy.rpartition("@")[2].rpartition("://")[2].rstrip("/")  # without a password
+    return f"; {name} names the proxy {host}, but this client connects directly"
+
+
+def _is_local(host: str) -> bool:
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 import ssl
+import sys
 from collections.abc import Coroutine, Sequence
 from typing import Any
 
@@ -12,6 +14,8 @@ from ._http import RECEIVE_BYTES
 
 # How much may wait for a program that reads slowly, before the client reads no more from the node.
 _MOST = 1 << 20
+# How many seconds a cancelled task has to clean up, before it is cancelled again.
+_GRACE = 5.0
 
 
 class Link(asyncio.BufferedProtocol):
@@ -127,6 +131,37 @@ def wake(waiting: asyncio.Future[None] | None) -> None:
         waiting.set_result(None)
 
 
+if sys.version_info >= (3, 11):
+    _start = asyncio.create_task
+else:
+
+    class _Task(asyncio.Task[None]):
+        """A task that knows whether it was cancelled, as all do from Python 3.11 on."""
+
+        _requests = 0
+
+        def cancel(self, msg: Any = None) -> bool:
+            self._requests += 1
+            return super().cancel(msg)
+
+        def cancelling(self) -> int:
+            return self._requests
+
+    _start = _Task
+
+
+def _cancel(task: asyncio.Task[None]) -> None:
+    """Cancel a task until it has ended. A handler may swallow a cancellation, and cleaning up may wait for nodes that are away."""
+    if task.cancel():
+        task.get_loop().call_later(_GRACE, _cancel, task)
+
+
+def _discard(opening: asyncio.Task[tuple[asyncio.BaseTransport, Link]]) -> None:
+    """Close a connection that nobody waits for any more."""
+    if not opening.cancelled() and not opening.exception():
+        opening.result()[1].abort()
+
+
 class AsyncIO:
     stalled = "a handler blocked the event loop", "Await in handlers, or run what blocks with asyncio.to_thread."
 
@@ -135,15 +170,21 @@ class AsyncIO:
 
     async def connect(self, node: Address, tls: ssl.SSLContext | None, timeout: float) -> Link:
         loop = asyncio.get_running_loop()
-        opening: Coroutine[Any, Any, tuple[asyncio.BaseTransport, Link]]
+        opening: asyncio.Task[tuple[asyncio.BaseTransport, Link]]
         if node.socket:
-            opening = loop.create_unix_connection(Link, node.socket)
+            opening = loop.create_task(loop.create_unix_connection(Link, node.socket))
         else:
-            opening = loop.create_connection(Link, node.host, node.port, ssl=tls)
+            opening = loop.create_task(loop.create_connection(Link, node.host, node.port, ssl=tls))
         try:
-            return (await asyncio.wait_for(opening, timeout))[1]
-        except asyncio.TimeoutError:  # another class than TimeoutError in Python 3.10
-            raise TimeoutError(f"no connection within {timeout:g} s") from None
+            # Before Python 3.12, wait_for loses a cancellation that comes together with the result.
+            await asyncio.wait([opening], timeout=timeout)
+            if not opening.done():
+                raise TimeoutError(f"no connection within {timeout:g} s")
+        except BaseException:
+            opening.cancel()
+            opening.add_done_callback(_discard)
+            raise
+        return opening.result()[1]
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(max(seconds, 0))
@@ -154,17 +195,41 @@ class AsyncIO:
         task.add_done_callback(self._tasks.discard)
 
     async def together(self, works: Sequence[Coroutine[Any, Any, None]]) -> None:
-        tasks = [asyncio.create_task(work) for work in works]
+        errors: list[BaseException] = []
+
+        def note(task: asyncio.Task[None]) -> None:
+            if error := asyncio.CancelledError() if task.cancelled() else task.exception():
+                errors.append(error)
+
+        tasks = [_start(work) for work in works]
+        for task in tasks:
+            task.add_done_callback(note)
         try:
-            await asyncio.gather(*tasks)
-        finally:  # after an error or a cancellation, the others still clean up
             await asyncio.wait(tasks)
+        except asyncio.CancelledError:
+            for task in tasks:
+                _cancel(task)
+            await asyncio.wait(tasks)  # they clean up
+            raise
+        if errors:
+            raise errors[0]
+
+    def check_callable(self, what: str, function: object) -> None:
+        pass
+
+    async def result(self, what: str, returned: Any) -> Any:
+        while inspect.isawaitable(returned):  # also what an async function forgot to await
+            returned = await returned
+        return [one async for one in returned] if inspect.isasyncgen(returned) else returned
 
     def waiter(self) -> Call:
         return Call()
 
     async def end(self) -> None:
         """End the tasks that were spawned."""
-        for task in self._tasks:
-            task.cancel()
+        try:
+            await asyncio.sleep(0)  # a task that is cancelled before it has begun does not clean up, and its callers would wait for ever
+        finally:
+            for task in self._tasks:
+                task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)

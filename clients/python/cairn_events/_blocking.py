@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import inspect
 import os
 import select
 import socket
@@ -136,6 +137,16 @@ class Bell:
         return self._lock.acquire(timeout=-1 if timeout is None else max(timeout, 0))
 
 
+def is_async(function: object) -> bool:
+    """Tell whether something is an async function, or an object that is called like one."""
+    return callable(function) and any(
+        inspect.iscoroutinefunction(one) or inspect.isasyncgenfunction(one) for one in (function, type(function).__call__))
+
+
+def _refusal(what: str) -> TypeError:
+    return TypeError(f"{what} is an async function, which only AsyncCairn can call")
+
+
 class BlockingIO:
     stalled = "the program stood still", "Was the machine suspended?"
 
@@ -182,6 +193,17 @@ class BlockingIO:
                 thread.join()
         if errors:
             raise errors[0]
+
+    def check_callable(self, what: str, function: object) -> None:
+        if is_async(function):
+            raise _refusal(what)
+
+    async def result(self, what: str, returned: Any) -> Any:
+        if inspect.iscoroutine(returned):
+            returned.close()  # so that Python does not warn, too
+        if inspect.isawaitable(returned) or inspect.isasyncgen(returned):
+            raise _refusal(what)
+        return returned
 
     def waiter(self) -> Bell:
         return Bell()

@@ -12,7 +12,7 @@ import weakref
 from collections.abc import Callable, Generator, Mapping
 from typing import Any
 
-from ._address import Address, address
+from ._address import Address, address, proxy_note
 from ._history import History, changed
 from ._http import BrokenResponse, Connection, Exchange, Response
 from ._io import IO
@@ -149,7 +149,7 @@ class Caller:
         except ssl.SSLError as error:
             raise Untrusted(f"{node.text} does not speak HTTPS, or refused the connection: {error}") from error
         except OSError as error:
-            raise NotSent(f"{node.text}: {error}") from error
+            raise NotSent(f"{node.text}: {error}{proxy_note(node)}") from error
 
     @contextlib.contextmanager
     def lasting(self, connection: Connection) -> Generator[None, None, None]:

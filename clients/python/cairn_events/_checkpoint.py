@@ -23,6 +23,14 @@ class Checkpoint(Protocol):
         ...
 
 
+class AsyncCheckpoint(Protocol):
+    """A Checkpoint with async methods, for AsyncCairn."""
+
+    async def load(self) -> str | None: ...
+
+    async def save(self, at: str) -> None: ...
+
+
 class CheckpointFile:
     """A checkpoint in a file with one line. Only one program at a time may use it.
 

@@ -48,7 +48,8 @@ class Client(Decides, Deletions, Follows, Processes, ProcessCommands, Timers):
 class AsyncCairn(Client):
     """A client of one cluster, for asyncio. Any number of tasks may use it at once.
 
-    It has the options and the methods of Cairn. Await them, and iterate with async for.
+    It has the options and the methods of Cairn. Await them, and iterate with async for. Each function that they take may be an
+    async one.
     """
 
     def __init__(
@@ -80,7 +81,8 @@ class Cairn:
         self, nodes: str | Iterable[str] | None = None, *, token: str | None = None, ca: str | os.PathLike[str] | None = None,
         schemas: Mapping[str, int] | None = None, decimals: bool = False, attempt_timeout: float = 3, retry_for: float = 30,
     ) -> None:
-        self._client = Client(BlockingIO(), _options(nodes, token, ca, schemas, decimals, attempt_timeout, retry_for))
+        self._io = BlockingIO()
+        self._client = Client(self._io, _options(nodes, token, ca, schemas, decimals, attempt_timeout, retry_for))
 
     @staticmethod
     def _blocking(method: Callable[Concatenate[Client, P], Coroutine[Any, Any, T]]) -> Callable[Concatenate[Any, P], T]:
@@ -129,9 +131,10 @@ class Cairn:
     def decide(
         self, streams: str | Iterable[str] = (), *, begin: S, fold: Callable[[S, Event], S],
         decide: Callable[[S], Event | Iterable[Event]], query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None,
-        tries: int | None = None,
+        tries: int | None = None, fail_on_erased: bool = False,
     ) -> Decision[S]:
-        return run(self._client.decide(streams, begin=begin, fold=fold, decide=decide, query=query, settles=settles, tries=tries))
+        return run(self._client.decide(streams, begin=begin, fold=fold, decide=decide, query=query, settles=settles, tries=tries,
+                                       fail_on_erased=fail_on_erased))
 
     decide.__doc__ = Client.decide.__doc__
 
@@ -159,13 +162,10 @@ class Cairn:
         It ends within seconds when stop is set, such as a threading.Event, and at an error or a signal's exception.
         Then what was not handled goes back to the group.
         """
+        self._io.check_callable("the handler", handle)
 
         async def call(event: Delivery) -> Answer:
-            answer = handle(event)
-            if isinstance(answer, (Coroutine, AsyncGenerator)):  # it has not run
-                if isinstance(answer, Coroutine):
-                    answer.close()
-                raise TypeError("the handler is an async function, which only AsyncCairn can call")
+            answer: Answer = await self._io.result("the handler", handle(event))
             return answer
 
         run(self._client.work(group, call, parallel=parallel, worker=worker, stop=stop, erased=erased, inherit_tags=inherit_tags))
@@ -188,9 +188,10 @@ class Cairn:
         The group that hands out the events is defined, or gets the types that it lacks. If the token may not do that, Forbidden
         has the command for an admin. Earlier events begin nothing: see define_process. parallel, worker and stop are those of work.
         """
+        self._io.check_callable("the function of the process", function)
 
-        async def call(process: AsyncProcess) -> None:
-            return function(Process(process))
+        async def call(process: AsyncProcess) -> Any:
+            return await self._io.result("the function of the process", function(Process(process)))
 
         run(self._client.process(name, call, key=key, begins=begins, hears=hears, parallel=parallel, worker=worker, stop=stop))
 

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import copy
+import inspect
 import math
 import random
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Generic, TypeVar
 
@@ -18,7 +19,7 @@ from ._json import encode
 from ._reads import query_of, read_events
 from ._requests import Request, may_hold_later, path, with_query
 from ._turns import Place
-from .errors import ConditionFailed, Deleted, IdReused, NotFound, OutcomeUnknown, Problem
+from .errors import ConditionFailed, Deleted, Erased, IdReused, NotFound, OutcomeUnknown, Problem
 from .types import Appended, Condition, Query, QueryItem
 
 S = TypeVar("S")
@@ -60,9 +61,9 @@ class Decides(Appends):
     """The method that decides."""
 
     async def decide(
-        self, streams: str | Iterable[str] = (), *, begin: S, fold: Callable[[S, Event], S],
-        decide: Callable[[S], Event | Iterable[Event]], query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None,
-        tries: int | None = None,
+        self, streams: str | Iterable[str] = (), *, begin: S, fold: Callable[[S, Event], S | Awaitable[S]],
+        decide: Callable[[S], Event | Iterable[Event] | Awaitable[Event | Iterable[Event]] | AsyncIterator[Event]],
+        query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None, tries: int | None = None, fail_on_erased: bool = False,
     ) -> Decision[S]:
         """Append what depends on other events, and only if none of those was added meanwhile.
 
@@ -71,9 +72,15 @@ class Decides(Appends):
         another. If another program was faster, the new events are read, and decide is called again. So it must have
         no side effects. After so many tries, ConditionFailed is raised. None = 30, and more until retry_for is over.
 
+        An event whose data were erased has erased set, and None as its data. With fail_on_erased, the decision raises
+        Erased instead of passing it to fold.
+
         Decisions of one client that compete for a stream, or for the same query, take turns in the order in which they
         came. If one takes longer than a second, the others go on without it.
         """
+        io = self._caller.io
+        io.check_callable("fold", fold)
+        io.check_callable("decide", decide)
         names = [streams] if isinstance(streams, str) else list(streams)
         model = _Model(self._caller, names, query_of(query))
         made = Decision(begin)
@@ -98,11 +105,10 @@ class Decides(Appends):
                     model = _Model(self._caller, names, model.query)
                     made.state, decided = copy.deepcopy(first[0]), []
                     continue
-                for event in new:
-                    made.state = fold(made.state, event)
+                made.state = await self._folded(made.state, new, fold, fail_on_erased)
                 if new or not decided:
                     made.tries += 1
-                    chosen = decide(made.state)
+                    chosen: Event | Iterable[Event] = await io.result("decide", decide(made.state))
                     decided = [chosen] if isinstance(chosen, Event) else list(chosen)
                 if not decided:
                     return made
@@ -126,6 +132,16 @@ class Decides(Appends):
                 return made
         finally:
             place.leave()
+
+    async def _folded(self, state: Any, events: list[Event], fold: Callable[[Any, Event], Any], fail_on_erased: bool) -> Any:
+        """Return the state after these events."""
+        for event in events:
+            if fail_on_erased and event.erased:
+                raise Erased(event.stream, event.version, event.position)
+            before, state = state, fold(state, event)
+            if type(state) is not type(before) and inspect.isawaitable(state):  # the first test is much quicker
+                state = await self._caller.io.result("fold", state)
+        return state
 
     async def _spread_out(self, conflicts: int, took: float) -> None:
         """Pause after a try that took so long and lost against another program. The pause shrinks with each conflict: if it

@@ -8,7 +8,7 @@ from contextlib import aclosing
 from typing import Any
 
 from ._calls import Caller, Retries
-from ._checkpoint import Checkpoint, CheckpointFile
+from ._checkpoint import AsyncCheckpoint, Checkpoint, CheckpointFile
 from ._event import Event
 from ._http import Exchange, Response
 from ._reads import Reads, choosing, place, read_event
@@ -25,7 +25,7 @@ class Follows(Reads):
     async def follow(
         self, stream: str | None = None, *, category: str | None = None, prefix: str = "", type: str | Iterable[str] = (),
         tag: str | Iterable[str] = (), correlation_id: str | None = None, after: int | str | None = None,
-        checkpoint: str | os.PathLike[str] | Checkpoint | None = None, raw: bool = False,
+        checkpoint: str | os.PathLike[str] | Checkpoint | AsyncCheckpoint | None = None, raw: bool = False,
     ) -> AsyncGenerator[Event, None]:
         """Iterate over events without an end: first those that there are, then new ones as they are appended.
 
@@ -35,9 +35,14 @@ class Follows(Reads):
         checkpoint is the name of a file that remembers which events were processed. It is written when the loop asks
         for the next event. After a break, an exception or a crash, the last event comes again. after is where to begin
         without one: a position, or what position() returns.
+
+        An event whose data were erased has erased set, and None as its data.
         """
         store = CheckpointFile(checkpoint) if isinstance(checkpoint, (str, os.PathLike)) else checkpoint
-        begin = (store.load() if store else None) or after
+        io, begin = self._caller.io, after
+        if store is not None:
+            io.check_callable("save of the checkpoint", store.save)
+            begin = await io.result("load of the checkpoint", store.load()) or after
         target = "/v1/events" if stream is None else path("streams", stream, "events")
         parameters = choosing(category, type, tag, correlation_id) | {
             "stream_prefix": prefix, "follow": True, "raw": raw, "schema": self._caller.schemas(raw)}
@@ -49,8 +54,8 @@ class Follows(Reads):
                     if event:
                         yield event
                     at = f"{following.position}@{following.log}"
-                    if store and following.position and at != saved:
-                        store.save(at)
+                    if store is not None and following.position and at != saved:
+                        await io.result("save of the checkpoint", store.save(at))
                         saved = at
         finally:
             if isinstance(store, CheckpointFile):

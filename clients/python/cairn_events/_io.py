@@ -46,6 +46,15 @@ class IO(Protocol):
         """Run all works at the same time, until all have ended. Raise the first error."""
         ...
 
+    def check_callable(self, what: str, function: object) -> None:
+        """Raise TypeError if a function of the program is an async one that can't be awaited here. what names it."""
+        ...
+
+    async def result(self, what: str, returned: Any) -> Any:
+        """Return the result of such a function, from what a call of it has returned. Or raise the same TypeError: a lambda
+        may hide an async function."""
+        ...
+
     def waiter(self) -> Waiter: ...
 
     async def end(self) -> None:

@@ -20,6 +20,9 @@ _IDLE = 10.0
 _AGAIN = 30.0
 # A node responds at once. A proxy that waits for the end of the request never lets that happen.
 _FIRST_ANSWER = 1.0
+# The first line of a connection, which appends nothing. nginx passes on no more of a request once the response has begun.
+# So only the answer to a line shows that the connection works.
+_PROBE = b'{"request":0}\n'
 # A longer append would delay the others.
 _LONGEST = 64 << 10
 # How much a batch has. Lines that come meanwhile go into the next one.
@@ -170,6 +173,10 @@ class Duplex:
                 connection.close()
                 return None
             await caller.check_log(response, log)
+            await connection.send(b"%x\r\n%b\r\n" % (len(_PROBE), _PROBE), x.limit)
+            while not (part := await x.some()).endswith(b"\n"):
+                if not part:
+                    raise ConnectionResetError(f"{node.text} ended the connection")
         except TimeoutError:
             connection.close()
             return None

@@ -75,7 +75,7 @@ def _is_cancelled() -> bool:
         task = asyncio.current_task()
     except RuntimeError:  # it is a thread
         return False
-    requests: Callable[[], int] = getattr(task, "cancelling", lambda: 1)  # Python 3.10 can't tell
+    requests: Callable[[], int] = getattr(task, "cancelling", lambda: 1)  # in Python 3.10 only the client's own tasks can tell
     return requests() > 0
 
 

@@ -9,10 +9,11 @@ import re
 import socket
 import threading
 import time
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from typing import Any, Protocol, TypeAlias
 
 from ._appends import MAX_PAUSE, PASSING, Appends, Held, lease_of
+from ._blocking import is_async
 from ._calls import Caller
 from ._event import Delivery, Event, new_id
 from ._json import encode
@@ -42,6 +43,7 @@ from .types import Group, GroupDefinition
 log = logging.getLogger("cairn_events")
 
 Answer: TypeAlias = "Event | Iterable[Event] | None"
+Handler: TypeAlias = "Callable[[Delivery], Answer | Awaitable[Answer] | AsyncIterator[Event]]"
 
 # How long a node waits for events. Stopping takes so much longer at most.
 _WAIT = 2.0
@@ -79,21 +81,24 @@ class Works(Appends):
         return group
 
     async def work(
-        self, group: str, handle: Callable[[Delivery], Awaitable[Answer]], *, parallel: int = 1, worker: str = "",
+        self, group: str, handle: Handler, *, parallel: int = 1, worker: str = "",
         stop: Stop | None = None, erased: bool = False, inherit_tags: bool = False,
     ) -> None:
-        """Handle the events of a group, as Cairn.work does. handle is an async function.
+        """Handle the events of a group, as Cairn.work does. handle may be an async function.
 
         A handler that blocks the event loop for longer than the lease loses its event to another worker. Cancel the
-        task, or set stop, to end the work.
+        task, or set stop, to end the work. What has not ended 5 s after the cancellation, such as a handler that
+        catches it, is cancelled again.
         """
         await self._work(group, handle, parallel, worker, stop, erased, _MOST, inherit_tags)
 
     async def _work(
-        self, group: str, handle: Callable[[Delivery], Awaitable[Answer]], parallel: int, worker: str, stop: Stop | None, erased: bool,
+        self, group: str, handle: Handler, parallel: int, worker: str, stop: Stop | None, erased: bool,
         most: int, inherit_tags: bool = False,
     ) -> None:
         """Handle the events of a group. Each lane asks for up to most events at once."""
+        if stop is not None and is_async(stop.is_set):
+            raise TypeError("is_set of stop is an async function, but it must answer at once: use an asyncio.Event")
 
         async def answer(event: Delivery, events: list[Event]) -> None:
             await self._append([one.stream or event.stream for one in events], events, [], settles=event)
@@ -326,6 +331,12 @@ class _Work:
 
     async def keep(self) -> None:
         """Lengthen the leases of all events while the handlers run."""
+        try:
+            await self._keep()
+        finally:
+            self._ending = True  # after a cancellation, lanes also end if their handlers swallow it
+
+    async def _keep(self) -> None:
         while not await self._done.wait(min(1.0, self._lease_time / 8)):
             now = self._kept = time.monotonic()
             due = [one for one in self._held.copy().values() if not one.lost and one.until - now < one.lease * 2 / 3]

@@ -53,6 +53,18 @@ class OutcomeUnknown(CairnError):
         """Of the events, in their order."""
 
 
+class Erased(CairnError):
+    """A decision with fail_on_erased depends on an event whose data were erased. Nothing was written."""
+
+    code = "erased"
+
+    def __init__(self, stream: str, version: int, position: int) -> None:
+        super().__init__(f"the decision depends on event {version} of {stream}, whose data were erased")
+        self.stream = stream
+        self.version = version
+        self.position = position
+
+
 class Problem(CairnError):
     """A node refused the request. Each code has a class of its own."""
 

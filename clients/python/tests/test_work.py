@@ -291,8 +291,6 @@ class Work(unittest.TestCase):
                 for reason, one in zip(("has not run: await it", "was cancelled"), parked, strict=True):
                     self.assertIn(reason, one["reason"])
 
-        if not hasattr(asyncio.Task, "cancelling"):
-            self.skipTest("Python 3.10 can't tell what was cancelled")
         with self.assertLogs("cairn_events", logging.ERROR):
             asyncio.run(main())
 
