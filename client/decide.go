@@ -33,6 +33,10 @@ type Decider[S any] struct {
 	// Events without a stream go to Streams[0], if there is one.
 	Decide func(state *S) ([]event.Event, error)
 
+	// FailOnErased ends Decide with an *[ErasedError] at an event whose data were erased. Without it, Fold gets
+	// such an event, with Erased set and null as its data. It could then take a missing amount for 0.
+	FailOnErased bool
+
 	// Settles is a delivery that the decision answers: see [Settles]. If there is nothing to append, it is
 	// not settled. nil = none
 	Settles *Delivery
@@ -43,6 +47,16 @@ type Decider[S any] struct {
 }
 
 const defaultTries = 30
+
+// ErasedError says that a decision with FailOnErased depends on an event whose data were erased. Nothing was written.
+type ErasedError struct {
+	Stream            string
+	Version, Position uint64
+}
+
+func (e *ErasedError) Error() string {
+	return fmt.Sprintf("the decision depends on event %d of %s, whose data were erased", e.Version, e.Stream)
+}
 
 // Decision is the result of [Decide].
 type Decision[S any] struct {
@@ -68,6 +82,7 @@ type Decision[S any] struct {
 //
 // Errors:
 //   - Errors of d.Fold and d.Decide, unchanged.
+//   - *ErasedError: see d.FailOnErased.
 //   - IsConflict: after d.Tries decisions, each time an event was added meanwhile. Or a guard refuses
 //     the events, or an id is taken.
 //   - IsUnknown: ctx ended, or Config.RetryFor was over, before the outcome of an append was known.
@@ -157,6 +172,9 @@ func (d *deciding[S]) mayTryAgain() bool {
 func (d *deciding[S]) read(ctx context.Context) error {
 	for {
 		err := d.model.read(ctx, func(e *event.Event) error {
+			if d.FailOnErased && e.Erased {
+				return &ErasedError{Stream: e.Stream, Version: e.Version, Position: e.Position}
+			}
 			d.changed = true
 			return d.Fold(&d.made.State, e)
 		})

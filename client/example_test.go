@@ -52,6 +52,8 @@ func ExampleClient_Follow() {
 			fmt.Fprintln(os.Stderr, err)
 			return
 		}
-		fmt.Println(e.Position, e.Stream, string(e.Data))
+		if !e.Erased {
+			fmt.Println(e.Position, e.Stream, string(e.Data))
+		}
 	}
 }

@@ -41,8 +41,9 @@ var errNoFunds = errors.New("there is not that much in the account")
 
 func withdraw(ctx context.Context, c *client.Client, stream string, amount int) error {
 	_, err := client.Decide(ctx, c, client.Decider[account]{
-		Streams: []string{stream},
-		Fold:    (*account).add,
+		Streams:      []string{stream},
+		Fold:         (*account).add,
+		FailOnErased: true,
 		Decide: func(a *account) ([]event.Event, error) {
 			if a.Balance < amount {
 				return nil, errNoFunds
@@ -78,6 +79,9 @@ func balances(ctx context.Context, c *client.Client, db *sql.DB) error {
 	at := client.SQLCheckpoint{DB: db, Name: "balances"}
 	return c.Subscribe(ctx, client.ExactlyOnce(at, func(ctx context.Context, tx *sql.Tx, events []event.Event) error {
 		for i := range events {
+			if events[i].Erased {
+				continue
+			}
 			if err := add(ctx, tx, &events[i]); err != nil {
 				return err
 			}
@@ -119,7 +123,8 @@ func ExampleDecide() {
 
 	type account struct{ balance int }
 	made, err := client.Decide(ctx, c, client.Decider[account]{
-		Streams: []string{"account-42"},
+		Streams:      []string{"account-42"},
+		FailOnErased: true, // without all amounts the balance is not known
 		Fold: func(a *account, e *event.Event) error {
 			var data struct{ Amount int }
 			if err := json.Unmarshal(e.Data, &data); err != nil {
@@ -153,13 +158,45 @@ func ExampleClient_Subscribe() {
 
 	print := func(_ context.Context, events []event.Event) error {
 		for i := range events {
-			fmt.Println(events[i].Stream, string(events[i].Data))
+			if !events[i].Erased {
+				fmt.Println(events[i].Stream, string(events[i].Data))
+			}
 		}
 		return nil
 	}
 	deposits := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: []string{"FundsDeposited"}}}}}
 	err = c.Subscribe(ctx, client.AtLeastOnce(client.CheckpointFile("deposits.checkpoint"), print), client.SubscribeOptions{Filter: deposits})
 	fmt.Fprintln(os.Stderr, err)
+}
+
+func TestPatterns_DecideFailsOnErased(t *testing.T) {
+	node := memserver.New(t, nil)
+	c, err := client.New(client.Config{Nodes: []string{node.URL}, Fixed: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	hundred := []byte(`{"amount":100}`)
+	events := []event.Event{{Type: "FundsDeposited", Data: hundred}, {Type: "FundsWithdrawn", Data: hundred, Tags: []string{"gone"}}}
+	if _, err := c.Append(t.Context(), "account-7", events); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Erase(t.Context(), client.ErasureRequest{Tag: "gone", Reason: "asked for"}); err != nil {
+		t.Fatal(err)
+	}
+	err = withdraw(t.Context(), c, "account-7", 100)
+	if got, ok := errors.AsType[*client.ErasedError](err); !ok || *got != (client.ErasedError{Stream: "account-7", Version: 2, Position: 3}) {
+		t.Errorf("the money was withdrawn again: %v", err)
+	}
+	var erased []bool // without the option, Fold decides
+	_, err = client.Decide(t.Context(), c, client.Decider[int]{
+		Streams: []string{"account-7"},
+		Fold:    func(_ *int, e *event.Event) error { erased = append(erased, e.Erased); return nil },
+		Decide:  func(*int) ([]event.Event, error) { return nil, nil },
+	})
+	if err != nil || fmt.Sprint(erased) != "[false true]" {
+		t.Errorf("Fold got %v, %v", erased, err)
+	}
 }
 
 func TestPatterns_DoItLater(t *testing.T) {

@@ -66,6 +66,7 @@ async function talk(cairn: Cairn, trip: string, page: ServerResponse, signal: Ab
       send({ id: task, who: "a worker writes", text });
   };
   for await (const event of cairn.follow({ correlationId: `trip-${trip}`, signal })) {
+    if (event.erased) continue;
     if (event.type === "TaskAdded" && !event.data.rooms) watch(event.data.task).catch(() => undefined); // it is over, or the page is closed
     if (event.type === "TaskDone") {
       over.get(event.data.task)?.abort();

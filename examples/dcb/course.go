@@ -2,6 +2,8 @@
 // https://dcb.events (dynamic consistency boundary), solved with Cairn. Each file is one of them, and
 // explains its solution.
 //
+// The decisions look at types, tags and times, which are never erased. Only a course's capacity is in the data.
+//
 // Any number of programs may call these functions at once, with any nodes.
 package dcb
 
@@ -96,6 +98,9 @@ func (e *enrolment) add(ev *event.Event, course, student string) error {
 	change := 0
 	switch ev.Type {
 	case "CourseOffered":
+		if ev.Erased { // other events count without their data, so FailOnErased would refuse too much
+			return &client.ErasedError{Stream: ev.Stream, Version: ev.Version, Position: ev.Position}
+		}
 		var offered struct{ Capacity int }
 		err := json.Unmarshal(ev.Data, &offered)
 		e.capacity = offered.Capacity

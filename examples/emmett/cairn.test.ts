@@ -123,3 +123,13 @@ test("a reactor that starts at the end gets no history", { timeout: 60_000 }, as
   await consumer.close();
   assert.deepEqual({ all, fresh }, { all: [1, 2], fresh: [2] });
 });
+
+test("a state is not made without an erased event, if the store is told so", async () => {
+  const cairn = new Cairn();
+  const stream = newStream();
+  await cairn.append(stream, [taken(1), { ...taken(2), tags: [stream] }]);
+  await cairn.request("POST", "/v1/erasures", { tag: stream, reason: "asked for" });
+  assert.equal((await getCairnEventStore(cairn).aggregateStream<number, Taken>(stream, count)).state, 1);
+  const strict = getCairnEventStore(cairn, { failOnErased: true });
+  await assert.rejects(strict.aggregateStream<number, Taken>(stream, count), { code: "erased" });
+});

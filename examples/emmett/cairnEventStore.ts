@@ -14,7 +14,7 @@ import {
   tryPublishMessagesAfterCommit,
   upcastRecordedMessages,
 } from "@event-driven-io/emmett";
-import { type AppendOptions, type Cairn, ConditionFailed, NotFound, type Recorded } from "cairn-events";
+import { type AppendOptions, type Cairn, ConditionFailed, Erased, NotFound, type Recorded } from "cairn-events";
 
 export interface CairnEventStore extends EventStore<Metadata> {
   appendToStream<E extends Event, P extends AnyEvent = E>(
@@ -38,8 +38,13 @@ export function recorded(e: Recorded): ReadEvent<Event, Metadata> {
   return { kind: "Event", type: e.type, data: e.data, metadata: { ...e.meta, ...metadata } } as ReadEvent<Event, Metadata>;
 }
 
-/** Events whose data were erased are left out: a fold could take missing data for zeros. */
-export function getCairnEventStore(cairn: Cairn, options?: DefaultEventStoreOptions<CairnEventStore>): CairnEventStore {
+export type CairnEventStoreOptions = DefaultEventStoreOptions<CairnEventStore> & {
+  /** A read throws `Erased` at an event whose data were erased, so that no command is decided without it. */
+  failOnErased?: boolean;
+};
+
+/** Without `failOnErased`, events whose data were erased are left out: a fold could take missing data for zeros. */
+export function getCairnEventStore(cairn: Cairn, options?: CairnEventStoreOptions): CairnEventStore {
   const store: CairnEventStore = {
     async readStream(streamName, { from, to, maxCount, expectedStreamVersion, schema } = {}) {
       const first = from || 1n;
@@ -51,7 +56,11 @@ export function getCairnEventStore(cairn: Cairn, options?: DefaultEventStoreOpti
         limit: Number.isFinite(limit) ? Math.max(1, limit) : undefined,
       });
       try {
-        for await (const e of found) if (!e.erased && events.length < limit) events.push(recorded(e));
+        for await (const e of found) {
+          if (events.length >= limit) continue;
+          if (!e.erased) events.push(recorded(e));
+          else if (options?.failOnErased) throw new Erased(e);
+        }
       } catch (error) {
         if (!(error instanceof NotFound)) throw error;
       }

@@ -4,7 +4,8 @@ import sqlite3
 import unittest
 
 from cairn_events import Cairn, Event, reaction_id
-from tests.proxy import Proxy
+from cairn_events.errors import Erased
+from tests.proxy import CASES, Proxy
 
 
 def forget(names: sqlite3.Connection, event: Event) -> None:
@@ -40,6 +41,18 @@ class Patterns(unittest.TestCase):
             if event.stream == "$erasures":
                 break
         self.assertEqual([("Ben",)], names.execute("SELECT name FROM names").fetchall())
+
+    def test_a_decision_fails_on_erased_data(self) -> None:
+        page = (CASES.parents[1] / "docs/patterns.md").read_text()
+        example = page[page.index("def fold("):].partition("```")[0]
+        self.cairn.append("account-7", [Event("FundsDeposited", {"amount": 100}), Event("FundsWithdrawn", {"amount": 100}, tags=["gone"])])
+        self.cairn.request("POST", "/v1/erasures", {"tag": "gone", "reason": "asked for"})
+        with self.assertRaisesRegex(Erased, "event 2 of account-7") as raised:
+            exec(example, {"cairn": self.cairn, "Event": Event})
+        self.assertEqual(("account-7", 2, 3), (raised.exception.stream, raised.exception.version, raised.exception.position))
+        # Without the option, fold decides. Nothing was appended.
+        seen = self.cairn.decide("account-7", begin="", fold=lambda state, event: f"{state} {event.erased}", decide=lambda state: [])
+        self.assertEqual(" False True", seen.state)
 
     def test_reverse(self) -> None:
         self.cairn.append("order-7", Event("OrderPlaced"))

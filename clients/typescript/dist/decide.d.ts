@@ -18,7 +18,12 @@ export interface Decider<E extends AnyEvent, S> {
     /** The state before the first event. */
     begin: S;
     /** Returns the state after an event. It must not change the state that it gets. */
-    fold: (state: S, event: Recorded<E>) => S;
+    fold: (state: S, event: Recorded<E>) => S | Promise<S>;
+    /**
+     * Throws `Erased` at an event whose data were erased. Without it, `fold` gets such an event, with
+     * `erased` set and null as its data.
+     */
+    failOnErased?: boolean;
     /**
      * Returns the events to append; none = there is nothing to do. It may be called several times, so
      * it must have no side effects.

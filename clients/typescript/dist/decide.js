@@ -1,5 +1,5 @@
 import { pause } from "./attempt.js";
-import { ConditionFailed, Deleted, NotFound } from "./errors.js";
+import { ConditionFailed, Deleted, Erased, NotFound } from "./errors.js";
 import { eventPages, queryOf, readCall, schemasOf, streamPath, } from "./events.js";
 import { complete, newId } from "./ids.js";
 import { answering, latest, settling } from "./settling.js";
@@ -37,8 +37,12 @@ export async function decide(cluster, appends, decider) {
                 decided = [];
                 continue;
             }
-            for (const event of events)
-                state = decider.fold(state, event);
+            for (const event of events) {
+                if (decider.failOnErased && event.erased)
+                    throw new Erased(event);
+                const next = decider.fold(state, event);
+                state = next instanceof Promise ? await next : next;
+            }
             if (events.length > 0 || decided.length === 0) {
                 tried++;
                 decided = await decider.decide(state);

@@ -16,6 +16,13 @@ export declare class OutcomeUnknown extends CairnError {
     readonly ids: readonly string[];
     constructor(message: string, ids: readonly string[], options?: ErrorOptions);
 }
+/** A decision with `failOnErased` depends on an event whose data were erased. Nothing was written. */
+export declare class Erased extends CairnError {
+    readonly stream: string;
+    readonly version: number;
+    readonly position: number;
+    constructor({ stream, version, position }: Pick<api.Event, "stream" | "version" | "position">);
+}
 /** Where a response comes from. */
 export interface Source {
     node: string;

@@ -24,6 +24,18 @@ export class OutcomeUnknown extends CairnError {
         this.ids = ids;
     }
 }
+/** A decision with `failOnErased` depends on an event whose data were erased. Nothing was written. */
+export class Erased extends CairnError {
+    stream;
+    version;
+    position;
+    constructor({ stream, version, position }) {
+        super("erased", `the decision depends on event ${version} of ${stream}, whose data were erased`);
+        this.stream = stream;
+        this.version = version;
+        this.position = position;
+    }
+}
 /**
  * A node refused the request. There is a class for each reason, such as {@link ConditionFailed}.
  */

@@ -9,5 +9,6 @@ export declare class NodeTransport implements Transport {
     send(node: string, { method, path, headers, body, signal, background }: Request): Promise<Response>;
     /** Needs HTTP/2, on which a response can begin before the request has ended. */
     exchange(node: string, { method, path, headers, signal }: Request): Promise<Exchange>;
+    proxyNote(node: string): string;
     close(): void;
 }

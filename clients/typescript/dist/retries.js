@@ -136,8 +136,9 @@ export class Retries {
         const hint = isUntrusted(error)
             ? "; if the authority is your own, name its certificate in the option ca or in CAIRN_CA"
             : "";
+        const proxy = (!this.#refusal && this.#cluster.transport.proxyNote?.(this.#node)) || "";
         const attempts = this.#attempts === 1 ? "1 attempt" : `${this.#attempts} attempts`;
-        return new Unavailable(`no node could serve the request (${attempts} at ${[...this.#asked].join(", ")}): ${messageOf(cause)}${hint}`, { cause });
+        return new Unavailable(`no node could serve the request (${attempts} at ${[...this.#asked].join(", ")}): ${messageOf(cause)}${hint}${proxy}`, { cause });
     }
     #over() {
         return !this.#call.endless && Date.now() - this.#start >= this.#cluster.settings.retryFor;

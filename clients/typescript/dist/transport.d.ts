@@ -35,6 +35,8 @@ export interface Transport {
     exchange?(node: string, request: Request): Promise<Exchange>;
     /** Resolves when the web page can be seen, and calls `hide` when it no longer can. */
     visible?(hide: () => void): Promise<void>;
+    /** Returns what an error says of the proxy that the environment names for a node; "" = there is none. */
+    proxyNote?(node: string): string;
     /** Closes idle connections. */
     close(): void;
 }

@@ -2,7 +2,7 @@ import type * as api from "./api.js";
 import type { Appends } from "./appends.js";
 import { pause } from "./attempt.js";
 import type { Answer, Cluster } from "./cluster.js";
-import { ConditionFailed, Deleted, NotFound } from "./errors.js";
+import { ConditionFailed, Deleted, Erased, NotFound } from "./errors.js";
 import {
   type AnyEvent,
   eventPages,
@@ -33,7 +33,12 @@ export interface Decider<E extends AnyEvent, S> {
   /** The state before the first event. */
   begin: S;
   /** Returns the state after an event. It must not change the state that it gets. */
-  fold: (state: S, event: Recorded<E>) => S;
+  fold: (state: S, event: Recorded<E>) => S | Promise<S>;
+  /**
+   * Throws `Erased` at an event whose data were erased. Without it, `fold` gets such an event, with
+   * `erased` set and null as its data.
+   */
+  failOnErased?: boolean;
   /**
    * Returns the events to append; none = there is nothing to do. It may be called several times, so
    * it must have no side effects.
@@ -91,7 +96,11 @@ export async function decide<E extends AnyEvent, S>(
         decided = [];
         continue;
       }
-      for (const event of events) state = decider.fold(state, event as Recorded<E>);
+      for (const event of events) {
+        if (decider.failOnErased && event.erased) throw new Erased(event);
+        const next = decider.fold(state, event as Recorded<E>);
+        state = next instanceof Promise ? await next : next;
+      }
       if (events.length > 0 || decided.length === 0) {
         tried++;
         decided = await decider.decide(state);

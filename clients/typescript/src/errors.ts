@@ -31,6 +31,20 @@ export class OutcomeUnknown extends CairnError {
   }
 }
 
+/** A decision with `failOnErased` depends on an event whose data were erased. Nothing was written. */
+export class Erased extends CairnError {
+  readonly stream: string;
+  readonly version: number;
+  readonly position: number;
+
+  constructor({ stream, version, position }: Pick<api.Event, "stream" | "version" | "position">) {
+    super("erased", `the decision depends on event ${version} of ${stream}, whose data were erased`);
+    this.stream = stream;
+    this.version = version;
+    this.position = position;
+  }
+}
+
 /** Where a response comes from. */
 export interface Source {
   node: string;

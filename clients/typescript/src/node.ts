@@ -91,6 +91,20 @@ export class NodeTransport implements Transport {
     return abortable(responded, signal);
   }
 
+  proxyNote(node: string): string {
+    const { protocol, hostname, host } = new URL(target(node).url);
+    const variable = (name: string) => process.env[name] || process.env[name.toLowerCase()] || "";
+    const name = protocol === "https:" ? "HTTPS_PROXY" : "HTTP_PROXY";
+    const exempt = variable("NO_PROXY")
+      .split(/[ ,]+/)
+      .map((entry) => entry.replace(/^\*?\./, ""))
+      .some((entry) => entry === "*" || entry === host || `.${hostname}`.endsWith(`.${entry}`));
+    if (!variable(name) || exempt || /^(localhost|127\.[\d.]+|\[::1\])$/.test(hostname)) return "";
+    const proxy = variable(name).replace(/^.*(@|:\/\/)|\/$/g, ""); // without a password
+    const direct = !("Bun" in globalThis || "Deno" in globalThis); // these decide it themselves
+    return `; ${name} names the proxy ${proxy}${direct ? ", but this client connects directly" : ""}`;
+  }
+
   close(): void {
     this.#plain.destroy();
     this.#secure.destroy();

@@ -1,7 +1,7 @@
 // Code of docs/patterns.md and examples/readmodel/README.md that needs a program around it.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { Cairn, type Recorded, reactionId } from "cairn-events";
+import { Cairn, Erased, type Recorded, reactionId } from "cairn-events";
 import { FaultyNodes } from "./faulty.js";
 
 function forget(names: Map<number, string>, { stream, type, data }: Recorded): void {
@@ -51,4 +51,19 @@ test("a reversal that is appended again is stored once", { timeout: 20_000 }, as
       ["OrderCancelled", placed.id],
     ],
   );
+});
+
+test("a decision fails on erased data if it is asked to", { timeout: 20_000 }, async () => {
+  const cairn = new Cairn(await faulty.begin("{}"));
+  await cairn.append("account-7", [{ type: "FundsDeposited" }, { type: "FundsWithdrawn", data: {}, tags: ["gone"] }]);
+  await cairn.request("POST", "/v1/erasures", { tag: "gone", reason: "asked for" });
+  const decider = {
+    streams: ["account-7"],
+    begin: "",
+    fold: async (state: string, event: Recorded) => `${state} ${event.erased ?? false}`,
+    decide: () => [{ type: "FundsWithdrawn" }],
+  };
+  const failing = cairn.decide({ ...decider, failOnErased: true });
+  await assert.rejects(failing, new Erased({ stream: "account-7", version: 2, position: 3 }));
+  assert.equal((await cairn.decide(decider)).state, " false true");
 });
