@@ -204,6 +204,11 @@ func (l *lineAppends) answerAtEnd(x *request.Exchange) error {
 		x.Header()["Connection"] = []string{"close"}
 	}
 	x.SetPosition(l.s.Applied())
+	if full == nil {
+		x.SetLength(len(out.B))
+	} else {
+		x.SetLength(len(out.B) + 1) // more is missing, but any number shows that
+	}
 	if err := x.Send(out.B); err != nil {
 		return err
 	}

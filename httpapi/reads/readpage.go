@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/httpapi/request"
 )
@@ -37,6 +38,9 @@ type listing struct {
 	dataRead int // bytes of data that were read
 	full     bool
 	fault    error
+
+	measures bool // parts are only counted in size, and not sent
+	length   int  // that the header announces before parts are sent; 0 = none
 }
 
 // readEvents is GET /v1/events.
@@ -204,8 +208,8 @@ func (l *listing) page(version uint64) error {
 		if min(uint64(l.limit), l.span.left(version)) > maxLineEvents {
 			return errNoLine
 		}
-	} else if l.form.Stops {
-		l.part = math.MaxInt // so that nothing is sent before an event that stops the program
+	} else if l.form.Stops || l.x.NeedsLength() {
+		l.part = math.MaxInt // so that nothing is sent before an event that stops the program, or before the length is known
 	}
 	l.out.B = append(l.out.B, `{"events":[`...)
 	done, err := l.run(func(a request.SentEvent) {
@@ -238,7 +242,7 @@ func (l *listing) page(version uint64) error {
 	if l.x.Status == 0 {
 		return l.x.Answer(http.StatusOK, l.out.B)
 	}
-	return l.x.Send(l.out.B)
+	return l.x.Send(request.Newline(l.out.B))
 }
 
 // skipped reports whether newer events that match were left out, so that the position of the page is
@@ -253,16 +257,33 @@ func (l *listing) skipped() bool {
 // lines writes the events as NDJSON.
 func (l *listing) lines() error {
 	l.x.Stream(request.MediaLines)
-	if _, err := l.run(func(a request.SentEvent) {
-		l.out.B = append(event.AppendJSON(l.out.B, a.Event), '\n')
-	}); err != nil {
+	put := func(a request.SentEvent) { l.out.B = append(event.AppendJSON(l.out.B, a.Event), '\n') }
+	// Lines have no limit, so they can't be kept until their length is known. If it is needed, a long response is read twice.
+	again := *l
+	l.measures = l.x.NeedsLength()
+	if _, err := l.run(put); err != nil {
 		return err
 	}
-	if l.x.Status == 0 {
-		l.x.Header()["Content-Length"] = []string{strconv.Itoa(len(l.out.B))}
+	if l.measures && l.size > 0 {
+		again.length, l.out.B = l.size+len(l.out.B), l.out.B[:0]
+		*l = again
+		l.x.SetLength(l.length)
+		if _, err := l.run(put); err != nil {
+			return err
+		}
+		if l.size+len(l.out.B) != l.length {
+			return errOtherLength()
+		}
+	} else if l.x.Status == 0 {
+		l.x.SetLength(len(l.out.B))
 		l.x.WriteHeader(http.StatusOK)
 	}
 	return l.x.Send(l.out.B)
+}
+
+// errOtherLength ends a response whose second reading differs from the first.
+func errOtherLength() error {
+	return request.Problemf(api.CodeOverloaded, "events were erased or deleted while they were read; read them again")
 }
 
 // run calls put with the events of the span until the span or the listing ends. When enough is in
@@ -286,7 +307,7 @@ func (l *listing) run(put func(request.SentEvent)) (done bool, err error) {
 		if l.search != nil {
 			l.search.begun = time.Now()
 		}
-		if l.pump == nil && l.search == nil {
+		if l.size == 0 && l.search == nil {
 			err = read()
 		} else { // a long response, or much to read for a short one
 			err = l.x.Node.Turns.Run(l.x.Request.Context(), read, func() error { return nil })
@@ -318,6 +339,15 @@ func (l *listing) push() (err error) {
 	if inLine(l.x) {
 		l.count = 0 // none is sent
 		return errNoLine
+	}
+	if l.measures {
+		l.size, l.out.B = l.size+len(l.out.B), l.out.B[:0]
+		return nil
+	}
+	if sent := l.size + len(l.out.B); l.length > 0 && sent > l.length {
+		return errOtherLength()
+	} else if sent == l.length {
+		return nil // the response would look whole, so these bytes wait until it is certain that no more follow
 	}
 	if l.pump == nil {
 		l.x.EndWithToken()
@@ -351,7 +381,7 @@ func (l *listing) add(e *event.Event, put func(request.SentEvent)) stepAction {
 		return stopBefore
 	}
 	if l.fault = l.out.Grow(room); l.fault != nil {
-		if l.pump != nil && len(l.out.B) > 0 { // send what is there, which makes room
+		if l.size > 0 && len(l.out.B) > 0 { // send what is there, which makes room
 			l.fault, l.part = nil, len(l.out.B)
 		}
 		return stopBefore

@@ -100,6 +100,13 @@ func (x *Exchange) Stream(media []string) {
 	x.Header()["X-Accel-Buffering"] = unbuffered
 }
 
+// NeedsLength reports whether only its Content-Length tells a whole response from a cut one. That is so over HTTP/1.0, which
+// nginx speaks by default: it has no chunks, so the end of the connection is the end of the response.
+func (x *Exchange) NeedsLength() bool { return !x.Request.ProtoAtLeast(1, 1) }
+
+// SetLength announces how many bytes the response has. If fewer are sent, the client sees that it was cut.
+func (x *Exchange) SetLength(bytes int) { x.Header()["Content-Length"] = []string{strconv.Itoa(bytes)} }
+
 // SetPosition says in the header which position of which log the response is as of.
 func (x *Exchange) SetPosition(position uint64) {
 	h := x.Header()
@@ -121,9 +128,8 @@ func (x *Exchange) AnswerNothing() error {
 // AnswerAs sends a complete response of a media type.
 func (x *Exchange) AnswerAs(media []string, status int, body []byte) error {
 	body = Newline(body)
-	h := x.Header()
-	h["Content-Type"] = media
-	h["Content-Length"] = []string{strconv.Itoa(len(body))}
+	x.Header()["Content-Type"] = media
+	x.SetLength(len(body))
 	x.WriteHeader(status)
 	return x.Send(body)
 }
@@ -200,7 +206,7 @@ func (e *GoneError) Error() string { return "client is gone: " + e.cause.Error()
 func (e *GoneError) Unwrap() error { return e.cause }
 
 // Fail ends the exchange with an error. If part of the response was sent already, it breaks the
-// connection: otherwise the client would take that part for the complete response.
+// connection: otherwise the client would take that part for the complete response. See also NeedsLength.
 func (x *Exchange) Fail(err error) {
 	if errors.As(err, new(*GoneError)) || x.Request.Context().Err() != nil && x.Status != 0 {
 		panic(http.ErrAbortHandler)

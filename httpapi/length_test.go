@@ -1,0 +1,91 @@
+package httpapi
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"cairn/event"
+)
+
+// withLongStream returns a node whose stream a has so many events of 10 kB. The last one has a tag, and its own data.
+func withLongStream(events int, last string) *testNode {
+	store := newNode()
+	for range events - 1 {
+		store.add(event.Event{Stream: "a", Type: "T", Data: []byte(`"` + strings.Repeat("x", 10_000) + `"`)})
+	}
+	store.add(event.Event{Stream: "a", Type: "T", Tags: []string{"last"}, Data: []byte(last)})
+	return store
+}
+
+// Over HTTP/1.0 only the length shows that a response was cut.
+func TestHTTP10_ResponsesHaveLength(t *testing.T) {
+	ts := serve(t, withLongStream(70, "1"))
+	over10 := func(method, target, header, body string) string {
+		t.Helper()
+		conn, err := net.Dial("tcp", strings.TrimPrefix(ts.url, "http://"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		fmt.Fprintf(conn, "%s %s HTTP/1.0\r\n%s\r\nContent-Length: %d\r\n\r\n%s", method, target, header, len(body), body)
+		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := io.ReadAll(resp.Body)
+		if err != nil || resp.StatusCode != http.StatusOK || resp.ContentLength != int64(len(got)) {
+			t.Errorf("%s, %s: status %d, length %d, %d bytes, %v", target, header, resp.StatusCode, resp.ContentLength, len(got), err)
+		}
+		return string(got)
+	}
+	// After seven events the first part is full, and nothing follows it.
+	for _, target := range []string{"/v1/streams/a/events", "/v1/events?order=desc", "/v1/events?limit=7", "/v1/events?limit=2", "/v1/events?text=xx"} {
+		for _, accept := range []string{"Accept: application/json", "Accept: application/x-ndjson"} {
+			if over10("GET", target, accept, "") != ts.get(target, accept).body {
+				t.Errorf("%s, %s: the response is not that of HTTP/1.1", target, accept)
+			}
+		}
+	}
+	over10("POST", "/v1/append", "Content-Type: application/x-ndjson", strings.Repeat(`{"events":[{"stream":"b","type":"T"}]}`+"\n", 100))
+}
+
+// interrupted is a response that calls a function before its first bytes.
+type interrupted struct {
+	*httptest.ResponseRecorder
+	first func()
+}
+
+func (w interrupted) Write(b []byte) (int, error) {
+	w.first()
+	return w.ResponseRecorder.Write(b)
+}
+
+// An erasure makes lines shorter or longer than they were when the length was found.
+func TestHTTP10_ErasureMeanwhileCutsResponse(t *testing.T) {
+	for _, last := range []string{"1", `"` + strings.Repeat("x", 100) + `"`} {
+		ts := serve(t, withLongStream(200, last))
+		w := interrupted{httptest.NewRecorder(), sync.OnceFunc(func() { ts.post("/v1/erasures", `{"tag":"last","reason":"asked for"}`) })}
+		r := httptest.NewRequest("GET", "http://localhost/v1/streams/a/events", nil)
+		r.ProtoMinor = 0
+		r.Header.Set("Accept", "application/x-ndjson")
+		func() {
+			defer func() {
+				if fault := recover(); fault != http.ErrAbortHandler {
+					t.Errorf("the response has ended with %v", fault)
+				}
+			}()
+			ts.ServeHTTP(w, r)
+		}()
+		if length, _ := strconv.Atoi(w.Header().Get("Content-Length")); w.Body.Len() >= length {
+			t.Errorf("%d of %d bytes were sent", w.Body.Len(), length)
+		}
+	}
+}
