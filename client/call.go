@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 const (
@@ -191,7 +192,8 @@ func (e *wrongLogError) Unwrap() error { return e.error }
 func isWrongLog(err error) bool { return errors.As(err, new(*wrongLogError)) }
 
 // exchange sends r to one node and reads the response.
-func (c *Client) exchange(ctx context.Context, node string, r *call) (*response, error) {
+func (c *Client) exchange(ctx context.Context, node string, r *call) (_ *response, err error) {
+	defer func() { err = c.nameProxy(node, err) }()
 	limit := cmp.Or(r.limit, c.cfg.AttemptTimeout)
 	w := newWire(ctx, node, limit+time.Duration(len(r.body))*time.Second/uploadRate)
 	defer w.end()
@@ -232,7 +234,19 @@ func (c *Client) exchange(ctx context.Context, node string, r *call) (*response,
 	if resp.StatusCode >= 300 {
 		return nil, refusal(resp, node, a.body)
 	}
+	if isCut(resp, a.body) {
+		return nil, fmt.Errorf("read the response of %s: %w", node, io.ErrUnexpectedEOF)
+	}
 	return a, nil
+}
+
+// isCut reports whether a document is incomplete, although its response has ended as a whole one does. Some proxies end a cut
+// response in that way. A node ends each document with its only newline, which saves the check, but those before 0.5 don't.
+func isCut(resp *http.Response, body []byte) bool {
+	if resp.ContentLength >= 0 || resp.Request.Method == http.MethodHead || resp.Header.Get("Content-Type") != typeJSON {
+		return false
+	}
+	return !bytes.HasSuffix(body, []byte("\n")) && !jsontext.Value(body).IsValid(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 }
 
 // tooLong are the statuses with which servers refuse a request for its size alone. They would do so

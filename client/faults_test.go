@@ -206,6 +206,7 @@ func TestFaults_OrderOfAStreamAfterAReconnect(t *testing.T) {
 		if streaming := c.streaming; test.noResponse { // even its header is lost
 			c.streaming = roundTripper(func(r *http.Request) (*http.Response, error) {
 				c.streaming = streaming
+				r.Body.(*lineBody).release() // the lines go before the response begins, as in a short request
 				resp, err := streaming.RoundTrip(r)
 				if err == nil {
 					_, err = io.Copy(io.Discard, resp.Body)

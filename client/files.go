@@ -120,7 +120,7 @@ func (f *Files) file(ctx context.Context, path string, offset, end int64, accept
 	resp, err := f.open(w, path, offset, end, accept)
 	if err != nil {
 		w.end()
-		return nil, "", err
+		return nil, "", f.c.nameProxy(f.node, err)
 	}
 	w.rest()
 	return &fileBody{awaited{w, resp.Body, f.idle}, resp.Body}, resp.Header.Get("Content-Encoding"), nil

@@ -70,6 +70,7 @@ func newClient(t *testing.T, change func(*Config), nodes ...string) *Client {
 	if err != nil {
 		t.Fatal(err)
 	}
+	c.delay = time.Minute
 	t.Cleanup(c.Close)
 	return c
 }

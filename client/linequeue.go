@@ -227,6 +227,7 @@ func (q *lineQueue) removeLocked(i int) *queuedLine {
 type lineMode struct {
 	named   bool // each line has a number, which its answer repeats; answers come in any order
 	inOrder bool // a line waits until the earlier ones to other streams are answered
+	held    bool // no line is sent until release is called; under lineQueue.mu
 	short   int  // the body ends instead of waiting for more lines, and has so many bytes or one line; 0 = it is endless
 }
 
@@ -255,7 +256,7 @@ func (b *lineBody) Read(to []byte) (int, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for !q.stopped && q.current == b {
-		for q.out.Len() < len(to) && b.takeLocked() {
+		for !b.held && q.out.Len() < len(to) && b.takeLocked() {
 		}
 		if q.out.Len() > 0 {
 			return q.out.Read(to)
@@ -269,6 +270,14 @@ func (b *lineBody) Read(to []byte) (int, error) {
 		q.mu.Lock()
 	}
 	return 0, http.ErrBodyReadAfterClose
+}
+
+// release lets a body that is held send its lines.
+func (b *lineBody) release() {
+	b.q.mu.Lock()
+	defer b.q.mu.Unlock()
+	b.held = false
+	b.q.more.Broadcast()
 }
 
 // takeLocked copies the next line to q.out, or skips it. It returns false if there is none that may be

@@ -101,6 +101,7 @@ func TestAppendStream_NotRefusedWithoutResponse(t *testing.T) {
 		streaming := c.streaming
 		c.streaming = roundTripper(func(r *http.Request) (*http.Response, error) {
 			c.streaming = streaming
+			r.Body.(*lineBody).release() // the lines go before the response begins, as in a short request
 			defer r.Body.Close()
 			for sent := bufio.NewReader(r.Body); ; {
 				if line, err := sent.ReadString('\n'); err == nil && !strings.Contains(line, `"id":"1"`) {

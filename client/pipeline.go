@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"cairn/client/internal/caught"
 	"cairn/event"
@@ -67,7 +68,7 @@ func (c *Client) AppendStream(ctx context.Context, lines iter.Seq[event.Append],
 			o.WindowBytes = 4 << 20
 		}
 		ctx, cancel := context.WithCancelCause(ctx)
-		p := &pipeline{c: c, o: o, yield: yield, queue: newLineQueue(o.Window, o.WindowBytes), size: o.WindowBytes, asks: !o.OneByOne}
+		p := &pipeline{c: c, o: o, yield: yield, queue: newLineQueue(o.Window, o.WindowBytes), size: min(o.WindowBytes, mostOfProxies), asks: !o.OneByOne}
 		var feeder sync.WaitGroup
 		broken := make(chan error, 1) // why lines has not returned; nil = it has
 		feeder.Go(func() {
@@ -91,8 +92,15 @@ func (c *Client) AppendStream(ctx context.Context, lines iter.Seq[event.Append],
 	}
 }
 
-// mostOfProxies is the size of requests that proxies take if they are not configured otherwise.
+// mostOfProxies is the size of requests that proxies take if they are not configured otherwise. Short requests have no more:
+// a proxy without buffers would pass on the first lines of a larger one, and lose their answers.
 const mostOfProxies = 1 << 20
+
+// errHeldBack says that the response to an endless request has not begun. A node begins it at once, but behind a proxy that speaks
+// HTTP/1.1 to the node it waits for the end of the request. duplex=true would help only with some proxies: nginx passes on no more of
+// a request once the response has begun. So no line is sent before the response has begun. If it does not, the lines go in short
+// requests.
+var errHeldBack = errors.New("the response waits for the end of the request")
 
 // pipeline is one AppendStream: it sends the lines of its queue over one lineConn after the other. The
 // goroutine of its caller owns it; feed uses only c, o and queue.
@@ -101,16 +109,17 @@ type pipeline struct {
 	o        PipelineOptions
 	queue    *lineQueue
 	yield    func(LineOutcome, error) bool
-	log      string // the log of the node on this connection; before the first one, that of begun
-	begun    uint64 // events of that log up to here say nothing about the lines; 0 = it is not known
-	asks     bool   // noteBegun must ask for that position
-	last     uint64 // first position of the last append that this connection answered
-	short    bool   // lines go in requests that end, and the response follows each
-	size     int    // most bytes of such a request, except if a single line has more
-	answered int    // outcomes yielded
-	refused  bool   // with OneByOne: nothing more is attempted
-	endAt    int    // this connection ends when so many lines are answered; 0 = it does not
-	stopped  bool   // yield returned false
+	log      string   // the log of the node on this connection; before the first one, that of begun
+	begun    uint64   // events of that log up to here say nothing about the lines; 0 = it is not known
+	asks     bool     // noteBegun must ask for that position
+	last     uint64   // first position of the last append that this connection answered
+	short    bool     // lines go in requests that end, and the response follows each
+	heldBack []string // nodes whose response to an endless request has not begun in time
+	size     int      // most bytes of such a request, except if a single line has more
+	answered int      // outcomes yielded
+	refused  bool     // with OneByOne: nothing more is attempted
+	endAt    int      // this connection ends when so many lines are answered; 0 = it does not
+	stopped  bool     // yield returned false
 }
 
 // feed adds lines to the queue until there are no more, or it is stopped.
@@ -218,9 +227,10 @@ func (p *pipeline) connect(ctx context.Context, t *retries) error {
 // returns when the last line is answered or the connection breaks.
 func (p *pipeline) exchange(ctx context.Context, t *retries, node, query string, inOrder bool) error {
 	log, mode := p.c.history.newest(), lineMode{inOrder: inOrder}
-	if p.short = p.c.needsShortRequests(node); p.short {
+	if p.short = p.c.needsShortRequests(node) || slices.Contains(p.heldBack, node); p.short {
 		mode.short = p.size
 	}
+	mode.held = !p.short
 	conn := p.c.newLineConn(ctx, node, p.queue, mode)
 	defer conn.close()
 	conn.watch(nil)
@@ -228,11 +238,12 @@ func (p *pipeline) exchange(ctx context.Context, t *retries, node, query string,
 	if err != nil {
 		return err
 	}
-	transport := p.c.streaming
-	if p.short {
-		transport = p.c.plain
+	resp, err := p.open(ctx, t, conn, req, log)
+	if errors.Is(err, errHeldBack) {
+		p.heldBack = append(p.heldBack, node)
+		conn.close()
+		return p.exchange(ctx, t, node, query, inOrder)
 	}
-	resp, err := t.open(ctx, conn.wire, transport, req, log)
 	if err != nil {
 		if resp == nil {
 			p.c.noteHTTP1Only(node, err)
@@ -252,6 +263,7 @@ func (p *pipeline) exchange(ctx context.Context, t *retries, node, query string,
 		// Those of later lines may belong to the newer log, and need another request.
 		p.endAt = p.answered + p.queue.state().lines
 	}
+	conn.body.release()
 	conn.readFrom(resp.Body)
 	err = p.receive(nodeName(resp, node), conn)
 	if err != nil && !p.stopped && !errors.As(err, new(*refusedError)) {
@@ -259,6 +271,19 @@ func (p *pipeline) exchange(ctx context.Context, t *retries, node, query string,
 		p.c.nodes.failed(node)
 	}
 	return err
+}
+
+// open sends the request of a connection. It returns errHeldBack if that is endless, and its response does not begin in time.
+func (p *pipeline) open(ctx context.Context, t *retries, conn *lineConn, req *http.Request, log string) (*http.Response, error) {
+	if p.short {
+		return t.open(ctx, conn.wire, p.c.plain, req, log)
+	}
+	late := time.AfterFunc(p.c.cfg.AttemptTimeout/3, func() { conn.cancel(errHeldBack) })
+	resp, err := t.open(ctx, conn.wire, p.c.streaming, req, log)
+	if !late.Stop() && err == nil { // the response has begun at the last moment, but the request is being ended
+		return nil, errors.Join(errHeldBack, resp.Body.Close())
+	}
+	return resp, err
 }
 
 // shorten makes the next requests smaller, because a proxy refused one for its size. A line that is
@@ -276,7 +301,7 @@ func (p *pipeline) shorten(node string, err error) bool {
 		p.queue.refuse(0, problem)
 		return true
 	}
-	p.size = max(min(p.size, mostOfProxies)/2, 1)
+	p.size = max(p.size/2, 1)
 	return true
 }
 

@@ -100,7 +100,7 @@ func (t *retries) open(ctx context.Context, w *wire, via http.RoundTripper, req 
 	if resp != nil {
 		_ = resp.Body.Close() // the error says more
 	}
-	return resp, err
+	return resp, t.c.nameProxy(t.node, err)
 }
 
 // tryOtherLogs reports whether err only says that the node has another log, and other nodes may

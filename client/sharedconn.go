@@ -9,6 +9,7 @@ import (
 	"math"
 	"net/http"
 	"sync/atomic"
+	"time"
 
 	"cairn/event"
 )
@@ -114,7 +115,6 @@ func (s *sharedConn) run() {
 		return
 	}
 	defer body.Close()
-	s.readFrom(body)
 	s.watch(func() { s.retire() })
 	s.open.Store(true)
 	if !s.sharing.forReads {
@@ -176,7 +176,30 @@ func (s *sharedConn) connect() (io.ReadCloser, error) {
 		return nil, errors.Join(fmt.Errorf("%s has log %s, not %s", s.node, is, log), err, resp.Body.Close())
 	}
 	s.log, s.name = is, resp.Header.Get(headerNode)
+	s.readFrom(resp.Body)
+	if s.sharing.forReads && !s.answersProbe() {
+		return nil, errors.Join(errUnsupported, resp.Body.Close())
+	}
 	return resp.Body, nil
+}
+
+// probeDelay is a little less than the 200 ms for which HAProxy, by default, holds back each line that it passes on by HTTP/1.1.
+const probeDelay = 190 * time.Millisecond
+
+// answersProbe reports whether a line that reads nothing gets its answer without delay, in one of three tries. The response to reads
+// begins at once also behind nginx, which then passes on no more of the request.
+func (s *sharedConn) answersProbe() bool {
+	for number := range uint64(3) {
+		begun := time.Now()
+		s.queue.push(&queuedLine{b: []byte(`{"target":""}` + "\n")}, false)
+		if _, err := s.answers.readLine(); err != nil || s.queue.answer(number) == nil {
+			return false
+		}
+		if time.Since(begun) < s.c.delay {
+			return true
+		}
+	}
+	return false
 }
 
 // receive passes answers to the callers until the connection ends.

@@ -139,7 +139,7 @@ func TestSharedReads_Opens(t *testing.T) {
 	}
 }
 
-// readingNode is a node that has an empty page for each GET, and calls line for each line of POST /v1/reads.
+// readingNode is a node that has an empty page for each GET, and calls line for each line of POST /v1/reads after the probe.
 func readingNode(line func(w http.ResponseWriter) (goOn bool)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {
@@ -147,7 +147,11 @@ func readingNode(line func(w http.ResponseWriter) (goOn bool)) http.HandlerFunc 
 			return
 		}
 		w.(http.Flusher).Flush()
-		for lines := bufio.NewScanner(r.Body); lines.Scan() && line(w); {
+		lines := bufio.NewScanner(r.Body)
+		lines.Scan()
+		fmt.Fprintln(w, `{"request":0,"status":400}`)
+		w.(http.Flusher).Flush()
+		for lines.Scan() && line(w) {
 			w.(http.Flusher).Flush()
 		}
 	}
@@ -189,7 +193,7 @@ func TestSharedReads_CancelAndIdle(t *testing.T) {
 		n := 0
 		c, _ := bubble(t, readingNode(func(w http.ResponseWriter) bool {
 			time.Sleep(time.Second)
-			fmt.Fprintf(w, `{"request":%d,"status":200,"body":{"events":[],"version":%d}}`+"\n", n, 10+n)
+			fmt.Fprintf(w, `{"request":%d,"status":200,"body":{"events":[],"version":%d}}`+"\n", n+1, 10+n)
 			n++
 			return true
 		}))
@@ -215,7 +219,7 @@ func TestSharedReads_SlowLink(t *testing.T) {
 			n := 0
 			c, _ := bubble(t, readingNode(func(w http.ResponseWriter) bool {
 				time.Sleep(perAnswer)
-				fmt.Fprintf(w, `{"request":%d,"status":200,"body":{"events":[],%s"version":10}}`+"\n", n, strings.Repeat(" ", 40<<10))
+				fmt.Fprintf(w, `{"request":%d,"status":200,"body":{"events":[],%s"version":10}}`+"\n", n+1, strings.Repeat(" ", 40<<10))
 				n++
 				return true
 			}))

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"net/url"
@@ -57,6 +58,28 @@ func proxyOf(r *http.Request) (*url.URL, error) {
 		return nil, nil
 	}
 	return http.ProxyFromEnvironment(r)
+}
+
+// nameProxy adds to the error of a request to a node the proxy through which it went, if there is one. That may well be the
+// cause. A node's own refusal stays as it is.
+func (c *Client) nameProxy(node string, err error) error {
+	t, known := c.plain.(*http.Transport)
+	if err == nil || !known || t.Proxy == nil || codeOf(err) != "" || strings.HasPrefix(node, schemeSocket) {
+		return err
+	}
+	u, invalid := url.Parse(node)
+	if invalid != nil {
+		return err
+	}
+	proxy, invalid := t.Proxy(&http.Request{URL: u})
+	if invalid != nil || proxy == nil {
+		return err
+	}
+	origin := ""
+	if c.cfg.Transport == nil {
+		origin = fmt.Sprintf(" (named by %s_PROXY; NO_PROXY has the exceptions)", strings.ToUpper(u.Scheme))
+	}
+	return fmt.Errorf("through the proxy %s%s: %w", proxy.Host, origin, err) // the whole URL may have a password
 }
 
 var errNoHTTP2 = errors.New("it does not support HTTP/2")

@@ -23,6 +23,8 @@ _FIRST_ANSWER = 1.0
 # The first line of a connection, which appends nothing. nginx passes on no more of a request once the response has begun.
 # So only the answer to a line shows that the connection works.
 _PROBE = b'{"request":0}\n'
+# A little less than the 200 ms for which HAProxy, by default, holds back each line.
+_DELAY = 0.19
 # A longer append would delay the others.
 _LONGEST = 64 << 10
 # How much a batch has. Lines that come meanwhile go into the next one.
@@ -158,7 +160,7 @@ class Duplex:
 
     @classmethod
     async def open(cls, caller: Caller, node: Address) -> Duplex | None:
-        """Begin the request. None = the node, or a proxy before it, does not answer while lines still come."""
+        """Begin the request. None = the node, or a proxy before it, does not answer at once while lines still come."""
         log = caller.history.log
         connection = await caller.connect(node, caller.options.attempt_timeout, fresh=True)
         x = Exchange(connection, node, _FIRST_ANSWER)
@@ -173,10 +175,7 @@ class Duplex:
                 connection.close()
                 return None
             await caller.check_log(response, log)
-            await connection.send(b"%x\r\n%b\r\n" % (len(_PROBE), _PROBE), x.limit)
-            while not (part := await x.some()).endswith(b"\n"):
-                if not part:
-                    raise ConnectionResetError(f"{node.text} ended the connection")
+            await cls._probe(x)
         except TimeoutError:
             connection.close()
             return None
@@ -184,6 +183,19 @@ class Duplex:
             connection.close()
             raise
         return cls(caller, x, response.log)
+
+    @staticmethod
+    async def _probe(x: Exchange) -> None:
+        """Raise TimeoutError unless a line gets its answer without delay, in one of three tries."""
+        for _ in range(3):
+            begun = time.monotonic()
+            await x.connection.send(b"%x\r\n%b\r\n" % (len(_PROBE), _PROBE), x.limit)
+            while not (part := await x.some()).endswith(b"\n"):
+                if not part:
+                    raise ConnectionResetError(f"{x.node.text} ended the connection")
+            if time.monotonic() - begun < _DELAY:
+                return
+        raise TimeoutError(f"{x.node.text} delays each line")
 
     def is_over(self) -> bool:
         return self._over

@@ -11,6 +11,7 @@ from typing import Any
 from unittest import mock
 
 from cairn_events import AsyncCairn, Cairn, Delivery, Event, errors
+from cairn_events._shared import Batches
 from tests.proxy import Proxy
 
 # Seconds after which a test gives up. What hangs in these tests hangs for much longer.
@@ -217,7 +218,14 @@ class AsyncFunctions(WithNode):
                 call()
 
 
-class BehindProxy(unittest.IsolatedAsyncioTestCase):
+class BehindProxy(WithNode):
+    async def test_lines_that_are_delayed_go_in_batches(self) -> None:
+        client = self.client()
+        with mock.patch("cairn_events._shared._DELAY", 0):
+            while client._sharing._way is None:
+                await asyncio.gather(*(client.append("a", Event("A")) for _ in range(9)))
+        self.assertIsInstance(client._sharing._way, Batches)
+
     async def test_an_error_names_it(self) -> None:
         note = "; HTTP_PROXY names the proxy proxy.example:3128, but this client connects directly"
         environment = {"HTTP_PROXY": "http://ann:secret@proxy.example:3128/", "NO_PROXY": "near.example"}

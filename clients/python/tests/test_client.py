@@ -168,6 +168,7 @@ class Client(unittest.TestCase):
             done = list(pool.map(lambda i: client.append(f"a-{i}", Event("A"), version=0), range(count)))
         self.assertEqual(count, len({one["first_position"] for one in done}))
 
+    @unittest.mock.patch("cairn_events._shared._DELAY", 60)
     def test_appends_share_a_connection(self) -> None:
         client = self.client()
         self.append_together(client)
@@ -342,6 +343,7 @@ class Client(unittest.TestCase):
 
         asyncio.run(main())
 
+    @unittest.mock.patch("cairn_events._shared._DELAY", 60)
     def test_appends_end_with_the_client(self) -> None:
         async def main(case: dict[str, Any], kind: type) -> None:
             client = AsyncCairn(**self.proxy.begin(case))

@@ -1,0 +1,121 @@
+package client
+
+import (
+	"bufio"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cairn/event"
+)
+
+// Behind a proxy that speaks HTTP/2 to the client and HTTP/1.1 to the node, the response waits for the end of the request.
+// Lines that were sent on an endless request would be stored without an answer, and then be reported as duplicates.
+func TestAppendStream_ResponseHeldBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stored := 0
+		holding := direct(func(w http.ResponseWriter, r *http.Request) {
+			if r.Body == nil {
+				http.NotFound(w, r)
+				return
+			}
+			for lines := bufio.NewScanner(r.Body); lines.Scan(); {
+				stored++
+				fmt.Fprintf(w, `{"status":201,"first_position":%d,"time":"2026-01-02T03:04:05Z"}`+"\n", stored)
+			}
+		})
+		c := newClient(t, func(c *Config) { c.Transport, c.Streaming = holding, holding }, "proxy:1")
+		answered := 0
+		o := PipelineOptions{Window: 10, Interrupted: func(err error) { t.Fatal("interrupted:", err) }}
+		for out, err := range c.AppendStream(t.Context(), numbered(30), o) {
+			if answered++; err != nil || out.Err != nil {
+				t.Fatalf("got %+v, %v", out, err)
+			}
+		}
+		if answered != 30 || stored != 30 {
+			t.Errorf("of 30 lines, %d were answered, and the node has got %d", answered, stored)
+		}
+	})
+}
+
+// A proxy ends a cut page as if it were whole. The client reads it again, and takes it without a newline, as older nodes send it.
+func TestRead_CutPageLooksWhole(t *testing.T) {
+	page, rest := `{"events":[`+readEvent(1), []string{"", `],"version":1}`}
+	c := newClient(t, nil, serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", typeJSON)
+		w.(http.Flusher).Flush() // so it has no length
+		fmt.Fprint(w, page, rest[0])
+		rest = rest[1:]
+	}))
+	if p, err := c.ReadStream(testContext(t), "a", ReadOptions{}); err != nil || p.Version != 1 {
+		t.Errorf("got %+v, %v", p, err)
+	}
+}
+
+// Reads share a connection only if its lines get through, and without delay.
+func TestSharedReads_Probe(t *testing.T) {
+	for name, test := range map[string]struct {
+		delays []time.Duration // of the answers; further lines get none
+		shares bool
+	}{
+		"no proxy":        {[]time.Duration{time.Millisecond}, true},
+		"one late answer": {[]time.Duration{300 * time.Millisecond, time.Millisecond}, true},
+		"nginx":           {nil, false},
+		"HAProxy":         {slices.Repeat([]time.Duration{200 * time.Millisecond}, 9), false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c, _ := bubble(t, func(w http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodGet {
+					fmt.Fprint(w, `{"request":64,"read_line":4096}`)
+					return
+				}
+				w.(http.Flusher).Flush()
+				for n, lines := 0, bufio.NewScanner(r.Body); lines.Scan(); n++ {
+					if n < len(test.delays) {
+						time.Sleep(test.delays[n])
+						fmt.Fprintf(w, `{"request":%d,"status":400}`+"\n", n)
+						w.(http.Flusher).Flush()
+					}
+				}
+			})
+			c.delay = probeDelay
+			c.reading.open(c, c.nodes.seeds[0])
+			s := c.reading.conn.Load()
+			for !s.usable() && !s.isOver() {
+				time.Sleep(10 * time.Millisecond)
+			}
+			if s.usable() != test.shares {
+				t.Errorf("%s: reads share a connection: %t", name, s.usable())
+			}
+		})
+	}
+}
+
+func TestErrorsNameTheProxy(t *testing.T) {
+	f := newNode(t)
+	for about, address := range map[string]string{
+		"it is down": deadNode(t),
+		"it refuses": serve(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "denied", http.StatusForbidden) }),
+	} {
+		host := strings.TrimPrefix(address, "http://")
+		via := &http.Transport{Proxy: http.ProxyURL(&url.URL{Scheme: "http", Host: host, User: url.UserPassword("ann", "secret")})}
+		c := newClient(t, func(c *Config) { c.Transport, c.Streaming, c.RetryFor = via, via, -1 }, f.URL)
+		files, err := c.Files(f.URL)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, read := c.Head(testContext(t), "a")
+		_, appended := c.Append(testContext(t), "a", []event.Event{{Type: "T"}})
+		_, file := files.Segment(testContext(t), "a", 0, 1)
+		for _, err := range []error{read, appended, file} {
+			if text := fmt.Sprint(err); !strings.Contains(text, "through the proxy "+host+": ") || strings.Contains(text, "secret") {
+				t.Errorf("%s: got %v", about, err)
+			}
+		}
+	}
+}
