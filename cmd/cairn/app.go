@@ -82,6 +82,7 @@ The commands below stream, log and node also work alone: 'cairn import' is the s
 	flags.StringVarP(&a.output, "output", "o", "auto", "text, json, csv for tables, or auto: text on a terminal")
 	settings(flags, "context", "ca", "token-file", "token", "output")
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return a.checkFlags(cmd) }
+	root.PersistentPostRun = func(cmd *cobra.Command, _ []string) { a.warnOfUnused(cmd) }
 	root.SetFlagErrorFunc(badFlag)
 	a.addCommands(root)
 	root.SetHelpCommandGroupID("Help:")
@@ -158,6 +159,7 @@ func badFlag(cmd *cobra.Command, err error) error {
 }
 
 func (a *app) checkFlags(cmd *cobra.Command) error {
+	a.flags.pinGiven = cmd.Flags().Changed("pin")
 	var err error
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if _, place := f.Annotations[mustHaveValue]; place && isEmpty(f) {

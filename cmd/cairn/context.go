@@ -55,12 +55,13 @@ The token of a context is never sent to a node that you name yourself.`,
 		&cobra.Command{
 			Use:   "add NAME",
 			Short: "Save a cluster under a name, or change a saved one",
-			Long: `Save --node, --ca and --token-file under a name. If the context exists, values that are
-not given stay unchanged.`,
+			Long: `Save --node, --ca, --token-file and --pin under a name. If the context exists, values that
+are not given stay unchanged. --pin=false takes the pin away, also for a single command.`,
 			Example: `  cairn context add prod --node https://node-1.example:7070,https://node-2.example:7070 --ca ca.crt
   cairn context add prod --token-file token`,
-			Args: exactArgs(1, "the name of a context"),
-			RunE: func(cmd *cobra.Command, args []string) error { return a.addContext(cmd, args[0]) },
+			Args:        exactArgs(1, "the name of a context"),
+			Annotations: map[string]string{usesFlags: "node ca token token-file pin"},
+			RunE:        func(cmd *cobra.Command, args []string) error { return a.addContext(cmd, args[0]) },
 		},
 		&cobra.Command{
 			Use: "list", Short: "List the contexts", Example: "  cairn context list", Args: noArgs,
@@ -115,6 +116,9 @@ func (a *app) addContext(cmd *cobra.Command, name string) error {
 	}
 	if token != "" {
 		saved.Token = token
+	}
+	if a.flags.pinGiven {
+		saved.Pin = a.pin
 	}
 	// The client validates the values. It sends no request yet.
 	c, err := a.client(&target{nodes: saved.Nodes, ca: ca, token: saved.Token}, client.Config{})
@@ -180,6 +184,7 @@ type listedContext struct {
 	Nodes   []string `json:"nodes"`
 	CA      bool     `json:"ca"`    // a CA certificate is saved
 	Token   bool     `json:"token"` // a token is saved
+	Pin     bool     `json:"pin,omitzero"`
 }
 
 func (a *app) listContexts() error {
@@ -187,11 +192,11 @@ func (a *app) listContexts() error {
 	if err != nil {
 		return err
 	}
-	t := a.newTable("IN USE", "NAME", "TOKEN", "CA", "NODES")
+	t := a.newTable("IN USE", "NAME", "TOKEN", "CA", "PIN", "NODES")
 	for _, name := range known.names() {
 		c := known.Contexts[name]
-		l := listedContext{Name: name, Current: name == known.Current, Nodes: c.Nodes, CA: c.CA != "", Token: c.Token != ""}
-		t.add(l, mark(l.Current), cell{name, cyan}, mark(l.Token), mark(l.CA), strings.Join(c.Nodes, ", "))
+		l := listedContext{Name: name, Current: name == known.Current, Nodes: c.Nodes, CA: c.CA != "", Token: c.Token != "", Pin: c.Pin}
+		t.add(l, mark(l.Current), cell{name, cyan}, mark(l.Token), mark(l.CA), mark(l.Pin), strings.Join(c.Nodes, ", "))
 	}
 	if len(known.Contexts) == 0 && a.text() {
 		return a.printText("there are no contexts yet; add one with 'cairn context add NAME --node ADDRESS'")

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -108,6 +109,49 @@ func TestContext(t *testing.T) {
 	} {
 		if code, _, errs := try(t, strings.Fields(args)...); code != exitUsage || !strings.Contains(errs, want) {
 			t.Errorf("%s: exit %d, %s", args, code, errs)
+		}
+	}
+}
+
+func TestContext_Pin(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	n := newTestNode(t)
+	pins := func(args ...string) bool {
+		t.Helper()
+		a := new(app)
+		if err := a.run(t.Context(), append(args, "streams"), nil, io.Discard, io.Discard); err != nil {
+			t.Fatal(err)
+		}
+		return a.pin
+	}
+	must(t, "context", "add", "far", "--node", n.url, "--pin")
+	must(t, "context", "add", "far", "--node", n.url) // the pin stays
+	must(t, "context", "use", "far")
+	if !pins() || !pins("--context", "far") || pins("--pin=false") || pins("--node", n.url) {
+		t.Error("the pin must hold for the nodes of the context, unless the command says otherwise")
+	}
+	if out := must(t, "context", "list", "-o", "json"); !strings.Contains(out, `"pin":true`) {
+		t.Errorf("list says %s", out)
+	}
+	if must(t, "context", "add", "far", "--pin=false"); pins() {
+		t.Error("the pin can't be taken away")
+	}
+}
+
+func TestUnusedFlags(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	n := newTestNode(t)
+	for _, tt := range [][2]string{
+		{"context add a --node a:1 --pin --token t", ""},
+		{"context add b --node b:1 --timeout 1m", "cairn: --timeout had no effect on 'cairn context add'\n"},
+		{"context add b --context a", "cairn: --context had no effect on 'cairn context add'\n"},
+		{"context use a --pin", "cairn: --pin had no effect on 'cairn context use'\n"},
+		{"cert ca --node a:1 --dir " + t.TempDir(), "cairn: --node had no effect on 'cairn cert ca'\n"},
+		{"streams --pin --timeout 1m --node " + n.url, ""},
+		{"help read --pin", ""},
+	} {
+		if code, _, errs := try(t, strings.Fields(tt[0])...); code != 0 || errs != tt[1] {
+			t.Errorf("%s: exit %d, %q, want %q", tt[0], code, errs, tt[1])
 		}
 	}
 }

@@ -23,6 +23,7 @@ type savedContext struct {
 	Nodes []string `json:"nodes"`
 	CA    string   `json:"ca,omitzero"` // the certificates themselves, not the name of a file
 	Token string   `json:"token,omitzero"`
+	Pin   bool     `json:"pin,omitzero"` // only Nodes are used
 }
 
 // contextsFile returns the path of that file, such as ~/.config/cairn/contexts.json.

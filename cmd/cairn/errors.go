@@ -193,7 +193,7 @@ func explainUnknown(e *client.UnknownError, leaderless bool) string {
 		why = "the cluster has no leader; " + mostMustRun
 	case errors.Is(e.Err, context.DeadlineExceeded):
 		why = "no response in time"
-	case errors.As(e.Err, &p):
+	case errors.As(e.Err, &p) && p.Code != "":
 		why = detail(p)
 	}
 	next := "repeat it with the same ids: events that exist are not appended again"
@@ -204,7 +204,7 @@ func explainUnknown(e *client.UnknownError, leaderless bool) string {
 }
 
 func explainUnavailable(e *client.UnavailableError) string {
-	if p, ok := errors.AsType[*client.Problem](e.Err); ok {
+	if p, ok := errors.AsType[*client.Problem](e.Err); ok && p.Code != "" {
 		switch p.Code {
 		case client.CodeNoLeader:
 			if strings.HasPrefix(p.Detail, restoredLog) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -89,8 +90,11 @@ func runAt(t *testing.T, url, stdin string, args ...string) (code int, stdout, s
 	var out, errs bytes.Buffer
 	err := run(ctx, append(args, "--node", url), strings.NewReader(stdin), &out, &errs)
 	code = report(err, &errs)
-	return code, out.String(), strings.ReplaceAll(errs.String(), url, "NODE")
+	return code, out.String(), unusedNode.ReplaceAllString(strings.ReplaceAll(errs.String(), url, "NODE"), "")
 }
+
+// unusedNode is what commands that need no node say about the flag that runAt adds.
+var unusedNode = regexp.MustCompile(`cairn: --node had no effect on .*\n`)
 
 // ok runs a command that must succeed without output on stderr.
 func (n *testNode) ok(t *testing.T, stdin string, args ...string) string {

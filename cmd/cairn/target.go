@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -19,6 +20,7 @@ type target struct {
 	context string // the context with these nodes; "" = none
 	ca      []byte // certificates of authorities; nil = those of the system
 	token   string
+	pin     bool // the context with these nodes says to use no others
 }
 
 // targetFlags are the flags that choose a target.
@@ -28,6 +30,7 @@ type targetFlags struct {
 	token       string
 	tokenFile   string
 	context     string
+	pinGiven    bool // --pin is there, as true or false
 }
 
 func (f *targetFlags) add(root *cobra.Command) {
@@ -45,6 +48,23 @@ func (f *targetFlags) add(root *cobra.Command) {
 	requireValues(flags, "node", "context", "ca", "token-file", "token")
 }
 
+// usesFlags is the annotation of a command that uses flags for the target, although it talks to no cluster. It has their names.
+const usesFlags = "uses"
+
+// warnOfUnused names the flags for the target that were given to a command which has talked to no cluster. They are not
+// refused, because an alias may give them to all commands.
+func (a *app) warnOfUnused(cmd *cobra.Command) {
+	if a.chosen != nil || cmd.HasSubCommands() || cmd.Hidden || cmd.Name() == "help" {
+		return
+	}
+	for _, name := range []string{"node", "context", "ca", "token", "token-file", "pin", "timeout"} {
+		given := cmd.Root().PersistentFlags().Changed(name) // a command may have a flag of its own with such a name
+		if given && !slices.Contains(strings.Fields(cmd.Annotations[usesFlags]), name) {
+			fmt.Fprintf(a.stderr, "cairn: --%s had no effect on '%s'\n", name, cmd.CommandPath())
+		}
+	}
+}
+
 // target returns the cluster to use. Flags come first, then the context that a flag names, then the
 // environment, then the context in use. The context in use applies only as a whole: its token must
 // not be sent to a node that was named in another way.
@@ -55,6 +75,9 @@ func (a *app) target() (*target, error) {
 			return nil, err
 		}
 		a.chosen = t
+		if t.pin && !a.flags.pinGiven {
+			a.pin = true
+		}
 	}
 	return a.chosen, nil
 }
@@ -110,7 +133,7 @@ func (a *app) choose() (*target, error) {
 // complete takes from a context the values that are not set yet.
 func (t *target) complete(name string, c savedContext) {
 	if len(t.nodes) == 0 {
-		t.nodes, t.context = c.Nodes, name
+		t.nodes, t.context, t.pin = c.Nodes, name, c.Pin
 	}
 	t.token = cmp.Or(t.token, c.Token)
 	if t.ca == nil && c.CA != "" {
