@@ -13,6 +13,8 @@ COPY --from=build --chown=65532:65532 /image /
 USER 65532:65532
 VOLUME /data
 ENV CAIRN_DATA=/data/node
+# The volume is the only place where commands can write: contexts, known heads, the tables of `cairn sql`, temporary files.
+ENV XDG_CONFIG_HOME=/data/config XDG_CACHE_HOME=/data/cache TMPDIR=/data
 EXPOSE 7070 7071 7072
 HEALTHCHECK --interval=5s --timeout=10s --start-period=5m CMD ["/cairn-node", "-check"]
 ENTRYPOINT ["/cairn-node"]

@@ -123,6 +123,15 @@ cairn "${nodes[0]}" append order-1 -t OrderPlaced -d '{}' >/dev/null
 curl -fsS http://127.0.0.1:7010/v1/streams/order-1/events >/dev/null
 say "three nodes are one cluster, and answer outside of it"
 
+# The root file system is read-only, and the image has no home and no /tmp.
+[ "$(cairn "${nodes[0]}" sql -o csv 'select count(*) as n from events' | tail -n 1 | tr -d '\r')" = 1 ]
+cairn "${nodes[0]}" verify >/dev/null
+cairn "${nodes[0]}" context add second --node cairn-2:7070 --pin >/dev/null
+cairn "${nodes[0]}" read order-1 --context second >/dev/null
+cairn "${nodes[0]}" backup /data/backup >/dev/null
+cairn "${nodes[0]}" check /data/backup >/dev/null
+say "commands that write files work in the image"
+
 docker kill "${nodes[0]}" >/dev/null
 cairn "${nodes[1]}" append order-1 -t OrderPaid -d '{}' >/dev/null
 docker start "${nodes[0]}" >/dev/null
