@@ -17,6 +17,27 @@ mypy cairn_events tests make_types.py
 npx --yes pyright@1.1.414
 "$python" -m unittest
 
+# Makes an environment with packages of conda-forge, once for these packages.
+make_environment() {
+	local environment=$1
+	shift
+	if [ "$(cat "$environment/made-for" 2> /dev/null)" != "$*" ]; then
+		rm -rf "$environment"
+		micromamba create --quiet --yes --prefix "$environment" --override-channels --channel conda-forge "$@"
+		echo "$*" > "$environment/made-for"
+	fi
+}
+
+# asyncio changes much from version to version. So its tests also run on the oldest Python that the client names, and on the newest.
+if command -v micromamba > /dev/null; then
+	for version in "$(sed -n 's/^requires-python = ">=\(.*\)"$/\1/p' pyproject.toml)" 3.15; do
+		make_environment "$test/python-$version" "python=$version"
+		"$test/python-$version/bin/python" -m unittest tests.test_asyncio tests.test_work -k test_asyncio -k async_client
+	done
+else
+	echo "SKIPPED: other versions of Python, because micromamba is missing, which installs them"
+fi
+
 # Checks the adapter for a framework, with the packages of conda-forge that it needs.
 adapter() {
 	local name=$1 environment=$test/$1
@@ -25,12 +46,7 @@ adapter() {
 		echo "SKIPPED: the adapter $name, because micromamba is missing, which installs its framework"
 		return
 	fi
-	# An environment is made once for these packages.
-	if [ "$(cat "$environment/made-for" 2> /dev/null)" != "$*" ]; then
-		rm -rf "$environment"
-		micromamba create --quiet --yes --prefix "$environment" --override-channels --channel conda-forge python=3.12 mypy=1.20.0 "$@"
-		echo "$*" > "$environment/made-for"
-	fi
+	make_environment "$environment" python=3.12 mypy=1.20.0 "$@"
 	"$environment/bin/mypy" cairn_events/*"$name"*.py tests/agents/test_"$name"*.py
 	cat > "$test/pyright-$name.json" <<-END
 		{"include": ["../../clients/python/cairn_events/*$name*"], "typeCheckingMode": "strict", "pythonVersion": "3.10"}
