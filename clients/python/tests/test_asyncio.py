@@ -12,6 +12,7 @@ from unittest import mock
 
 from cairn_events import AsyncCairn, Cairn, Delivery, Event, errors
 from cairn_events._shared import Batches
+
 from tests.proxy import Proxy
 
 # Seconds after which a test gives up. What hangs in these tests hangs for much longer.
