@@ -1,7 +1,6 @@
 package server
 
 import (
-	"os"
 	"runtime"
 
 	"golang.org/x/sys/unix"
@@ -29,6 +28,6 @@ func CoarsenTimers() {
 	}
 	// Some sandboxes ignore the setting. Without this the program would start itself for ever.
 	if slack, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0); err == nil && slack >= timerSlack {
-		_ = unix.Exec("/proc/self/exe", os.Args, os.Environ())
+		_ = restart(nil) // by the program's own path, because the kernel names the process after it
 	}
 }

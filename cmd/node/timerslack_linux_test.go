@@ -9,12 +9,15 @@ import (
 	"testing"
 )
 
-// All threads of a node have coarse timers, also the oldest one of Go's runtime.
+// All threads of a node have coarse timers, also the oldest one of Go's runtime. The process keeps its name, for ps and ss.
 func TestProcess_CoarseTimers(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	c.up()
 	p := c.nodes[0]
+	if name, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", p.pid())); err != nil || string(name) != "cairn-node\n" {
+		t.Errorf("the process is called %q: %v", name, err)
+	}
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", p.pid()))
 	if err != nil {
 		t.Fatal(err)
