@@ -192,16 +192,19 @@ typed() {
 
 # follow types such a block, as root of machine 1. What recover asks for has no terminal here.
 follow() {
-  typed "$@" | sed 's/^sudo cairn recover.*/& --yes/' >/tmp/lines
+  typed "$@" | sed -e 's/^sudo cairn recover.*/& --yes/' -e '/^sudo apt /d' -e 's/ cairn_VERSION_amd64.deb//' >/tmp/lines
   . /tmp/lines >/dev/null
 }
 sudo() { "$@"; }
-scp() { :; } # the other machines are this one
+scp() { cp -r "$2" .; } # the other machines are this one
+ssh() { if [ "$2" = db1 ]; then "${@:3}"; else machine "${2#db}"; fi; }
 
-# machine N runs the node of another machine, with the settings of the manual.
+# machine N runs the node of another machine, with the files of its folder.
 machine() {
-  typed deploy "$setup" "$1" | sed -n 's/^CAIRN_/export CAIRN_/p' >"/tmp/node-$1.env"
-  (. "/tmp/node-$1.env" && CAIRN_DATA=/tmp/node-$1 exec cairn-node 2>>"/tmp/node-$1.log") &
+  cp -rT "db$1" "/tmp/db$1"
+  chown -R cairn "/tmp/db$1" # all nodes write to the archive as the same user
+  sed -n -e "s|/etc/cairn|/tmp/db$1|" -e 's/^CAIRN_/export CAIRN_/p' "db$1/node.env" >"/tmp/node-$1.env"
+  (. "/tmp/node-$1.env" && CAIRN_DATA=/tmp/node-$1 exec setpriv --reuid cairn --regid cairn --clear-groups cairn-node 2>>"/tmp/node-$1.log") &
   machines[$1]=$!
 }
 # lose N ends it, and its disk is gone.
@@ -210,18 +213,25 @@ lose() {
   wait "${machines[$1]}" 2>/dev/null || true
   rm -rf "/tmp/node-$1"
 }
+archived() { [[ $(cairn cluster status) == *'"restorable":'* ]]; }
 whole() { [[ $(cairn cluster status) == *'"survives":1,'* ]]; }
 
 manual() {
-  local setup='Three machines, three blocks' machines=() i
+  local setup='Three machines' machines=() i
   cd /root
   for i in 1 2 3; do ip address add "10.0.0.$i/32" dev lo; done
-  follow deploy "$setup" 1
-  machine 2
-  machine 3
+  printf '10.0.0.%d db%d\n' 1 1 2 2 3 3 >/etc/hosts
+  mkdir -p /mnt/archive
+  for i in 1 2 3 4; do follow deploy "$setup" "$i"; done
   await "three machines are a cluster" whole
-  follow deploy "$setup" 4
+  [ "$(ps -o comm= -p "$(of MainPID)")" = cairn-node ] || fail "ps doesn't show the node by its name"
   say "three machines were set up"
+
+  pid=$(of MainPID)
+  follow deploy 'HTTPS and tokens' 2
+  cmp prod/db1/node.crt /etc/cairn/node.crt
+  [ "$(of MainPID)" = "$pid" ] || fail "a new certificate restarts the node"
+  say "a certificate was renewed"
 
   follow recovery 'Lost a disk' 1
   await "the node has everything again, and votes" whole
@@ -237,12 +247,7 @@ manual() {
   [ "$(cairn read account-42 | wc -l)" = 1 ] || fail "the event is not there"
   say "a majority was lost"
 
-  install -d -m 700 -o cairn -g cairn /srv/archive
-  printf '[Service]\nReadWritePaths=/srv/archive\n' >/run/systemd/system/cairn-node.service.d/archive.conf
-  systemctl daemon-reload
-  echo CAIRN_ARCHIVE=/srv/archive >>/etc/cairn/node.env
-  systemctl restart cairn-node
-  await "the log is archived" compgen -G '/srv/archive/*/recent/*.seg' >/dev/null
+  await "the recovered log is archived" archived
   lose 2
   lose 3
   systemctl kill --signal KILL cairn-node

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -320,33 +319,22 @@ func TestConfig_AllowOrigin(t *testing.T) {
 	}
 }
 
-// What the environment file of the service proposes is a node of three, with a name of its own
-// and HTTPS. What docs/deploy.md has one paste are these three nodes, and a fourth that joins them.
+// What the environment file of the service proposes is a node of three, with a name of its own and HTTPS.
 func TestConfig_OfService(t *testing.T) {
-	settings := func(name string) (pairs []string) {
-		text, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for line := range strings.Lines(string(text)) {
-			if line = strings.TrimLeft(strings.TrimSpace(line), "#"); strings.HasPrefix(line, "CAIRN_") {
-				pairs = append(pairs, line)
-			}
-		}
-		return pairs
+	text, err := os.ReadFile("../deploy/packaging/systemd/node.env")
+	if err != nil {
+		t.Fatal(err)
 	}
-	proposed, pasted := settings("../deploy/packaging/systemd/node.env"), settings("../docs/deploy.md")
-	if len(proposed) != 10 || len(pasted) != 4*7+3 {
-		t.Fatalf("%d lines are proposed, %d pasted", len(proposed), len(pasted))
-	}
-	secure := pasted[21:24]
-	for i, pairs := range [][]string{proposed, slices.Concat(pasted[:7], secure), slices.Concat(pasted[7:14], secure), slices.Concat(pasted[14:21], secure), slices.Concat(pasted[24:], secure)} {
-		cmd, err := parseCommand(nil, environment(pairs...))
-		c, number := cmd.config, max(i, 1)
-		host := fmt.Sprintf("10.0.0.%d:", number)
-		if err != nil || c.ID != fmt.Sprint("node-", number) || c.HTTP != host+"7070" || c.Cluster.Raft.Bind != host+"7071" || c.Cluster.Gossip.Bind != host+"7072" ||
-			c.Cluster.Expect != 3 || len(c.Cluster.Join) != 3 || c.SecretFile == "" || c.TLSKey == "" || !c.API.Auth {
-			t.Errorf("%q: %v, %+v", pairs, err, c)
+	var pairs []string
+	for line := range strings.Lines(string(text)) {
+		if line = strings.TrimLeft(strings.TrimSpace(line), "#"); strings.HasPrefix(line, "CAIRN_") {
+			pairs = append(pairs, line)
 		}
+	}
+	cmd, err := parseCommand(nil, environment(pairs...))
+	c := cmd.config
+	if err != nil || c.ID != "node-1" || c.HTTP != "10.0.0.1:7070" || c.Cluster.Raft.Bind != "10.0.0.1:7071" || c.Cluster.Gossip.Bind != "10.0.0.1:7072" ||
+		c.Cluster.Expect != 3 || len(c.Cluster.Join) != 3 || c.SecretFile == "" || c.TLSKey == "" || !c.API.Auth {
+		t.Errorf("%q: %v, %+v", pairs, err, c)
 	}
 }

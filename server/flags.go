@@ -98,7 +98,7 @@ func EachFlag(visit func(name, value, variable, help string)) {
 		visit(s.name, s.value, variable(s.name), s.help)
 	}
 	visit("config", "FILE", variable("config"), "YAML file with settings")
-	visit("check", "", "", "exit with 0 if the node with these settings is ready, otherwise with 1")
+	visit("check", "", "", "exit with 0 if the node with these settings is ready and no certificate has expired, otherwise with 1")
 	visit("version", "", "", "print the version")
 }
 

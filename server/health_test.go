@@ -1,6 +1,7 @@
 package server
 
 import (
+	"crypto/tls"
 	"io"
 	"net"
 	"net/http"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"cairn/internal/freeport"
 )
@@ -58,5 +60,35 @@ func TestCheck(t *testing.T) {
 	cmd, err := parseCommand([]string{"-check", "-http", "127.0.0.1:9001"}, environment())
 	if err != nil || !cmd.check || cmd.config.HTTP != "127.0.0.1:9001" {
 		t.Errorf("-check and another flag: %+v, %v", cmd, err)
+	}
+}
+
+// A node that says it is ready is of no use if clients or other nodes refuse its certificate.
+func TestCheck_ExpiredCertificate(t *testing.T) {
+	var crt, key []byte
+	synctest.Test(t, func(t *testing.T) { crt, key = pair(t, 1) }) // there it is the year 2000
+	expired, err := tls.X509KeyPair(crt, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ready := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
+	plain, secure := httptest.NewServer(ready), httptest.NewUnstartedServer(ready)
+	secure.TLS = &tls.Config{Certificates: []tls.Certificate{expired}}
+	secure.StartTLS()
+	defer plain.Close()
+	defer secure.Close()
+
+	forClients, forNodes := Config{HTTP: secure.Listener.Addr().String(), TLSCert: "node.crt"}, Config{HTTP: plain.Listener.Addr().String()}
+	file := put(t, filepath.Join(t.TempDir(), "pem"), append(crt, key...))
+	forNodes.Cluster.Certificates.Cert, forNodes.Cluster.Certificates.Key = file, file
+	for flag, c := range map[string]*Config{"-tls-cert": &forClients, "-node-cert": &forNodes} {
+		if err := check(t.Context(), c); err == nil || !strings.Contains(err.Error(), "has expired at 2000-01-01") || !strings.Contains(err.Error(), flag) {
+			t.Errorf("%s: %v", flag, err)
+		}
+	}
+	crt, key = pair(t, 2)
+	put(t, file, append(crt, key...))
+	if err := check(t.Context(), &forNodes); err != nil {
+		t.Errorf("renewed: %v", err)
 	}
 }

@@ -34,6 +34,9 @@ type Config struct {
 	Archive func() *Archive   // what this node knows of the log's archive; nil = nothing
 	Logger  *slog.Logger
 
+	// CertificateExpires returns when the first of this node's certificates expires, or zero if that is not known. nil = it has none.
+	CertificateExpires func() time.Time
+
 	// MayFound returns why this node must form no new cluster; nil = it may. It does not block.
 	MayFound func() error
 	// JustRestored reports whether the log was restored, and no client has appended since; nil = it was not.

@@ -63,6 +63,8 @@ type Member struct {
 	ClockOff time.Duration `json:"clock_off,omitzero"` // how far its clock is ahead of the voters' median; 0 = less than a second, or unknown
 
 	Archive *Archive `json:"archive,omitzero"` // nil = the node keeps none
+
+	CertificateExpires time.Time `json:"certificate_expires,omitzero"` // the first of its certificates; zero = it has none, or doesn't say
 }
 
 // Archive is what a node knows of the archive of the log, outside the nodes.
@@ -118,6 +120,8 @@ type peerStatus struct {
 	Room      space.Room `json:"room,omitzero"`       // on its disk
 	NoEntries bool       `json:"no_entries,omitzero"` // it accepts no entries, because its disk is full
 	Archive   *Archive   `json:"archive,omitzero"`
+
+	CertificateExpires time.Time `json:"certificate_expires,omitzero"`
 }
 
 // ownStatus returns this node's status for the node that asks.
@@ -146,6 +150,9 @@ func (m *Membership) ownStatus(asker string) (peerStatus, error) {
 	s.Command, s.Position = m.deps.Log.Applied()
 	if m.cfg.Archive != nil {
 		s.Archive = m.cfg.Archive()
+	}
+	if m.cfg.CertificateExpires != nil {
+		s.CertificateExpires = m.cfg.CertificateExpires()
 	}
 	list := Servers(r)
 	for _, server := range list {
@@ -379,6 +386,8 @@ func (m *Membership) member(s raft.Server, leader string, first uint64, lately t
 		Room:     last.Room,
 		ClockOff: notable(m.clock.off(id)),
 		Archive:  last.Archive,
+
+		CertificateExpires: last.CertificateExpires,
 	}
 	if !one.Alive && last.why != nil {
 		one.Failure = last.why.Error()

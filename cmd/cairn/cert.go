@@ -15,7 +15,7 @@ func (a *app) newCert() *cobra.Command {
 		Short: "Make certificates for HTTPS",
 		Long: `Make a small certificate authority (CA), and node certificates signed by it. If you have
 a CA already, use its certificates instead: a node accepts any with -tls-cert and
--tls-key.
+-tls-key. For a new cluster, 'cairn cluster prepare' makes all of them.
 
 Nodes speak TLS 1.2 and 1.3. To turn it on in a running cluster, restart one node after the
 other, and give clients the https:// addresses before the last one.`,

@@ -49,6 +49,11 @@ func makeAuthority(dir string, now time.Time) (*madeCertificate, error) {
 // makeNodeCertificate makes a certificate signed by the CA of a directory. The files are named
 // after the first name.
 func makeNodeCertificate(dir string, names []string, now time.Time, renew bool) (*madeCertificate, error) {
+	return makeCertificateAt(filepath.Join(dir, strings.NewReplacer("*", "_", ":", "-").Replace(names[0])), dir, names, now, renew)
+}
+
+// makeCertificateAt makes base.crt and base.key, signed by the CA of a directory.
+func makeCertificateAt(base, dir string, names []string, now time.Time, renew bool) (*madeCertificate, error) {
 	caCrt, caKey := authorityFiles(dir)
 	ca, err := tls.LoadX509KeyPair(caCrt, caKey)
 	switch {
@@ -82,7 +87,6 @@ func makeNodeCertificate(dir string, names []string, now time.Time, renew bool) 
 			template.DNSNames = append(template.DNSNames, name)
 		}
 	}
-	base := filepath.Join(dir, strings.NewReplacer("*", "_", ":", "-").Replace(names[0]))
 	if err := sign(template, &ca, base+".crt", base+".key", renew); err != nil {
 		return nil, err
 	}

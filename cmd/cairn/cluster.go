@@ -18,7 +18,7 @@ func (a *app) newCluster() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
 		Short: "Show and change the members of the cluster",
-		Long:  "Show the cluster, change its size, finish an upgrade, move leadership or remove a member.",
+		Long:  "Prepare a cluster, show it, change its size, finish an upgrade, move leadership or remove a member.",
 		Example: `  cairn cluster status
   cairn cluster size 5
   cairn cluster upgrade
@@ -26,12 +26,12 @@ func (a *app) newCluster() *cobra.Command {
   cairn cluster remove node-3`,
 	}
 	group(cmd)
-	cmd.AddCommand(a.newUpgrade(), &cobra.Command{
+	cmd.AddCommand(a.newPrepare(), a.newUpgrade(), &cobra.Command{
 		Use:   "status",
 		Short: "Show the members and their progress",
 		Long: `Show the members, the leader, and up to which position each member has applied the log,
 as seen by the node that responds. Also show how many failures the cluster can survive
-now, and until when an upgrade can be undone.`,
+now, until when an upgrade can be undone, and certificates that have less than 14 days left.`,
 		Example: `  cairn cluster status
   cairn cluster status --node 127.0.0.1:7020 --output json`,
 		Args: noArgs,
@@ -204,6 +204,27 @@ func diskText(s *client.Cluster) string {
 	return text
 }
 
+// certificateNotice is how long before its end the status names a certificate. The alert CairnCertificateExpires uses the same time.
+const certificateNotice = 14 * 24 * time.Hour
+
+// certificateText lists certificates that have expired or soon will, "" if there are none.
+func certificateText(s *client.Cluster) string {
+	text, now := "", cmp.Or(s.Time, time.Now())
+	for _, m := range s.Members {
+		until := m.CertificateExpires
+		if until.IsZero() || until.Sub(now) > certificateNotice {
+			continue
+		}
+		verb := "expires"
+		if until.Before(now) {
+			verb = "has expired"
+		}
+		text += fmt.Sprintf("the certificate of %s %s at %s: replace its files, and the running node loads them\n",
+			printable(nameOf(s, m)), verb, until.Local().Format("2006-01-02 15:04:05"))
+	}
+	return text
+}
+
 // silentText says why members don't respond; "" = all do, or the reason is not known.
 func silentText(s *client.Cluster) string {
 	text := ""
@@ -247,8 +268,8 @@ func (a *app) clusterStatus(ctx context.Context) error {
 	if !a.text() {
 		return a.printJSON(s)
 	}
-	fmt.Fprintf(a.stdout, "log %s, term %d, leader %s\n%s\n%s%s%s%s%s%s%s\n", printable(cmp.Or(s.Log, "none")), s.Term, printable(cmp.Or(s.Leader, "none")), healthText(&s),
-		silentText(&s), pausedWork(&s), upgradeText(&s), secretText(&s), clockText(&s), diskText(&s), archiveText(&s))
+	fmt.Fprintf(a.stdout, "log %s, term %d, leader %s\n%s\n%s%s%s%s%s%s%s%s\n", printable(cmp.Or(s.Log, "none")), s.Term, printable(cmp.Or(s.Leader, "none")), healthText(&s),
+		silentText(&s), certificateText(&s), pausedWork(&s), upgradeText(&s), secretText(&s), clockText(&s), diskText(&s), archiveText(&s))
 	t := newTable(a.stdout, "NODE", "ROLE", "ALIVE", "APPLIED", "LAG", "VERSION", "HTTP")
 	for _, m := range s.Members {
 		alive, role := cell{"yes", green}, cell{m.Role, plain}

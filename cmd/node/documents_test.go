@@ -21,7 +21,7 @@ var elsewhere = []struct{ command, by string }{
 	{"docker ", "scripts/containers.sh"},
 	{"make ", "scripts/smoke.sh and the other steps of CI"},
 	{"kubectl ", "nothing: deploy/ checks the manifests alone"},
-	{"sudo ", "scripts/systemd.sh, but for certificates"},
+	{"sudo ", "scripts/systemd.sh"},
 	{"scripts/cluster.sh ", "scripts/smoke.sh"},
 	{"scripts/break-", "scripts/smoke.sh for the first of them"},
 	{"cairn cluster drill ", "TestDrill_Holds of cmd/cairn, because it runs for minutes"},
@@ -167,6 +167,9 @@ func readPage(t *testing.T, name, text string) *page {
 
 // runsElsewhere returns what types the lines of a block, "" if this test does.
 func runsElsewhere(t *testing.T, name, text, block string) string {
+	if name == "deploy.md" { // its lines are for several machines
+		return "TestDeploy, and in part scripts/systemd.sh"
+	}
 	if name == "recovery.md" { // its lines are for broken clusters
 		heading := text[:strings.Index(text, block)]
 		heading = heading[strings.LastIndex(heading, "\n## ")+4:]

@@ -18,7 +18,7 @@ import (
 const tryLimit = 5 * time.Second
 
 // Ready asks a node on this machine whether it is ready. The error says why not. network is "tcp" or
-// "unix", and secure says that the node speaks TLS.
+// "unix", and secure says that the node speaks TLS. Then it is not ready with a certificate that has expired.
 func Ready(ctx context.Context, network, address string, secure bool) error {
 	ctx, cancel := context.WithTimeout(ctx, tryLimit)
 	defer cancel()
@@ -46,6 +46,11 @@ func Ready(ctx context.Context, network, address string, secure bool) error {
 		return fmt.Errorf("no node responds at %s: %w", name, err)
 	}
 	defer resp.Body.Close()
+	if secure {
+		if until := resp.TLS.PeerCertificates[0].NotAfter; time.Now().After(until) {
+			return fmt.Errorf("clients refuse the node at %s: its certificate has expired at %s; replace the files of -tls-cert and -tls-key", name, until.Format(time.RFC3339))
+		}
+	}
 	if resp.StatusCode == http.StatusOK {
 		return nil
 	}

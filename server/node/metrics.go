@@ -2,8 +2,8 @@ package node
 
 import (
 	"crypto/tls"
-	"math"
 	"slices"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -46,26 +46,30 @@ func (n *Node) register() {
 	}
 }
 
-// certificateExpiry returns when the first of the node's certificates expires.
-func (n *Node) certificateExpiry() float64 {
+// certificateExpiry is certificateExpires as the value of a metric.
+func (n *Node) certificateExpiry() float64 { return float64(max(0, n.certificateExpires().Unix())) }
+
+// certificateExpires returns when the first of the node's certificates expires. It is zero if the node has none, or can't read one.
+func (n *Node) certificateExpires() (first time.Time) {
 	var shown []*tls.Certificate
 	if secure := n.options.API.TLS; secure != nil {
 		c, err := secure.GetCertificate(&tls.ClientHelloInfo{})
 		if err != nil {
-			return 0
+			return time.Time{}
 		}
 		shown = append(shown, c)
 	}
 	if files := n.options.Cluster.Certificates; files.Cert != "" {
 		c, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 		if err != nil {
-			return 0
+			return time.Time{}
 		}
 		shown = append(shown, &c)
 	}
-	first := math.Inf(1)
 	for _, c := range shown {
-		first = min(first, float64(c.Leaf.NotAfter.Unix()))
+		if first.IsZero() || c.Leaf.NotAfter.Before(first) {
+			first = c.Leaf.NotAfter
+		}
 	}
 	return first
 }

@@ -210,7 +210,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 	c.Calls = map[string]func(context.Context, []byte) ([]byte, error){
 		callTree: n.heads.serve, callDispatch: n.dispatcher.serve, callSave: saves.serve,
 	}
-	c.JustRestored = n.justRestored
+	c.JustRestored, c.CertificateExpires = n.justRestored, n.certificateExpires
 	keepDeleted := time.Duration(0)
 	if o.Archive != "" {
 		keepDeleted = o.KeepDeleted

@@ -74,6 +74,9 @@ class Member(_Member, total=False):
     """Why it does not respond to the node that was asked. Left out if it does, or if nobody knows."""
     archive_error: str
     """Why it can't store the log in the archive. Left out when it can, or has none."""
+    certificate_expires: str
+    """When the first of the certificates expires that it shows to clients and other nodes. Left out if it has
+    none, or doesn't say."""
 
 
 class _ClusterArchive(TypedDict):

@@ -354,6 +354,11 @@ export type Member = {
   error?: string;
   /** Why it can't store the log in the archive. Left out when it can, or has none. */
   archive_error?: string;
+  /**
+   * When the first of the certificates expires that it shows to clients and other nodes. Left out if it has
+   * none, or doesn't say.
+   */
+  certificate_expires?: string;
 };
 
 /** An event as it is appended to a stream that it names. */

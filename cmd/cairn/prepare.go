@@ -1,0 +1,205 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// prepareFlags are the flags of 'cairn cluster prepare'.
+type prepareFlags struct {
+	name, archive, proxy string
+	env                  []string
+	renew                bool
+}
+
+func (a *app) newPrepare() *cobra.Command {
+	var f prepareFlags
+	cmd := &cobra.Command{
+		Use:   "prepare MACHINE…",
+		Short: "Write the files for the machines of a new cluster",
+		Long: `Write a folder for each machine, with the cluster's secret, a certificate, the settings,
+and a script that installs them. Also save a context, and print what to type next. The
+nodes start with HTTPS, tokens and the archive. This command contacts no machine.
+
+A MACHINE is a name or an address by which clients and the other machines reach it. With
+db1=10.0.0.1 the node listens on that address, and only clients use the name.
+
+The folder 'prod' remembers the cluster. Run the command again beside it to add a machine.
+It overwrites nothing, except certificates with --renew. Keep the folder secret, because
+whoever can read it can do everything with the cluster.`,
+		Example: `  cairn cluster prepare db1 db2 db3 --archive /mnt/archive
+  cairn cluster prepare db1 db2 db3 --proxy cairn.example --archive s3://backups/cairn \
+    --env AWS_REGION=eu-west-1 --env AWS_ACCESS_KEY_ID --env AWS_SECRET_ACCESS_KEY
+  cairn cluster prepare db4
+  cairn cluster prepare --renew`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			asked, err := newPlan(args, &f)
+			if err != nil {
+				return usagef(cmd, "%v", err)
+			}
+			return a.prepare(cmd, asked, &f)
+		},
+	}
+	flags := cmd.Flags()
+	flags.SortFlags = false
+	flags.StringVar(&f.archive, "archive", "", "where the nodes back up the log: s3://BUCKET/PREFIX, or a directory that is mounted on all")
+	flags.StringVar(&f.proxy, "proxy", "", "NAME[:PORT] of a proxy in front of the nodes (default port 443), which all clients then use")
+	flags.StringArrayVar(&f.env, "env", nil, "NAME=VALUE for the settings of each node; NAME alone takes the value from your environment; repeatable")
+	flags.StringVar(&f.name, "name", "prod", "name of the folder and of the context")
+	flags.BoolVar(&f.renew, "renew", false, "replace the certificates in the folders of these machines, or of all")
+	requireValues(flags, "archive", "proxy", "env", "name")
+	return cmd
+}
+
+// prepared is the result of the command.
+type prepared struct {
+	Context string   `json:"context"`
+	Written []string `json:"written"` // folders, like the next two
+	Renewed []string `json:"renewed"`
+	Kept    []string `json:"kept"`
+	Next    []string `json:"next"` // commands to type
+}
+
+func (a *app) prepare(cmd *cobra.Command, asked *plan, f *prepareFlags) error {
+	dir := clusterFolder(f.name)
+	p, err := dir.readPlan()
+	if err != nil {
+		return err
+	}
+	founding := p == nil
+	switch {
+	case founding && (len(asked.Machines) == 0 || f.renew):
+		return usagef(cmd, "there is no prepared cluster in %s: go to the directory that has it, or name the machines of a new one, such as db1 db2 db3", dir)
+	case founding:
+		p, err = asked, asked.found()
+	default:
+		err = p.extend(asked)
+	}
+	if err != nil {
+		return usagef(cmd, "%v", err)
+	}
+	known, err := readContexts()
+	if err != nil {
+		return err
+	}
+	saved, there := known.Contexts[f.name]
+	ours := dir.hasAuthority(saved.CA) || !founding && p.isAt(saved.Nodes) // the latter with an authority of one's own
+	if there && !ours {
+		return usagef(cmd, "the context %s belongs to a cluster that is not in the folder %s here: go to the directory that has its folder, or choose another --name", f.name, dir)
+	}
+	if err := dir.writeShared(p, founding); err != nil {
+		return err
+	}
+	machines := asked.Machines
+	if len(machines) == 0 {
+		machines = p.Machines
+	}
+	done := &prepared{Context: f.name}
+	for _, m := range machines {
+		if err := dir.writeMachine(p, p.find(m.Name), f.renew, done); err != nil {
+			return err
+		}
+	}
+	if p.Proxy != "" {
+		if err := dir.writeProxy(p, f.renew && len(asked.Machines) == 0, done); err != nil {
+			return err
+		}
+	}
+	if err := dir.saveContext(known, p, asked.Machines); err != nil {
+		return err
+	}
+	text := done.describe(dir, p, machines, saved.Token != "")
+	return a.printDone(done, "%s", printableLines(text))
+}
+
+// saveContext saves the cluster's context if there is none. One that lists the nodes gets the given machines, too.
+func (dir clusterFolder) saveContext(known *contexts, p *plan, machines []machine) error {
+	saved, there := known.Contexts[string(dir)]
+	if !there {
+		ca, err := os.ReadFile(dir.path("ca.crt"))
+		if err != nil {
+			return err
+		}
+		saved.CA, machines = string(ca), p.Machines
+	}
+	before := len(saved.Nodes)
+	if p.Proxy == "" {
+		for _, m := range machines {
+			if !slices.Contains(saved.Nodes, m.url()) {
+				saved.Nodes = append(saved.Nodes, m.url())
+			}
+		}
+	} else if !there {
+		saved.Nodes = []string{p.proxyURL()}
+	}
+	if len(saved.Nodes) == before {
+		return nil
+	}
+	known.Contexts[string(dir)] = saved
+	return known.write()
+}
+
+// describe returns what was done and what to do next, for people. It notes the commands in Next.
+func (d *prepared) describe(dir clusterFolder, p *plan, machines []machine, hasToken bool) string {
+	var b strings.Builder
+	list := func(what string, folders []string) {
+		if len(folders) > 0 {
+			fmt.Fprintf(&b, "%s %s\n", what, strings.Join(folders, ", "))
+		}
+	}
+	step := func(title string, commands ...string) {
+		d.Next = append(d.Next, commands...)
+		fmt.Fprintf(&b, "\n%s:\n  %s\n", title, strings.Join(commands, "\n  "))
+	}
+	list("wrote", d.Written)
+	list("renewed the certificates in", d.Renewed)
+	list("changed nothing in", d.Kept)
+	fmt.Fprintf(&b, "keep the folder %s secret, and a copy of it in a safe place\n", dir)
+	if p.Archive == "" {
+		b.WriteString("there is no archive, so only 'cairn backup' makes backups\n")
+	}
+	if p.Expect%2 == 0 {
+		fmt.Fprintf(&b, "%d voters survive no more failures than %d\n", p.Expect, p.Expect-1)
+	}
+
+	var copies, installs []string
+	for _, m := range machines {
+		host, folder, deb := m.Name, dir.path(m.id()), " "+packageFile()
+		if strings.Contains(host, ":") {
+			host = "[" + host + "]"
+		}
+		if slices.Contains(d.Renewed, folder) {
+			deb = ""
+		}
+		copies = append(copies, fmt.Sprintf("scp -r %s%s %s:", folder, deb, host))
+		installs = append(installs, fmt.Sprintf("ssh -t %s sudo sh %s/install.sh%s", m.Name, m.id(), deb))
+	}
+	step("install each folder on its machine", slices.Concat(copies, installs)...)
+	if proxy := dir.path(proxyFolder); slices.Contains(d.Written, proxy) || slices.Contains(d.Renewed, proxy) {
+		fmt.Fprintf(&b, "\ngive the files in %s to the proxy at %s, as docs/deploy.md says\n", proxy, p.proxyURL())
+	}
+	if hasToken {
+		step("then look at the cluster", "cairn cluster status --context "+d.Context)
+		return b.String()
+	}
+	step("then make your token, and append",
+		"cairn context use "+d.Context,
+		fmt.Sprintf("cairn token create admin --admin --secret-file %s | cairn context add %s --token-file -", dir.path("secret"), d.Context),
+		`cairn append account-42 --type FundsDeposited --data '{"amount":100}'`)
+	return b.String()
+}
+
+// packageFile returns the name of the Debian package in the working directory. If there is not exactly one, it returns a placeholder.
+func packageFile() string {
+	found := ""
+	if all, _ := filepath.Glob("cairn_*.deb"); len(all) == 1 { // the pattern is valid
+		found = shellWord(all[0])
+	}
+	return cmp.Or(found, "cairn_VERSION_amd64.deb")
+}

@@ -1,0 +1,188 @@
+package main
+
+import (
+	"crypto/rand"
+	_ "embed"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"cairn/cluster/wire"
+)
+
+// clusterFolder is the folder of a prepared cluster. Only its owner can read it.
+//
+//	cluster.json    the plan
+//	secret          the cluster's secret
+//	ca.crt, ca.key  the authority; its key goes to no machine
+//	db1/            install.sh, node.env, secret, ca.crt, node.crt, node.key
+//	proxy/          ca.crt, cairn.crt, cairn.key, and both in cairn.pem
+//
+// The plan is written after the secret and the authority, and the folder of a machine appears by one rename. So a
+// command that was interrupted can be typed again.
+type clusterFolder string
+
+const planFile, proxyFolder = "cluster.json", "proxy"
+
+// sharedFiles are the names in a cluster's folder that are not those of machines.
+var sharedFiles = []string{planFile, "secret", "ca.crt", "ca.key", proxyFolder}
+
+// installScript installs the folder of a machine, once it has its values.
+//
+//go:embed prepareinstall.sh
+var installScript string
+
+func (dir clusterFolder) path(name string) string { return filepath.Join(string(dir), name) }
+
+// readPlan returns nil if no cluster was prepared here.
+func (dir clusterFolder) readPlan() (*plan, error) {
+	b, err := os.ReadFile(dir.path(planFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	p := new(plan)
+	if err == nil {
+		err = json.Unmarshal(b, p)
+	}
+	if err == nil && (p.Expect < 1 || len(p.Machines) == 0) {
+		err = errors.New("it lists no machines")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", dir.path(planFile), err)
+	}
+	return p, nil
+}
+
+// hasAuthority reports whether the folder's authority is among some certificates.
+func (dir clusterFolder) hasAuthority(certificates string) bool {
+	ca, err := os.ReadFile(dir.path("ca.crt"))
+	return err == nil && strings.Contains(certificates, string(ca))
+}
+
+// writeShared writes the plan. Only a new cluster gets a secret and an authority: the nodes would refuse later ones.
+func (dir clusterFolder) writeShared(p *plan, founding bool) error {
+	if founding {
+		if err := dir.create(); err != nil {
+			return err
+		}
+	}
+	for _, name := range []string{"secret", "ca.crt", "ca.key"} {
+		if _, err := os.Stat(dir.path(name)); err != nil {
+			return fmt.Errorf("%w; take it from your copy of the folder, because the nodes and clients know no other", err)
+		}
+	}
+	if _, err := wire.ReadSecret(dir.path("secret")); err != nil {
+		return err
+	}
+	return writeConfig(dir.path(planFile), p)
+}
+
+// create makes the folder, and those of its secret and authority that are not there yet.
+func (dir clusterFolder) create() error {
+	entries, err := os.ReadDir(string(dir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, e := range entries {
+		if name := e.Name(); !slices.Contains(sharedFiles, name) && name[0] != '.' {
+			return fmt.Errorf("%s has other files, such as %s, and no %s: choose another --name", dir, name, planFile)
+		}
+	}
+	if err := errors.Join(os.MkdirAll(string(dir), 0o700), os.Chmod(string(dir), 0o700)); err != nil {
+		return err
+	}
+	if _, err := os.Lstat(dir.path("ca.crt")); err != nil {
+		if _, err := makeAuthority(string(dir), time.Now()); err != nil {
+			return err
+		}
+	}
+	if _, err := os.Lstat(dir.path("secret")); err == nil {
+		return nil
+	}
+	secret := make([]byte, 32)
+	_, _ = rand.Read(secret) // never fails, by its contract
+	return replacePrivate(dir.path("secret"), []byte(base64.StdEncoding.EncodeToString(secret)+"\n"))
+}
+
+func (dir clusterFolder) writeMachine(p *plan, m machine, renew bool, done *prepared) error {
+	secret, err := os.ReadFile(dir.path("secret"))
+	if err != nil {
+		return err
+	}
+	archive := p.Archive
+	if strings.HasPrefix(archive, "s3://") {
+		archive = ""
+	}
+	// None of these values has a quote.
+	values := fmt.Sprintf("\nid='%s' host='%s' others='%s' archive='%s'\n", m.id(), m.host(), strings.Join(p.others(m), " "), archive)
+	files := map[string]string{"secret": string(secret), "node.env": p.settings(m), "install.sh": strings.Replace(installScript, noValues, values, 1)}
+	// A proxy may pass connections through, or ask each node for the shared name.
+	return dir.writeFolder(m.id(), "node", []string{m.Name, m.Address, p.proxyHost()}, files, renew, done)
+}
+
+// noValues is the line of installScript that the values of a machine replace.
+const noValues = "\nid='' host='' others='' archive=''\n"
+
+func (dir clusterFolder) writeProxy(p *plan, renew bool, done *prepared) error {
+	if err := dir.writeFolder(proxyFolder, "cairn", []string{p.proxyHost()}, map[string]string{}, renew, done); err != nil {
+		return err
+	}
+	base := filepath.Join(dir.path(proxyFolder), "cairn")
+	if _, err := os.Stat(base + ".pem"); err == nil && !renew {
+		return nil
+	}
+	crt, err := os.ReadFile(base + ".crt")
+	key, keyErr := os.ReadFile(base + ".key")
+	if err := errors.Join(err, keyErr); err != nil {
+		return err
+	}
+	return replacePrivate(base+".pem", append(crt, key...)) // HAProxy takes both in one file
+}
+
+// writeFolder makes a folder with some files, ca.crt, and a certificate for some hosts in base.crt and base.key. If the
+// folder exists, it changes nothing, or only renews the certificate.
+func (dir clusterFolder) writeFolder(name, base string, hosts []string, files map[string]string, renew bool, done *prepared) (err error) {
+	folder := dir.path(name)
+	names, err := hostNames(slices.DeleteFunc(hosts, func(host string) bool { return host == "" }))
+	if err != nil {
+		return err
+	}
+	switch _, err := os.Stat(folder); {
+	case err == nil && renew:
+		done.Renewed = append(done.Renewed, folder)
+		_, err = makeCertificateAt(filepath.Join(folder, base), string(dir), names, time.Now(), true)
+		return err
+	case err == nil:
+		done.Kept = append(done.Kept, folder)
+		return nil
+	case !errors.Is(err, fs.ErrNotExist):
+		return err
+	}
+	ca, err := os.ReadFile(dir.path("ca.crt"))
+	if err != nil {
+		return err
+	}
+	files["ca.crt"] = string(ca)
+	temp, err := os.MkdirTemp(string(dir), "."+name+"-*") // with mode 0700
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(temp)) }()
+	for file, content := range files {
+		if err := replacePrivate(filepath.Join(temp, file), []byte(content)); err != nil {
+			return err
+		}
+	}
+	if _, err := makeCertificateAt(filepath.Join(temp, base), string(dir), names, time.Now(), false); err != nil {
+		return err
+	}
+	done.Written = append(done.Written, folder)
+	return os.Rename(temp, folder)
+}

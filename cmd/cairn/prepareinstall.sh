@@ -1,0 +1,84 @@
+#!/bin/sh
+# Installs this folder on its machine, and starts the node:
+#
+#   sudo sh FOLDER/install.sh [PACKAGE.deb]
+#
+# If the node is installed already, it only gets the folder's certificate, and isn't restarted.
+set -eu
+id='' host='' others='' archive=''
+folder=$(dirname "$0")
+
+fail() {
+  echo "$id: $*" >&2
+  exit 1
+}
+
+# address NAME prints the IPv4 address that a name has on this machine.
+address() { getent ahostsv4 "$1" | awk 'NR == 1 { print $1 }'; }
+
+# listen prints what the node listens on. Debian gives a machine's own name the address 127.0.1.1, which others can't
+# reach. Then it is the address from which this machine reaches the others.
+listen() {
+  case $(address "$host") in
+    "$host") echo "$host" && return ;;
+    127.*) ;;
+    *) echo "$host" && return ;;
+  esac
+  for other in $others; do
+    ip -o route get "$(address "$other")" 2>/dev/null | sed -n 's/.* src \([0-9.]*\).*/\1/p' | grep -v '^127\.' && return
+  done
+  fail "here $host is a loopback address, which others can't reach: give it the machine's address in /etc/hosts"
+}
+
+certificate() {
+  install -m 640 -g cairn "$folder/node.key" "$folder/node.crt" /etc/cairn
+}
+
+# The service may write only where its unit says so. The directory isn't made here, because its disk may be missing.
+allow_archive() {
+  [ -d "$archive" ] || fail "the archive $archive is not there: mount it, and run this again"
+  [ -z "$(find "$archive/" -maxdepth 0 -empty -user root)" ] || chown cairn:cairn "$archive" || true
+  runuser -u cairn -- test -w "$archive" ||
+    fail "the user cairn (number $(id -u cairn) here) can't write to $archive: allow that, and run this again"
+  mkdir -p /etc/systemd/system/cairn-node.service.d
+  printf '[Unit]\nAfter=remote-fs.target\n[Service]\nReadWritePaths=-%s\n' "$archive" >/etc/systemd/system/cairn-node.service.d/archive.conf
+  systemctl daemon-reload
+}
+
+[ "$(id -u)" = 0 ] || fail "run this with sudo"
+
+# Nothing of another node is overwritten. The authority tells whether files are of this cluster.
+installed=
+if grep -qs '^ *CAIRN_' /etc/cairn/node.env; then
+  if ! grep -qxF "CAIRN_ID=$id" /etc/cairn/node.env || ! cmp -s "$folder/ca.crt" /etc/cairn/ca.crt; then
+    fail "/etc/cairn/node.env has the settings of another node; nothing was changed"
+  fi
+  installed=yes
+elif ! cmp -s "$folder/ca.crt" /etc/cairn/ca.crt; then
+  for other in /etc/cairn/secret /etc/cairn/ca.crt /etc/cairn/node.key /var/lib/cairn/node.json; do
+    [ ! -e "$other" ] || fail "$other belongs to another node: move that node's files away first; nothing was changed"
+  done
+fi
+
+[ $# = 0 ] || apt-get install -y "$(realpath "$1")"
+command -v cairn-node >/dev/null || fail "Cairn is not installed here: name its package after install.sh"
+
+if [ -n "$installed" ]; then
+  certificate
+  systemctl enable --now cairn-node
+  echo "$id has the certificate of this folder, and keeps its settings; you may delete $folder on this machine"
+  exit
+fi
+
+! systemctl is-active --quiet cairn-node || fail "a node runs here already; its settings were not changed"
+[ -n "$(getent ahosts "$host")" ] || fail "this machine doesn't know the name $host: add it to DNS or /etc/hosts, on all machines"
+own=$(listen)
+[ -z "$archive" ] || allow_archive
+install -m 644 "$folder/ca.crt" /etc/cairn
+[ -e /etc/cairn/secret ] || install -m 640 -g cairn "$folder/secret" /etc/cairn
+certificate
+# The settings come last and at once, so that this can be run again after a failure.
+(umask 077 && sed -E "s/^(CAIRN_(HTTP|RAFT|GOSSIP))=$host:/\1=$own:/" "$folder/node.env" >/etc/cairn/node.env.new)
+mv /etc/cairn/node.env.new /etc/cairn/node.env
+systemctl enable --now cairn-node || fail "the node did not start: 'systemctl status cairn-node' says why"
+echo "$id runs; you may delete $folder on this machine"

@@ -1,0 +1,132 @@
+package main
+
+import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// machines stands in for the machines of docs/deploy.md. Each is a directory with its own /etc and /var, and an address on
+// loopback. The folders' scripts run there, and systemctl starts a real node. scripts/systemd.sh runs one under a real systemd.
+const machines = `
+set -euo pipefail
+trap 'kill -KILL $(cat machines/*/pid 2>/dev/null) 2>/dev/null || true' EXIT
+sudo() { [ "$1" = apt ] || "$@"; }
+scp() {
+  local root=machines/${!#}
+  root=${root%:}
+  mkdir -p "$root"/{home,etc/cairn,var/lib}
+  cp -r "$2" "$root/home"
+}
+ssh() (
+  root=$PWD/machines/$2
+  cd "$root/home"
+  id() { echo 0; }
+  apt-get() { :; }
+  chown() { :; }
+  runuser() { "${@:4}"; }
+  install() { if [ "$3" = -g ]; then command install "$1" "$2" "${@:5}"; else command install "$@"; fi; }
+  systemctl() {
+    case $1 in
+      is-active) [ -e "$root/pid" ] ;;
+      enable)
+        [ ! -e "$root/pid" ] || return 0
+        set -a; . <(sed "s|=/etc/|=$root/etc/|" "$root/etc/cairn/node.env"); set +a
+        CAIRN_DATA=$root/var/lib/cairn cairn-node >"$root/log" 2>&1 &
+        echo $! >"$root/pid"
+        until curl -sk -o /dev/null "https://$CAIRN_HTTP/healthz"; do kill -0 $! || { cat "$root/log"; return 1; }; sleep 0.05; done ;;
+    esac
+  }
+  sed -E "s#([ >])/(etc|var/lib)/#\1$root/\2/#g" "$5" >"$5.here"
+  export -f id apt-get chown runuser install systemctl
+  root=$root bash "$5.here" "${@:6}"
+)
+# sees TEXT COMMAND… repeats a command until it prints a text.
+sees() {
+  until [[ $("${@:2}" 2>&1 | tee seen) == *"$1"* ]]; do
+    [ $SECONDS -lt 180 ] || { echo "no '$1' in: $(cat seen)"; return 1; }
+    sleep 0.05
+  done
+}
+set -v
+`
+
+// afterPage is typed after the page. The certificate of db2 is replaced by one that expired in the year 2000.
+const afterPage = `
+sees '3 of 3 voters alive: the cluster survives 1 failure' cairn cluster status -o text
+sees '"by":"admin"' cairn read account-42 --node https://db4:7070 --pin --context prod
+sees 'without a token: 401' curl -s -w 'without a token: %{http_code}' --cacert prod/ca.crt https://db1:7070/v1/cluster
+cmp prod/db1/node.crt machines/db1/etc/cairn/node.crt
+[ "$(stat -c %a machines/db1/etc/cairn/{node.env,secret,node.key} | xargs)" = '600 640 640' ]
+sees '"archive":{' cairn cluster status
+
+scp -r prod/db2 db1:
+if ssh -t db1 sudo sh db2/install.sh 2>refused; then exit 1; fi
+grep 'has the settings of another node' refused
+cmp prod/db1/node.key machines/db1/etc/cairn/node.key
+
+[[ $(cairn cluster status -o text) != *certificate* ]]
+cp expired.pem machines/db2/etc/cairn/node.crt
+cp expired.pem machines/db2/etc/cairn/node.key
+sees 'the certificate of db2 has expired at 2000-' cairn cluster status -o text --node https://db1:7070 --pin --context prod
+`
+
+// All blocks of docs/deploy.md work, from top to bottom, and at most twelve commands lead to the first append.
+func TestDeploy(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("curl"); err != nil {
+		t.Skip("SKIPPED: no curl")
+	}
+	text, err := os.ReadFile("../../docs/deploy.md")
+	must(t, err)
+	lines := ""
+	for _, m := range fence.FindAllStringSubmatch(string(text), -1) {
+		if m[2] == "sh" {
+			lines += m[3]
+		}
+	}
+	first, _, found := strings.Cut(lines, "cairn append ")
+	if n := 1 + strings.Count(first, "\n") + strings.Count(first, "|") + strings.Count(first, "&&"); !found || n > 12 {
+		t.Errorf("%d commands lead to the first append", n)
+	}
+
+	dir := t.TempDir()
+	must(t, os.Mkdir(filepath.Join(dir, "archive"), 0o700))
+	must(t, os.WriteFile(filepath.Join(dir, "expired.pem"), expiredCertificate(t), 0o600))
+	places := []string{"/mnt/archive", filepath.Join(dir, "archive")}
+	for i := 1; i <= 4; i++ { // the ports are fixed, so each run has its own addresses
+		places = append(places, fmt.Sprint("db", i), fmt.Sprintf("127.%d.%d.%d", 1+os.Getpid()>>8%250, os.Getpid()%256, i))
+	}
+	// On a slow machine the nodes may need longer to elect a leader than the first command waits.
+	lines = strings.Replace(lines, "cairn token create", "cairn --timeout 1m token create", 1)
+	binary, err := commandBinary()
+	must(t, err)
+	cmd := exec.CommandContext(t.Context(), "bash", "-c", machines+strings.NewReplacer(places...).Replace(lines+afterPage))
+	cmd.Dir = dir
+	cmd.Env = append(plainEnvironment(), "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"), "HOME="+dir, "XDG_CONFIG_HOME="+dir, "NO_PROXY=*", "no_proxy=*")
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // it ends its nodes
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("the last of these lines: %v\n%s", err, out)
+	}
+}
+
+// expiredCertificate returns a certificate and its key, as PEM.
+func expiredCertificate(t *testing.T) []byte {
+	public, private, err := ed25519.GenerateKey(nil)
+	must(t, err)
+	template := &x509.Certificate{NotAfter: time.Date(2000, 6, 1, 0, 0, 0, 0, time.UTC)}
+	certificate, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	must(t, err)
+	key, err := x509.MarshalPKCS8PrivateKey(private)
+	must(t, err)
+	return append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+}
