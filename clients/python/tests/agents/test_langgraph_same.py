@@ -18,6 +18,8 @@ from typing import Annotated, Any, NamedTuple, TypedDict
 from unittest import mock
 from uuid import UUID
 
+from cairn_events import CairnError
+from cairn_events.langgraph import CairnSaver, thread
 from langchain_core.messages import AIMessage, ChatMessage, HumanMessage, ToolMessage
 from langgraph.checkpoint.base import empty_checkpoint
 from langgraph.checkpoint.memory import InMemorySaver
@@ -25,9 +27,6 @@ from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.graph import START, StateGraph
 from langgraph.types import Command, Send, interrupt
 from pydantic import BaseModel
-
-from cairn_events import CairnError
-from cairn_events.langgraph import CairnSaver, thread
 from tests.agents.test_langgraph import T, WithNode, asking, chat, large, say
 
 SEED = int(os.environ.get("AGENTS_SEED", "1"))

@@ -13,7 +13,6 @@ from unittest import mock
 
 from agents import Agent, OpenAIResponsesCompactionSession, Runner, SQLiteSession, function_tool, trace
 from agents.extensions.memory.encrypt_session import EncryptedSession
-
 from cairn_events import CairnError, Event
 from cairn_events.errors import ConditionFailed
 from tests.agents.test_openai_agents import Small, WithNode, agent, kinds, user
