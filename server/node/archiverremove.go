@@ -53,6 +53,7 @@ func (a *archiver) removeErased(ctx context.Context) {
 	if !a.erasing.due() {
 		return
 	}
+	a.earlier.CompareAndSwap(nil, &earlierLogs{}) // from now on an erasure is complete only after a search of the other logs
 	_, done, err := a.remove(ctx, event.StreamErasures, a.machine.Wiped(), through, &a.erasing)
 	if until := archive.KeptUntil(err); !until.IsZero() { // each try reads all these files again
 		a.lockedFor, a.erasing.next = through, time.Now().Add(min(time.Until(until), archiveChecks*a.every))
