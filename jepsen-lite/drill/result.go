@@ -74,8 +74,8 @@ var promises = []struct {
 }{
 	{"Nothing acknowledged was lost or changed", []string{"acknowledged", "atomic", "equal nodes"}},
 	{"Nothing was stored twice", []string{"final log"}},
-	{"Nothing was out of order", []string{"real-time order"}},
-	{"No read was stale", []string{"reads", "linearizable"}},
+	{"Nothing was out of order", []string{"real-time order", "linearizable"}},
+	{"No read was stale", []string{"reads"}},
 	{"Conditions held", []string{"conditions"}},
 	{"Subscribers got each event once, in order", []string{"followers"}},
 }
