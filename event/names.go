@@ -112,6 +112,28 @@ func checkCategory(field, name string) error {
 	return nil
 }
 
+// CheckType returns an *InvalidError or a *TooLargeError if no event can have that type.
+func CheckType(name string) error { return checkText("type", name, MaxType) }
+
+// CheckTag returns an *InvalidError or a *TooLargeError if no event can have that tag.
+func CheckTag(name string) error { return checkText("tag", name, MaxTag) }
+
+// CheckName returns an *InvalidError if no projection or group can have that name. Their names must be usable in a path, a file name
+// and a flag.
+func CheckName(name string) error {
+	valid := name != "" && len(name) <= maxName
+	for i, c := range []byte(name) {
+		valid = valid && ('a' <= c && c <= 'z' || '0' <= c && c <= '9' || i > 0 && strings.IndexByte("_-.", c) >= 0)
+	}
+	if !valid {
+		return &InvalidError{"name", fmt.Sprintf("%q must begin with a letter or digit, followed by up to %d of a-z, 0-9, '_', '-' and '.'", name, maxName-1)}
+	}
+	return nil
+}
+
+// maxName is the longest name of a projection or group, in bytes.
+const maxName = 64
+
 // CheckNames returns an *InvalidError or a *TooLargeError for the first name of a filter that can never match. See Names.
 func (f *Filter) CheckNames() error {
 	n := Names{Category: f.Category, StreamPrefix: f.StreamPrefix}

@@ -132,7 +132,7 @@ func (v *View) StoredRow(g *projection.Generation, key string) (row projection.R
 func (m *Machine) DefineCommand(name string, body []byte) (event.Command, error) {
 	d, err := projection.ParseDefinition(name, body)
 	if err == nil {
-		err = cmp.Or(d.CheckVersion(m.ClusterVersion()), m.Catalog().CheckTotal(d))
+		err = cmp.Or(d.CheckVersion(m.ClusterVersion()), m.Catalog().CheckNames(d), m.Catalog().CheckTotal(d))
 	}
 	if err != nil {
 		return event.Command{}, err

@@ -60,6 +60,8 @@ type Projection struct {
 	// A later definition that is not in force: it was blocked, and an erasure could not wait for it. Correct it and define it
 	// again, or define the present one again to remove this.
 	Withdrawn *WithdrawnDefinition `json:"withdrawn,omitzero" api:"inline"`
+	// A sentence for each name in the definition that can never match, or that looks like a pattern. Left out if there is none.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // WithdrawnDefinition is a definition that is not in force. It was blocked, and an erasure could not wait

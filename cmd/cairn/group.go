@@ -61,7 +61,11 @@ and that are parked, and the time of the oldest event that is not done.`,
 
 func (a *app) groupList(ctx context.Context, c *client.Client, _ []string) error {
 	t := a.newTable("GROUP", "STATE", "UNDER WAY", "WAITING", "PARKED", "OLDEST")
-	return addAll(t, c.Groups(ctx), func(g client.Group) {
+	var warned []client.Group
+	err := addAll(t, c.Groups(ctx), func(g client.Group) {
+		if len(g.Warnings) > 0 {
+			warned = append(warned, g)
+		}
 		state := cell{stateOfGroup(&g), green}
 		if g.Held || g.Paused {
 			state.style = yellow
@@ -72,6 +76,10 @@ func (a *app) groupList(ctx context.Context, c *client.Client, _ []string) error
 		}
 		t.add(&g, cell{g.Name, cyan}, state, atMost(g.UnderWay), atMost(g.Waiting), parked, cell{oldestOf(&g), dim})
 	})
+	for i := range warned {
+		a.warnOf(warned[i].Name, warned[i].Warnings)
+	}
+	return err
 }
 
 func stateOfGroup(g *client.Group) string {
@@ -115,6 +123,7 @@ that a worker gave back are listed with the time until which they wait.`,
 			if err != nil {
 				return err
 			}
+			defer a.warnOf(g.Name, g.Warnings)
 			return a.print(&g, "%s%s", groupText(&g), delaysText(&g))
 		}),
 	}

@@ -185,6 +185,7 @@ func (a *app) groupPut(cmd *cobra.Command, args []string, f *putFlags) error {
 			if err := a.printDone(&g, "%s", groupText(&g)); err != nil {
 				return err
 			}
+			a.warnOf(g.Name, g.Warnings)
 		}
 		return nil
 	})

@@ -79,7 +79,26 @@ func (a *app) projectionList(ctx context.Context, c *client.Client, _ []string) 
 		t.add(p, cell{p.Name, cyan}, cell{stateText(p), stateStyle(p)}, yesNo(p.Guarding), orDash(p.Since), p.Position, cell{p.Head, dim},
 			failedCell(p.Rows.Failed), cell{p.Generation, dim}, cell{next, yellow})
 	}
-	return t.end()
+	err = t.end()
+	for i := range list {
+		a.warnOfProjection(&list[i])
+	}
+	return err
+}
+
+// warnOf prints the warnings of a projection, group or token.
+func (a *app) warnOf(name string, warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintf(a.stderr, "cairn: warning: %s: %s\n", printable(name), printable(warning))
+	}
+}
+
+// warnOfProjection prints the warnings of both generations of a projection.
+func (a *app) warnOfProjection(p *client.Projection) {
+	a.warnOf(p.Name, p.Warnings)
+	if p.Next != nil {
+		a.warnOf(p.Name+", next generation", p.Next.Warnings)
+	}
 }
 
 // stateText returns the state of a generation with its progress.
@@ -122,6 +141,7 @@ generation that will replace it, if any.`,
 			if err != nil {
 				return explainProjection(args[0], err)
 			}
+			defer a.warnOfProjection(&p)
 			if !a.text() {
 				return a.printJSON(&p)
 			}

@@ -72,12 +72,14 @@ func (a *app) projectionApply(cmd *cobra.Command, f *applyFlags) error {
 	defer c.Close()
 	for i := range all {
 		d := &all[i]
-		before := engineOf(ctx, c, d.name)
+		before := newestOf(ctx, c, d.name).Engine
 		if d.defined, d.trial, err = c.ApplyProjection(ctx, d.name, d.json, f.force); err != nil {
 			return fmt.Errorf("%s: %w", d.source, err)
 		}
 		a.printTrial(d)
-		if d.defined.Changed && before == inDoubles && engineOf(ctx, c, d.name) > before {
+		now := newestOf(ctx, c, d.name)
+		a.warnOf(d.name, now.Warnings)
+		if d.defined.Changed && before == inDoubles && now.Engine > before {
 			fmt.Fprintf(a.stderr, "%s: switches from floating-point numbers to decimals; all rows are rebuilt in a new generation\n", printable(d.name))
 		}
 	}
@@ -100,17 +102,17 @@ func (a *app) projectionApply(cmd *cobra.Command, f *applyFlags) error {
 // numbers.
 const inDoubles = 1
 
-// engineOf returns the engine of the newest definition of a projection, 0 if there is none or the
+// newestOf returns the newest generation of a projection, or the zero value if there is none or the
 // node does not report it.
-func engineOf(ctx context.Context, c *client.Client, name string) int {
+func newestOf(ctx context.Context, c *client.Client, name string) client.Projection {
 	p, err := c.Projection(ctx, name)
 	if err != nil {
-		return 0 // applying the definition reports the error
+		return client.Projection{} // applying the definition reports the error
 	}
 	if p.Next != nil {
-		return p.Next.Engine
+		return *p.Next
 	}
-	return p.Engine
+	return p
 }
 
 // printTrial prints the existing events that a definition can't fold, and how many it lacks.

@@ -173,7 +173,11 @@ func (a *app) tokenList(ctx context.Context, c *client.Client, _ []string) error
 	for _, token := range tokens {
 		t.add(&token, cell{token.Name, cyan}, rightsText(&token.Rights), expiry(&token))
 	}
-	return t.end()
+	err = t.end()
+	for i := range tokens {
+		a.warnOf(tokens[i].Name, tokens[i].Warnings)
+	}
+	return err
 }
 
 func expiry(t *client.Token) string {
@@ -229,6 +233,7 @@ func (a *app) whoAmI(ctx context.Context, c *client.Client, _ []string) error {
 	if err != nil {
 		return err
 	}
+	defer a.warnOf(who.Name, who.Warnings)
 	if !a.text() {
 		return a.printJSON(&who)
 	}

@@ -67,8 +67,8 @@ func Parse(name string, b []byte, old *Definition) (*Definition, Start, error) {
 		*d = *old
 	}
 	var start Start
-	if !projection.ValidName(name) {
-		return nil, start, wrong("name", "%q must begin with a letter or digit, followed by up to 63 of a-z, 0-9, '_', '-' and '.'", name)
+	if err := event.CheckName(name); err != nil {
+		return nil, start, projection.DefinitionError("", err)
 	}
 	var match []byte
 	err := event.DecodeObject(b, func(member string, dec *event.Decoder) error {
@@ -153,6 +153,29 @@ func (d *Definition) settle() (err error) {
 	}
 	if d.OnFailure != OnFailureHold && d.OnFailure != OnFailureSkip {
 		return wrong("on_failure", `must be "hold" or "skip"`)
+	}
+	return nil
+}
+
+// CheckNames returns an *Error if a name can never match. Parse does not ask for that, because stored definitions may have such names.
+func (d *Definition) CheckNames() error {
+	if faults := append(d.Match.Faults(), d.keyFaults()...); len(faults) > 0 {
+		return faults[0]
+	}
+	return nil
+}
+
+// Warnings returns a sentence for each name that can never match, or that probably doesn't mean what its author thinks.
+func (d *Definition) Warnings() []string {
+	return append(d.Match.Warnings(), projection.Sentences(d.keyFaults())...)
+}
+
+// keyFaults has an *Error if no tag can begin as the key says.
+func (d *Definition) keyFaults() []error {
+	if begin, ok := strings.CutPrefix(d.Key, keyTag); ok {
+		if err := event.CheckTag(begin + ":"); err != nil {
+			return []error{wrong("key", "%q can never match: %v", d.Key, err)}
+		}
 	}
 	return nil
 }

@@ -22,7 +22,6 @@ const (
 	MaxDefinition = 64 << 10
 	MaxState      = 64 << 10 // canonical JSON of a row
 	MaxKey        = 512
-	maxName       = 64
 	maxMatch      = 256 // streams, types, and tags, each
 	maxGuards     = 64  // of one type
 	maxRules      = 256 // expressions, including the key
@@ -63,8 +62,8 @@ func ParseDefinition(name string, b []byte) (*Definition, error) {
 	if len(b) > MaxDefinition {
 		return nil, wrong("definition", "has %d bytes, the limit is %d", len(b), MaxDefinition)
 	}
-	if !ValidName(name) {
-		return nil, wrong("name", "%q must begin with a letter or digit, followed by up to %d of a-z, 0-9, '_', '-' and '.'", name, maxName-1)
+	if err := event.CheckName(name); err != nil {
+		return nil, DefinitionError("", err)
 	}
 	d := &Definition{Name: name}
 	if err := event.DecodeObject(b, d.member); err != nil {
@@ -80,15 +79,7 @@ func ParseDefinition(name string, b []byte) (*Definition, error) {
 }
 
 // ValidName reports whether a name can be used in a path, a file name and a flag.
-func ValidName(s string) bool {
-	for i := range len(s) {
-		c := s[i]
-		if ('a' > c || c > 'z') && ('0' > c || c > '9') && (i == 0 || c != '_' && c != '-' && c != '.') {
-			return false
-		}
-	}
-	return s != "" && len(s) <= maxName
-}
+func ValidName(s string) bool { return event.CheckName(s) == nil }
 
 func (d *Definition) member(name string, dec *event.Decoder) error {
 	switch name {

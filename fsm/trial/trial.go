@@ -310,7 +310,7 @@ func Definition(ctx context.Context, m *fsm.Machine, name string, body []byte) (
 
 // defined returns the generation of a definition that is not in the log.
 func defined(m *fsm.Machine, c *projection.Catalog, d *projection.Definition) (*projection.Generation, error) {
-	if err := d.CheckVersion(m.ClusterVersion()); err != nil {
+	if err := cmp.Or(d.CheckVersion(m.ClusterVersion()), c.CheckNames(d)); err != nil {
 		return nil, err
 	}
 	engine := projection.EngineAt(m.ClusterVersion())

@@ -97,7 +97,7 @@ func (s *Service) Put(ctx context.Context, name string, given []byte, log string
 	if g != nil && bytes.Equal(g.Canonical(), def.Canonical()) {
 		return true, nil
 	}
-	if err := overtaken(name, g, start.Replaces); err != nil {
+	if err := cmp.Or(overtaken(name, g, start.Replaces), def.CheckNames()); err != nil {
 		return false, err
 	}
 	if g != nil {
@@ -254,6 +254,7 @@ func (s *Service) FormOf(ctx context.Context, g *dispatch.Counted) (api.Group, e
 	a := api.Group{
 		Name: g.Name, Defined: g.Defined, After: g.After, Cursor: state.Cursor, Paused: g.Paused(s.LogTime()), Held: s.Machine.Groups().StoppedByRestore(),
 		UnderWay: state.UnderWay, Waiting: state.Waiting, Parked: state.Parked, Delayed: state.Delayed, First: state.First,
+		Warnings: g.Warnings(),
 	}
 	if err := json.Unmarshal(g.Canonical(), &a.GroupDefinition); err != nil {
 		return a, err

@@ -72,6 +72,8 @@ type Defined struct {
 	api.Defined
 	Name  form.ProjectionName `json:"name"`
 	Trial api.Trial           `json:"trial,omitzero"`
+	// As in the projection.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 type Projections struct {

@@ -49,12 +49,17 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	x.Header()["Location"] = []string{x.Prefixed("/v1/projections/" + name)}
 	state := s.AwaitLive(ctx, name, o.First)
 	x.SetPosition(max(s.Applied(), o.First))
+	var warnings []string
+	if g := s.Machine.Catalog().Newest(name); g != nil && g.ID == o.First {
+		warnings = g.Definition().Warnings()
+	}
 	return x.AnswerJSON(status, struct {
 		Name       string     `json:"name"`
 		Generation uint64     `json:"generation"`
 		State      string     `json:"state"`
 		Trial      *api.Trial `json:"trial,omitempty"`
-	}{name, o.First, state, tried})
+		Warnings   []string   `json:"warnings,omitempty"`
+	}{name, o.First, state, tried, warnings})
 }
 
 // defineTries is how often a definition is made again because a schema was registered at the same time.
@@ -182,6 +187,7 @@ type ProjectionStatus struct {
 	Blocked *api.BlockingEvent `json:"blocked,omitzero"` // why this generation can't go live
 
 	Withdrawn *api.WithdrawnDefinition `json:"withdrawn,omitzero"` // a later definition that could not go live
+	Warnings  []string                 `json:"warnings,omitempty"`
 }
 
 func (s *Service) StatusOf(c *projection.Catalog, name string, failures int) (ProjectionStatus, error) {
@@ -207,7 +213,7 @@ func (s *Service) generationStatus(g *projection.Generation, failures int) (Proj
 	status := ProjectionStatus{
 		Name: g.Name, Generation: g.ID, State: api.StateBuilding, Guarding: g.Guarding(), Since: g.Live,
 		Position: folded.Position, Head: folded.Head, Progress: math.Floor(folded.Progress()*10_000) / 10_000,
-		Engine: g.Engine, Definition: jsontext.Value(g.Definition().Canonical()),
+		Engine: g.Engine, Definition: jsontext.Value(g.Definition().Canonical()), Warnings: g.Definition().Warnings(),
 	}
 	if w := g.Withdrawn; w != nil {
 		status.Withdrawn = &api.WithdrawnDefinition{Generation: w.Generation, BlockedBy: w.BlockedBy}

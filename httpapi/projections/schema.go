@@ -111,7 +111,7 @@ func pathSchema(x *request.Exchange) (typ string, number uint32, err error) {
 	if typ, err = x.PathText("type"); err != nil {
 		return "", 0, err
 	}
-	if err := (event.Query{Items: []event.QueryItem{{Types: []string{typ}}}}).Check(); err != nil {
+	if err := event.CheckType(typ); err != nil {
 		return "", 0, request.NamedError("type", err)
 	}
 	n, err := x.PathNumber("number")

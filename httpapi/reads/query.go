@@ -116,7 +116,7 @@ func decodeQuestion(body []byte) (question, error) {
 // filterOf reads the parameters that select events.
 func filterOf(p *request.Params) event.Filter {
 	f := event.Filter{
-		Category: p.Name("category"), StreamPrefix: p.Name("stream_prefix"),
+		Category: p.Text("category"), StreamPrefix: p.Text("stream_prefix"),
 		FromTime: p.Moment("from_time"), ToTime: p.Moment("to_time"),
 	}
 	for i, text := range f.Attributes() {
@@ -126,6 +126,9 @@ func filterOf(p *request.Params) event.Filter {
 		if p.Has(name) && p.Text(name) == "" { // would select the whole log
 			p.Fault(name, "must not be empty")
 		}
+	}
+	if err := (event.Names{Category: f.Category, StreamPrefix: f.StreamPrefix}).Check(); err != nil {
+		p.Err = cmp.Or(p.Err, error(request.RequestError(err)))
 	}
 	if item := (event.QueryItem{Types: p.Values["type"], Tags: p.Values["tag"]}); len(item.Types)+len(item.Tags) > 0 {
 		f.Query.Items = []event.QueryItem{item}

@@ -2,6 +2,7 @@ package removals
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -135,6 +136,12 @@ func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []reques
 	}
 	if err == nil && (slices.Contains(r.Streams, "") || slices.Contains(r.Tags, "")) {
 		err = &event.InvalidError{Field: "body", Reason: "must have no empty name among its streams and tags"}
+	}
+	for _, stream := range askedFor(r.Stream, r.Streams) {
+		err = cmp.Or(err, event.CheckStreamName(stream))
+	}
+	for _, tag := range askedFor(r.Tag, r.Tags) {
+		err = cmp.Or(err, event.CheckTag(tag))
 	}
 	return r, last, err
 }

@@ -18,7 +18,7 @@ import (
 const maxToken = 128 << 10
 
 func tokenOf(c *access.Caller) api.Token {
-	return api.Token{Name: c.Name, Number: c.Number, Rights: c.Rights, Created: c.Created, Expires: c.Expires}
+	return api.Token{Name: c.Name, Number: c.Number, Rights: c.Rights, Created: c.Created, Expires: c.Expires, Warnings: access.Warnings(&c.Rights)}
 }
 
 // createToken is POST /v1/tokens.

@@ -201,25 +201,40 @@ func Check(r *event.Rights) error {
 	if len(r.Read)+len(r.Append)+len(r.Projections)+len(r.Work)+len(r.Delete) == 0 && !r.Condition && !r.Backup && !r.Admin {
 		return &event.InvalidError{Field: "body", Reason: "gives no right; name streams in read, append or delete, projections, groups in work, or set backup or admin"}
 	}
+	if all := faults(r); len(all) > 0 {
+		return all[0]
+	}
+	return nil
+}
+
+// Warnings returns a sentence for each right of a stored token that Check would refuse today.
+func Warnings(r *event.Rights) (warnings []string) {
+	for _, err := range faults(r) {
+		warnings = append(warnings, err.Error()+".")
+	}
+	return warnings
+}
+
+// faults returns an error for each pattern that is not valid, or can never match.
+func faults(r *event.Rights) (all []error) {
 	for _, list := range []struct {
 		name     string
 		patterns []string
 		check    func(pattern string) string
 	}{{"read", r.Read, faultOfRead}, {"append", r.Append, faultOfAppend}, {"projections", r.Projections, faultOfName}, {"work", r.Work, faultOfName}, {"delete", r.Delete, faultOfDelete}} {
 		if n := len(list.patterns); n > MaxPatterns {
-			return &event.TooLargeError{Field: list.name, Size: n, Limit: MaxPatterns}
+			all = append(all, &event.TooLargeError{Field: list.name, Size: n, Limit: MaxPatterns})
 		}
 		for i, pattern := range list.patterns {
 			field := fmt.Sprintf("%s[%d]", list.name, i)
 			if err := event.CheckStreamName(pattern); err != nil {
-				return renamed(field, err)
-			}
-			if reason := list.check(pattern); reason != "" {
-				return &event.InvalidError{Field: field, Reason: reason}
+				all = append(all, renamed(field, err))
+			} else if reason := list.check(pattern); reason != "" {
+				all = append(all, &event.InvalidError{Field: field, Reason: reason})
 			}
 		}
 	}
-	return nil
+	return all
 }
 
 func faultOfRead(pattern string) string {
@@ -258,12 +273,21 @@ func faultOfAppend(right string) string {
 	case strings.Contains(typ, "*"):
 		return "must name one type in full after the colon; give a right for each type"
 	}
+	if err := event.CheckType(typ); typ != "" && err != nil {
+		return "can never match: " + err.Error()
+	}
 	return faultOfStreams(streams)
 }
 
 func faultOfName(name string) string {
-	if name != "*" && strings.Contains(name, "*") {
+	switch {
+	case name == "*":
+		return ""
+	case strings.Contains(name, "*"):
 		return "must be a name, or '*'"
+	}
+	if err := event.CheckName(name); err != nil {
+		return "can never match: " + err.Error()
 	}
 	return ""
 }

@@ -107,6 +107,7 @@ type Node struct {
 	serving       sync.WaitGroup                 // the goroutine that accepts connections
 	tidying       *loop                          // calls tidy
 	accessMessage string                         // the last message of logAccess; only tidying uses it
+	warned        sync.Once                      // calls logWarnings
 	peerClient    *peerClient                    // for activator and eraser
 	background    []interface{ close() }         // what works beside requests, in the order of its start
 }
@@ -322,6 +323,7 @@ func (n *Node) tidy(context.Context) bool {
 	}
 	n.catchUp.forget()
 	n.requireAuth()
+	n.warned.Do(n.logWarnings)
 	n.accessMessage = n.logAccess(n.accessMessage)
 	if err := n.dir.NoteBeside(); err != nil {
 		n.options.Logger.Debug("the log's id is not noted beside the data folder", "error", err)

@@ -268,7 +268,7 @@ func (r *Registration) checkOlder() error {
 
 // checkType returns an error if no event can have a type with that name.
 func checkType(path, name string) error {
-	err := event.Query{Items: []event.QueryItem{{Types: []string{name}}}}.Check()
+	err := event.CheckType(name)
 	var invalid *event.InvalidError
 	var large *event.TooLargeError
 	switch {

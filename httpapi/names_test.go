@@ -1,0 +1,84 @@
+package httpapi
+
+import (
+	"strings"
+	"testing"
+
+	"cairn/event"
+	"cairn/fsm/group"
+	"cairn/fsm/projection"
+)
+
+// Whatever takes names refuses those that can never match.
+func TestNames_Refused(t *testing.T) {
+	ts := serve(t, newNode())
+	const never = "can never match"
+	for _, c := range []struct{ method, path, body, says string }{
+		{"GET", "/v1/events?category=bank-account", "", `use the stream prefix \"bank-account-\"`},
+		{"GET", "/v1/events?category=bank-account&follow=true", "", never},
+		{"GET", "/v1/events?category=bank&stream_prefix=order-", "", never},
+		{"GET", "/v1/counts?category=bank-account", "", never},
+		{"POST", "/v1/query", `{"query":{"category":"bank","streams":["order-1"]}}`, never},
+		{"PUT", "/v1/projections/p", `{"match":{"category":"bank-account"}}`, "match.category"},
+		{"PUT", "/v1/projections/p?force=true", `{"match":{"category":"bank","streams":["bank-1","order-1"]}}`, "match.streams[1]"},
+		{"PUT", "/v1/projections/p", `{"guards":{"Paid\n":[{"rule":"true"}]}}`, never},
+		{"POST", "/v1/projections/try", `{"match":{"category":"bank-account"}}`, never},
+		{"PUT", "/v1/groups/g", `{"match":{"category":"bank-account"}}`, never},
+		{"PUT", "/v1/groups/g", `{"key":"tag:a\tb"}`, never},
+		{"PUT", "/v1/processes/p", `{"key":"order","begins":"Placed","hears":["Paid\n"]}`, "control characters"},
+		{"POST", "/v1/tokens", `{"name":"t","work":["Mailer"]}`, never},
+		{"POST", "/v1/tokens", `{"name":"t","projections":["a b"]}`, never},
+		{"POST", "/v1/tokens", `{"name":"t","append":["a-*:` + strings.Repeat("T", event.MaxType+1) + `"]}`, never},
+		{"POST", "/v1/erasures?dry_run=true", `{"tags":["who:1\n"]}`, "control characters"},
+		{"POST", "/v1/erasures?dry_run=true", `{"stream":"a-1\r"}`, "control characters"},
+	} {
+		if a := ts.do(c.method, c.path, c.body, isJSON, ts.operator()); a.status/100 != 4 || !strings.Contains(a.body, c.says) {
+			t.Errorf("%s %s %s: got %d %s, want a refusal with %s", c.method, c.path, c.body, a.status, a.body, c.says)
+		}
+	}
+	if n := ts.store.count(); n != 1 {
+		t.Errorf("the log has %d events, want only its first", n)
+	}
+}
+
+// What an earlier release has stored stays in force and can be put again, with warnings. It can't be changed without the mend.
+func TestNames_Stored(t *testing.T) {
+	ts := serve(t, newNode())
+	store := func(stream, typ string, body any) {
+		t.Helper()
+		c, err := event.SystemCommand(stream, typ, body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if o, err := ts.store.ProposeDefinition(t.Context(), c); err != nil || !o.OK() {
+			t.Fatalf("%s: %+v, %v", typ, o, err)
+		}
+	}
+	const match, warned = `{"match":{"category":"bank-account"}`, `"warnings":["match.category: \"bank-account\" can never match`
+	p, err := projection.ParseDefinition("p", []byte(match+"}"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	g, _, err := group.Parse("g", []byte(match+"}"), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	store(event.StreamProjections, event.TypeProjectionDefined, event.ProjectionDefined{Name: "p", Definition: p.Canonical(), Engine: 1})
+	store(event.StreamGroups, event.TypeGroupDefined, event.GroupDefined{Name: "g", Definition: g.Canonical()})
+	ts.token(t, "old", event.Rights{Work: []string{"Mailer"}})
+	ts.get("/v1/tokens", ts.operator()).check(t, 200, `"warnings":["work[0]: can never match`)
+	for path, changed := range map[string]string{"/v1/projections/p": `,"init":{"n":0}}`, "/v1/groups/g": `,"lease":"1m"}`} {
+		ts.get(path).check(t, 200, warned)
+		ts.get(path[:len(path)-2]).check(t, 200, warned)
+		if a := ts.do("PUT", path, match+"}", isJSON); a.status/100 != 2 || !strings.Contains(a.body, warned) {
+			t.Errorf("%s, unchanged: got %d %s, want it taken with a warning", path, a.status, a.body)
+		}
+		if a := ts.do("PUT", path, match+changed, isJSON); a.status/100 != 4 {
+			t.Errorf("%s, changed: got %d %s, want a refusal", path, a.status, a.body)
+		}
+	}
+	if a := ts.do("PUT", "/v1/projections/p", `{"match":{"stream_prefix":"bank-account-"}}`, isJSON); a.status != 202 || strings.Contains(a.body, "warnings") {
+		t.Errorf("mended: got %d %s", a.status, a.body)
+	}
+	ts.do("PUT", "/v1/groups/h", `{"match":{"streams":["account-*"]}}`, isJSON).check(t, 201, "is not a pattern")
+}

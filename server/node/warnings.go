@@ -1,0 +1,28 @@
+package node
+
+import (
+	"strings"
+
+	"cairn/internal/access"
+)
+
+// logWarnings logs the stored definitions and tokens with names that can never match. New ones are refused, so once after
+// the start is enough.
+func (n *Node) logWarnings() {
+	warn := func(kind, name string, warnings []string) {
+		if len(warnings) > 0 {
+			n.options.Logger.Warn("a stored name does not match what it was meant for", "kind", kind, "name", name, "warnings", strings.Join(warnings, " "),
+				"hint", "correct the name, and define the projection or group again, or create another token")
+		}
+	}
+	catalog := n.machine.Catalog()
+	for _, name := range catalog.Names() {
+		warn("projection", name, catalog.Newest(name).Definition().Warnings())
+	}
+	for _, g := range n.machine.Groups().All() {
+		warn("group", g.Name, g.Warnings())
+	}
+	for _, c := range n.machine.Access().Callers() {
+		warn("token", c.Name, access.Warnings(&c.Rights))
+	}
+}
