@@ -19,25 +19,8 @@ func (p *planning) addTimers(ctx context.Context, v *View, m *Machine) error {
 	if !m.Groups().Timers() {
 		return nil
 	}
-	may, err := m.timerNames.find(ctx, v, &p.target)
-	if err != nil {
+	if err := m.eachTimer(ctx, v, &p.target, func(timer *event.Event, _ *event.Append) { p.add(timer) }); err != nil {
 		return err
-	}
-	for _, position := range may {
-		e, err := v.Event(position)
-		if err != nil {
-			return err
-		}
-		if e.Erased {
-			continue
-		}
-		c, err := appendOfTimer(&e)
-		if err != nil {
-			return err
-		}
-		if slices.ContainsFunc(c.Append.Events, func(e event.Event) bool { return p.target.selects(&e) }) {
-			p.add(&e)
-		}
 	}
 	for _, position := range slices.Clone(p.Positions) {
 		e, err := v.Event(position)
@@ -50,6 +33,38 @@ func (p *planning) addTimers(ctx context.Context, v *View, m *Machine) error {
 		}
 		if err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// eachTimer calls visit for the timers between the bounds of a target whose appends have an event that it selects, with
+// the event that holds the append. It leaves out erased ones.
+func (m *Machine) eachTimer(ctx context.Context, v *View, target *EraseTarget, visit func(*event.Event, *event.Append)) error {
+	if !m.Groups().Timers() {
+		return nil
+	}
+	may, err := m.timerNames.find(ctx, v, target)
+	if err != nil {
+		return err
+	}
+	for _, position := range may {
+		if position <= target.After || target.Before > 0 && position >= target.Before {
+			continue
+		}
+		e, err := v.Event(position)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		if e.Erased {
+			continue
+		}
+		c, err := appendOfTimer(&e)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(c.Append.Events, func(e event.Event) bool { return target.selects(&e) }) {
+			visit(&e, &c.Append)
 		}
 	}
 	return nil

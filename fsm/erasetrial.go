@@ -31,16 +31,13 @@ type EraseTrial struct {
 	Stops []StoppedRow
 	// Changed is an example of a row that stays, with another state. nil = none was found.
 	Changed *ChangedRow
-	// Mixed are streams that also have events without the tag, which would remain.
-	Mixed []string
-	// Related are streams without an event of the plan that have its correlation ids. Only for plans by tag.
-	Related []string
+
+	Left
 }
 
-// The limits for the number of rows and streams in an EraseTrial.
+// The limits for an EraseTrial.
 const (
 	eraseStops = 10
-	eraseMixed = 20
 	// eraseTime limits each search of a trial.
 	eraseTime = 500 * time.Millisecond
 	// eraseState is the most bytes of a state that is shown as an example.
@@ -49,90 +46,20 @@ const (
 
 // TryErasure finds side effects of an erasure. Its time is limited, so it may not find all of them.
 func (m *Machine) TryErasure(ctx context.Context, p *ErasePlan) (t EraseTrial, err error) {
-	timed := func(try func(context.Context) error) error {
-		ctx, cancel := context.WithTimeout(ctx, eraseTime)
-		defer cancel()
-		if err := try(ctx); ctx.Err() == nil {
-			return err
-		}
-		return nil
-	}
-	err = timed(func(ctx context.Context) (err error) {
-		if len(p.target.Tags) > 0 {
-			t.Mixed, err = m.mixed(ctx, p)
-		}
-		return err
-	})
-	if err != nil {
+	if t.Left, err = m.FindLeft(ctx, p); err != nil {
 		return t, err
 	}
-	err = timed(func(ctx context.Context) (err error) {
-		if len(p.target.Tags) > 0 {
-			t.Related, err = m.related(ctx, p)
+	ctx, cancel := context.WithTimeout(ctx, eraseTime)
+	defer cancel()
+	for _, name := range p.Projections {
+		if t, err = m.tryRows(ctx, name, p.Positions, t); err != nil || len(t.Stops) == eraseStops {
+			break
 		}
-		return err
-	})
-	if err != nil {
-		return t, err
 	}
-	err = timed(func(ctx context.Context) (err error) {
-		for _, name := range p.Projections {
-			if t, err = m.tryRows(ctx, name, p.Positions, t); err != nil || len(t.Stops) == eraseStops {
-				return err
-			}
-		}
-		return nil
-	})
+	if ctx.Err() != nil {
+		return t, nil
+	}
 	return t, err
-}
-
-// related returns streams that have no event of a plan, but the correlation id of one. Whoever reacted to an event may have repeated
-// what it says, for example an agent.
-func (m *Machine) related(ctx context.Context, p *ErasePlan) (names []string, err error) {
-	v := m.View(p.Through)
-	defer v.Close()
-	for _, id := range p.related {
-		err := v.Each(ctx, Selection{Filter: event.Filter{CorrelationID: id}}, func(e *event.Event) (bool, error) {
-			if p.hits[e.Stream] == 0 && !e.Erased && !event.IsSystem(e.Stream) {
-				names = addName(names, e.Stream)
-			}
-			return len(names) < eraseMixed, nil
-		})
-		if err != nil || len(names) == eraseMixed {
-			return names, err
-		}
-	}
-	return names, nil
-}
-
-// mixed returns the streams of a plan that also have events without its tags.
-func (m *Machine) mixed(ctx context.Context, p *ErasePlan) (names []string, err error) {
-	v := m.View(p.Through)
-	defer v.Close()
-	for _, stream := range p.Streams {
-		if event.IsSystem(stream) { // it has timers of others
-			continue
-		}
-		head, err := v.Head(stream)
-		if err != nil || len(names) == eraseMixed {
-			return names, err
-		}
-		if hits, known := p.hits[stream]; !known || head.Version == hits {
-			continue
-		}
-		stays := false
-		err = v.Each(ctx, Selection{Filter: event.Filter{Stream: stream}}, func(e *event.Event) (bool, error) {
-			stays = !e.Erased && !p.target.selects(e)
-			return !stays, nil
-		})
-		if err != nil {
-			return names, err
-		}
-		if stays {
-			names = append(names, stream)
-		}
-	}
-	return names, nil
 }
 
 // tryRows folds the rows of a projection into which some events were folded, without these events.

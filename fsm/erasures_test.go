@@ -309,7 +309,7 @@ func TestPlanErasure(t *testing.T) {
 		{EraseTarget{Tags: []string{"who:9"}, Streams: []string{"account-1"}}, []uint64{0, 1, 2}, nil, []string{"agent-1"}},
 		{EraseTarget{Tags: []string{"who:9", "who:8"}, Streams: []string{"account-4", "agent-1"}}, []uint64{0, 2, 3, 4, 5}, []string{"account-1"}, nil},
 		{EraseTarget{Tags: []string{"who:9"}, Streams: []string{"account-3"}, Positions: []uint64{first + 4, first, first + 3, first + 4}}, []uint64{0, 2, 3, 4}, []string{"account-1"}, []string{"agent-1"}},
-		{EraseTarget{Positions: []uint64{first + 1}}, []uint64{1}, nil, nil},
+		{EraseTarget{Positions: []uint64{first + 1}}, []uint64{1}, []string{"account-1"}, nil},
 		{EraseTarget{Tags: []string{"who:7"}}, nil, nil, nil},
 	} {
 		p, err := m.PlanErasure(t.Context(), c.target)

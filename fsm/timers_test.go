@@ -110,8 +110,12 @@ func TestTimers_Erased(t *testing.T) {
 	if err != nil || !slices.Equal(plan.Positions, want) {
 		t.Errorf("an erasure by tag takes %v, %v; want %v", plan.Positions, err, want)
 	}
-	if tried, err := w.m.TryErasure(context.Background(), &plan); err != nil || len(tried.Mixed) > 0 {
-		t.Errorf("it names streams of the store's own: %v, %v", tried.Mixed, err)
+	if tried, err := w.m.TryErasure(context.Background(), &plan); err != nil || !slices.Equal(tried.Mixed, []string{"mail"}) {
+		t.Errorf("it leaves %v, %v; want the stream of the other timer, and none of the store's own", tried.Mixed, err)
+	}
+	between := EraseTarget{Streams: []string{"mail"}, After: fired.Last, Before: other.First}
+	if plan, err := w.m.PlanErasure(context.Background(), between); err != nil || !slices.Equal(plan.Positions, []uint64{waits.First + 1}) {
+		t.Errorf("between two positions it takes %v, %v; want only %d", plan.Positions, err, waits.First+1)
 	}
 	plan, err = w.m.PlanErasure(context.Background(), EraseTarget{Positions: []uint64{events[0].First}})
 	if want := []uint64{fired.First + 1, events[0].First}; err != nil || !slices.Equal(plan.Positions, want) {

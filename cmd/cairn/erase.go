@@ -34,7 +34,10 @@ func (a *app) newErase() *cobra.Command {
 		Short: "Erase the data of events for good",
 		Long: `Erase data and metadata of events: those at the given positions, those of streams, and
 those with a tag. Each of these adds events: --stream does not narrow --tag. --row finds a
-person whom only data name, if a projection has the value as its key.
+person whom only data name, if a projection has the value as its key. It finds
+only the events with that value, so add --whole-streams to erase the rest of their streams.
+That leaves out shared streams: those with events of another row, or with another tag of
+the same kind. The command names the streams and tags under which data stay.
 
 From then on no node returns the data. Projections are rebuilt as if the events had never
 been, so sums change; --dry-run shows an example. In the end all files are overwritten.
@@ -53,7 +56,7 @@ needs an erased event, it stops. To avoid that, write state.?total.orValue(0) in
 state.total. The cache of 'cairn sql' is cleaned at its next question.`,
 		Example: `  cairn erase --tag customer:9 --dry-run
   cairn erase --tag customer:9 --stream customer-9 --reason 'request 2026-17'
-  cairn erase --projection email --row ann@example.org --reason 'request 2026-17'
+  cairn erase --projection email --row ann@example.org --whole-streams --reason 'request 2026-17'
   cairn erase 1041 1042 --reason 'sent by mistake' --yes
   cairn erase 1041@0192f0c1-7c1e-7000-8000-000000000001 --reason 'sent by mistake'
   cairn erase --status 0192f0c1-7c1e-7000-8000-000000000001`,
@@ -64,6 +67,7 @@ state.total. The cache of 'cairn sql' is cleaned at its next question.`,
 	flags.StringArrayVar(&f.Tags, "tag", nil, "erase the events with this tag; repeatable")
 	flags.StringVar(&f.Projection, "projection", "", "with --row: erase the events of a row of this projection")
 	flags.StringVar(&f.Row, "row", "", "key of the row, such as an address that only data name")
+	flags.BoolVar(&f.WholeStreams, "whole-streams", false, "also erase the other events of these events' streams, unless a stream is shared")
 	flags.StringVar(&f.Reason, "reason", "", "reason, stored in the log")
 	flags.StringVar(&f.By, "by", "", "who ordered it, stored in the log (default: your user name)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would be erased")
@@ -131,7 +135,7 @@ func (a *app) eraseEvents(ctx context.Context, f *eraseFlags) error {
 		if len(all) > 1 {
 			fmt.Fprintf(w, "%s:\n", strings.Join(all, ", and "))
 		}
-		return printPlan(w, p)
+		return printPlan(w, p, f.WholeStreams)
 	})
 	if !agreed {
 		return err
@@ -149,8 +153,9 @@ func (a *app) eraseEvents(ctx context.Context, f *eraseFlags) error {
 		if err != nil {
 			return explainErasure(err)
 		}
-		return a.printDone(e, "erased the data of %s: no node returns them any more\nto see when they are gone from all files: cairn erase --status %s\n",
-			counted(e.Events, "event"), printable(e.ID))
+		left := leftText(&client.ErasurePlan{Mixed: e.Mixed, Related: e.Related, Tagged: e.Tagged, MoreLeft: e.MoreLeft}, f.WholeStreams)
+		return a.printDone(e, "erased the data of %s: no node returns them any more\n%sto see when they are gone from all files: cairn erase --status %s\n",
+			counted(e.Events, "event"), left, printable(e.ID))
 	})
 }
 
@@ -163,14 +168,16 @@ func explainErasure(err error) error {
 	return err
 }
 
-// printPlan says what an erasure would do, and reports whether there is anything left to erase.
-func printPlan(w io.Writer, p *client.ErasurePlan) bool {
+// printPlan says what an erasure would do, and reports whether there is anything left to erase. whole is
+// --whole-streams.
+func printPlan(w io.Writer, p *client.ErasurePlan, whole bool) bool {
 	switch {
 	case p.Events == 0 && p.Erased == 0:
 		fmt.Fprintln(w, "there are no such events; check the name")
 		return false
 	case p.Events == 0:
 		fmt.Fprintf(w, "there is nothing left to erase; %s erased already\n", plural(p.Erased, "event is", "events are"))
+		fmt.Fprint(w, leftText(p, whole))
 		return false
 	}
 	where := "at position " + thousands(p.First)
@@ -181,13 +188,10 @@ func printPlan(w io.Writer, p *client.ErasurePlan) bool {
 	if p.Erased > 0 {
 		fmt.Fprintf(w, "%s erased already\n", plural(p.Erased, "event is", "events are"))
 	}
-	if len(p.Mixed) > 0 {
-		fmt.Fprintf(w, "these streams also have events without the tag, which stay: %s\n", printable(strings.Join(p.Mixed, ", ")))
+	if len(p.Whole) > 0 {
+		fmt.Fprintf(w, "all events of these streams are among them: %s\n", printable(strings.Join(p.Whole, ", ")))
 	}
-	if len(p.Related) > 0 {
-		fmt.Fprintf(w, "these streams have events with the same correlation id, but none with the tag, and stay as they are: %s\n", printable(strings.Join(p.Related, ", ")))
-		fmt.Fprintln(w, "  they may repeat what is erased, as agents do; 'cairn read' shows them, and --stream erases them, too")
-	}
+	fmt.Fprint(w, leftText(p, whole))
 	if len(p.Projections) > 0 {
 		fmt.Fprintf(w, "projections that are rebuilt without them: %s\n", printable(strings.Join(p.Projections, ", ")))
 		fmt.Fprintln(w, "their rows will be as if these events had never been: sums and other values change")
@@ -204,6 +208,27 @@ func printPlan(w io.Writer, p *client.ErasurePlan) bool {
 	printNeeding(w, p.Processes)
 	printIdentifying(w, p.Identifying)
 	return true
+}
+
+// leftText says what an erasure leaves, and how to erase that, too. whole is --whole-streams.
+func leftText(p *client.ErasurePlan, whole bool) (text string) {
+	add := func(names []string, what, advice string) {
+		if len(names) > 0 {
+			text += fmt.Sprintf("%s: %s\n  %s\n", what, printable(strings.Join(names, ", ")), advice)
+		}
+	}
+	advice := "--whole-streams or --stream erases them, too"
+	if whole {
+		advice = "they seem to be shared with others; 'cairn read' shows them, and --stream erases them all the same"
+	}
+	add(p.Mixed, "these streams also have other events or timers, which stay", advice)
+	add(p.Related, "these streams have other events with the same correlation id, and stay as they are",
+		"they may repeat what is erased, as agents do; 'cairn read' shows them, and --stream erases them, too")
+	add(p.Tagged, "other events with these tags stay", "if a tag stands for the same person, --tag erases them, too")
+	if p.MoreLeft {
+		text += "more may stay: the search for it was cut short\n"
+	}
+	return text
 }
 
 // printIdentifying warns of remaining names that may identify a person.
@@ -361,6 +386,7 @@ func selectionText(e *client.Erasure) string {
 var notCovered = []string{
 	"backups that were not updated since, and copies of backups and data directories",
 	"archives in places that these nodes don't use, and clusters that were made of this log's backups",
+	"events that were not selected, also in the same streams, and events that were appended later",
 	"exports, receipts, and data that programs have read and stored",
 	"disks of nodes that were lost or removed, and blocks that a disk or file system has remapped",
 	"what stays in the log by design: position, time, stream, type, id, tags, the length of the data, and a salted digest that does not reveal them",

@@ -258,3 +258,20 @@ func TestReadErasures(t *testing.T) {
 		}
 	}
 }
+
+// The result says what stays, and --whole-streams leaves nothing.
+func TestErase_WholeStreams(t *testing.T) {
+	n := newTestNode(t)
+	n.ok(t, "", "append", "user-7", "--type", "Registered", "--tag", "user:7", "--data", "{}")
+	n.ok(t, "", "append", "user-7", "--type", "Moved", "--data", `{"street":"Storgata"}`)
+	erase := []string{"erase", "--tag", "user:7", "--reason", "r", "--yes", "-o", "text"}
+	if code, out, errs := n.run(t, "", erase...); code != 0 || !strings.Contains(out, "which stay: user-7\n  --whole-streams") {
+		t.Errorf("by the tag: %d %s %s", code, out, errs)
+	}
+	if code, out, errs := n.run(t, "", append(erase, "--whole-streams")...); code != 0 || strings.Contains(out, "stay") {
+		t.Errorf("whole streams: %d %s %s", code, out, errs)
+	}
+	if out := n.ok(t, "", "read", "user-7"); strings.Contains(out, "Storgata") {
+		t.Errorf("the street stays: %s", out)
+	}
+}

@@ -121,6 +121,8 @@ func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []reques
 			return d.Text(&r.Projection)
 		case "row":
 			return d.Text(&r.Row)
+		case "whole_streams":
+			return d.Bool(&r.WholeStreams)
 		case "reason":
 			return d.Text(&r.Reason)
 		case "by":
@@ -209,7 +211,10 @@ func (s *Service) planErasure(ctx context.Context, r api.ErasureRequest) (fsm.Er
 }
 
 func targetOf(r *api.ErasureRequest) fsm.EraseTarget {
-	return fsm.EraseTarget{Positions: r.Positions, Streams: askedFor(r.Stream, r.Streams), Tags: askedFor(r.Tag, r.Tags), Projection: r.Projection, Row: r.Row}
+	return fsm.EraseTarget{
+		Positions: r.Positions, Streams: askedFor(r.Stream, r.Streams), Tags: askedFor(r.Tag, r.Tags), Projection: r.Projection, Row: r.Row,
+		WholeStreams: r.WholeStreams,
+	}
 }
 
 // askedFor returns the names that are asked for by a member for one and a member for several.
@@ -229,7 +234,7 @@ func (s *Service) tryErasure(ctx context.Context, r api.ErasureRequest) (api.Era
 	plan := api.ErasurePlan{
 		Log:    s.Reads.LogID(),
 		Events: len(p.Positions), Erased: p.Erased, Bytes: p.Bytes, Streams: len(p.Streams), Projections: p.Projections,
-		Identifying: identifying(p.Streams, p.Tags, p.IDs),
+		Identifying: identifying(p.Streams, p.Tags, p.IDs), Whole: p.Whole,
 	}
 	if n := len(p.Positions); n > 0 {
 		plan.First, plan.Last = p.Positions[0], p.Positions[n-1]
@@ -243,7 +248,7 @@ func (s *Service) tryErasure(ctx context.Context, r api.ErasureRequest) (api.Era
 	}
 	plan.Processes = named(needing)
 	tried, err := s.Machine.TryErasure(ctx, &p)
-	plan.Mixed, plan.Related = tried.Mixed, tried.Related
+	plan.Mixed, plan.Related, plan.Tagged, plan.MoreLeft = tried.Mixed, tried.Related, tried.Tagged, tried.More
 	if row := tried.Changed; row != nil {
 		plan.Changed = &api.ChangedRow{Projection: row.Projection, Key: row.Key, Before: row.Before, After: row.After}
 	}
@@ -263,10 +268,12 @@ func (s *Service) erasePayloads(ctx context.Context, r api.ErasureRequest, id st
 		return api.Erasure{}, false, err
 	}
 	if len(p.Positions) == 0 {
-		if e, err = s.erasure(ctx, id, true); err == nil { // an earlier attempt, after which the row is gone
-			return e, false, nil
+		if e, err = s.erasure(ctx, id, true); err != nil { // otherwise it was an earlier attempt, after which the row is gone
+			e, err = s.erasureAt(p.Last)
 		}
-		e, err = s.erasureAt(p.Last)
+		if err == nil {
+			s.addLeftAgain(ctx, &e, &p)
+		}
 		return e, false, err
 	}
 	needing, err := s.Machine.NeedingErased(ctx, p.Positions)
@@ -279,9 +286,7 @@ func (s *Service) erasePayloads(ctx context.Context, r api.ErasureRequest, id st
 		return api.Erasure{}, false, err
 	}
 	// While the events were looked for, others may have been appended, such as by an agent that repeats what it knows.
-	target := targetOf(&r)
-	target.Positions, target.After, target.Before = nil, p.Through, at
-	meanwhile, err := s.Machine.PlanErasure(ctx, target)
+	meanwhile, err := s.Machine.PlanErasure(ctx, p.Meanwhile(at))
 	if err == nil && len(meanwhile.Positions) > 0 {
 		_, err = s.eraseAll(ctx, &r, &meanwhile, id)
 	}
@@ -290,12 +295,33 @@ func (s *Service) erasePayloads(ctx context.Context, r api.ErasureRequest, id st
 	}
 	e, err = s.erasure(ctx, id, true)
 	e.Identifying = identifying(p.Streams, p.Tags, p.IDs)
+	s.addLeft(ctx, &e, &p)
 	return e, true, err
+}
+
+// addLeft says in an erasure what it has left. The erasure is done, so an error only means that this is not known.
+func (s *Service) addLeft(ctx context.Context, e *api.Erasure, p *fsm.ErasePlan) {
+	left, err := s.Machine.FindLeft(ctx, p)
+	e.Mixed, e.Related, e.Tagged, e.MoreLeft = left.Mixed, left.Related, left.Tagged, left.More || err != nil
+}
+
+// addLeftAgain is addLeft for a repeated request. A row finds none of its events any more, so they are taken from the erasure's last part.
+func (s *Service) addLeftAgain(ctx context.Context, e *api.Erasure, p *fsm.ErasePlan) {
+	if p.Erased > 0 {
+		s.addLeft(ctx, e, p)
+		return
+	}
+	earlier, err := s.Machine.PlanOfErasure(ctx, e.Position)
+	if err != nil {
+		e.MoreLeft = true
+		return
+	}
+	s.addLeft(ctx, e, &earlier)
 }
 
 // eraseAll erases what was planned, and returns the position of the last event that says so.
 func (s *Service) eraseAll(ctx context.Context, r *api.ErasureRequest, p *fsm.ErasePlan, id string) (at uint64, err error) {
-	for positions := range slices.Chunk(p.Positions, event.MaxErased) {
+	for _, positions := range p.Parts() {
 		body := event.PayloadsErased{
 			Erasure: id, Reason: r.Reason, By: r.By, Stream: r.Stream, Tag: r.Tag, Streams: r.Streams, Tags: r.Tags,
 			Positions: positions, Projections: p.Projections, Through: p.Through,
