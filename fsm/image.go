@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -116,6 +118,32 @@ func checkIdentity(dir string, log *eventlog.Log, st *state) error {
 		return fmt.Errorf("%s: the segments do not belong to log %s", dir, st.logID)
 	}
 	return nil
+}
+
+// LostFile returns the path of the segment that is being written, if somebody has removed it. Otherwise it returns "". A sealed
+// segment that is missing can be repaired while the node runs.
+func (m *Machine) LostFile() string {
+	v := m.View(0)
+	defer v.Close()
+	img := v.image
+	name, _, err := img.log.ActiveAt(v.position)
+	if err != nil || name == "" { // whoever reads the event reports damage
+		return ""
+	}
+	missing := func(path string) bool {
+		_, err := img.fs.Stat(path)
+		return errors.Is(err, os.ErrNotExist)
+	}
+	path := img.fs.PathJoin(img.logDir, name)
+	switch {
+	case !missing(path):
+		return ""
+	case missing(img.logDir):
+		return img.logDir
+	case slices.ContainsFunc(img.log.Sealed(math.MaxUint64), func(s eventlog.SegmentInfo) bool { return s.Name == name }):
+		return ""
+	}
+	return path
 }
 
 // commit makes the frozen part of the index durable.

@@ -78,6 +78,7 @@ type Stores struct {
 	Log           *Log
 	Cache         *Cache // in front of Log
 	stable        *Stable
+	tail          *tailFS
 	Close         func() error
 	appliedBefore uint64 // index up to which the node had applied entries before this start; set by Prepare
 }
@@ -86,9 +87,10 @@ type Stores struct {
 func Open(o Options) (*Stores, error) {
 	closeAll := func() error { return nil }
 	disk := &diskSpace{Release: o.ReleaseSpace, Await: o.AwaitSpace, Tight: o.Tight}
+	tail := &tailFS{VFS: walfs.New()}
 	if o.Log == nil {
 		var err error
-		if closeAll, err = o.openFiles(disk); err != nil {
+		if closeAll, err = o.openFiles(tail, disk); err != nil {
 			return nil, err
 		}
 	}
@@ -101,7 +103,7 @@ func Open(o Options) (*Stores, error) {
 		log.chained = o.Chained
 	}
 	return &Stores{
-		options: o, Log: log, Cache: NewCache(log, o.CacheBytes),
+		options: o, tail: tail, Log: log, Cache: NewCache(log, o.CacheBytes),
 		stable: &Stable{Under: o.Stable, Fatal: o.Fatal, AwaitSpace: o.AwaitSpace},
 		Close: func() error {
 			log.Lead(false)
@@ -111,7 +113,7 @@ func Open(o Options) (*Stores, error) {
 }
 
 // openFiles opens the files and sets them as the stores.
-func (o *Options) openFiles(r *diskSpace) (closeAll func() error, err error) {
+func (o *Options) openFiles(tail *tailFS, r *diskSpace) (closeAll func() error, err error) {
 	if err := o.checkParts(); err != nil {
 		return nil, err
 	}
@@ -124,7 +126,7 @@ func (o *Options) openFiles(r *diskSpace) (closeAll func() error, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("open Raft's stable store %s: %w", o.StableDB, err)
 	}
-	wal, err := OpenWAL(o.WAL, patientFS{walfs.New(), r}, patientMeta{&metadb.BoltMetaDB{}, r}, FileBytes, o.Logger)
+	wal, err := OpenWAL(o.WAL, patientFS{tail, r}, patientMeta{&metadb.BoltMetaDB{}, r}, FileBytes, o.Logger)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open Raft's log %s: %w", o.WAL, err), stable.Close())
 	}

@@ -23,10 +23,17 @@ func (e *MissingPartError) Error() string {
 		"and let the node join again under a new node id", e.Dir, e.Part)
 }
 
-// VanishedError means that an open directory was moved, removed or unmounted.
-type VanishedError struct{ Dir string }
+// VanishedError means that an open directory, or a part of it, was moved, removed or unmounted.
+type VanishedError struct {
+	Dir  string
+	Part string // its path; "" = the whole directory
+}
 
 func (e *VanishedError) Error() string {
+	if e.Part != "" {
+		return fmt.Sprintf("%s has vanished while the node ran: if it was moved, put it back. Otherwise empty the data directory %s, "+
+			"and let the node join again, or restore a backup", e.Part, e.Dir)
+	}
 	return fmt.Sprintf("data directory %s has vanished while the node ran: put it back, or mount its disk, and start the node again", e.Dir)
 }
 

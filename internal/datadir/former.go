@@ -59,14 +59,17 @@ func overwrite(fs vfs.FS, file, line string) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// Present returns an error if the directory is no longer at its path, for example because its disk
+// Present returns an error if the directory or one of its parts is no longer at its path, for example because its disk
 // was unmounted or somebody moved it. The node could still write to files that nobody finds again.
 func (d *Dir) Present() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	there, err := readNode(d.fs, d.path, d.version)
 	if errors.As(err, new(*MissingPartError)) || err == nil && there.NodeID != d.node.NodeID {
-		return &VanishedError{d.path}
+		return &VanishedError{Dir: d.path}
+	}
+	if missing, ok := errors.AsType[*MissingPartError](checkParts(d.fs, d.path)); ok {
+		return &VanishedError{Dir: d.path, Part: d.fs.PathJoin(d.path, missing.Part)}
 	}
 	return nil // another error says nothing about that
 }

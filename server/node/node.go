@@ -312,9 +312,9 @@ func (n *Node) answerPeer(w http.ResponseWriter, r *http.Request) {
 
 // tidy does small tasks while the node is up to date. It removes files of snapshots that were
 // fetched earlier, makes the cluster ask for tokens, and notes the log's id next to the data
-// directory. It ends the node if that directory has vanished.
+// directory. It ends the node if that directory or a part of it has vanished.
 func (n *Node) tidy(context.Context) bool {
-	if err := n.dir.Present(); err != nil {
+	if err := n.present(); err != nil {
 		n.options.OnFatal(err)
 		return false
 	}
@@ -329,6 +329,17 @@ func (n *Node) tidy(context.Context) bool {
 		n.options.Logger.Debug("the log's id is not noted beside the data folder", "error", err)
 	}
 	return true
+}
+
+// present returns a *datadir.VanishedError if the node writes to files that nobody would find again.
+func (n *Node) present() error {
+	if err := n.dir.Present(); err != nil {
+		return err
+	}
+	if path := cmp.Or(n.cluster.LostFile(), n.machine.LostFile()); path != "" {
+		return &datadir.VanishedError{Dir: n.dir.Path(), Part: path}
+	}
+	return nil
 }
 
 // startHTTP is the last step, because requests of clients need everything else.
