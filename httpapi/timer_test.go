@@ -56,9 +56,12 @@ func TestSetTimer_Ended(t *testing.T) {
 			t.Fatalf("fire: %+v, %v", o, err)
 		}
 		set(when[1:3], `"in":"1h"`, 409, `already-settled`, `it was fired`)
+		set(when[1:3], `"in":"5s"`, 409, `already-settled`)
+		set(when[1:3], `"at":"2002-01-01T00:00:00Z"`, 409, `already-settled`)
 		set(when[1:3], `"at":"2099-01-01T00:00:00Z"`, 409, `already-settled`)
 	}
 	set("at", `"at":"2001-01-01T00:00:00Z"`, 202)
+	set("at", `"at":"2001-01-01T01:00:00+01:00"`, 202)
 	set("in", `"in":"0s"`, 202) // its response may have been lost
 	later = timers.RepeatTime
 	set("in", `"in":"0s"`, 409, `it was fired`)

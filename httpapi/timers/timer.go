@@ -1,6 +1,7 @@
 package timers
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net/http"
@@ -87,6 +88,9 @@ func (s *Service) Set(ctx context.Context, a *event.Append, when *Moment, at tim
 	if err != nil {
 		return api.TimerSet{}, err
 	}
+	if key != "" {
+		c.Append.Events[0].Meta = when.form()
+	}
 	o, err := s.Commit(ctx, c)
 	if err != nil && key == "" {
 		return api.TimerSet{}, s.ChangeErrorWith(err, "look whether the timer is there before you set it again; with an Idempotency-Key you may do so at once")
@@ -107,7 +111,7 @@ func (s *Service) Set(ctx context.Context, a *event.Append, when *Moment, at tim
 	if o.Code == event.Duplicate && t.Append != nil && !slices.EqualFunc(t.Append.Events, a.Events, sameWaiting) {
 		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "the same Idempotency-Key has set a timer with other events, %s: nothing was written", t.ID)
 	}
-	if o.Code == event.Duplicate && !when.meant(&t, e.Time, s.Now()) {
+	if o.Code == event.Duplicate && !when.meant(&t, &e, s.Now()) {
 		return api.TimerSet{}, request.Problemf(api.CodeAlreadySettled, "the timer of this Idempotency-Key has ended already: it was %s. If this repeats a request, there is nothing to do; another timer needs another key", t.Result)
 	}
 	return api.TimerSet{Timer: t.ID, At: time.Unix(0, t.Due).UTC()}, nil
@@ -117,17 +121,31 @@ func (s *Service) Set(ctx context.Context, a *event.Append, when *Moment, at tim
 // lost, or the program that handles an event began anew.
 const RepeatTime = 24 * time.Hour
 
+// form returns the moment as JSON. A timer with a key keeps it as the meta of its first event, because its due time doesn't say
+// what was asked for.
+func (m *Moment) form() []byte {
+	if m.At.IsZero() {
+		return fmt.Appendf(nil, `{"in":%q}`, m.In)
+	}
+	return fmt.Appendf(nil, `{"at":%q}`, m.At.UTC().Format(time.RFC3339Nano))
+}
+
 // meant reports whether a request with the key of a known timer has what it asks for: the timer waits, or it has fired and was for
-// the same time. A repeated "in" is the same wish if it comes soon, and later a wish for another timer.
-func (m *Moment) meant(t *fsm.Timer, set, now int64) bool {
+// the same time. A repeated "in" is the same wish if it comes soon, and later a wish for another timer. set is the event that set the timer.
+func (m *Moment) meant(t *fsm.Timer, set *event.Event, now int64) bool {
 	switch {
 	case t.Result == "":
 		return true
 	case t.Result == event.TimerCancelled:
 		return false
-	case m.At.IsZero():
-		differs := time.Duration(t.Due-set) - m.In
-		return differs.Abs() < time.Minute && now-set < int64(RepeatTime)
+	case m.At.IsZero() && now-set.Time >= int64(RepeatTime):
+		return false
+	case len(set.Meta) > 0:
+		return bytes.Equal(set.Meta, m.form()) || m.At.Equal(time.Unix(0, t.Due))
+	}
+	// An earlier release has set it, and has not noted what was asked for.
+	if m.At.IsZero() {
+		return (time.Duration(t.Due-set.Time) - m.In).Abs() < time.Minute
 	}
 	return m.At.UnixNano() <= t.Due
 }
