@@ -15,7 +15,9 @@ func TestAppend_Trace(t *testing.T) {
 	ts.do("POST", "/v1/append", `{"events":[{"stream":"a","type":"T"},{"stream":"a","type":"T","traceparent":"`+ofEvent+`"}]}`,
 		isJSON, "Traceparent: "+ofRequest, "Tracestate: a=1", "Tracestate: b=2").check(t, 201)
 	ts.do("POST", "/v1/streams/a/events", `{"type":"T"}`, isJSON, "Traceparent: 00-0-0-00").check(t, 201)
+	ts.do("POST", "/v1/append", one("b")+"\n", "Content-Type: application/x-ndjson", "Traceparent: "+ofRequest).check(t, 200)
 	for path, want := range map[string]string{
+		"/v1/streams/b/events/1": `"traceparent":"` + ofRequest + `"`,
 		"/v1/streams/a/events/1": `"traceparent":"` + ofRequest + `","tracestate":"a=1,b=2"`,
 		"/v1/streams/a/events/2": `"traceparent":"` + ofEvent + `"`,
 	} {

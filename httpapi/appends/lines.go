@@ -305,6 +305,7 @@ func (l *lineAppends) parse(line []byte, p *pending) {
 		}
 	}
 	if err == nil {
+		addTrace(l.lines.x, p.append.Events)
 		err = p.append.Check()
 	}
 	if err == nil {
