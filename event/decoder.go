@@ -99,10 +99,30 @@ func (d *Decoder) uint(to *uint64, bits int) error {
 	if err != nil {
 		return err
 	}
-	if *to, err = strconv.ParseUint(tok.String(), 10, bits); err != nil {
+	if *to, err = strconv.ParseUint(Digits(tok.String()), 10, bits); err != nil {
 		return errors.New("must be a whole number, 0 or more")
 	}
 	return nil
+}
+
+// Digits returns a whole JSON number such as 1.0 or 1e3 as digits alone, because JSON Schema takes these for integers. It returns
+// every other text as it is, also a number of more than 20 digits.
+func Digits(number string) string {
+	if !strings.ContainsAny(number, ".eE") || !jsontext.Value(number).IsValid() || jsontext.Value(number).Kind() != '0' {
+		return number
+	}
+	d, err := parseDecimal(strings.TrimSpace(number))
+	switch {
+	case err != nil || d.exponent < int64(len(d.digits)) || d.exponent > 20:
+		return number
+	case d.digits == "":
+		return "0"
+	}
+	digits := d.digits + strings.Repeat("0", int(d.exponent)-len(d.digits))
+	if d.negative {
+		return "-" + digits
+	}
+	return digits
 }
 
 // Place reads a number as Uint64 does, or a string of a number and the id of the log that it

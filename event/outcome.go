@@ -141,6 +141,16 @@ type IDAt struct {
 	Position uint64
 }
 
+// ReusedID names for a message the first id of an IDReused that another append has used: id "7" of stream "cart-1".
+func (o *Outcome) ReusedID() string {
+	for _, id := range o.Reused {
+		if id.Position != 0 || len(o.Reused) == 1 {
+			return fmt.Sprintf("id %q of stream %q", id.ID, id.Stream)
+		}
+	}
+	return "an id"
+}
+
 // AsOf returns a position from which on reads show the reason for the decision; 0 = the outcome
 // names none.
 func (o *Outcome) AsOf() uint64 {

@@ -249,7 +249,7 @@ func FinalRefusal(o *event.Outcome) (reason string, again bool) {
 	case event.GuardFailed, event.FoldFailed:
 		return fmt.Sprintf("projection %s refuses event %d: %s", o.Guard.Projection, o.Guard.Event, o.Guard.Message), false
 	case event.IDReused:
-		return "an id was appended before with other events", false
+		return o.ReusedID() + " was appended before with other events", false
 	case event.SchemaViolation:
 		return fmt.Sprintf("event %d does not conform to schema %d of type %s", o.Violation.Event, o.Violation.Schema, o.Violation.Type), false
 	}

@@ -190,3 +190,20 @@ func TestAccepted_Weights(t *testing.T) {
 		}
 	}
 }
+
+// The message names the id that is taken, and not another one of the append.
+func TestAppend_NamesReusedID(t *testing.T) {
+	ts := serve(t, newNode())
+	ts.post("/v1/streams/a/events", `{"type":"T","id":"taken"}`).check(t, 201)
+	ts.post("/v1/streams/a/events", `[{"type":"T","id":"new"},{"type":"U","id":"taken"}]`).check(t, 409, `id \"taken\" of stream \"a\" was appended before`)
+}
+
+// JSON Schema takes 1.0 for an integer, and so does the API.
+func TestIntegers_WithFraction(t *testing.T) {
+	ts := serve(t, newNode())
+	ts.post("/v1/append", `{"events":[{"stream":"a","type":"T"}],"conditions":[{"stream":"a","version":0.0}]}`).check(t, 201)
+	ts.post("/v1/query", `{"query":{},"after":1.0,"limit":1e1}`).check(t, 200, `"stream":"a"`)
+	ts.post("/v1/query", `{"query":{},"limit":1.5}`).check(t, 400, "whole number")
+	ts.post("/v1/erasures?dry_run=true", `{"positions":[2.0]}`).check(t, 200, `"first":2`)
+	ts.do("PUT", "/v1/groups/g", `{"attempts":3.0,"start":1.0}`, isJSON).check(t, 201, `"attempts":3,`, `"after":1,`)
+}

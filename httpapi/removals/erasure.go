@@ -97,7 +97,7 @@ func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []reques
 				return err
 			}
 			return appendjson.EachElement("positions", raw, func(raw []byte) error {
-				at, ok := request.ParsePosition(strings.Trim(string(raw), `"`), log)
+				at, ok := request.ParsePosition(strings.Trim(event.Digits(string(raw)), `"`), log)
 				if isText := raw[0] == '"'; !ok || at.N == 0 || isText != bytes.Contains(raw, []byte{'@'}) {
 					return &event.InvalidError{Field: "positions", Reason: "must be whole numbers from 1, or texts such as \"7@<log id>\""}
 				}

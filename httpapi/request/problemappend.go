@@ -98,7 +98,7 @@ func OutcomeProblem(o *event.Outcome, events, refused int) *Problem {
 		}
 		return p.Number("actual", c.Actual)
 	case event.IDReused:
-		return Problemf(api.CodeIDReused, "an id was appended before with other events, or only some of these events were").IDs(o.Reused)
+		return Problemf(api.CodeIDReused, "%s was appended before with other events, or only some of these events were", o.ReusedID()).IDs(o.Reused)
 	}
 	if reason, ok := strings.CutPrefix(o.Reason, event.TryAgain); ok {
 		return Problemf(api.CodeOverloaded, "%s; try again", reason)

@@ -11,6 +11,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
+	"cairn/event"
 	"cairn/internal/uuidtext"
 )
 
@@ -44,11 +45,24 @@ func members(arguments jsontext.Value) ([]string, error) {
 func with[A any](f func(*toolset, context.Context, A) (*answer, error)) func(*toolset, context.Context, jsontext.Value) (*answer, error) {
 	return func(b *toolset, ctx context.Context, arguments jsontext.Value) (*answer, error) {
 		var a A
-		if err := json.Unmarshal(arguments, &a, json.RejectUnknownMembers(true)); err != nil {
+		if err := json.Unmarshal(arguments, &a, json.RejectUnknownMembers(true), integers); err != nil {
 			return nil, explainArguments(err)
 		}
 		return f(b, ctx, a)
 	}
+}
+
+// integers reads whole numbers as JSON Schema has them. Models also write 1.0 for 1.
+var integers = json.WithUnmarshalers(json.JoinUnmarshalers(json.UnmarshalFunc(integer[int]), json.UnmarshalFunc(integer[uint64])))
+
+func integer[N int | uint64](b []byte, n *N) error {
+	if kind := jsontext.Value(b).Kind(); kind != '0' && kind != 'n' {
+		return argumentErrorf("can't be a JSON %s", kind)
+	}
+	if json.Unmarshal([]byte(event.Digits(string(b))), n) != nil {
+		return argumentErrorf("must be a whole number, 0 or more")
+	}
+	return nil
 }
 
 func explainArguments(err error) error {
@@ -78,7 +92,7 @@ func (p logPosition) String() string { return strconv.FormatUint(p.position, 10)
 
 // UnmarshalJSON also takes a number, which models like to send.
 func (p *logPosition) UnmarshalJSON(b []byte) error {
-	text := string(b)
+	text := event.Digits(string(b))
 	if jsontext.Value(b).Kind() == '"' {
 		if err := json.Unmarshal(b, &text); err != nil {
 			return err
