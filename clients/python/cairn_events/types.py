@@ -344,6 +344,9 @@ class Group(_Group, total=False):
     """The last worker that got or settled an event. Left out if there is none, or if it gave no name."""
     delays: list[DelayedEvent]
     """The first 100 delayed events, the earliest time first. Lists of groups leave it out."""
+    warnings: list[str]
+    """A sentence for each name in the definition that can never match, or that looks like a pattern. Left out
+    if there is none."""
 
 
 class GroupDefinitionMatch(TypedDict, total=False):

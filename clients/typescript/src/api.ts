@@ -256,6 +256,11 @@ export type Group = {
   };
   /** The first 100 delayed events, the earliest time first. Lists of groups leave it out. */
   delays?: DelayedEvent[];
+  /**
+   * A sentence for each name in the definition that can never match, or that looks like a pattern. Left out
+   * if there is none.
+   */
+  warnings?: string[];
 };
 
 /**
