@@ -39,7 +39,9 @@ func TestErase_WholeStreams(t *testing.T) {
 		ts := people(t)
 		body := `{` + target + `,"whole_streams":true,"reason":"r"}`
 		ts.post("/v1/erasures?dry_run=true", body).check(t, 200, `"events":`+events, `"whole":["user-7"]`, `"mixed":["letters"]`)
-		meanwhile := sync.OnceFunc(func() { ts.store.add(event.Event{Stream: "user-7", Type: "Moved", Data: []byte(`{"street":"Storgata"}`)}) })
+		meanwhile := sync.OnceFunc(func() {
+			ts.store.add(event.Event{Stream: "user-7", Type: "Moved", Data: []byte(`{"street":"Storgata"}`)})
+		})
 		ts.store.set(func() { ts.store.defining = meanwhile })
 		ts.post("/v1/erasures", body).check(t, 202, `"mixed":["letters"]`)
 		all := ts.get("/v1/events?system=false").body + ts.get("/v1/timers").body
