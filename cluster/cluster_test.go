@@ -57,6 +57,10 @@ func (m *fixedMembers) DiskFull() error {
 	return nil
 }
 
+func (m *fixedMembers) CheckOwnDisk()                         {}
+func (m *fixedMembers) AwaitSpace(context.Context, int) error { return m.DiskFull() }
+func (m *fixedMembers) SpaceUsed(int)                         {}
+
 func (m *fixedMembers) Start(context.Context) error {
 	m.list.set(raft.ServerID(m.cfg.NodeID), raft.ServerAddress(m.cfg.Raft.Advertise))
 	return nil

@@ -38,6 +38,12 @@ type memberships interface {
 	// why appends are to be refused, nil if they are not. They do not block.
 	HasSpace(id raft.ServerID) bool
 	DiskFull() error
+	// CheckOwnDisk brings DiskFull up to date with this node's disk.
+	CheckOwnDisk()
+	// AwaitSpace returns nil when the disks have space for so many bytes of appends, and otherwise why they are refused. After
+	// nil, SpaceUsed must follow when the appends have their outcomes.
+	AwaitSpace(ctx context.Context, bytes int) error
+	SpaceUsed(bytes int)
 	// Founding returns what the first event of the log says: the log's id, "" = any new one, the cluster
 	// version that all founding nodes know, and how many voters the cluster wants, 0 = it need not say.
 	Founding() (logID string, version uint32, size int)

@@ -306,26 +306,45 @@ func (n *Node) proposeLocal(ctx context.Context, commands [][]byte, ready []int,
 		}
 		return
 	}
-	if full := n.members.DiskFull(); full != nil {
-		var small []int
-		for _, i := range ready {
-			if n.mayUseReserve(commands[i]) {
-				small = append(small, i)
-			} else {
-				results[i].err = full
-			}
-		}
-		ready = small
+	if len(ready) == 0 {
+		return
 	}
-	switch {
-	case len(ready) == 0:
-	case n.sm.Overloaded():
-		for _, i := range ready {
-			results[i].err = wire.ErrOverloaded
+	g := newGroup(commands, ready, results)
+	g.needsSpace = true
+	full := n.members.AwaitSpace(ctx, g.bytes)
+	if full == nil {
+		n.proposeGroup(ctx, g)
+		n.members.SpaceUsed(g.bytes)
+		if full = results[ready[0]].err; full == nil || !errors.As(full, new(*wire.DiskFullError)) {
+			return
 		}
-	default:
-		n.proposer.queue.propose(ctx, newGroup(commands, ready, results))
 	}
+	var small []int
+	for _, i := range ready {
+		if results[i].err = full; n.mayUseReserve(commands[i]) {
+			small = append(small, i)
+		}
+	}
+	if len(small) > 0 {
+		n.proposeGroup(ctx, newGroup(commands, small, results))
+	}
+}
+
+// proposeGroup has a group decided on this node, if the state machine keeps up.
+func (n *Node) proposeGroup(ctx context.Context, g *group) {
+	if !n.sm.Overloaded() {
+		n.proposer.queue.propose(ctx, g)
+		return
+	}
+	for i := range g.proposals {
+		g.proposals[i].result.err = wire.ErrOverloaded
+	}
+}
+
+// diskFull returns why appends are refused because of the disks as they are now, or nil.
+func (n *Node) diskFull() error {
+	n.members.CheckOwnDisk()
+	return n.members.DiskFull()
 }
 
 // mayUseReserve reports whether a command may use the reserved space of a full disk. Of the commands

@@ -44,6 +44,8 @@ type proposer struct {
 	raft  applier
 	stamp func() int64
 	stats *metrics
+	// diskFull returns why appends are to be refused now, or nil. It is set before the queue is opened.
+	diskFull func() error
 
 	sending sync.Mutex // keeps the order of entries; taken before the queue's
 	entries chan inFlightEntry
@@ -60,7 +62,7 @@ type inFlightEntry struct {
 
 func newProposer(q *queue, r applier, stamp func() int64, stats *metrics) *proposer {
 	p := &proposer{
-		queue: q, raft: r, stamp: stamp, stats: stats,
+		queue: q, raft: r, stamp: stamp, stats: stats, diskFull: func() error { return nil },
 		entries: make(chan inFlightEntry, q.maxInFlight),
 		done:    make(chan struct{}),
 	}
@@ -79,6 +81,9 @@ func newProposer(q *queue, r applier, stamp func() int64, stats *metrics) *propo
 func (p *proposer) send() {
 	p.sending.Lock()
 	defer p.sending.Unlock()
+	if full := p.diskFull(); full != nil { // there may be more in the queue than the reserve can take
+		p.queue.refuseWaiting(full)
+	}
 	batch := p.queue.nextBatch()
 	if batch == nil {
 		return

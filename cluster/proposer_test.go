@@ -236,3 +236,21 @@ func TestProposer_KeepsOrder(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Appends that wait when the disks become full are refused, but not what frees space.
+func TestQueue_RefuseWaiting(t *testing.T) {
+	q := newQueue(10, 1<<20, 1, entryBytes)
+	appends, refused := groupOfAll([][]byte{{1}, {2}})
+	appends.needsSpace = true
+	frees, _ := groupOfAll([][]byte{{3}})
+	q.put(appends)
+	q.put(frees)
+	full := &wire.DiskFullError{}
+	q.refuseWaiting(full)
+	if batch := q.nextBatch(); len(batch) != 1 || batch[0].group != frees || refused[0].err != full || refused[1].err != full {
+		t.Errorf("%d commands are sent, and the appends have %v", len(batch), refused)
+	}
+	if count, bytes := q.depth(); count != 0 || bytes != 0 {
+		t.Errorf("%d commands with %d bytes wait", count, bytes)
+	}
+}

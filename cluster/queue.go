@@ -21,6 +21,7 @@ import (
 // methods call it:
 //
 //	put      the queue is closed or full
+//	refuseWaiting  the disks have become full
 //	finish   the batch was decided, or failed
 //	abandon  the caller's time is up, or the node is closing
 //	shut     this queue is no longer the way to the leader
@@ -53,10 +54,11 @@ func sameError(n int, err error) []result {
 // group is a number of commands that are proposed together. They keep their order. If they fit into
 // one batch they go in one batch, so that all are written or none.
 type group struct {
-	proposals []proposal
-	bytes     int           // of the commands
-	left      int           // proposals without a result; under the queue's mutex
-	done      chan struct{} // closed when left is 0; from then on the results don't change
+	proposals  []proposal
+	bytes      int           // of the commands
+	needsSpace bool          // it is refused if the disks become full before it is sent
+	left       int           // proposals without a result; under the queue's mutex
+	done       chan struct{} // closed when left is 0; from then on the results don't change
 }
 
 // newGroup returns a group of the commands whose indexes are ready. Their results will be at the same indexes of
@@ -177,6 +179,19 @@ func (q *queue) settleLocked(p *proposal, r result) {
 	p.state, *p.result = settled, r
 	if p.group.left--; p.group.left == 0 {
 		close(p.group.done)
+	}
+}
+
+// refuseWaiting refuses the groups that need space and of which nothing was sent yet.
+func (q *queue) refuseWaiting(err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, p := range q.waiting {
+		if g := p.group; g.needsSpace && p == &g.proposals[0] && p.state == waiting {
+			q.count -= len(g.proposals)
+			q.bytes -= int64(g.bytes)
+			q.refuseLocked(g, err)
+		}
 	}
 }
 

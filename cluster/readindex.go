@@ -36,6 +36,9 @@ const (
 	roundTimeout = 2 * time.Second
 )
 
+// ErrOwnDiskFull is part of the error of a read that has waited in vain on a node whose disk is full.
+var ErrOwnDiskFull = errors.New("this node's disk is full")
+
 var (
 	errDeposed   = errors.New("no longer the leader")
 	errNoQuorum  = errors.New("no majority of the voters answers")
@@ -130,6 +133,9 @@ func (n *Node) readIndex(ctx context.Context) error {
 		if cause := n.leadership.await(ctx, v, pause); cause != nil {
 			if n.ending.Err() != nil {
 				cause = wire.ErrClosed // the end of the node has ended ctx, too
+			}
+			if n.cfg.Room().Full {
+				err = fmt.Errorf("%w: %w", ErrOwnDiskFull, err)
 			}
 			return n.tooLate(cause, err)
 		}

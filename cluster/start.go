@@ -227,6 +227,7 @@ func (n *Node) startRaft(_ context.Context, snaps storage.Snapshots) error {
 		closed: true, // until this node leads
 	}
 	n.proposer = newProposer(q, r, n.members.ClockStamp, n.stats)
+	n.proposer.diskFull = n.diskFull
 	return n.registerMetrics(n.cfg.Registerer)
 }
 

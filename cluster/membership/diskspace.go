@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -23,13 +24,42 @@ import (
 // accepts no entries and does not lead. It gets the missing entries once it has space. If the
 // others are no majority, there are no appends, and it accepts the few entries that there are.
 
+// polledDisks is what a poll has shown about the disks. It is never changed.
+type polledDisks struct {
+	voters []string
+	rooms  map[string]space.Room // of those who answered, by id
+}
+
 // noteDiskSpace processes what a poll has shown about the voters' disks.
 func (m *Membership) noteDiskSpace(seen poll) {
 	rooms := make(map[string]space.Room, len(seen.answers))
 	for id, a := range seen.answers {
 		rooms[id] = a.Room
 	}
-	m.diskFull.Store(diskFull(lowDisks(voters(seen.servers), rooms), rooms))
+	m.noteDisks(&polledDisks{voters(seen.servers), rooms})
+	if spare, known := spareBytes(voters(seen.servers), m.cfg.NodeID, rooms); known {
+		m.allowance.renew(seen.written, spare)
+	}
+}
+
+func (m *Membership) noteDisks(d *polledDisks) {
+	m.disks.Store(d)
+	m.diskFull.Store(diskFull(lowDisks(d.voters, d.rooms), d.rooms))
+}
+
+// CheckOwnDisk makes DiskFull know it at once if this node's disk has become low since the last poll. Another program may have filled it.
+func (m *Membership) CheckOwnDisk() {
+	own, known := m.cfg.Room(), m.disks.Load()
+	if !own.Low || known == nil {
+		return
+	}
+	if was := known.rooms[m.cfg.NodeID]; was.Low && (was.Full || !own.Full) {
+		return
+	}
+	rooms := maps.Clone(known.rooms)
+	rooms[m.cfg.NodeID] = own
+	m.noteDisks(&polledDisks{known.voters, rooms})
+	m.leaderSignal.notify()
 }
 
 // lowDisks returns the voters with too little free disk space, if the others are no majority. A

@@ -55,8 +55,10 @@ type Membership struct {
 
 	handshakes handshakes
 	upgrade    upgrade
+	allowance  allowance
 
 	diskFull atomic.Pointer[wire.DiskFullError] // why appends are refused; nil = they are not
+	disks    atomic.Pointer[polledDisks]        // as of the last poll; nil = there was none
 	formless atomic.Pointer[string]             // why there is no cluster yet; nil = nothing was tried
 
 	joinTried chan struct{} // closed when each address of -join was tried once

@@ -10,6 +10,7 @@ import (
 type poll struct {
 	servers []raft.Server // Raft's configuration before the poll
 	answers map[string]answer
+	written int64 // bytes of appends that this node had written before the poll
 }
 
 // pollLoop polls the other nodes from time to time. So a node that becomes leader already knows
@@ -28,7 +29,7 @@ func (m *Membership) pollLoop(ctx context.Context) {
 
 // pollAll asks the servers of Raft's configuration, and all others that are alive in gossip.
 func (m *Membership) pollAll(ctx context.Context) poll {
-	seen := poll{servers: Servers(m.deps.Raft())}
+	seen := poll{servers: Servers(m.deps.Raft()), written: m.allowance.addWritten(0)}
 	addrs := m.addresses(seen.servers)
 	for _, i := range m.roster.alive() {
 		addrs[i.ID] = i.Raft

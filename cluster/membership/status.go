@@ -301,7 +301,7 @@ func (m *Membership) Status(ctx context.Context) Status {
 	st.TimeAhead = notable(m.TimeAhead())
 	st.Secret = m.secretStatus()
 	st.ClusterVersion = m.deps.Log.ClusterVersion()
-	if next := m.nextRise(poll{list, answers}); next.to != 0 {
+	if next := m.nextRise(poll{servers: list, answers: answers}); next.to != 0 {
 		slices.Sort(next.lacks)
 		st.Upgrade = &Rise{Version: next.to, Held: next.held, WaitsFor: next.lacks}
 		if len(next.lacks) == 0 && !next.held {

@@ -53,6 +53,9 @@ func (n *Node) AwaitRead(ctx context.Context, q ReadOptions, named []Position) (
 			if errors.Is(err, cluster.ErrNoLeader) {
 				why = "it knows no leader"
 			}
+			if errors.Is(err, cluster.ErrOwnDiskFull) {
+				why = "its disk is full, so it may lack the newest events. Free some space there, ask another node, or read what it has with consistency=local"
+			}
 			return 0, Problemf(api.CodeTimeout, "the node could not answer within %s: %s", q.Timeout, why)
 		}
 		return 0, err

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"runtime"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -19,6 +20,8 @@ type ballast struct {
 	fs  vfs.FS
 	dir string
 
+	held atomic.Int64 // size of the files; written under mu
+
 	mu      sync.Mutex
 	files   map[string]int64 // under mu; sizes by path, as of the last check
 	useless error            // under mu: why files reserve no space here
@@ -29,6 +32,7 @@ type ballast struct {
 func (b *ballast) resize(size, free int64) (held int64, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	defer b.noteLocked()
 	b.listLocked()
 	piece := size / pieces
 	for b.sizeLocked() > size {
@@ -50,6 +54,7 @@ func (b *ballast) resize(size, free int64) (held int64, err error) {
 			break
 		}
 		b.files[path] = piece
+		b.noteLocked()
 		free -= piece
 	}
 	return b.sizeLocked(), b.useless
@@ -59,6 +64,7 @@ func (b *ballast) resize(size, free int64) (held int64, err error) {
 func (b *ballast) release() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	defer b.noteLocked()
 	b.listLocked()
 	return b.dropLocked()
 }
@@ -86,6 +92,8 @@ func (b *ballast) dropLocked() bool {
 	}
 	return false
 }
+
+func (b *ballast) noteLocked() { b.held.Store(b.sizeLocked()) }
 
 func (b *ballast) sizeLocked() (sum int64) {
 	for _, size := range b.files {

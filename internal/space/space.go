@@ -116,7 +116,7 @@ func (d *Disk) Watch() {
 	}
 	d.checking.Go(func() {
 		for {
-			rest, short := d.Room().untilCheck(), d.short
+			rest, short := d.room.Load().untilCheck(), d.short
 			if rest == checkPause {
 				short = nil
 			}
@@ -131,8 +131,21 @@ func (d *Disk) Watch() {
 	})
 }
 
-// Room returns the result of the last check.
-func (d *Disk) Room() Room { return *d.room.Load() }
+// Room returns how much the node can still write. If the reserve may have been reached since the last check, it asks the file system.
+func (d *Disk) Room() Room {
+	r := *d.room.Load()
+	if r.Reserve > 0 && d.refused.Load() != 0 {
+		return r.seen(d.ballast.held.Load(), r.Reserve)
+	}
+	if r.Reserve == 0 || r.untilCheck() > checkPause {
+		return r
+	}
+	usage, err := d.options.FS.GetDiskUsage(d.options.Dir)
+	if err != nil {
+		return r
+	}
+	return r.seen(int64(usage.AvailBytes)+d.ballast.held.Load(), r.Reserve)
+}
 
 // StopWaiting makes writes that find no space fail instead of waiting, because the node is about to end.
 func (d *Disk) StopWaiting() { d.end.Do(func() { close(d.ending) }) }
@@ -170,7 +183,7 @@ func (d *Disk) check() bool {
 		}
 	}
 	d.held = held
-	before := d.Room()
+	before := *d.room.Load()
 	now := before.seen(free+held, reserve)
 	d.room.Store(&now)
 	d.warn(before, now)

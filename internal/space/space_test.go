@@ -261,3 +261,16 @@ func TestDisk_Quota(t *testing.T) {
 		})
 	}
 }
+
+// Near the reserve, Room doesn't wait for the next check.
+func TestRoom_Current(t *testing.T) {
+	d, _, mem := open(t, 300*mib)
+	d.check()
+	if r := d.Room(); r.Low {
+		t.Fatalf("at first: %+v", r)
+	}
+	mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: mib, TotalBytes: 400 * mib})
+	if r := d.Room(); !r.Full {
+		t.Errorf("after another program has filled it: %+v", r)
+	}
+}
