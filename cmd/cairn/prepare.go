@@ -136,7 +136,7 @@ func (dir clusterFolder) saveContext(known *contexts, p *plan, machines []machin
 			}
 		}
 	} else if !there {
-		saved.Nodes = []string{p.proxyURL()}
+		saved.Nodes, saved.Pin = []string{p.proxyURL()}, true
 	}
 	if len(saved.Nodes) == before {
 		return nil

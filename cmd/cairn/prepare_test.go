@@ -127,7 +127,7 @@ func TestPrepare_Proxy(t *testing.T) {
 	if got := readSettings([]byte(files["prod/db2/node.env"]))["CAIRN_ADVERTISE_HTTP"]; got != "https://events.example:8443" {
 		t.Errorf("db2 advertises %s", got)
 	}
-	if known, err := readContexts(); err != nil || !slices.Equal(known.Contexts["prod"].Nodes, []string{"https://events.example:8443"}) {
+	if known, err := readContexts(); err != nil || !known.Contexts["prod"].Pin || !slices.Equal(known.Contexts["prod"].Nodes, []string{"https://events.example:8443"}) {
 		t.Errorf("the contexts are %+v, %v", known, err)
 	}
 }

@@ -35,5 +35,7 @@ contents:
   - {src: "${SOURCE}/deploy/README.md", dst: /usr/share/doc/cairn/deploy/README.md, file_info: {mode: 0644}}
   - {src: "${SOURCE}/deploy/kubernetes.yaml", dst: /usr/share/doc/cairn/deploy/kubernetes.yaml, file_info: {mode: 0644}}
   - {src: "${SOURCE}/deploy/push.yaml", dst: /usr/share/doc/cairn/deploy/push.yaml, file_info: {mode: 0644}}
+  - {src: "${SOURCE}/deploy/haproxy.cfg", dst: /usr/share/doc/cairn/deploy/haproxy.cfg, file_info: {mode: 0644}}
+  - {src: "${SOURCE}/deploy/nginx.conf", dst: /usr/share/doc/cairn/deploy/nginx.conf, file_info: {mode: 0644}}
   - {src: "${SOURCE}/deploy/monitoring/alerts.yaml", dst: /usr/share/doc/cairn/deploy/monitoring/alerts.yaml, file_info: {mode: 0644}}
   - {src: "${SOURCE}/deploy/monitoring/dashboard.json", dst: /usr/share/doc/cairn/deploy/monitoring/dashboard.json, file_info: {mode: 0644}}

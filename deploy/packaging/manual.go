@@ -8,7 +8,8 @@ import (
 )
 
 // packed are the files beside docs/ to which the manual may refer.
-var packed = []string{"deploy/README.md", "deploy/monitoring/alerts.yaml", "deploy/monitoring/dashboard.json", "deploy/kubernetes.yaml", "deploy/push.yaml"}
+var packed = []string{"deploy/README.md", "deploy/monitoring/alerts.yaml", "deploy/monitoring/dashboard.json", "deploy/kubernetes.yaml", "deploy/push.yaml",
+	"deploy/haproxy.cfg", "deploy/nginx.conf"}
 
 var outwards = regexp.MustCompile(`\[([^\]]+)\]\(\.\./([^)#]+)[^)]*\)`)
 
