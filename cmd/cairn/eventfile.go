@@ -19,18 +19,18 @@ import (
 
 // parsed is one event of a file, or the error in it.
 type parsed struct {
-	line    int // on which it begins, from 1
-	event   event.Event
-	origin  logPosition       // its position in the log that it was exported from
-	row     [sha256.Size]byte // of the row or object, if --map made the event of it
-	partial bool              // the row has fields that are not in the event
-	former  *event.Event      // what release 0.4 made of the row, if that was another event
-	repeats bool              // the log has the event, from another spelling of the row
-	time    int64             // at which it happened, nanoseconds; 0 = not known
-	rowID   bool              // the id was made from row
-	newID   bool              // the id was made here
-	err     error
-	fatal   bool // the rest of the file can't be read
+	line     int // on which it begins, from 1
+	event    event.Event
+	origin   logPosition       // its position in the log that it was exported from
+	row      [sha256.Size]byte // of the row or object, if --map made the event of it
+	unmapped []string          // fields of the row that are not in the event
+	former   *event.Event      // what release 0.4 made of the row, if that was another event
+	repeats  bool              // the log has the event, from another spelling of the row
+	time     int64             // at which it happened, nanoseconds; 0 = not known
+	rowID    bool              // the id was made from row
+	newID    bool              // the id was made here
+	err      error
+	fatal    bool // the rest of the file can't be read
 }
 
 // eventFile returns the next event of a file. After the last one, err is io.EOF.
@@ -140,7 +140,7 @@ func parseLine(number int, text []byte, m *mapping) parsed {
 		p.err = whyNoObject(text)
 	default:
 		r := jsonRecord{text}
-		p.row, p.partial = r.digest(), m.leavesOut(r)
+		p.row, p.unmapped = r.digest(), m.unmapped(r)
 		p.event, p.time, p.err = m.event(r, number)
 		if p.err != nil || string(p.event.Data) == "{}" {
 			p.err = cmp.Or(m.checkWrapped(r), p.err)

@@ -180,8 +180,10 @@ func (s *earlierImports) recognize(p *parsed) error {
 	var list *lineList
 	switch {
 	case s.flags.alike == "append":
-	case isSame && (!p.partial || c.hasDate), isAlike && s.flags.alike == "skip":
+	case isSame && len(p.unmapped) == 0, isAlike && s.flags.alike == "skip":
 		p.repeats, list = true, &s.notes.skipped
+	case isSame && c.hasDate: // the log can't show whether the unmapped fields were the same
+		p.repeats, list = true, &s.notes.partial
 	case isAlike:
 		list = &s.notes.doubtful
 	case isReworded: // never skipped, because it may be another payment of that day
@@ -190,7 +192,7 @@ func (s *earlierImports) recognize(p *parsed) error {
 		list = &s.notes.unknown
 	}
 	if list != nil && p.line >= s.flags.from {
-		s.notes.add(list, p.line)
+		s.notes.add(list, p)
 	}
 	return s.counts.err
 }
@@ -229,7 +231,7 @@ func (im *importer) findFormer(ctx context.Context, c *client.Client, p *parsed)
 	isAsNow := hasSameID && event.SameContent(&there, &p.event) // the cell is in no field of the event
 	if !isAsNow && event.SameContent(&there, p.former) {
 		p.repeats = true
-		im.alike.add(&im.alike.former, p.line)
+		im.alike.add(&im.alike.former, p)
 	}
 	return nil
 }
@@ -253,20 +255,33 @@ func (im *importer) findFormerStream(ctx context.Context, c *client.Client, p *p
 
 // alikeNotes are the lines that have been compared with earlier imports by more than their ids.
 type alikeNotes struct {
-	mu                                           sync.Mutex
-	skipped, doubtful, reworded, unknown, former lineList // under mu
-	warnedOfStream                               bool     // only the goroutine that reads the file uses it
+	mu                                                    sync.Mutex
+	skipped, partial, doubtful, reworded, unknown, former lineList // under mu
+	unmapped                                              []string // under mu: the first fields that the lines of partial leave out
+	warnedOfStream                                        bool     // only the goroutine that reads the file uses it
 }
 
-func (n *alikeNotes) add(list *lineList, line int) {
+func (n *alikeNotes) add(list *lineList, p *parsed) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	list.add(line)
+	list.add(p.line)
+	if list != &n.partial {
+		return
+	}
+	for _, name := range p.unmapped {
+		if len(n.unmapped) < maxNamed && !slices.Contains(n.unmapped, name) {
+			n.unmapped = append(n.unmapped, name)
+		}
+	}
 }
 
 func (n *alikeNotes) say(printf func(format string, args ...any)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if n.partial.n > 0 {
+		printf("warning: %s skipped, because an earlier import has the same events: %s. But the rows may differ in what --map leaves out: %s. If that tells rows apart, as the number of a payment does, add --alike append",
+			plural(n.partial.n, "line is", "lines are"), n.partial.names, strings.Join(n.unmapped, ", "))
+	}
 	for _, note := range []struct {
 		lines lineList
 		text  string

@@ -106,6 +106,8 @@ func TestImport_AlikeRows(t *testing.T) {
 		{"No,Amount\n7,5\n", "Amount,No\n5,7\n", []string{"--alike", "append"}, 1, ""},
 		{"No,Amount\n7,5\n", "Amount,No\n5,7\n5,7\n", []string{"--from-line", "3"}, 1, ""},
 		{"No,Amount,Ref\n7,5,a\n", "No,Amount,Ref\n7,5,b\n", amount, 1, doubtful},
+		{"No,Day,Ref\n7,2024-03-01,a\n", "No,Day,Ref\n7,2024-03-01,b\n", []string{"--map", "data.day={Day}"}, 0,
+			"warning: 1 line is skipped, because an earlier import has the same events: 2. But the rows may differ in what --map leaves out: Ref."},
 		{"No,Amount,Ref\n7,5,a\n", "No,Amount,Ref\n7,5,b\n7,5,a\n", amount, 1, "1 row is in the log already"},
 	} {
 		args := []string{"--type", "T", "--map", fmt.Sprintf("stream=c%d-{No}", i)}
@@ -236,6 +238,25 @@ func TestImport_DateOrderOfJSON(t *testing.T) {
 	code, out, errs := runAt(t, "127.0.0.1:1", "", "import", file, "--print", "--type", "T", "--stream", "s", "--map", "time={at}", "--zone", "UTC", "--date-order", "mdy")
 	if code != 0 || !strings.Contains(out, `"time":"2024-03-04T`) {
 		t.Errorf("exit %d, %s%s", code, out, errs)
+	}
+}
+
+// An empty text and no value stay apart with --quoted-empty. Without it, a file that tells them apart gets a note.
+func TestImport_QuotedEmpty(t *testing.T) {
+	const both = "id,a,b,n,\r\n\"\",\"x\r\ny\",\"\",\"\",\"\"\r\n2,\"z\",,,\r\n"
+	for _, test := range []struct {
+		file, flag, first, second string
+		noted                     bool
+	}{
+		{both, "--quoted-empty", `{"a":"x\ny","b":""}`, `{"a":"z"}`, false},
+		{both, "--quoted-empty=false", `{"a":"x\ny"}`, `{"a":"z"}`, true},
+		{"a,b,n\n\"x\",\"\",\"\"\n\"z\",\"\",\"\"", "--quoted-empty=false", `{"a":"x"}`, `{"a":"z"}`, false},
+	} {
+		code, out, errs := runAt(t, "127.0.0.1:1", "", "import", writeFile(t, "a.csv", test.file), "--print", "--type", "T", "--stream", "s", "--number", "n", test.flag)
+		hasData := strings.Contains(out, `"data":`+test.first) && strings.Contains(out, `"data":`+test.second)
+		if code != 0 || !hasData || strings.Contains(errs, "add --quoted-empty") != test.noted {
+			t.Errorf("%+v: exit %d, %s%s", test, code, out, errs)
+		}
 	}
 }
 

@@ -173,14 +173,14 @@ func (m *mapping) timeless(r record) (e event.Event, err error) {
 	return e, err
 }
 
-// leavesOut reports whether a record has a field with a value that does not get into its event. It only looks if the
+// unmapped returns the fields of a record that have a value and do not get into its event. It only looks if the
 // event has no id of its own.
-func (m *mapping) leavesOut(r record) bool {
+func (m *mapping) unmapped(r record) []string {
 	if m.id != nil || m.data == nil && m.members == nil {
-		return false
+		return nil
 	}
 	used := m.fields()
-	return slices.ContainsFunc(r.filled(), func(name string) bool { return sheet.Find(used, name) < 0 })
+	return slices.DeleteFunc(r.filled(), func(name string) bool { return sheet.Find(used, name) >= 0 })
 }
 
 // timeOf returns the time of a record, 0 without a mapping for it.

@@ -28,7 +28,7 @@ func (r tableRow) field(name string) (string, jsontext.Value, error) {
 // postcode. Empty cells have no value.
 func cellValue(c *sheet.Cell) jsontext.Value {
 	switch {
-	case c.Text == "":
+	case c.Text == "" && !c.EmptyText:
 		return nil
 	case c.Number:
 		return jsontext.Value(c.Text)
@@ -40,6 +40,9 @@ func (r tableRow) all() (jsontext.Value, error) {
 	var o object
 	for i := range r.cells {
 		value := cellValue(&r.cells[i])
+		if r.columns[i] == "" && r.cells[i].EmptyText {
+			continue
+		}
 		if r.columns[i] == "" && value != nil {
 			return nil, fmt.Errorf("column %d has no name in the header, but here it contains %q; if the header is another line, name it with --header", i+1, truncate(r.cells[i].Raw, 40))
 		}

@@ -43,6 +43,7 @@ func (f *tableFlags) register(cmd *cobra.Command) {
 	flags.StringVar(&f.separator, "separator", "", "what separates the cells of a text, such as ';' or tab")
 	flags.BoolVar(&f.PlainQuotes, "plain-quotes", false, "quotation marks are a part of the texts, and don't enclose them")
 	flags.BoolVar(&f.KeepApostrophes, "keep-apostrophes", false, "an apostrophe before =, +, - or @ is a part of the text, and no guard against formulas")
+	flags.BoolVar(&f.QuotedEmpty, "quoted-empty", false, `a cell that is written as "" is an empty text, as databases write it`)
 	flags.StringArrayVar(&f.Empty, "empty", nil, "text that stands for no value, such as - or NULL; repeatable")
 	flags.StringVar(&f.decimal, "decimal", "", "decimal mark of numbers such as 1.234: '.' or ','")
 	flags.StringVar(&f.Values.Order, "date-order", "", "order of dates such as 01/02/2024 or 01.02.24: dmy, mdy or ymd")
@@ -167,7 +168,7 @@ func (f *tableFlags) rows(t *sheet.Table, line int, err error) eventFile {
 		switch {
 		case p.err != nil:
 		case f.mapping != nil:
-			p.row, p.partial = tableRow{t.RawColumns, row.Cells}.digest(), f.mapping.leavesOut(r)
+			p.row, p.unmapped = tableRow{t.RawColumns, row.Cells}.digest(), f.mapping.unmapped(r)
 			p.event, p.time, p.err = f.mapping.event(r, row.Line)
 			if !whole && strings.HasSuffix(p.event.Stream, ".0") && f.Note != nil {
 				whole = true
@@ -244,7 +245,7 @@ func (f *tableFlags) event(r tableRow) (event.Event, error) {
 				text = r.cells[i].Text
 			}
 			set(&e, text)
-			data.cells[i].Text = ""
+			data.cells[i] = sheet.Cell{}
 		}
 	}
 	var err error

@@ -75,13 +75,13 @@ func (c *csvRows) next() sourceRow {
 		size += len(line)
 		lines = append(lines, line)
 	}
-	if row.cells, err = c.parse(bytes.Join(lines, nil), false); err != nil {
+	if row.cells, row.quoted, err = c.parse(lines, false); err != nil {
 		for _, line := range slices.Backward(lines[1:]) {
 			c.again = append(c.again, line)
 			c.line--
 		}
-		if _, err = c.parse(first, false); errors.Is(err, csv.ErrBareQuote) { // in 27" monitor it is a part of the text
-			if row.cells, err = c.parse(first, true); slices.ContainsFunc(row.cells, beginsQuoted) { // , "x" encloses x all the same
+		if _, _, err = c.parse(lines[:1], false); errors.Is(err, csv.ErrBareQuote) { // in 27" monitor it is a part of the text
+			if row.cells, row.quoted, err = c.parse(lines[:1], true); slices.ContainsFunc(row.cells, beginsQuoted) { // , "x" encloses x all the same
 				err = csv.ErrQuote
 			}
 		}
@@ -123,17 +123,29 @@ func (c *csvRows) nextLine() (line []byte, err error) {
 	return line, nil
 }
 
-// parse returns the cells of a row. With lazy, a quotation mark within a cell is a part of it.
-func (c *csvRows) parse(row []byte, lazy bool) ([]string, error) {
+// parse returns the cells of a row, and which of them are written as "". With lazy, a quotation mark within a cell is a part of it.
+func (c *csvRows) parse(lines [][]byte, lazy bool) (cells []string, quoted []bool, err error) {
+	row := bytes.Join(lines, nil)
 	if c.row == nil {
 		c.row = bufio.NewReader(nil)
 	}
 	c.row.Reset(bytes.NewReader(row))
 	rd := csv.NewReader(c.row) // it takes over this buffer
 	rd.Comma, rd.LazyQuotes, rd.FieldsPerRecord = c.separator, lazy, -1
-	cells, err := rd.Read()
+	cells, err = rd.Read()
 	if err == nil && rd.InputOffset() < int64(len(row)) {
 		err = csv.ErrQuote
 	}
-	return cells, err
+	if err != nil {
+		return cells, nil, err
+	}
+	for i, cell := range cells {
+		if line, at := rd.FieldPos(i); cell == "" && bytes.HasPrefix(lines[line-1][at-1:], quotationMark) {
+			if quoted == nil {
+				quoted = make([]bool, len(cells))
+			}
+			quoted[i] = true
+		}
+	}
+	return cells, quoted, nil
 }

@@ -1,6 +1,7 @@
 package sheet
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -86,28 +87,52 @@ func findHeader(rows []sourceRow, o *Options) (int, error) {
 // cents matches the digits of an amount. It leaves out shares such as 0.25, because they are also names of columns.
 var cents = regexp.MustCompile(`^[1-9].*[.,]\d\d$`)
 
-// checkHeader compares the header with the first row, because a file may have none. Its first row would be lost then. A date
-// above a date or an amount above a number is an error. Other numbers get a warning, because years are names of columns, too.
+// kindOf returns what a cell looks like.
+func kindOf(cell string) kind {
+	switch {
+	case IsNumber(cell):
+		return number
+	case readDate(cell, "") != readings{}:
+		return date
+	}
+	return text
+}
+
+// checkHeader compares the header with the first row, because a file may have none. Its first row would be lost then.
+//
+// Dates and prices are also the titles of pivot tables, so a date above a date or a number above a number only gets a warning.
+// But such titles are of one kind. The line is refused if it has a date, an amount and a text, and no cell of another
+// kind than the one below it.
 func (t *Table) checkHeader(first []string) error {
-	if t.o.Header > 0 || t.o.names() || len(first) != len(t.Columns) {
+	if t.o.Header > 0 || t.o.names() || len(first) != len(t.Columns) || isCounted(t.Columns) {
 		return nil
 	}
 	const advice = "add a first line with the names of the columns. If this line has them, add --header %d"
-	isDate := func(cell string) bool { return !IsNumber(cell) && readDate(cell, "") != readings{} }
-	doubtful := ""
+	var day, amount, word, doubtful string // cells above one of their kind
+	differs := false
 	for i, name := range t.Columns {
-		areNumbers := IsNumber(name) && IsNumber(first[i])
-		_, n := readNumber(name)
-		isAmount := areNumbers && cents.MatchString(n.digits)
-		if isAmount || isDate(name) && isDate(first[i]) {
-			return fmt.Errorf("it looks like a row and not like a header, because it has %s: "+advice, name, t.Line)
+		if name == "" || first[i] == "" {
+			continue
 		}
-		if areNumbers && doubtful == "" && !isCounted(t.Columns) {
-			doubtful = name
+		switch k := kindOf(name); {
+		case k != kindOf(first[i]):
+			differs = true
+		case k == text:
+			word = name
+		case k == date:
+			day, doubtful = cmp.Or(day, name), cmp.Or(doubtful, name)
+		default:
+			doubtful = cmp.Or(doubtful, name)
+			if _, n := readNumber(name); cents.MatchString(n.digits) {
+				amount = cmp.Or(amount, name)
+			}
 		}
 	}
+	if hasAllKinds := day != "" && amount != "" && word != ""; hasAllKinds && !differs {
+		return fmt.Errorf("it looks like a row and not like a header, because it has %s and %s: "+advice, day, amount, t.Line)
+	}
 	if doubtful != "" {
-		t.o.Note(fmt.Sprintf("warning: line %d is taken for the header, but it has the number %s. If it is a row, "+advice, t.Line, doubtful, t.Line))
+		t.o.Note(fmt.Sprintf("warning: line %d is taken for the header, but it has %s. If it is a row, "+advice, t.Line, doubtful, t.Line))
 	}
 	return nil
 }
@@ -132,16 +157,27 @@ func (t *Table) repeatsHeader(cells []string) (bool, error) {
 	if slices.Equal(cells, t.RawColumns) || len(cells) > 1 && slices.EqualFunc(cells, t.RawColumns, isName) {
 		return true, nil
 	}
-	names := 0
-	for _, name := range t.RawColumns {
-		if slices.Contains(cells, name) && strings.ContainsFunc(name, unicode.IsLetter) { // pandas calls columns 0, 1, 2
-			names++
+	found := make(map[string]bool)
+	for _, cell := range cells {
+		if t.words[cell] {
+			found[cell] = true
 		}
 	}
-	if t.o.Last == 0 && names > 1 && 2*names > countFilled(t.RawColumns) {
+	if t.o.Last == 0 && len(found) > 1 && 2*len(found) > countFilled(t.RawColumns) {
 		return false, fmt.Errorf("it is a header, but with other columns or another order than line %d: import each table as a file of its own. If it is a row, add --to-line with the last line of the table", t.Line)
 	}
 	return false, nil
+}
+
+// wordsOf returns the names of a header that are words. Numbers and dates may be values, too.
+func wordsOf(names []string) map[string]bool {
+	words := make(map[string]bool)
+	for _, name := range names {
+		if strings.ContainsFunc(name, unicode.IsLetter) && kindOf(name) == text {
+			words[name] = true
+		}
+	}
+	return words
 }
 
 // countFilled returns how many cells are not empty.

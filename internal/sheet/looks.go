@@ -37,7 +37,7 @@ func (l *layout) note(header int, say func(text string)) {
 		if len(several) > maxRanges {
 			text += ", …"
 		}
-		say(fmt.Sprintf("merged cells have their value in the first row alone: %s", text))
+		say(fmt.Sprintf("merged cells have their value in the first row alone: %s. --fill-down gives it to the other rows", text))
 	}
 	if l.percent != "" {
 		say(fmt.Sprintf("percentages are read as the numbers that they stand for, such as 0.19 for 19%%: the first one is in cell %s", l.percent))

@@ -28,6 +28,8 @@ type Options struct {
 	PlainQuotes bool
 	// KeepApostrophes takes the apostrophes that Guard writes for a part of the cells.
 	KeepApostrophes bool
+	// QuotedEmpty takes a cell that is written as "" for an empty text, and not for no value.
+	QuotedEmpty bool
 	// Empty are texts that stand for no value, such as - or NULL.
 	Empty []string
 	// StoredResults uses the results of formulas also if the spreadsheet asks to calculate them anew.
@@ -60,6 +62,8 @@ type Cell struct {
 	Text   string // as a spreadsheet shows it, but a number as JSON, and a date as RFC 3339 writes it
 	Former string // Text of release 0.4, if that was another one
 	Number bool
+	// EmptyText means that the cell has a value, though Text is empty.
+	EmptyText bool
 }
 
 // Row is a row of a table. If Err is set, this row can't be read, but later ones may.
@@ -77,6 +81,7 @@ type sourceRow struct {
 	cells  []string
 	oldRaw []string       // Cell.Was by column; it may be shorter
 	codes  map[int]string // by column: what a spreadsheet shows instead of a number
+	quoted []bool         // by column: the cell is written as ""; nil = none is
 	line   int            // on which it begins
 	err    error          // a *rowError, or final
 }
@@ -120,17 +125,23 @@ type Table struct {
 
 	o         Options
 	read      source
-	ahead     []sourceRow // rows that were read to see how the file writes its values
-	kinds     []kind      // by column
-	typed     bool        // its numbers have numericPoint
-	atEnd     func()      // is called after the last row; nil = nothing
-	begun     bool        // the first row was compared with the header
-	lost      bool        // a note about lost digits was given
-	asked     bool        // a note about a doubtful decimal mark was given
-	unguarded bool        // a note about an apostrophe was given
+	ahead     []sourceRow     // rows that were read to see how the file writes its values
+	words     map[string]bool // see wordsOf
+	kinds     []kind          // by column
+	typed     bool            // its numbers have numericPoint
+	atEnd     func()          // is called after the last row; nil = nothing
+	begun     bool            // the first row was compared with the header
+	lost      bool            // a note about lost digits was given
+	asked     bool            // a note about a doubtful decimal mark was given
+	unguarded bool            // a note about an apostrophe was given
+	mixed     bool            // a note about two kinds of empty cells was given
+	empties   []empties       // by column
 	sums      sums
 	above     []above // by column, for fillDown
 }
+
+// empties are the spellings of empty cells that a column has had.
+type empties struct{ bare, quoted bool }
 
 // above is the last value of a column. If that can't be read, lost is its line.
 type above struct {
@@ -153,10 +164,13 @@ const maxAhead = 10_000
 
 func newTable(columns []string, line int, read source, o Options) (*Table, error) {
 	t := &Table{Columns: columns, RawColumns: columns, Line: line, o: o, read: read, kinds: make([]kind, len(columns))}
-	for i, name := range columns {
-		if name != "" && slices.Contains(columns[:i], name) {
+	t.words, t.empties = wordsOf(columns), make([]empties, len(columns))
+	seen := make(map[string]bool)
+	for _, name := range columns {
+		if name != "" && seen[name] {
 			return nil, fmt.Errorf("two columns of the header are called %q", name)
 		}
+		seen[name] = true
 	}
 	for _, name := range slices.Concat(o.Wanted, o.FillDown) {
 		if Find(columns, name) < 0 {
@@ -363,6 +377,7 @@ func (t *Table) row(r sourceRow) Row {
 		var err error
 		switch {
 		case cell == "":
+			row.Cells[i].EmptyText = was == "" && t.isEmptyText(&r, i)
 		case t.kinds[i] == number:
 			if t.typed && r.codes[i] != "" && areDigits(cell) { // only its format has the zeros
 				cell = cmp.Or(strings.TrimLeft(cell, "0"), "0")
@@ -391,6 +406,24 @@ func (t *Table) row(r sourceRow) Row {
 		}
 	}
 	return row
+}
+
+// isEmptyText reports whether an empty cell is an empty text. Databases write that as "", and NULL as nothing. Other programs
+// put all cells in quotation marks, so only a column with both spellings gets a note.
+func (t *Table) isEmptyText(r *sourceRow, column int) bool {
+	if t.kinds[column] != text {
+		return false
+	}
+	quoted, had := column < len(r.quoted) && r.quoted[column], &t.empties[column]
+	if t.o.QuotedEmpty {
+		return quoted
+	}
+	had.bare, had.quoted = had.bare || !quoted, had.quoted || quoted
+	if had.bare && had.quoted && !t.mixed {
+		t.mixed = true
+		t.o.Note(fmt.Sprintf(`line %d: %s has empty cells with and without quotation marks, and both are left out. If "" is an empty text, add --quoted-empty`, r.line, t.Columns[column]))
+	}
+	return false
 }
 
 // shown returns the text of a cell as its author sees it.

@@ -236,9 +236,19 @@ func TestTable_NoHeader(t *testing.T) {
 		header int
 		want   string
 	}{
-		{"A1;Chair;12,50\nA2;Desk;80\n", 0, refused},
-		{"Tea,-$3.10\nPay,$900.00\n", 0, refused},
-		{"2024-03-01,Ann\n2024-03-02,Bo\n", 0, refused},
+		{"A1;Chair;12,50\nA2;Desk;80\n", 0, warned},
+		{"Tea,-$3.10\nPay,$900.00\n", 0, warned},
+		{"2024-03-01,Ann\n2024-03-02,Bo\n", 0, warned},
+		{"2024-03-01,Tea,-$3.10\n2024-03-02,Pay,$900.00\n", 0, refused},
+		{"01.03.2024;Tee;;3,10\n02.03.2024;Lohn;Mai;900\n", 0, refused},
+		{"2024-03-01,Tea,3.10\n2024-03-02,Pay,9\n", 1, `2 "2024-03-02" "Pay" "9"`},
+		{"2024-03-01,Shop,9.99,Sum\n2024-03-02,Oslo,4,4\n", 0, warned},
+		{"2024-03-01,9.99,19.99\n2024-03-02,4,5\n", 0, warned},
+		{"Shop,9.99,19.99\nOslo,4,5\n", 0, warned},
+		{"Task,2024-01-01,2024-02-01\nRoof,2024-05-01,2024-06-01\n", 0, warned},
+		{"Task,1 Jan 2024,1 Feb 2024\nRoof,1 Feb 2024,1 Jan 2024\n", 0, warned},
+		{"Shop,9.99 EUR,19.99 EUR\nOslo,19.99 EUR,9.99 EUR\n", 0, warned},
+		{"a,b,c\na,a,a\n", 0, `2 "a" "a" "a"`},
 		{"17,Ann\n18,Bo\n", 0, warned},
 		{"Name,0.25\nAnn,13.40\n", 0, warned},
 		{"Name,12.50\nAnn,1\n", 1, `2 "Ann" "1"`},
@@ -246,6 +256,9 @@ func TestTable_NoHeader(t *testing.T) {
 	} {
 		notes := ""
 		got := rows(test.file, Options{Header: test.header, Note: func(text string) { notes += text }})
+		if test.want == warned && !strings.HasPrefix(got, `2 "`) {
+			t.Errorf("%q: got %s, want its row", test.file, got)
+		}
 		if got = notes + got; !strings.Contains(got, test.want) || strings.Contains(got, warned) != (test.want == warned) {
 			t.Errorf("%q: got %s, want %s", test.file, got, test.want)
 		}
