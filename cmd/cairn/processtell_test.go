@@ -199,3 +199,35 @@ func TestProcessTell_EarlierWorker(t *testing.T) {
 	}
 	n.expect(n.says("process cancel fulfil order:7 --reason late"), "take no notice")
 }
+
+// The workers of two processes end without a word, perhaps in a step. The group forgets that when a person decides about the parked events.
+func TestProcess_ExpiredLeasesAreNotForgotten(t *testing.T) {
+	n := newProcessNode(t)
+	var ahead atomic.Int64
+	n.Now = func() int64 { return time.Now().UnixNano() + ahead.Load() }
+	n.says("process define fulfil --key order --begins OrderPlaced --hears Paid")
+	n.says("group put fulfil --attempts 1")
+	n.add("order-7", "OrderPlaced", "order:7")
+	n.add("order-8", "OrderPlaced", "order:8")
+	lost, err := n.client.Lease(t.Context(), "fulfil", client.LeaseOptions{Max: 2})
+	if err != nil || len(lost) != 2 {
+		t.Fatalf("got %d events: %v", len(lost), err)
+	}
+	begun := event.Event{Type: "fulfil.Begun", Tags: []string{"order:8"}, Data: fmt.Appendf(nil, `{"after":%d}`, lost[1].Event.Position)}
+	if _, err := n.client.Append(t.Context(), "fulfil-8", []event.Event{begun}); err != nil { // otherwise a drop would mean that it never begins
+		t.Fatal(err)
+	}
+	ahead.Store(int64(time.Minute))
+	stop := n.work(n.fulfil())
+	n.soon("read fulfil", "fulfil.Woken", "order:7")
+	n.soon("read fulfil", "fulfil.Woken", "order:8")
+	stop()
+	n.says(fmt.Sprint("group retry fulfil ", lost[0].Event.Position))
+	n.says(fmt.Sprint("group drop fulfil ", lost[1].Event.Position))
+	for _, tag := range []string{"order:7", "order:8"} {
+		n.expect(n.says("process cancel fulfil --reason late", tag), "A worker may have ended in a step")
+	}
+	n.work(n.fulfil())
+	n.soon("process list", "order:7", "nobody knows whether Reserved has happened")
+	n.soon("process list", "order:8", "nobody knows whether Reserved has happened")
+}

@@ -10,12 +10,15 @@ import (
 
 	"cairn/event"
 	"cairn/fsm"
+	"cairn/fsm/group"
+	"cairn/internal/flow"
 )
 
 // dropsBack is how many positions a node looks back for drops when it starts.
 const dropsBack = 100_000
 
 // dropWatch wakes processes whose parked events a person has dropped. Nothing else would run them again. If the cause is still there, they are parked anew.
+// It also notes when an event is parked because its workers have ended: the group forgets that when a person retries or drops the event.
 // Each node does that, because the same event is appended only once.
 type dropWatch struct {
 	*Service
@@ -43,7 +46,7 @@ func (s *Service) wakeAsOperator(ctx context.Context, woken event.Event) error {
 	return s.appendOnce(ctx, &a)
 }
 
-// find returns the events that wake processes after the drops that are new, and up to where it has searched.
+// find returns the events that wake processes after the drops and expired leases that are new, and up to where it has searched.
 func (w *dropWatch) find(ctx context.Context) (wakes []event.Event, through uint64, err error) {
 	v := w.Reads.View(0)
 	defer v.Close()
@@ -51,8 +54,8 @@ func (w *dropWatch) find(ctx context.Context) (wakes []event.Event, through uint
 		w.log, w.through = v.LogID(), through-min(through, dropsBack)
 	}
 	needs := v.ProcessNeeds()
-	for _, group := range w.Machine.Groups().All() {
-		g := w.processesOf(group)
+	for _, of := range w.Machine.Groups().All() {
+		g := w.processesOf(of)
 		if g == nil || through == w.through {
 			continue
 		}
@@ -66,13 +69,32 @@ func (w *dropWatch) find(ctx context.Context) (wakes []event.Event, through uint
 					wakes = append(wakes, g.Woken(dropped.Key, fmt.Sprintf("dropped/%d/%d", e.Position, i)))
 				}
 			}
-			return true, nil
+			lost, err := lostAt(v.GroupRecords(), of, g, e)
+			wakes = append(wakes, lost...)
+			return true, err
 		})
 		if err != nil {
 			return nil, 0, err
 		}
 	}
 	return wakes, through, nil
+}
+
+// lostAt returns the events that note what an event of a group's stream says about expired leases.
+func lostAt(records group.Source, of *group.Group, g *flow.Group, e *event.Event) (lost []event.Event, err error) {
+	if of.OnFailure != group.OnFailureHold { // each note would be handed out at once, end a worker, and bring another note
+		return nil, nil
+	}
+	for i, expired := range resultsOf(e, event.ResultExpired) {
+		row, err := group.RowOf(records, of, group.ID{Key: expired.Key})
+		if err != nil {
+			return nil, err
+		}
+		if row != nil { // otherwise the event is settled by now
+			lost = append(lost, g.NoteOfLoss(expired.Key, fmt.Sprintf("%d/%d", e.Position, i)))
+		}
+	}
+	return lost, nil
 }
 
 // resultsOf returns the results of one kind that an event of a group's stream has.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 
 	"cairn/client/api"
@@ -20,8 +19,11 @@ type cancellation struct {
 // The id of a Woken may begin with one of these. Unlike data, an id stays after an erasure or a deletion.
 const (
 	cancelPrefix = "cancel/" // it is the cancellation of a command
-	lostPrefix   = "lost/"   // a person has retried an event at which workers had ended. The group forgets that then
+	lostPrefix   = "lost/"   // workers have ended at an event. The group forgets that when a person retries or drops the event
 )
+
+// NoteOfLoss returns the event that notes that the workers of a process have ended without a word. id tells it from other such events.
+func (g *Group) NoteOfLoss(tag, id string) event.Event { return g.Woken(tag, lostPrefix+id) }
 
 // cancellationOf returns nil if an event is no cancellation.
 func (g *Group) cancellationOf(e *event.Event) *cancellation {
@@ -78,8 +80,7 @@ func (t *turn) obeyCancellation(s *api.ProcessStep) error {
 		if t.delivered.Position >= t.cancelled.position { // a worker that was lost with this event has started no step
 			backlog.Lost = false
 		}
-		wasLost := func(e event.Event) bool { return e.Position > last && strings.HasPrefix(e.ID, lostPrefix) }
-		if last < t.cancelled.position && (backlog.hidesStep(last) || slices.ContainsFunc(t.heard, wasLost)) {
+		if last < t.cancelled.position && backlog.hidesStep(last, t.heard) {
 			reason := fmt.Sprintf("the process is cancelled, and nobody knows whether %s has happened, because its worker ended. Find out, and type %s with its --result, or with --not-done",
 				s.Type, t.retryCommand(t.tag))
 			return t.leaveToPerson(s, notes{Reason: reason})

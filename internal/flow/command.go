@@ -231,7 +231,7 @@ const unlessLast = "If it has no step or wait left, it ends as usual"
 // cancel appends the cancellation. done says what follows from it.
 func (c *command) cancel(done string) error {
 	c.addWoken(cancelPrefix+event.NewID(), encode(wokenData{Cancel: &c.Reason}))
-	if c.done = done; c.state != api.ProcessSleeping && !c.Delayed && c.hidesStep(c.lastPosition()) {
+	if c.done = done; c.state != api.ProcessSleeping && !c.Delayed && c.hidesStep(c.lastPosition(), c.heard) {
 		c.done += ". A worker may have ended in a step: then a person has to say whether it has happened"
 	}
 	if c.earlier {
@@ -326,7 +326,7 @@ func retryHeld(c *command) error {
 	case unsure && !doing.Repeatable:
 		return c.refuse("can't go on, because nobody knows whether %s has happened: find out, and give its --result, or --not-done", doing.step)
 	}
-	if c.Lost && !c.Delayed && len(c.appends) == 0 {
+	if c.Lost && !c.Delayed && len(c.appends) == 0 { // the nodes may not have noted it yet
 		c.addWoken(lostPrefix+event.NewID(), []byte("null"))
 	}
 	c.done = "goes on"
