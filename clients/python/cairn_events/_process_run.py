@@ -97,6 +97,8 @@ class Run:
         """How much of it in this run."""
         self._busy = ""
         """What is not done yet."""
+        self._awaited = True
+        """Whether the function has begun to await that."""
         self._left = False
         self._error: Exception | None = None
         """Why it was left. None = the event is done, and a Failure = the process was cancelled."""
@@ -159,10 +161,11 @@ class Run:
     def turn(self, what: str, work: Callable[[], Coroutine[Any, Any, T]]) -> Coroutine[Any, Any, T]:
         """Return what the function has to await before it comes to something else."""
         self._come(what)
-        self._busy = what
+        self._busy, self._awaited = what, False
         return self._await(work)
 
     async def _await(self, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
+        self._awaited = True
         try:
             return await work()
         except asyncio.CancelledError:  # a timeout of the function must not decide what follows
@@ -270,7 +273,8 @@ class Run:
     def _come(self, to: str) -> None:
         self._check()
         if self._busy:
-            self._leave(Park(f"the function comes to {to} before {self._busy} is done: it has to do one thing after the other"))
+            rule = "do one thing after the other" + ("" if self._awaited else ", and with AsyncCairn be async and await each call")
+            self._leave(Park(f"the function comes to {to} before {self._busy} is done: it has to {rule}"))
 
     async def _yield(self) -> None:
         """Let other tasks of the function run, so that a second call is noticed before the first one has an effect."""

@@ -237,7 +237,7 @@ class Tests(unittest.TestCase):
         orders = new_test(good)
         orders.append(about("OrderPlaced"))
         self.assertEqual("Begun Asked Waited Ended", story(orders.read("fulfil-7")))
-        for function, mistake in ((forgets, "before Asked is done"), (hurries, "Asked was cancelled")):
+        for function, mistake in ((forgets, "before Asked is done: .* await each call"), (hurries, "Asked was cancelled")):
             orders = new_test(function)
             with self.subTest(mistake), self.assertRaisesRegex(Exception, mistake):
                 orders.append(about("OrderPlaced"))
