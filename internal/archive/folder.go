@@ -27,17 +27,18 @@ const (
 	leftAfter = 15 * time.Minute
 )
 
-// Folder is a directory as a Store. It must exist: where nothing is mounted, files would land on
+// Folder is a directory as a Store. It must exist, and its disk must be mounted. Otherwise files would land on
 // the node's own disk.
 type Folder struct {
-	fs   vfs.FS
-	path string
+	fs     vfs.FS
+	path   string
+	mounts mountTables // zero = it is not on this machine's file system
 }
 
 // NewFolder returns the store in a directory of a file system; nil = that of the operating system.
 func NewFolder(fs vfs.FS, path string) *Folder {
 	if fs == nil {
-		fs = vfs.Default
+		return &Folder{fs: vfs.Default, path: path, mounts: machineMounts}
 	}
 	return &Folder{fs: fs, path: path}
 }
@@ -72,6 +73,9 @@ func explainFolder(err error) error {
 }
 
 func (f *Folder) put(ctx context.Context, name string, data Contents, fresh bool) error {
+	if err := f.mounts.check(f.path); err != nil {
+		return err
+	}
 	if _, err := f.fs.Stat(f.path); err != nil {
 		return fmt.Errorf("the archive's directory must exist: %w", err)
 	}
@@ -159,6 +163,9 @@ func (f *Folder) GetSame(_ context.Context, as File, offset, size int64) ([]byte
 
 // List implements Store.
 func (f *Folder) List(_ context.Context, dir string) ([]File, error) {
+	if err := f.mounts.check(f.path); err != nil {
+		return nil, err
+	}
 	if _, err := f.fs.Stat(f.path); err != nil {
 		return nil, err
 	}

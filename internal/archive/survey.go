@@ -45,7 +45,7 @@ func SurveyPlace(ctx context.Context, place string) (*Survey, error) {
 	if store, err = NewStore(above); err != nil {
 		return nil, err
 	}
-	if s, err = SurveyStore(ctx, Retrying(store), last); errors.Is(err, ErrNone) {
+	if s, err = SurveyStore(ctx, Retrying(store), last); errors.Is(err, ErrNone) || errors.Is(err, errNotMounted) { // the place itself was accepted
 		err = none
 	}
 	return s, err

@@ -1,0 +1,100 @@
+//go:build unix
+
+package archive
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+)
+
+// writeTables returns tables with a root file system and further lines, in which @ stands for a directory.
+func writeTables(t *testing.T, top, wanted, mounted string) mountTables {
+	t.Helper()
+	dir := t.TempDir()
+	tables := mountTables{filepath.Join(dir, "fstab"), filepath.Join(dir, "mounts")}
+	for file, lines := range map[string]string{tables.wanted: wanted, tables.mounted: mounted} {
+		if err := os.WriteFile(file, []byte("disk / ext4 rw 0 1\n\n"+strings.ReplaceAll(lines, "@", top)+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return tables
+}
+
+func TestMountTables_Check(t *testing.T) {
+	t.Parallel()
+	top := resolve(t.TempDir())
+	if err := errors.Join(os.Mkdir(top+"/nas", 0o700), os.Symlink("nas", top+"/link"),
+		os.MkdirAll(top+"/copied/"+uuid.NewString(), 0o700), os.WriteFile(top+"/"+marker, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	const nas = "host:/x\t@/nas/ nfs defaults"
+	for _, c := range []struct {
+		name, dir, wanted, mounted string
+		missing                    string // the mount point; "" = the directory is accepted
+	}{
+		{"the mount point", "nas", nas, "", "/nas"},
+		{"a missing directory below it", "nas/a/b", nas, "", "/nas"},
+		{"through a link", "link/a", nas, "", "/nas"},
+		{"only the disk above is mounted", "nas", nas, "disk @ ext4", "/nas"},
+		{"a space", "my nas", `host:/x @/my\040nas nfs`, "", "/my nas"},
+		{"mounted", "nas/a", nas, nas, ""},
+		{"another disk is mounted below", "nas/a", nas, "disk @/nas/a ext4", ""},
+		{"a similar name", "nas2", nas, "", ""},
+		{"a comment", "nas", "#" + nas, "", ""},
+		{"an archive is there", "copied", "host:/x @ nfs", "", ""},
+		{"a backup is there", "", "host:/x @ nfs", "", ""},
+	} {
+		err := writeTables(t, top, c.wanted, c.mounted).check(filepath.Join(top, c.dir))
+		if (err == nil) != (c.missing == "") || err != nil && !strings.HasPrefix(err.Error(), "nothing is mounted at "+top+c.missing+": ") {
+			t.Errorf("%s: got %v, want %q to be missing", c.name, err, c.missing)
+		}
+	}
+	unknown := writeTables(t, top, nas, "")
+	unknown.mounted += ".missing"
+	if err := unknown.check(top + "/nas"); err != nil {
+		t.Errorf("a system that doesn't say what is mounted: %v", err)
+	}
+}
+
+// An empty mount point takes no files, and is not taken for an empty archive, beside which nodes would begin a new log.
+func TestFolder_NotMounted(t *testing.T) {
+	t.Parallel()
+	dir, name := resolve(t.TempDir()), uuid.NewString()+"/"+marker
+	f := NewFolder(nil, dir)
+	f.mounts = writeTables(t, dir, "host:/x @ nfs", "")
+	_, listed := f.List(t.Context(), "")
+	for _, err := range []error{listed, f.Put(t.Context(), name, strings.NewReader("{}"), true)} {
+		if err == nil || !strings.Contains(err.Error(), "nothing is mounted at "+dir) {
+			t.Errorf("got %v, want a refusal", err)
+		}
+	}
+	if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
+		t.Errorf("the mount point has %v, %v", entries, err)
+	}
+	f.mounts = writeTables(t, dir, "host:/x @ nfs", "host:/x @ nfs")
+	if err := f.Put(t.Context(), name, strings.NewReader("{}"), true); err != nil {
+		t.Errorf("when it is mounted: %v", err)
+	}
+}
+
+// After a disaster the share is gone, and somebody has copied a backup by hand below its mount point. That is no archive, and can be read.
+func TestSurveyPlace_NotMounted(t *testing.T) {
+	top := resolve(t.TempDir())
+	before := machineMounts
+	t.Cleanup(func() { machineMounts = before })
+	machineMounts = writeTables(t, top, "host:/x @ nfs", "")
+	if _, err := SurveyPlace(t.Context(), top+"/saved"); !errors.Is(err, errNotMounted) {
+		t.Errorf("before the copy: got %v, want %v", err, errNotMounted)
+	}
+	if err := errors.Join(os.Mkdir(top+"/saved", 0o700), os.WriteFile(top+"/saved/"+marker, []byte(`{"format":1}`), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := SurveyPlace(t.Context(), top+"/saved"); !errors.Is(err, ErrNone) {
+		t.Errorf("after the copy: got %v, want %v", err, ErrNone)
+	}
+}
