@@ -5,12 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strings"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"cairn/client"
+	"cairn/internal/archive"
 	eventlog "cairn/log"
 	"cairn/offline"
 	"cairn/offline/backup"
@@ -38,8 +39,11 @@ events after a power failure. 'cairn recover' keeps both.`,
   cairn backup /backup/orders --data /var/lib/cairn/node-1`,
 		Args: exactArgs(1, "a directory"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if strings.HasPrefix(args[0], "s3://") {
+			if archive.IsBucket(args[0]) {
 				return usagef(cmd, "backup writes into a directory; nodes that run with -archive %s keep a copy there", args[0])
+			}
+			if archive.IsRemote(args[0]) {
+				return usagef(cmd, "backup writes into a directory of this machine: mount %s, and name that directory", printable(args[0]))
 			}
 			return a.backup(cmd.Context(), args[0], data)
 		},
@@ -61,6 +65,10 @@ type backedUp struct {
 }
 
 func (a *app) backup(ctx context.Context, dir, data string) error {
+	if err := archive.CheckMounted(dir); err != nil {
+		return err
+	}
+	defer a.keepOwner(dir) // also after a failure, which leaves files for the next backup
 	if data == "" {
 		nodes, err := a.fileNodes(ctx)
 		if err != nil {
@@ -73,6 +81,23 @@ func (a *app) backup(ctx context.Context, dir, data string) error {
 		return err
 	}
 	return errors.Join(a.backupFrom(ctx, dir, []backup.Node{log}, 0), log.Close())
+}
+
+// keepOwner gives what root has written into a backup to the user who has begun that backup. Otherwise that user's next one would fail.
+func (a *app) keepOwner(dir string) {
+	lock, written := backup.Paths(dir)
+	if _, err := os.Stat(lock); err != nil {
+		return
+	}
+	own := ownerOf(lock)
+	if own == nil {
+		return
+	}
+	for _, path := range written {
+		if err := own(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+			fmt.Fprintf(a.stderr, "cairn: warning: the next backup may fail, unless you give %s to the owner of %s: %v\n", printable(path), printable(lock), err)
+		}
+	}
 }
 
 func (a *app) backupFrom(ctx context.Context, dir string, nodes []backup.Node, retryFor time.Duration) error {
@@ -100,7 +125,7 @@ func (a *app) backupFrom(ctx context.Context, dir string, nodes []backup.Node, r
 		fmt.Fprintf(a.stderr, "the backup is complete, but no node could record that, so alerts may call it old: %v\n", err)
 	}
 	return a.printDone(done, "%s holds log %s up to position %s: %s new, %s copied in %.1f s\nrestore it with 'cairn restore %s --data DIRECTORY'\n",
-		printable(dir), printable(s.Log), thousands(s.Position), counted(done.New, "event"), bytesText(s.CopiedBytes), done.Seconds, printable(dir))
+		printable(dir), printable(s.Log), thousands(s.Position), counted(done.New, "event"), bytesText(s.CopiedBytes), done.Seconds, printable(shellQuote(dir)))
 }
 
 // noteBackup tells one of the nodes that a backup is complete, for monitoring. Older nodes don't know

@@ -271,3 +271,39 @@ func TestRepair(t *testing.T) {
 		t.Errorf("exit %d, %s", code, errs)
 	}
 }
+
+// The operating system would take the name of a share for a directory below the working directory.
+func TestBackup_RemotePlace(t *testing.T) {
+	data, _ := nodeData(t)
+	t.Chdir(t.TempDir())
+	for _, place := range []string{"nfs://nas/x", "file:///x", "me@nas:/x"} {
+		if code, _, errs := offlineRun(t.Context(), "backup", place, "--data", data); code != 2 || !strings.Contains(errs, "mount "+place) {
+			t.Errorf("backup %s: exit %d, %s", place, code, errs)
+		}
+		for _, command := range []string{"check", "restore"} {
+			if code, _, errs := offlineRun(t.Context(), command, place); code == 0 || !strings.Contains(errs, "neither a directory nor s3://") {
+				t.Errorf("%s %s: exit %d, %s", command, place, code, errs)
+			}
+		}
+	}
+	if made, err := os.ReadDir("."); err != nil || len(made) > 0 {
+		t.Errorf("the working directory has %v, %v", made, err)
+	}
+	// Other colons are no fault, and what an earlier release has written can be read.
+	for _, args := range []string{"backup 12:00/x --data " + data, "backup ./nfs:/nas/x --data " + data, "check nfs://nas/x"} {
+		if code, _, errs := offlineRun(t.Context(), strings.Fields(args)...); code != 0 {
+			t.Errorf("%s: exit %d, %s", args, code, errs)
+		}
+	}
+}
+
+func TestBackup_QuotesCommands(t *testing.T) {
+	data, _ := nodeData(t)
+	dir := filepath.Join(t.TempDir(), "my disk")
+	if _, out, errs := offlineRun(t.Context(), "backup", dir, "--data", data, "-o", "text"); !strings.Contains(out, "cairn restore '"+dir+"' --data") {
+		t.Errorf("backup: %s%s", out, errs)
+	}
+	if _, out, errs := offlineRun(t.Context(), "restore", dir, "--data", dir+"2", "-o", "text"); !strings.Contains(out, "cairn-node -data '"+dir+"2'") {
+		t.Errorf("restore: %s%s", out, errs)
+	}
+}

@@ -95,7 +95,7 @@ func (a *app) printChecked(c *offline.Checked, dir string) error {
 	}
 	fmt.Fprintf(a.stdout, "\n%s, up to position %s. Do this, in this order:\n", counted(len(c.Findings), "finding"), thousands(c.Position))
 	for _, do := range c.Remedies() {
-		fmt.Fprintf(a.stdout, "  %s\n", strings.ReplaceAll(do, "DIRECTORY", printable(dir)))
+		fmt.Fprintf(a.stdout, "  %s\n", strings.ReplaceAll(do, "DIRECTORY", printable(shellQuote(dir))))
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func (a *app) checkBackup(ctx context.Context, dir, log string) error {
 		}
 		err = a.printFindings(findings)
 	}
-	do := fmt.Sprintf("'cairn backup %s' repairs the backup", printable(dir))
+	do := fmt.Sprintf("'cairn backup %s' repairs the backup", printable(shellQuote(dir)))
 	if _, archived := o.FromFS.(*archive.Dir); archived {
 		// After a rollback of disks the archive alone has the lost events: nothing may be deleted.
 		do = "nodes with -archive store missing files again within ten minutes"

@@ -92,3 +92,34 @@ func TestOwner(t *testing.T) {
 		}
 	}
 }
+
+// Root continues a user's nightly backup. That stays the user's, and other files in its directory stay root's.
+func TestOwner_Backup(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root can give files away")
+	}
+	data, segment := nodeData(t)
+	saved := t.TempDir()
+	back := func() {
+		t.Helper()
+		if code, _, errs := offlineRun(t.Context(), "backup", saved, "--data", data); code != 0 || errs != "" {
+			t.Fatalf("exit %d, %s", code, errs)
+		}
+	}
+	back()
+	own(t, saved, somebody)
+	other := filepath.Join(saved, "notes")
+	if err := errors.Join(os.WriteFile(other, nil, 0o600), os.Remove(filepath.Join(saved, "log", filepath.Base(segment)))); err != nil {
+		t.Fatal(err)
+	}
+	back()
+	if err := filepath.WalkDir(saved, func(path string, _ fs.DirEntry, err error) error {
+		uid, _, err2 := owner(path)
+		if (uid == somebody) == (path == other) {
+			t.Errorf("%s belongs to %d", path, uid)
+		}
+		return errors.Join(err, err2)
+	}); err != nil {
+		t.Error(err)
+	}
+}

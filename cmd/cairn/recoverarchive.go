@@ -124,9 +124,9 @@ func (a *app) printCopies(found []archivedLog) error {
 
 // printDiverged shows what a node and its archive have after they parted, and how to go on with either.
 func (a *app) printDiverged(r *offline.Recovery, parted *offline.PartedError, other *archivedLog, f *recoverFlags) {
-	dir, flags, location := printable(f.dir), "", printable(other.location)
+	dir, flags, location := printable(shellQuote(f.dir)), "", printable(shellQuote(other.location))
 	if f.secretFile != "" {
-		flags = " --secret-file " + printable(f.secretFile)
+		flags = " --secret-file " + printable(shellQuote(f.secretFile))
 	}
 	if len(f.lost) > 0 {
 		flags += " --lost " + printable(strings.Join(f.lost, ","))

@@ -178,7 +178,7 @@ func (a *app) restore(ctx context.Context, o backup.RestoreOptions, log string, 
 	return a.printDone(r, "%s is node %s of the new log %s, with all events up to position %s (%s)\n%s"+
 		"start it with '%s', then others, with empty directories%s\n%s"+
 		"groups hand out no events, and timers wait, until 'cairn resume'\n",
-		printable(o.Data), printable(r.NodeID), printable(r.Log), thousands(r.Position), r.LastTime, restoreNotes(r, &o), startCommand(service, o.Data), withJoin(service), archiveNote(service, place, &o))
+		printable(o.Data), printable(r.NodeID), printable(r.Log), thousands(r.Position), r.LastTime, restoreNotes(r, &o), startCommand(service, shellQuote(o.Data)), withJoin(service), archiveNote(service, place, &o))
 }
 
 // progressLines is the time between two lines of a restore's progress where there is no terminal.
@@ -220,7 +220,7 @@ func archiveNote(service bool, place string, o *backup.RestoreOptions) string {
 	if place = strings.TrimRight(place, "/"); filepath.Base(place) == filepath.Base(from.Path()) { // it names one log
 		place = cmp.Or(strings.TrimRight(strings.TrimSuffix(place, filepath.Base(place)), "/"), ".")
 	}
-	return fmt.Sprintf("if this replaces the old cluster, give all nodes '-archive %s'\n", printable(place))
+	return fmt.Sprintf("if this replaces the old cluster, give all nodes '-archive %s'\n", printable(shellQuote(place)))
 }
 
 // archiveTable returns a table of archives, from which the user must choose.

@@ -215,3 +215,10 @@ const bucketScheme = "s3://"
 
 // IsBucket reports whether a place is in object storage.
 func IsBucket(place string) bool { return strings.HasPrefix(place, bucketScheme) }
+
+// IsRemote reports whether a place is written like a URL or like HOST:/PATH. The operating system would take that for a directory below
+// the working directory. A single letter is a drive.
+func IsRemote(place string) bool {
+	first, _, cut := strings.Cut(place, "/")
+	return cut && len(first) > 2 && strings.HasSuffix(first, ":")
+}

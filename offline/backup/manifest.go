@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/google/uuid"
@@ -39,6 +40,15 @@ const (
 	packedFormat = 4
 	maxManifest  = 64 << 20
 )
+
+// Paths returns the lock of the backup in a directory, which stays from its first run on, and all that later runs replace or add to.
+// The directory may have other files, too.
+func Paths(dir string) (lock string, written []string) {
+	for _, name := range []string{manifestName, archive.HeadFile, logName, incomingName} {
+		written = append(written, filepath.Join(dir, name))
+	}
+	return filepath.Join(dir, lockName), written
+}
 
 // LogDir is the directory with the segments of a backup.
 const LogDir = logName

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -31,6 +32,9 @@ func Open(ctx context.Context, place string) (fs vfs.FS, dir string, err error) 
 // must last as long.
 func (o *RestoreOptions) Find(ctx context.Context, place, name string) (err error) {
 	if !archive.IsBucket(place) {
+		if _, err := os.Stat(place); err != nil && archive.IsRemote(place) { // earlier releases have made such directories
+			return fmt.Errorf("%s is neither a directory nor s3://BUCKET/PREFIX: mount or copy it, and name that directory", place)
+		}
 		if place, err = filepath.Abs(place); err != nil {
 			return err
 		}
