@@ -3,11 +3,17 @@ import { isNumber, plain } from "./json.js";
 import { isEmpty } from "./kinds.js";
 import { isTime, localTime } from "./words.js";
 
-/** As in `cairn sql -o csv`, no text can become a formula. @param {any} value */
+/**
+ * Where a formula can begin, also behind apostrophes. This is the rule of Guard in internal/sheet, so `cairn import` takes
+ * exactly those apostrophes away that are added here.
+ */
+const formulas = /(?<=^|[;\t\r\n])(?='*[=+\-@\t\r＝＋－＠])/g;
+
+/** No text can become a formula. @param {any} value */
 function field(value) {
   if (isEmpty(value)) return "";
   if (isNumber(value)) return plain(value);
-  const text = plain(value).replace(/(^|[;\t\r\n])(?=[=+\-@\t\r＝＋－＠])/g, "$1'");
+  const text = plain(value).replace(formulas, "'");
   return /[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }
 

@@ -147,4 +147,6 @@ test("CSV is for spreadsheets: local times, a byte order mark, and no text that 
     ],
   );
   assert.equal(csv(sheet), `\ufeff'@a,b\n'=A1,-1\na;'+b,"{""c"":""d,e""}"\n`);
+  const tricky = sheetWith(["a"], [["'=A1"], ["b;''-1"], ["\t=A1"], ["'t Hooft"]]);
+  assert.equal(csv(tricky), "\ufeffa\n''=A1\nb;'''-1\n'\t'=A1\n't Hooft\n");
 });
