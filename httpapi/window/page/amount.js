@@ -5,9 +5,14 @@ import { write } from "./json.js";
 
 const longest = 80; // digits; a number such as 1e300 keeps its exponent
 
-/** @param {import("./decimal.js").Decimal} number @param {number} places */
+/**
+ * A fraction has at least two places. So money looks the same alone as in its column.
+ * @param {import("./decimal.js").Decimal} number
+ * @param {number} places
+ */
 function written(number, places) {
-  const digits = digitsOf(widened(number, places));
+  const hasFraction = places > 0 || number.places > 0;
+  const digits = digitsOf(widened(number, hasFraction ? Math.max(places, 2) : 0));
   return digits.replace(/\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ",")).replace("-", "−");
 }
 

@@ -7,7 +7,7 @@ import { badge } from "./badge.js";
 import { copies, h } from "./dom.js";
 import { long } from "./longtext.js";
 import { decideAll, failedText } from "./parked.js";
-import { at, count, number } from "./words.js";
+import { at, count, distance, number } from "./words.js";
 
 /**
  * @typedef {{ kind: string, group: string, cause: string, reason?: string, events: number, first?: string, last?: string,
@@ -76,20 +76,25 @@ function parked(entry, mayAct, retry, changed) {
         "a",
         { href: to(["work", group], { cause }), class: "type" },
         h("bdi", null, group),
-        ofProcesses ? `: ${count(events, "event")} of processes that need a person` : `: ${count(events, "event")}`,
+        ofProcesses
+          ? `: ${events === 1 ? "a process needs" : "processes need"} a person`
+          : `: ${count(events, "event")}`,
       ),
       [" ", badge("parked", "warn")],
       h("p", { class: "reason" }, long(reason ?? "The worker gave no reason.", 2000)),
       h(
         "p",
         { class: "note" },
+        ofProcesses && `Stuck at ${count(events, "event")} of `,
         streams.flatMap((stream, i) => [
           i > 0 && ", ",
           h("a", { href: links.stream(stream), class: "mono whole" }, h("bdi", null, stream)),
         ]),
         others > 0 && ` and ${number(others)} more`,
-        from === until ? `. Parked ${from}.` : `. First ${from}, last ${until}.`,
-        holding && " Later events of the same keys wait for them.",
+        from === until ? `. Parked ${from}` : `. First ${from}`,
+        first && [" (", h("time", { datetime: first }, distance(first)), ")"],
+        from === until ? "." : `, last ${until}.`,
+        holding && !ofProcesses && " Later events of the same keys wait for them.",
       ),
     ],
     mayAct && [

@@ -13,7 +13,7 @@ const usual = [
     /^(active|approved|completed?|confirmed|delivered|done|fulfilled|ok|paid|resolved|settled|succeeded|success)$/,
   ],
   ["bad", /^(blocked|damaged|declined|denied|error|failed|lost|overdue|refused|rejected|stuck)$/],
-  ["warn", /^(delayed|disputed|escalated|expired|held|late|on hold|paused|returned|suspended|unpaid)$/],
+  ["warn", /^(delayed|disputed|escalated|expired|held|late|on hold|paused|suspended|unpaid)$/],
   ["going", /^(booked|new|open|pending|placed|processing|running|sent|shipped|(in|out for|waits|waiting)\b.*)$/],
 ];
 

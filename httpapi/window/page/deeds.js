@@ -88,7 +88,7 @@ export function deedsIn(event, about) {
   const { data, type, position, time } = event;
   if (event.tags?.includes(toldTag)) return command(event);
   if (!data) return [];
-  const who = [data.by, event.by && `token ${event.by}`].filter(Boolean).join(", ");
+  const who = [data.by, event.by && `token ${event.by}`].filter(Boolean).join(" with ");
   const found =
     type === "settled"
       ? ["redo", "drop"].map((result) => decision(event, result, about))
@@ -106,11 +106,16 @@ export function deedsIn(event, about) {
 const commands = { cancel: "cancelled", end: "ended", wake: "woken", retry: "retried" };
 
 /** What a person has told a process, and what the node has answered. @param {Event} event @returns {Deed[]} */
-function command({ meta, stream, position, time, by }) {
+function command({ data, meta, stream, position, time, by }) {
   const { to, process, done } = meta?.told ?? {};
   if (!commands[to]) return []; // it was erased
   const group = stream.split("-", 1)[0] ?? stream;
-  const what = () => [h("a", { href: links.event(position) }, h("bdi", null, process)), ` of ${group} ${commands[to]}`];
+  const reason = to === "cancel" ? data?.cancel : to === "end" && data?.failure;
+  const what = () => [
+    h("a", { href: links.event(position) }, h("bdi", null, process)),
+    ` of ${group} ${commands[to]}`,
+    reason && [": ", h("bdi", null, reason)],
+  ];
   return [{ key: `${position}`, time, kind: "Processes", who: by ? `token ${by}` : "", what, outcome: final(done) }];
 }
 

@@ -34,6 +34,7 @@ const text = (value) => (value === undefined ? "" : write(value));
 
 /** A value of a state. @param {any} value @param {string} pointer */
 export function shown(value, pointer) {
+  if (value === "") return h("i", { class: "note" }, "empty");
   const text = worded(value, dotted(pointer));
   if (isTime(value) || isDay(value)) return h("time", { datetime: value, title: value }, text);
   if (kindOf(dotted(pointer), [value]) === "state") return stateBadge(value);

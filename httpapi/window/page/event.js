@@ -85,7 +85,7 @@ async function erasure(position, who, signal) {
   const { erasures } = await ask("/v1/erasures", { query: { position, consistency: "local" }, signal });
   const found = erasures[0];
   if (!found) return h("p", { class: "note" }, "Its data is erased.");
-  const by = [found.by, found.caller && `token ${found.caller}`].filter(Boolean).join(", ");
+  const by = [found.by, found.caller && `token ${found.caller}`].filter(Boolean).join(" with ");
   return [
     h("p", { class: "note" }, `Its data was erased ${at(found.time)}${by && `, by ${by}`}.`),
     h("p", null, h("bdi", null, found.reason)),

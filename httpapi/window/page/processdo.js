@@ -23,7 +23,7 @@ function resultOf(text) {
  * @param {Process} process
  * @param {() => Promise<Process | undefined>} current reads it again
  * @param {() => void} changed
- * @param {boolean} [isAlone] on its own page: there one can also cancel it, and say why
+ * @param {boolean} [isAlone] on its own page: there one can also say why it ends
  */
 export function processButtons(process, current, changed, isAlone) {
   const { key: about, group, tag, state, needs, open } = process;
@@ -71,10 +71,8 @@ export function processButtons(process, current, changed, isAlone) {
         about,
         effect: "A worker tries the step again at once. Correct the cause first.",
       }),
-    isAlone && [
-      reason,
-      act("Cancel", cancel, { about, sure: "Cancel it, and undo its steps", effect: cancelling(process) }),
-    ],
+    isAlone && reason,
+    act("Cancel", cancel, { about, sure: "Cancel it, and undo its steps", effect: cancelling(process) }),
     act("End", end, {
       about,
       sure: "End it, and undo nothing",

@@ -111,7 +111,7 @@ export function doing({ waiting, doing, failure, did = [] }) {
 export function standing({ state, needs, again, isIdle }, subject = "") {
   if (needs !== undefined) {
     const question = state.doing ? `. Has ${state.doing.step} happened?` : "";
-    return { word: "parked", tone: "bad", text: `${subject}needs a person: ${needs}${question}` };
+    return { word: "parked", tone: "warn", text: `${subject}needs a person: ${needs}${question}` };
   }
   if (again) return { word: "retrying", tone: "warn", text: `${subject}${again}` };
   if (state.waiting) return { word: "waiting", tone: "going", text: `${subject}${doing(state)}` };
@@ -148,7 +148,7 @@ export function processRow(process, group, mayAct, changed) {
       null,
       text,
       process.cancelled && h("p", null, `It was cancelled: ${process.cancelled}`),
-      h("p", { class: "note" }, did.length > 0 ? did.join(", ") : count(steps, "step")),
+      h("p", { class: "note" }, did.length > 0 ? `Earlier steps: ${did.join(", ")}` : count(steps, "step")),
     ),
     h("td", null, h("time", { datetime: since, title: exactly(since) }, distance(since))),
     mayAct &&

@@ -41,6 +41,10 @@ export function timerRow(timer, changed) {
             ]),
           ]
         : "erased",
+      sleeper && [
+        ", ends the wait of ",
+        h("a", { href: links.stream(sleeper), class: "mono whole" }, h("bdi", null, sleeper)),
+      ],
       others.length > 0 && ` and ${others.length} more`,
       by && h("span", { class: "note" }, ` by ${by}`),
     ),
@@ -48,7 +52,7 @@ export function timerRow(timer, changed) {
       "td",
       null,
       sleeper
-        ? act(`Cancel and wake ${sleeper}`, cancel, {
+        ? act(`Wake ${sleeper} now`, cancel, {
             effect: "The process stops waiting, and goes on as if its time were up. This may make it fail.",
             sure: `Wake ${sleeper}, as if its time were up`,
             done: `The timer is cancelled, and ${sleeper} no longer waits for it.`,

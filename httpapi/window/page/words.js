@@ -68,7 +68,7 @@ export function exactly(time) {
   return `${date(then, true)}, ${clock(then)}.${fraction} ${zone(then)}`;
 }
 
-/** A length of time in one unit, or in two where the first is small. @param {number} milliseconds */
+/** A length of time in one unit, or in two from an hour on. @param {number} milliseconds */
 export function lasting(milliseconds) {
   const seconds = Math.abs(milliseconds) / 1000;
   if (seconds < 1) return `${Math.round(seconds * 1000)} ms`;
@@ -76,7 +76,8 @@ export function lasting(milliseconds) {
   if (seconds < 60) return `${Math.round(seconds)} s`;
   if (seconds < 3600) return `${Math.floor(seconds / 60)} min`;
   if (seconds < 86400) return `${Math.floor(seconds / 3600)} h ${Math.floor((seconds % 3600) / 60)} min`;
-  return count(Math.round(seconds / 86400), "day");
+  const hours = Math.round(seconds / 3600); // rounded days would contradict the date beside them
+  return `${count(Math.floor(hours / 24), "day")}${hours % 24 > 0 ? ` ${hours % 24} h` : ""}`;
 }
 
 /** @param {string} length @param {boolean} isLater @param {string | undefined} then */

@@ -19,6 +19,13 @@ for (const { text, zone, begin, end, error } of cases) {
   });
 }
 
+test("an age of days has its hours, and so fits the date beside it", () => {
+  const then = "2026-12-26T18:38:00Z";
+  assert.equal(distance("2026-12-17T03:36:00Z", then), "9 days 15 h before");
+  assert.equal(distance("2026-12-25T02:38:00Z", then), "1 day 16 h before");
+  assert.equal(distance("2026-12-29T18:37:00Z", then), "3 days later");
+});
+
 test("relative times are counted by the cluster, and not by this machine", (t) => {
   const now = Date.now();
   t.mock.method(Date, "now", () => now); // a millisecond later it would be 29 minutes

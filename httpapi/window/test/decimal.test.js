@@ -41,6 +41,13 @@ test("sums, differences, order and what is shown agree with big.js", (t) => {
   }
 });
 
+test("money looks the same alone as in its column", () => {
+  assert.equal(amount(new Exact("2346.3")), "2,346.30");
+  assert.equal(amount(8, 1), "8.00");
+  assert.equal(amount(8), "8");
+  assert.equal(change(1, 1.5, 0), "+0.50");
+});
+
 test("an amount has all its digits", () => {
   for (const [text, want] of Object.entries({
     "99999999999999.99": "99,999,999,999,999.99",

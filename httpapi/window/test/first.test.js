@@ -65,7 +65,7 @@ test("an append whose response is lost is stored once, with all its digits", asy
   await page.getByText("balance 12,345,678,901,234,567.89").waitFor();
   await window.append("account-8", "FundsDeposited", { amount: 0.01 });
   await page.getByRole("link", { name: "account-8", exact: true }).click();
-  await page.getByRole("row", { name: "balance 12,345,678,901,234,567.89 → 12,345,678,901,234,567.9" }).waitFor();
+  await page.getByRole("row", { name: "balance 12,345,678,901,234,567.89 → 12,345,678,901,234,567.90" }).waitFor();
 });
 
 test("nothing says Loading once there is nothing to show", async () => {

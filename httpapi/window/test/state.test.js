@@ -61,7 +61,7 @@ test("a row is found by its projection, and has its own history", async () => {
   await page.getByRole("link", { name: "State" }).click();
   await page.getByRole("link", { name: "account", exact: true }).click();
   await page.getByRole("link", { name: "account-7" }).click();
-  await page.getByRole("row", { name: "balance 100 → 120.5 this event" }).waitFor();
+  await page.getByRole("row", { name: "balance 100 → 120.50 this event" }).waitFor();
   assert.match(page.url(), /#\/row\/account\/account-7$/);
   await page.locator(".steps path").waitFor();
 });
@@ -94,7 +94,7 @@ test("a projection is tried as one types, and then defined", async () => {
   await definition.fill(
     '{"match": {"category": "cart"}, "init": {"sum": 0}, "when": {"ItemAdded": "{\'sum\': state.sum + event.data.price}"}}',
   );
-  await page.getByRole("row", { name: "cart-1 6.5" }).waitFor();
+  await page.getByRole("row", { name: "cart-1 6.50" }).waitFor();
   assert.equal(
     (await window.ask("/v1/projections")).projections.some((/** @type {any} */ p) => p.name === "cart"),
     false,
@@ -195,11 +195,11 @@ test("the rows of a projection are a table, in which a condition finds some", as
   await window.ask("/v1/append", { events });
   const page = await window.open("#/projection/debts");
   await page.getByRole("columnheader", { name: "balance" }).waitFor();
-  await page.getByRole("row", { name: "debt-2 1,200.0 o2" }).waitFor();
+  await page.getByRole("row", { name: "debt-2 1,200.00 o2" }).waitFor();
   await page.getByRole("button", { name: "Load" }).click();
   const condition = page.getByRole("textbox", { name: "Condition" });
   await condition.fill("state.balance < 0");
-  await page.getByRole("row", { name: "debt-1 −3.5 o1" }).waitFor();
+  await page.getByRole("row", { name: "debt-1 −3.50 o1" }).waitFor();
   await page.getByRole("row", { name: /^debt-2/ }).waitFor({ state: "detached" });
   assert.match(page.url(), /where=state.balance/);
   await condition.fill("state.balance <");

@@ -29,13 +29,13 @@ const lastOf = async (stream) => (await window.ask(`/v1/streams/${stream}/events
 test("1: why is the balance of customer 1207 so low?", async () => {
   const page = await find("1207");
   await page.getByRole("heading", { name: "customer-1207" }).waitFor();
-  await page.getByText("account-1207 balance 7.1").getByRole("link").click();
-  await page.getByText(/^balance 7.1 −40.0 at [\w ,:]+ by triage$/).waitFor();
-  await row(page, "balance 47.1 → 7.1 this event").waitFor();
+  await page.getByText("account-1207 balance 7.10").getByRole("link").click();
+  await page.getByText(/^balance 7.10 −40.00 at [\w ,:]+ by triage$/).waitFor();
+  await row(page, "balance 47.10 → 7.10 this event").waitFor();
   await page.getByText(/^customer-1207 .*name Nora Petrov/).waitFor();
   await window.needs(page, 1);
   await page.getByRole("link", { name: "Merged data" }).click();
-  await row(page, "amount 12.9 → 40 this event").waitFor();
+  await row(page, "amount 12.90 → 40 this event").waitFor();
 });
 
 test("2: which mails are not sent, whose are they, and did the retry work?", async () => {
@@ -82,7 +82,7 @@ test("4: which orders are stuck, since when, and why?", async () => {
   await page.getByRole("button", { name: /^total/ }).click();
   await window.needs(page, 2); // and two conditions
   await page.reload(); // the address has the question
-  await row(page, "Sum of all 2 0.3").waitFor();
+  await row(page, "Sum of all 2 0.30").waitFor();
   assert.match(await page.locator("tbody").innerText(), /^order-2.*17 days ago.*order-1.*18 days ago/s);
   const [download] = await Promise.all([
     page.waitForEvent("download"),
@@ -126,7 +126,7 @@ test("7: is the cluster well, and is there a backup?", async () => {
 test("8: what is the turnover, with and without SQL?", async (t) => {
   const page = await window.open("#/projection/open-orders");
   await page.getByLabel("Sum by").selectOption("step");
-  await row(page, "waits for payment 147 1,131.9").waitFor();
+  await row(page, "waits for payment 147 1,131.90").waitFor();
   assert.equal(await page.getByRole("link", { name: "Ask in SQL" }).count(), 0, "nodes don't answer it");
 
   const command = window.start("ui", "--no-browser");
@@ -135,7 +135,7 @@ test("8: what is the turnover, with and without SQL?", async (t) => {
   await page.goto(`${String(address).trim()}#/projection/open-orders`);
   await page.getByRole("link", { name: "Ask in SQL" }).click();
   await page.getByRole("button", { name: "Ask" }).click();
-  await row(page, "Sum of all 150 1,132.5").waitFor();
+  await row(page, "Sum of all 150 1,132.50").waitFor();
   await page.getByRole("complementary", { name: "Tables" }).getByText("open_orderskeyplacedsteptotal").waitFor();
   await page.getByText("keep erased data until your next question").waitFor();
   await window.needs(page, 2);
@@ -230,7 +230,11 @@ test("processes are woken, retried and ended", async () => {
   assert.doesNotMatch(await window.cairn("process", "list", "fulfil"), /trip:4/);
 
   const actions = await window.open("#/actions?kind=Processes");
-  for (const name of [/trip:1 of fulfil woken goes on/, /trip:4 of fulfil cancelled/, /trip:4 of fulfil ended/])
+  for (const name of [
+    /trip:1 of fulfil woken goes on/,
+    /trip:4 of fulfil cancelled: the customer has called/,
+    /trip:4 of fulfil ended/,
+  ])
     await actions.getByRole("row", { name }).waitFor();
 });
 
@@ -247,7 +251,8 @@ test("cancelling the timer of a wait wakes its process, and ending the process d
   await window.ask("/v1/projections/fulfil/rows/fulfil-6"); // the list is up to date from here on
   const page = await window.open("#/work/fulfil");
   const press = (/** @type {string} */ name) => page.getByRole("button", { name, exact: true }).click();
-  await press("Cancel and wake fulfil-5");
+  await row(page, "ends the wait of fulfil-5").getByRole("link", { name: "fulfil-5" }).waitFor();
+  await press("Wake fulfil-5 now");
   await press("Wake fulfil-5, as if its time were up");
   await page.getByText("fulfil-5 no longer waits for it.").waitFor();
   assert.equal((await lastOf("fulfil")).id, "wait-5");
@@ -259,6 +264,10 @@ test("cancelling the timer of a wait wakes its process, and ending the process d
   assert.equal((await lastOf("fulfil")).id, "wait-5");
   const { type, tags } = await lastOf("fulfil-6");
   assert.deepEqual({ type, tags }, { type: "fulfil.Ended", tags: ["trip:6", "told-by:person"] });
+
+  await press("Cancel fulfil-5");
+  await press("Cancel it, and undo its steps fulfil-5");
+  await row(page, /^fulfil-5 .*being cancelled/).waitFor();
 });
 
 test("tags that Cairn adds for its own use relate no streams", async () => {

@@ -265,7 +265,7 @@ test("a process says what it waits for, and a conversation what was said", async
   await window.append("fulfil-71", "Row", { begun: since, since, steps: 1, did: ["StockReserved"], waiting });
   const page = await window.open("#/work/fulfil");
   const row = page.getByRole("row", { name: /^fulfil-71 waiting waits for PaymentReceived or OrderCancelled/ });
-  await row.getByText("StockReserved").waitFor();
+  await row.getByText("Earlier steps: StockReserved").waitFor();
   const failed = { begun: since, since, steps: 1, did: ["DepositCharged"], failure: "the card is blocked" };
   await window.append("fulfil-72", "Row", failed);
   await page.getByRole("row", { name: /^fulfil-72 \w+ DepositCharged has failed: the card is blocked/ }).waitFor();
@@ -274,6 +274,8 @@ test("a process says what it waits for, and a conversation what was said", async
   await page
     .getByRole("row", { name: /^fulfil-71 parked needs a person: nobody knows whether Booked has happened/ })
     .waitFor();
+  await page.getByRole("link", { name: "fulfil: a process needs a person" }).waitFor();
+  await page.getByText(/^Stuck at 1 event of order-71\. Parked .+ \(.+\)\.$/).waitFor();
   const more = page.getByRole("link", { name: "There are more" });
   assert.equal(await more.count(), 0);
   const events = Array.from({ length: 99 }, (_, i) => ({ stream: `fulfil-8${i}`, type: "Row", data: failed }));
