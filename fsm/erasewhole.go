@@ -11,23 +11,25 @@ import (
 
 // addWholeStreams adds the other events of the streams of the selected events. It leaves out a stream that is shared with
 // somebody else, because nobody can undo an erasure. Such a stream is among Left.Mixed then.
-func (p *planning) addWholeStreams(ctx context.Context, v *View, row *OfRow) error {
+func (p *planning) addWholeStreams(ctx context.Context, v *View, m *Machine, row *OfRow) error {
+	earlier := p.target.whole
+	for _, stream := range earlier {
+		p.partial[stream] = true
+	}
 	for _, stream := range p.target.Streams {
 		delete(p.partial, stream)
 	}
-	p.target.Streams = slices.Clone(p.target.Streams)
+	p.target.Streams, p.target.whole = slices.Clone(p.target.Streams), nil
 	for _, stream := range slices.Sorted(maps.Keys(p.partial)) {
-		of := Selection{Filter: event.Filter{Stream: stream}, Before: p.target.Before}
-		shared := false
-		err := v.Each(ctx, of, func(e *event.Event) (bool, error) {
-			shared = !p.seen[e.Position] && (p.hasOtherTag(e) || p.isOfOtherRow(e, row))
-			return !shared, nil
-		})
-		if err != nil {
+		switch shared, err := p.isShared(ctx, v, m, stream, row); {
+		case err != nil:
 			return err
-		}
-		if shared {
+		case shared:
 			continue
+		}
+		of := Selection{Filter: event.Filter{Stream: stream}, Before: p.target.Before}
+		if slices.Contains(earlier, stream) {
+			of.After = p.target.After
 		}
 		before := len(p.Positions)
 		if err := p.addAll(ctx, v, of); err != nil {
@@ -36,12 +38,30 @@ func (p *planning) addWholeStreams(ctx context.Context, v *View, row *OfRow) err
 		if len(p.Positions) > before {
 			p.Whole = addName(p.Whole, stream)
 		}
-		p.target.Streams = append(p.target.Streams, stream) // for its timers, and for events that come meanwhile
+		p.target.Streams = append(p.target.Streams, stream) // for its timers
+		p.target.whole = append(p.target.whole, stream)     // for events that come meanwhile
 	}
 	return nil
 }
 
-// hasOtherTag reports whether an event that is not selected has a tag of the same kind as one of the target: customer:8, if the
+// isShared reports whether a stream has an event of somebody else, or a timer will append one. A selected event counts, too:
+// one that names two customers may stand in the stream of the other one.
+func (p *planning) isShared(ctx context.Context, v *View, m *Machine, stream string, row *OfRow) (shared bool, err error) {
+	isOthers := func(e event.Event) bool { return e.Stream == stream && (p.hasOtherTag(&e) || p.isOfOtherRow(&e, row)) }
+	err = v.Each(ctx, Selection{Filter: event.Filter{Stream: stream}, Before: p.target.Before}, func(e *event.Event) (bool, error) {
+		shared = isOthers(*e)
+		return !shared, nil
+	})
+	if shared || err != nil {
+		return shared, err
+	}
+	err = m.eachTimer(ctx, v, &EraseTarget{Streams: []string{stream}, Before: p.target.Before}, func(_ *event.Event, a *event.Append) {
+		shared = shared || slices.ContainsFunc(a.Events, isOthers)
+	})
+	return shared, err
+}
+
+// hasOtherTag reports whether an event has a tag of the same kind as one of the target: customer:8, if the
 // target has customer:7. That counts also if its data are erased, because the stream's other events may be that customer's.
 func (p *planning) hasOtherTag(e *event.Event) bool {
 	return slices.ContainsFunc(p.target.Tags, func(asked string) bool {

@@ -50,3 +50,22 @@ func TestErase_WholeStreams(t *testing.T) {
 		}
 	}
 }
+
+// A stream stays if it is somebody else's, also if only the selected event, a timer, or an event that comes meanwhile shows that.
+func TestErase_WholeStreamsOfOthers(t *testing.T) {
+	ts := serve(t, newNode())
+	add := func(stream, data string, tags ...string) {
+		ts.store.add(event.Event{Stream: stream, Type: "Noted", Data: []byte(data), Tags: tags})
+	}
+	add("user-8", `"referred by Ann"`, "user:8", "user:7")
+	add("user-8", `"street of Bob"`)
+	add("reminders", `"for Ann"`, "user:7")
+	add("letters", `"to Ann"`, "user:7")
+	ts.post("/v1/append", `{"in":"1h","events":[{"stream":"reminders","type":"Noted","tags":["user:8"],"data":"timer of Bob"}]}`).check(t, 202)
+	meanwhile := sync.OnceFunc(func() { add("letters", `"letter of Bob"`, "user:8") })
+	ts.store.set(func() { ts.store.defining = meanwhile })
+	ts.post("/v1/erasures", `{"tag":"user:7","whole_streams":true,"reason":"r"}`).check(t, 202)
+	if all := ts.get("/v1/events?system=false").body + ts.get("/v1/timers").body; strings.Contains(all, "Ann") || strings.Count(all, "of Bob") != 3 {
+		t.Errorf("want nothing of Ann, and all of Bob: %s", all)
+	}
+}
