@@ -140,10 +140,12 @@ func (m *Moment) meant(t *fsm.Timer, set *event.Event, now int64) bool {
 		return false
 	case m.At.IsZero() && now-set.Time >= int64(RepeatTime):
 		return false
-	case len(set.Meta) > 0:
-		return bytes.Equal(set.Meta, m.form()) || m.At.Equal(time.Unix(0, t.Due))
+	case bytes.Equal(set.Meta, m.form()):
+		return true
+	case len(set.Meta) > 0 && (!m.At.IsZero() || m.In > 0):
+		return m.At.Equal(time.Unix(0, t.Due))
 	}
-	// An earlier release has set it, and has not noted what was asked for.
+	// An earlier release has set it, and has not noted what was asked for. Or a program computes "in" from a deadline that has passed.
 	if m.At.IsZero() {
 		return (time.Duration(t.Due-set.Time) - m.In).Abs() < time.Minute
 	}
