@@ -182,8 +182,8 @@ func (s *earlierImports) recognize(p *parsed) error {
 	case s.flags.alike == "append":
 	case isSame && len(p.unmapped) == 0, isAlike && s.flags.alike == "skip":
 		p.repeats, list = true, &s.notes.skipped
-	case isSame && c.hasDate: // the log can't show whether the unmapped fields were the same
-		p.repeats, list = true, &s.notes.partial
+	case isSame: // the log can't show whether the unmapped fields were the same
+		list = &s.notes.partial
 	case isAlike:
 		list = &s.notes.doubtful
 	case isReworded: // never skipped, because it may be another payment of that day
@@ -279,7 +279,7 @@ func (n *alikeNotes) say(printf func(format string, args ...any)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.partial.n > 0 {
-		printf("warning: %s skipped, because an earlier import has the same events: %s. But the rows may differ in what --map leaves out: %s. If that tells rows apart, as the number of a payment does, add --alike append",
+		printf("warning: %s taken for new, but an earlier import has the same events: %s. The rows may differ in what --map leaves out: %s. If that doesn't tell rows apart, --alike skip leaves such lines out",
 			plural(n.partial.n, "line is", "lines are"), n.partial.names, strings.Join(n.unmapped, ", "))
 	}
 	for _, note := range []struct {

@@ -48,7 +48,7 @@ func TestImport_NextExport(t *testing.T) {
 		r, prefix := rand.New(rand.NewPCG(seed, 0)), fmt.Sprintf("bank%d-", seed)
 		args := []string{"--type", "Paid", "--map", "stream=" + prefix + "{Account}"}
 		if seed&1 > 0 {
-			args = append(args, "--map", "data.Day={Day}", "--map", "data.Amount={Amount}")
+			args = append(args, "--map", "data.Day={Day}", "--map", "data.Amount={Amount}", "--alike", "skip") // other columns are left out
 		}
 		if seed&2 > 0 {
 			args = append(args, "--number", "Amount", "--date", "Day")
@@ -105,9 +105,9 @@ func TestImport_AlikeRows(t *testing.T) {
 		{"No,Amount\n7,5\n", "No,Amount,Note\n7,5,a\n", []string{"--alike", "skip"}, 0, skipped},
 		{"No,Amount\n7,5\n", "Amount,No\n5,7\n", []string{"--alike", "append"}, 1, ""},
 		{"No,Amount\n7,5\n", "Amount,No\n5,7\n5,7\n", []string{"--from-line", "3"}, 1, ""},
-		{"No,Amount,Ref\n7,5,a\n", "No,Amount,Ref\n7,5,b\n", amount, 1, doubtful},
-		{"No,Day,Ref\n7,2024-03-01,a\n", "No,Day,Ref\n7,2024-03-01,b\n", []string{"--map", "data.day={Day}"}, 0,
-			"warning: 1 line is skipped, because an earlier import has the same events: 2. But the rows may differ in what --map leaves out: Ref."},
+		{"No,Amount,Ref\n7,5,a\n", "No,Amount,Ref\n7,5,b\n", amount, 1, "what --map leaves out: Ref."},
+		{"No,Day,Ref\n7,2024-03-01,a\n", "No,Day,Ref\n7,2024-03-01,b\n", []string{"--map", "data.day={Day}"}, 1,
+			"warning: 1 line is taken for new, but an earlier import has the same events: 2. The rows may differ in what --map leaves out: Ref."},
 		{"No,Amount,Ref\n7,5,a\n", "No,Amount,Ref\n7,5,b\n7,5,a\n", amount, 1, "1 row is in the log already"},
 	} {
 		args := []string{"--type", "T", "--map", fmt.Sprintf("stream=c%d-{No}", i)}
