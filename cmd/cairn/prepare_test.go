@@ -85,6 +85,15 @@ func TestPrepare_Again(t *testing.T) {
 	if got := rewritten(more, preparedFiles(t)); got != "prod/db2/node.crt prod/db2/node.key" {
 		t.Errorf("--renew has changed %s", got)
 	}
+
+	must(t, "cluster", "prepare", "db2", "--name", "other")
+	theirs := readText(t, "other/db2/node.crt")
+	if err := os.WriteFile("prod/db2/node.crt", []byte(theirs), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if code, _, errs := try(t, "cluster", "prepare", "db2", "--renew"); code == 0 || readText(t, "prod/db2/node.crt") != theirs {
+		t.Errorf("--renew has replaced a certificate of another authority: exit %d, %s", code, errs)
+	}
 }
 
 // What the command prints is what the manual has one type, which TestDeploy of cmd/node does.

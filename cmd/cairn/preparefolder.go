@@ -2,9 +2,12 @@ package main
 
 import (
 	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	_ "embed"
 	"encoding/base64"
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -156,6 +159,9 @@ func (dir clusterFolder) writeFolder(name, base string, hosts []string, files ma
 	}
 	switch _, err := os.Stat(folder); {
 	case err == nil && renew:
+		if err := dir.hasSigned(filepath.Join(folder, base+".crt")); err != nil {
+			return err
+		}
 		done.Renewed = append(done.Renewed, folder)
 		_, err = makeCertificateAt(filepath.Join(folder, base), string(dir), names, time.Now(), true)
 		return err
@@ -185,4 +191,24 @@ func (dir clusterFolder) writeFolder(name, base string, hosts []string, files ma
 	}
 	done.Written = append(done.Written, folder)
 	return os.Rename(temp, folder)
+}
+
+// hasSigned returns an error if another authority has signed a certificate. Its clients would not trust one of ours.
+func (dir clusterFolder) hasSigned(file string) error {
+	ca, err := tls.LoadX509KeyPair(authorityFiles(string(dir)))
+	if err != nil {
+		return fmt.Errorf("%s is not renewed, because the folder's authority can't be used: %w", file, err)
+	}
+	text, err := os.ReadFile(file)
+	block, _ := pem.Decode(text)
+	if block == nil { // a missing one is made anew
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		return err
+	}
+	if c, err := x509.ParseCertificate(block.Bytes); err == nil && c.CheckSignatureFrom(ca.Leaf) != nil {
+		return fmt.Errorf("%s is from another authority: get a new one there, and put it into the folder", file)
+	}
+	return nil
 }

@@ -37,6 +37,8 @@ certificate() {
 # The service may write only where its unit says so. The directory isn't made here, because its disk may be missing.
 allow_archive() {
   [ -d "$archive" ] || fail "the archive $archive is not there: mount it, and run this again"
+  [ "$(stat -L -c %d "$archive")" != "$(stat -c %d /)" ] ||
+    echo "$id: warning: the archive $archive is on this machine's own disk, and would be lost with it. Is it not mounted?" >&2
   [ -z "$(find "$archive/" -maxdepth 0 -empty -user root)" ] || chown cairn:cairn "$archive" || true
   runuser -u cairn -- test -w "$archive" ||
     fail "the user cairn (number $(id -u cairn) here) can't write to $archive: allow that, and run this again"
