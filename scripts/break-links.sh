@@ -24,7 +24,7 @@ fi
 
 data=$(mktemp -d)
 nodes=()
-trap 'kill "${nodes[@]}" 2>/dev/null; wait; rm -rf "$data"' EXIT
+trap 'kill "${nodes[@]}" 2>/dev/null || true; wait; rm -rf "$data"' EXIT
 mount -t tmpfs tmpfs /run # for the names of the namespaces
 ip link set lo up
 ip link add switch up type bridge
@@ -37,7 +37,8 @@ for i in 1 2 3; do
   ip -netns "node-$i" address add "$(address "$i")/24" dev eth0
   ip -netns "node-$i" link set eth0 up
   ip -netns "node-$i" link set lo up
-  CAIRN_DRAIN=0 ip netns exec "node-$i" "$cairn-node" -id "node-$i" -data "$data/node-$i" -secret-file "$data/secret" -expect 3 \
+  # In a session of its own the node outlasts Ctrl-C, so that the drill can read its events back.
+  CAIRN_DRAIN=0 setsid ip netns exec "node-$i" "$cairn-node" -id "node-$i" -data "$data/node-$i" -secret-file "$data/secret" -expect 3 \
     -http "$(address "$i"):7070" -raft "$(address "$i"):7071" -gossip "$(address "$i"):7072" \
     -join "$(address 1):7072,$(address 2):7072,$(address 3):7072" 2>"$data/node-$i.log" &
   nodes+=($!)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"strings"
 	"syscall"
 	"time"
@@ -87,6 +88,12 @@ to say. 1 means that it could not run.`,
 
 func (a *app) drill(ctx context.Context, f drillFlags) error {
 	a.serves.Store(true) // after Ctrl-C it still reads back, checks and cleans up
+	// So it does if the terminal is closed, or if Ctrl-C has ended the program that reads its output.
+	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
+	defer stop()
+	brokenPipes := make(chan os.Signal, 1)
+	signal.Notify(brokenPipes, syscall.SIGPIPE)
+	defer signal.Stop(brokenPipes)
 	if len(f.command) > 0 {
 		if _, err := exec.LookPath(f.command[0]); err != nil {
 			return err
@@ -113,6 +120,9 @@ func (a *app) drill(ctx context.Context, f drillFlags) error {
 	r, err := a.runDrill(ctx, d, f)
 	if err != nil {
 		return err
+	}
+	if r.Verdict != drill.Broken {
+		fmt.Fprintf(a.stderr, "%6s  deleting the streams\n", "")
 	}
 	cleanUpDrill(context.WithoutCancel(ctx), d, r)
 	written := errors.Join(r.WriteHTML(report), report.Close())
@@ -158,7 +168,11 @@ func (a *app) runDrill(ctx context.Context, d *drill.Drill, f drillFlags) (*dril
 	fmt.Fprintln(a.stderr)
 	r, err := d.Run(running, drillPatience)
 	cancel()
-	if failed := <-ended; failed != nil && err == nil {
+	switch failed := <-ended; {
+	case failed == nil || err != nil:
+	case ctx.Err() != nil:
+		r.Notes = append(r.Notes, "The command was interrupted.")
+	default:
 		r.Doubt(fmt.Sprintf("The command did not succeed: %v.", failed))
 	}
 	return r, err

@@ -97,9 +97,11 @@ func (r *Result) judge(h *history.History, last uint64, unread error, logs []str
 	}
 	r.Promises = []Promise{one}
 	var verdicts []check.Verdict
+	late := false
 	if unread == nil {
 		renumber(h, last)
 		allowRetries(h)
+		late = excuseLate(h)
 		verdicts = check.Basic(h, check.Options{})
 	}
 	verdicts = append(cached(h), verdicts...)
@@ -116,6 +118,9 @@ func (r *Result) judge(h *history.History, last uint64, unread error, logs []str
 		r.Verdict, r.Summary = Broken, "A promise was broken."
 	case unread != nil:
 		r.Doubt("The events could not be read back: " + strings.ReplaceAll(unread.Error(), "\n", ": ") + ".")
+	case late:
+		r.Promises[len(r.Promises)-1].Verdict = Unclear
+		r.Doubt("Subscribers did not get the last events in time. Does a proxy buffer responses?")
 	case some(Unclear):
 		r.Doubt("The history could not be checked in time. Try a lower rate.")
 	case r.Appends < leastAppends || r.Reads < leastReads:
@@ -127,6 +132,18 @@ func (r *Result) judge(h *history.History, last uint64, unread error, logs []str
 	default:
 		r.Verdict, r.Summary = Held, "All promises held."
 	}
+}
+
+// excuseLate reports whether a subscriber has not caught up at the end. That breaks no promise, because its address may be down.
+// So the checker is to judge only what it got.
+func excuseLate(h *history.History) (late bool) {
+	for i := range h.Followers {
+		if f := &h.Followers[i]; !f.Done {
+			f.Done, late = true, true
+			h.Healed = 1 // it must have what was acknowledged up to this time
+		}
+	}
+	return late
 }
 
 // cached returns a verdict against reads if a cache has answered some. Cairn's own clients notice that and refuse the response, so the

@@ -69,6 +69,12 @@ func TestJudge_Unclear(t *testing.T) {
 	if r.judge(h, last, errors.New("no address responds"), nil); r.Verdict != Unclear || !strings.Contains(r.Summary, "no address responds") {
 		t.Errorf("without the events: %s, %s", r.Verdict, r.Summary)
 	}
+	h, last = sound()
+	h.Followers[0].Done, h.Followers[0].Through, h.Deliveries = false, 1095, h.Deliveries[:10]
+	r = Result{}
+	if r.judge(h, last, nil, nil); r.Verdict != Unclear || !strings.Contains(r.Summary, "Subscribers") {
+		t.Errorf("a subscriber is late: %s, %s", r.Verdict, r.Summary)
+	}
 }
 
 // What nodes and proxies say stays text in the report.
