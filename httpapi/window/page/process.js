@@ -17,7 +17,7 @@ import { mayAdminister, mayReadAll } from "./rights.js";
 import { Sharing } from "./sharing.js";
 import { scale, spanList } from "./spanlist.js";
 import { spansOf } from "./spans.js";
-import { isAfter, number } from "./words.js";
+import { isAfter, number, through } from "./words.js";
 
 /** @typedef {import("./feed.js").Event} Event @typedef {import("./dom.js").Child} Child */
 
@@ -114,7 +114,7 @@ export function processView({ root, place, signal, who }, stream, tabs) {
  * @param {AbortSignal} signal
  */
 async function eventsOf(stream, key, who, then, signal) {
-  const query = { order: "desc", limit: most, preview: 2000, to_time: then, consistency: "local" };
+  const query = { order: "desc", limit: most, preview: 2000, to_time: through(then), consistency: "local" };
   /** @type {{ events: Event[], next?: string }} */
   const own = await ask(path`/v1/streams/${stream}/events`, { query, signal });
   const id = stream.slice(categoryOf(stream).length + 1);
@@ -140,7 +140,7 @@ async function attemptsOf(name, group, events, heard, then, signal) {
   const causes = heard.filter(({ type }) => group?.match?.types?.includes(type)).slice(-delivered);
   const pages = await Promise.all(
     causes.map(async ({ id, position }) => {
-      const query = { category: "$group", causation_id: id, after: position, to_time: then, order: "desc", limit: 100 };
+      const query = { category: "$group", causation_id: id, after: position, to_time: through(then), order: "desc", limit: 100 };
       /** @type {{ events: Event[] }} */
       const page = await ask("/v1/events", { query: { ...query, consistency: "local" }, signal });
       const failures = page.events.filter(({ stream, type }) => stream === `$group-${name}` && type === "failed");

@@ -9,7 +9,7 @@ import { doing, isProcess } from "./processes.js";
 import { projectionsOf, readable, rowsNamed, subjectsOf } from "./related.js";
 import { mayReadAll } from "./rights.js";
 import { gist } from "./value.js";
-import { number } from "./words.js";
+import { number, through } from "./words.js";
 
 const tagsShown = 4;
 const streamsShown = 4; // of each category
@@ -62,13 +62,13 @@ export class Sharing {
   async #line(tag, time, signal) {
     const { who } = this;
     const { events, more } = await readable(
-      { tag, to_time: time, order: "desc", limit: looked, preview: 1 },
+      { tag, to_time: through(time), order: "desc", limit: looked, preview: 1 },
       who,
       signal,
     );
     const named = events.filter(({ stream, type }) => type !== `${stream}.Woken`); // all processes of a kind share that stream
     const others = [...new Set(named.map((event) => event.stream))].filter((name) => name !== this.stream);
-    const address = (/** @type {string | null} */ category) => to(["log"], { tag, category, to_time: time });
+    const address = (/** @type {string | null} */ category) => to(["log"], { tag, category, to_time: through(time) });
     const hasEnded = (/** @type {string} */ name) =>
       events.find(({ stream }) => stream === name)?.type === `${categoryOf(name)}.Ended`;
     const of = (/** @type {string} */ category) => others.filter((name) => categoryOf(name) === category);

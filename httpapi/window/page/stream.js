@@ -54,9 +54,10 @@ async function rowsOf(name, who, then, signal) {
     rowsNamed(name, projections, "", signal),
     then ? rowsNamed(name, projections, then, signal) : [],
   ]);
-  return [...past, ...now].filter(
-    (row, i, all) => all.findIndex(({ projection }) => projection === row.projection) === i,
-  );
+  const rowNow = (/** @type {string} */ projection) => now.find((row) => row.projection === projection);
+  return [...past, ...now]
+    .filter((row, i, all) => all.findIndex(({ projection }) => projection === row.projection) === i)
+    .map((row) => ({ ...row, failed: rowNow(row.projection)?.failed })); // that is shown as it is now
 }
 
 /** Whether a stream is that of a process, which has no row once it has ended. @param {string} name @param {AbortSignal} signal */

@@ -126,3 +126,15 @@ export const dayOf = (time) => new Date(time.getTime() - time.getTimezoneOffset(
 /** The beginning of a text, with a sign if there is more. @param {string} text @param {number} most characters */
 export const shortened = (text, most) =>
   text.length > most ? `${text.slice(0, most).replace(/[\ud800-\udbff]$/, "")}…` : text;
+
+/**
+ * The to_time that includes the events of a moment, which ends a nanosecond later; "" = now.
+ * @param {string} time in UTC
+ */
+export function through(time) {
+  const [, second, fraction = ""] = /^(.*?:\d\d:\d\d)(?:\.(\d{1,9}))?Z$/.exec(time) ?? [];
+  if (!second) return time;
+  const next = Number(fraction.padEnd(9, "0")) + 1;
+  if (next === 1e9) return new Date(Date.parse(`${second}Z`) + 1000).toISOString();
+  return `${second}.${String(next).padStart(9, "0")}Z`;
+}
