@@ -15,6 +15,7 @@ import (
 	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/metadb"
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 )
 
 // StartError means that a node must not start with the data on its disk.
@@ -120,7 +121,7 @@ func (o *Options) openFiles(tail *tailFS, r *diskSpace) (closeAll func() error, 
 	stable, err := raftboltdb.New(raftboltdb.Options{
 		Path: o.StableDB, BoltOptions: &bbolt.Options{Timeout: lockTimeout},
 	})
-	if errors.Is(err, bbolt.ErrTimeout) {
+	if errors.Is(err, bolterrors.ErrTimeout) {
 		return nil, fmt.Errorf("%s is locked: another process uses this data directory: stop it first", o.StableDB)
 	}
 	if err != nil {
