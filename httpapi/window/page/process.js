@@ -140,7 +140,14 @@ async function attemptsOf(name, group, events, heard, then, signal) {
   const causes = heard.filter(({ type }) => group?.match?.types?.includes(type)).slice(-delivered);
   const pages = await Promise.all(
     causes.map(async ({ id, position }) => {
-      const query = { category: "$group", causation_id: id, after: position, to_time: through(then), order: "desc", limit: 100 };
+      const query = {
+        category: "$group",
+        causation_id: id,
+        after: position,
+        to_time: through(then),
+        order: "desc",
+        limit: 100,
+      };
       /** @type {{ events: Event[] }} */
       const page = await ask("/v1/events", { query: { ...query, consistency: "local" }, signal });
       const failures = page.events.filter(({ stream, type }) => stream === `$group-${name}` && type === "failed");

@@ -57,7 +57,10 @@ async function rowsOf(name, who, then, signal) {
   const rowNow = (/** @type {string} */ projection) => now.find((row) => row.projection === projection);
   return [...past, ...now]
     .filter((row, i, all) => all.findIndex(({ projection }) => projection === row.projection) === i)
-    .map((row) => ({ ...row, failed: rowNow(row.projection)?.failed })); // that is shown as it is now
+    .map(({ failed: _, ...row }) => {
+      const failed = rowNow(row.projection)?.failed; // that is shown as it is now
+      return failed ? { ...row, failed } : row;
+    });
 }
 
 /** Whether a stream is that of a process, which has no row once it has ended. @param {string} name @param {AbortSignal} signal */
