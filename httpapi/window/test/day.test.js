@@ -5,7 +5,7 @@ import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { clusterTime, learn } from "../page/clock.js";
 import { moment } from "../page/filter.js";
-import { distance } from "../page/words.js";
+import { distance, through } from "../page/words.js";
 
 const cases = JSON.parse(await readFile(new URL("../../../internal/day/cases.json", import.meta.url), "utf8"));
 
@@ -35,4 +35,11 @@ test("relative times are counted by the cluster, and not by this machine", (t) =
   assert(Math.abs(off) < 60_000, `2h is ${off} ms off`);
   assert.equal(distance(new Date(clusterTime() + 2.5 * hour).toISOString()), "in 2 h 30 min");
   learn(new Date().toISOString());
+});
+
+test("as of a moment has the events of that moment", () => {
+  assert.equal(through("2026-12-26T05:43:16.123456789Z"), "2026-12-26T05:43:16.123456790Z");
+  assert.equal(through("2026-12-26T05:43:16Z"), "2026-12-26T05:43:16.000000001Z");
+  assert.equal(through("2026-12-26T05:43:59.999999999Z"), "2026-12-26T05:44:00.000Z");
+  assert.equal(through(""), "");
 });
