@@ -37,7 +37,7 @@ func TestRead_Pages(t *testing.T) {
 	if err != nil || len(p.Events) != 2 || p.Next != "" || p.Events[1].Position != 2 {
 		t.Fatalf("got %+v, %v", p, err)
 	}
-	_, err = c.Events(testContext(t), event.Filter{Category: "c", StreamPrefix: "p", CorrelationID: "x", CausationID: "y", Compensates: "z", FromTime: 1e9, ToTime: 2e9,
+	_, err = c.Events(testContext(t), event.Filter{Category: "c", StreamPrefix: "c-p", CorrelationID: "x", CausationID: "y", Compensates: "z", FromTime: 1e9, ToTime: 2e9,
 		Query: event.Query{Items: []event.QueryItem{{Types: []string{"A", "B"}, Tags: []string{"t:1", "u&v"}}}}}, ReadOptions{After: 3})
 	if err != nil {
 		t.Fatal(err)
@@ -56,7 +56,7 @@ func TestRead_Pages(t *testing.T) {
 	want := []string{
 		"GET /v1/streams/a%2Fb/events?consistency=local&from=5&limit=3&min_position=4&order=desc&timeout=48s",
 		"GET /v1/streams/a%2Fb/events?" + asOf + "&from=2&limit=3&min_position=6&order=desc&timeout=48s",
-		"GET /v1/events?after=3&category=c&causation_id=y&compensates=z&correlation_id=x&from_time=1970-01-01T00%3A00%3A01.000000000Z&stream_prefix=p" +
+		"GET /v1/events?after=3&category=c&causation_id=y&compensates=z&correlation_id=x&from_time=1970-01-01T00%3A00%3A01.000000000Z&stream_prefix=c-p" +
 			"&tag=t%3A1&tag=u%26v&timeout=48s&to_time=1970-01-01T00%3A00%3A02.000000000Z&type=A&type=B",
 		"POST /v1/query?consistency=local&timeout=48s",
 		"POST /v1/query?after=5&" + asOf + "&min_position=6&timeout=48s",
