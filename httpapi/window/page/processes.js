@@ -87,7 +87,12 @@ export async function processesOf({ name, key = "", unattended, paused, held }, 
         isIdle: Boolean(unattended || paused || held),
       };
     });
-  running.sort((a, b) => Number(b.needs !== undefined) - Number(a.needs !== undefined));
+  // Those that need a person come first, and then those that are tried again.
+  running.sort(
+    (a, b) =>
+      Number(b.needs !== undefined) - Number(a.needs !== undefined) ||
+      Number(Boolean(b.again)) - Number(Boolean(a.again)),
+  );
   return { running, more: next !== undefined };
 }
 
