@@ -98,10 +98,13 @@ class Cairn:
         def call(self: Cairn, /, *args: P.args, **kwargs: P.kwargs) -> Generator[T, None, None]:
             return iterate(method(self._client, *args, **kwargs))
 
-        # help() would show the asynchronous generator that the method returns.
+        # help() would show the asynchronous generator that the method returns, and the asynchronous checkpoint that Cairn refuses.
         signature = inspect.signature(method)
         of = str(signature.return_annotation).removeprefix("AsyncGenerator[").removesuffix(", None]")
-        call.__dict__["__signature__"] = signature.replace(return_annotation=f"Generator[{of}, None, None]")
+        parameters = [
+            p.replace(annotation=p.annotation.replace(" | AsyncCheckpoint", "")) if isinstance(p.annotation, str) else p for p in signature.parameters.values()
+        ]
+        call.__dict__["__signature__"] = signature.replace(parameters=parameters, return_annotation=f"Generator[{of}, None, None]")
         return call
 
     append = _blocking(Client.append)
