@@ -14,7 +14,10 @@ fail() {
 
 # begin starts a cluster unless one runs.
 begin() {
-  [ -z "${CAIRN_NODE:-}" ] || fail "CAIRN_NODE is set, but this script breaks only the nodes of scripts/cluster.sh. For your own cluster, see docs/drill.md"
+  case ${CAIRN_NODE:-} in
+    '' | *127.0.0.1:70[1-9]0* | *localhost:70[1-9]0*) ;;
+    *) fail "CAIRN_NODE names another cluster, but this script breaks only the nodes of scripts/cluster.sh. For your own, see docs/drill.md" ;;
+  esac
   if [[ $("$cluster" status 2>/dev/null) != *leader* ]]; then
     say "no cluster runs: starting three nodes"
     "$cluster" up 3

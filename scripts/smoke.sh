@@ -130,6 +130,7 @@ grep -q '^already up' "$out" || fail "a second up does not say so"
 say "\$ break-leader.sh 1"
 (cd "$CAIRN_DATA" && "$repo/scripts/break-leader.sh" 1) >"$out" 2>&1 || fail "break-leader.sh fails"
 grep -q '^All promises held' "$out" || fail "break-leader.sh ends without a verdict"
+rm "$CAIRN_DATA"/cairn-drill-*.html
 state 1 ready
 drive kill 1
 state 1 stopped
