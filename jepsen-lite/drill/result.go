@@ -90,12 +90,7 @@ const (
 // judge checks a history whose logs end at a position. unread is why they could not be read, and logs has the ids of all that responded.
 func (r *Result) judge(h *history.History, last uint64, unread error, logs []string) {
 	r.count(h)
-	one := Promise{Text: "All responses came from one log", Verdict: Held}
-	if len(logs) > 1 {
-		one.Verdict = Broken
-		one.Problems = []string{fmt.Sprintf("the logs %s have responded. Either several clusters stand behind these addresses, or the cluster was restored or recovered", strings.Join(logs, " and "))}
-	}
-	r.Promises = []Promise{one}
+	r.Promises = []Promise{oneLog(h, logs)}
 	var verdicts []check.Verdict
 	late := false
 	if unread == nil {
@@ -132,6 +127,19 @@ func (r *Result) judge(h *history.History, last uint64, unread error, logs []str
 	default:
 		r.Verdict, r.Summary = Held, "All promises held."
 	}
+}
+
+// oneLog finds out whether several logs have responded. Clients that know one of them are refused by the other.
+func oneLog(h *history.History, logs []string) Promise {
+	p := Promise{Text: "All responses came from one log", Verdict: Held}
+	which := "several logs"
+	if len(logs) > 1 {
+		which = "the logs " + strings.Join(logs, " and ")
+	} else if !slices.ContainsFunc(h.Ops, func(op history.Op) bool { return op.Code == client.CodeLogChanged }) {
+		return p
+	}
+	p.Verdict, p.Problems = Broken, []string{which + " have responded. Either several clusters stand behind these addresses, or the cluster was restored or recovered"}
+	return p
 }
 
 // excuseLate reports whether a subscriber has not caught up at the end. That breaks no promise, because its address may be down.

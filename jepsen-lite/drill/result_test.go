@@ -49,6 +49,9 @@ func TestJudge(t *testing.T) {
 			h.Nodes[0].Events = append(h.Nodes[0].Events, again)
 		}, "twice"},
 		{"a read is as of a moment before an acknowledged append", func(h *history.History) { h.Ops[21].Read.Position, h.Ops[21].Read.Events = 1099, nil }, "stale"},
+		{"another cluster refuses a client", func(h *history.History) {
+			h.Ops[21] = history.Op{Outcome: history.Refused, Code: "log-changed", Read: &history.Read{}}
+		}, "one log"},
 		{"a subscriber misses an event", func(h *history.History) { h.Deliveries = slices.Delete(h.Deliveries, 7, 8) }, "Subscribers"},
 	} {
 		h, last := sound()
