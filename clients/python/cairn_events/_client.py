@@ -194,7 +194,8 @@ class Cairn:
         self._io.check_callable("the function of the process", function)
 
         async def call(process: AsyncProcess) -> Any:
-            return await self._io.result("the function of the process", function(Process(process)))
+            returning: Callable[[Process], object] = function  # against its type it may return a coroutine, which is refused
+            return await self._io.result("the function of the process", returning(Process(process)))
 
         run(self._client.process(name, call, key=key, begins=begins, hears=hears, parallel=parallel, worker=worker, stop=stop))
 
