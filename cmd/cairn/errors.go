@@ -120,7 +120,7 @@ type reportedError struct{ error }
 
 func (e *reportedError) Unwrap() error { return e.error }
 
-// nodeError is the exit code of a node that was run by 'cairn serve'.
+// nodeError is an exit code of its own: that of a node or a program that a command has run, or the verdict of a drill.
 type nodeError int
 
 func (e nodeError) Error() string { return fmt.Sprintf("the node ended with exit code %d", int(e)) }
