@@ -219,11 +219,12 @@ func (w *world) removed(ctx context.Context, c *client.Client) (position uint64,
 
 // stopAll stops the nodes cleanly, after which all their data is durable, and reads their segments.
 func (w *world) stopAll(h *history.History) {
-	for i, host := range w.hosts {
+	for _, host := range w.hosts {
 		if err := host.stop(); err != nil {
 			w.fail("%s does not stop cleanly: %v", host.name, err)
 		}
-		if i < len(h.Nodes) {
+		// A node that was down is not in the history.
+		if i := slices.IndexFunc(h.Nodes, func(n history.Node) bool { return n.Name == host.name }); i >= 0 {
 			segments, err := host.segments(&h.Nodes[i])
 			if err != nil {
 				w.fail("segments of %s: %v", host.name, err)
