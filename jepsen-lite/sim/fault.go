@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -25,6 +26,7 @@ var faults = []struct {
 	{"kill", "process", 8, (*nemesis).kill},
 	{"kill-all", "process", 1, (*nemesis).killAll},
 	{"power", "process", 6, (*nemesis).power},
+	{"bare-majority", "process", 2, (*nemesis).bareMajority},
 	{"restart", "process", 3, (*nemesis).restart},
 	{"away", "process", 2, (*nemesis).away},
 	{"replaced", "process", 2, (*nemesis).replaced},
@@ -208,6 +210,28 @@ func (n *nemesis) power(ctx context.Context) (string, []*host, map[string]int64)
 	return "power loss of " + hostNames(hosts), hosts, map[string]int64{"ended": ended, "in a write": burnt}
 }
 
+// bareMajority cuts off as many nodes as the leader can do without, and makes its disk slow. Then the leader loses power, and
+// starts again with these nodes, while the others are cut off. So only its disk can tell the second majority what the first one
+// has committed.
+func (n *nemesis) bareMajority(ctx context.Context) (string, []*host, map[string]int64) {
+	r := n.w.leader()
+	if r == nil {
+		return "", nil, nil
+	}
+	followers := slices.DeleteFunc(slices.Clone(n.w.hosts), func(h *host) bool { return h == r.host })
+	n.rng.Shuffle(len(followers), func(i, j int) { followers[i], followers[j] = followers[j], followers[i] })
+	first, second := followers[:len(followers)/2], followers[len(followers)/2:]
+
+	n.w.net.set(n.cutOff(second))
+	r.host.stall.Store(int64(time.Second))
+	n.wait(ctx, 500*time.Millisecond, 3*time.Second)
+	r.host.kill(0, n.w.fork())
+	r.host.stall.Store(0)
+	r.host.start(0)
+	bit := n.disturb(ctx, n.cutOff(first))
+	return fmt.Sprintf("%s leads with %s, loses power, and goes on with %s", r.host.name, hostNames(first), hostNames(second)), n.w.hosts, bit
+}
+
 // restart stops nodes cleanly and starts them again, one after the other.
 func (n *nemesis) restart(ctx context.Context) (string, []*host, map[string]int64) {
 	hosts := n.some()
@@ -260,12 +284,16 @@ func (n *nemesis) between(q quality, separate func(from, to *host) bool) map[way
 	return links
 }
 
+// cutOff cuts all ways between some hosts and the others.
+func (n *nemesis) cutOff(part []*host) map[way]quality {
+	in := members(part)
+	return n.between(quality{cut: true}, func(a, b *host) bool { return in[a] != in[b] })
+}
+
 // partition cuts the cluster into two parts.
 func (n *nemesis) partition(ctx context.Context) (string, []*host, map[string]int64) {
 	part := n.pick(1 + n.rng.IntN(len(n.w.hosts)-1))
-	in := members(part)
-	bit := n.disturb(ctx, n.between(quality{cut: true}, func(a, b *host) bool { return in[a] != in[b] }))
-	return "cut off " + hostNames(part), part, bit
+	return "cut off " + hostNames(part), part, n.disturb(ctx, n.cutOff(part))
 }
 
 // oneWay cuts all messages from some nodes to the others, or all in the other direction.
@@ -385,7 +413,7 @@ func (n *nemesis) usurp(ctx context.Context) (string, []*host, map[string]int64)
 	var transfer sync.WaitGroup
 	transfer.Go(func() { _ = r.transfer("") }) // the old leader need not get the response
 	time.Sleep(time.Duration(n.rng.Int64N(int64(4 * time.Millisecond))))
-	bit := n.disturb(ctx, n.between(quality{cut: true}, func(a, b *host) bool { return a == r.host || b == r.host }))
+	bit := n.disturb(ctx, n.cutOff([]*host{r.host}))
 	transfer.Wait()
 	return r.host.name + " is cut off while it transfers leadership", []*host{r.host}, bit
 }
@@ -397,6 +425,6 @@ func (n *nemesis) overstay(ctx context.Context) (string, []*host, map[string]int
 	if r == nil || r.transfer(slow.name) != nil || !n.wait(ctx, 200*time.Millisecond, time.Second) {
 		return "", nil, nil
 	}
-	bit := n.disturb(ctx, n.between(quality{cut: true}, func(a, b *host) bool { return a == slow || b == slow }))
+	bit := n.disturb(ctx, n.cutOff([]*host{slow}))
 	return slow.name + " is cut off, and leads on for a while", []*host{slow}, bit
 }
