@@ -55,7 +55,7 @@ func tagsOfProcess(e *event.Event) []string {
 }
 
 func (p *processes) wake(ctx context.Context, f *processForm) (string, error) {
-	woken := event.Event{Type: p.name + ".Woken", Data: []byte("null"), Tags: []string{f.Process}}
+	woken := event.Event{Type: p.name + "." + process.TypeWoken, Data: []byte("null"), Tags: []string{f.Process}}
 	done := "runs up to its wait again"
 	switch {
 	case f.Parked != nil:
@@ -74,7 +74,7 @@ func (p *processes) cancel(ctx context.Context, f *processForm, reason string) (
 	if err != nil {
 		return "", err
 	}
-	woken := event.Event{Type: p.name + ".Woken", Data: data, Tags: []string{f.Process}}
+	woken := event.Event{Type: p.name + "." + process.TypeWoken, Data: data, Tags: []string{f.Process}}
 	last, err := lastOfStream(ctx, p.Client, f.Stream)
 	if err != nil {
 		return "", err

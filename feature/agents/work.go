@@ -109,10 +109,10 @@ func delivery(ref string) (*client.Delivery, error) {
 	rest, fence, _ := cutLast(rest, ":")
 	group, position, _ := cutLast(rest, ":")
 	d := &client.Delivery{Group: group, Log: log}
-	var err, other error
-	d.Event.Position, err = strconv.ParseUint(position, 10, 64)
-	d.Fence, other = strconv.ParseUint(fence, 10, 64)
-	if err != nil || other != nil || group == "" || log == "" {
+	var badPosition, badFence error
+	d.Event.Position, badPosition = strconv.ParseUint(position, 10, 64)
+	d.Fence, badFence = strconv.ParseUint(fence, 10, 64)
+	if errors.Join(badPosition, badFence) != nil || group == "" || log == "" {
 		return nil, argumentErrorf("delivery: must be as take_work gave it")
 	}
 	return d, nil

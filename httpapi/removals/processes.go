@@ -7,6 +7,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/feature/process"
 	"cairn/feature/removal"
 	"cairn/feature/work"
 	"cairn/fsm/access"
@@ -38,7 +39,7 @@ func (s *Service) wake(ctx context.Context, all []removal.NeedingProcess) {
 	var events []event.Event
 	for _, p := range all {
 		if p.Events {
-			events = append(events, event.Event{Stream: p.Name, Type: p.Name + ".Woken", Data: []byte("null"), Tags: []string{p.Tag}})
+			events = append(events, event.Event{Stream: p.Name, Type: p.Name + "." + process.TypeWoken, Data: []byte("null"), Tags: []string{p.Tag}})
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), request.RemovalTimeout) // the caller may have gone
