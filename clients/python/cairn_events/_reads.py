@@ -111,7 +111,7 @@ class Reads:
         at_position: int | str | None = None, raw: bool = False,
     ) -> AsyncGenerator[Event, None]:
         """Iterate over the events that match one of the items. An event matches an item if it has one of its types
-        and all of its tags: {"types": ["NameTaken"], "tags": ["name:ann"]}.
+        and all of its tags: {"types": ["SeatBooked"], "tags": ["course:7"]}.
 
         {"items": […], "streams": […]} only looks in these streams, and {"items": […], "category": "user"} in those of a
         category. Then a token needs the right to read only them. raw returns events as they are stored, as read does."""
