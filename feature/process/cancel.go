@@ -32,7 +32,10 @@ func (g *Group) cancellationOf(e *event.Event) *cancellation {
 		return &cancellation{e.Position, "it was cancelled, and the reason was erased or deleted"}
 	}
 	isObject := len(e.Data) > 0 && e.Data[0] == '{'
-	if e.Type != g.Own(TypeWoken) || !isObject || json.Unmarshal(e.Data, &woken) != nil || woken.Cancel == nil {
+	if e.Type != g.Own(TypeWoken) || !isObject {
+		return nil
+	}
+	if json.Unmarshal(e.Data, &woken) != nil || woken.Cancel == nil {
 		return nil
 	}
 	return &cancellation{e.Position, *woken.Cancel}

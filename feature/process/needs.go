@@ -117,7 +117,10 @@ func (n *Needs) Data(ctx context.Context, g *Group, e *event.Event) ([]string, e
 			return tags, err
 		}
 	}
-	if heard := slices.Contains(g.Types, e.Type) && g.HearsIn(e.Stream); !heard || e.Type == g.Own(TypeWoken) && g.cancellationOf(e) == nil {
+	if heard := slices.Contains(g.Types, e.Type) && g.HearsIn(e.Stream); !heard {
+		return nil, nil
+	}
+	if onlyWakes := e.Type == g.Own(TypeWoken) && g.cancellationOf(e) == nil; onlyWakes {
 		return nil, nil
 	}
 	return n.choose(ctx, g, g.Tags(e), func(r *run) bool { return r.hears(e.Position) })

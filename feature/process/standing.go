@@ -58,7 +58,8 @@ func readStanding(ctx context.Context, log Log, g *Group, tag string) (s *standi
 		if e.Position > s.Done && tags[0] == tag {
 			s.next = e
 		}
-		if isOpen := e.Position > s.Done || slices.Contains(s.Parked, e.Position); isOpen && len(tags) == 1 && e.Type != g.Own(TypeWoken) {
+		isOpen := e.Position > s.Done || slices.Contains(s.Parked, e.Position)
+		if isOpen && len(tags) == 1 && e.Type != g.Own(TypeWoken) {
 			s.first = e
 		}
 	}

@@ -30,7 +30,8 @@ func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 	if err := t.obeyCancellation(s); err != nil {
 		return none, err
 	}
-	if undone := t.undoing(); undone != nil && !s.Undoes && len(t.ahead()) == 0 && t.cancelled == nil {
+	goesOn := !s.Undoes && t.cancelled == nil
+	if undone := t.undoing(); undone != nil && goesOn && len(t.ahead()) == 0 {
 		return none, park("the process has failed before, and has done %s to undo a step. Now the function goes on with %s: correct the program, or end the process", undone.step, s.Type)
 	}
 	if doubt := t.doubt(s); doubt != "" && !t.allowed[id] {
@@ -147,10 +148,11 @@ func (t *turn) did(s *api.ProcessStep) (none api.ProcessReply, err error) {
 		events = append(events, e)
 	}
 	reply, err := t.storeStep(events, api.ProcessOutcome{Step: s.Type, N: s.N, Data: data})
+	onlyAppends := string(data) == "null" && !s.Once // the events are the whole effect of the step
 	switch refusal := refusalOf(err); {
 	case refusal == nil:
 		return reply, err
-	case refusal.Guard && refusal.Event > 0 && string(data) == "null" && !s.Once: // the events were its whole effect
+	case refusal.Guard && refusal.Event > 0 && onlyAppends:
 		return t.fail(s, refusal.Reason)
 	}
 	return none, t.unstorable(s, err.Error())

@@ -61,11 +61,12 @@ func (t *turn) current(q *question) (*current, error) {
 	p := t.pending
 	if p != nil && q.resembles(&p.notes) {
 		stored := limitOf(&p.notes)
+		eitherIsRound := q.isRound() || stored.isRound()
 		switch {
 		case p.passed && !q.is(&p.notes), !p.passed && t.asleep() == nil:
 		case !q.isSleep() || q.is(&p.notes):
 			c.slept = p
-		case len(t.ahead()) > 0 && stored.given && (q.isRound() || stored.isRound()): // it may be one of an earlier place
+		case len(t.ahead()) > 0 && stored.given && eitherIsRound: // it may be one of an earlier place
 		case stored.isShorter(q.limit) && p.wait.Worker != t.report.Worker:
 		default:
 			c.slept, c.passes = p, q.isShorter(stored)
@@ -263,7 +264,11 @@ func rowWokenID(w *event.Event) string { return w.ID + "/row" }
 func RowWait(g *Group, e *event.Event) (row *api.ProcessRow, woken event.Event) {
 	var n notes
 	tags := g.Tags(e)
-	if e.Type != g.Own(TypeWaiting) || json.Unmarshal(e.Meta, &n) != nil || len(tags) != 1 || e.Stream != g.Stream(tags[0]) {
+	if e.Type != g.Own(TypeWaiting) || json.Unmarshal(e.Meta, &n) != nil {
+		return nil, woken
+	}
+	inOwnStream := len(tags) == 1 && e.Stream == g.Stream(tags[0])
+	if !inOwnStream {
 		return nil, woken
 	}
 	return n.Row, event.Event{

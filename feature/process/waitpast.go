@@ -102,7 +102,8 @@ func (t *turn) pastWait(q *question) *outcome {
 func (t *turn) pastSleep(q *question) *api.ProcessOutcome {
 	isSleep := func(o *outcome) bool { return o.step == "" && o.Heard == 0 && q.resembles(&o.notes) }
 	found := func(o *outcome) *api.ProcessOutcome { return new(t.form(o)) }
-	if p := t.asleep(); p != nil && p.Late == t.place && q.resembles(&p.notes) && q.is(&p.notes) {
+	isSame := func(n *notes) bool { return q.resembles(n) && q.is(n) }
+	if p := t.asleep(); p != nil && p.Late == t.place && isSame(&p.notes) {
 		return nil
 	}
 	for _, o := range t.left {
@@ -128,7 +129,8 @@ func (t *turn) pastSleep(q *question) *api.ProcessOutcome {
 		switch over := t.sleepBegins().Add(q.in); {
 		case q.is(&o.notes):
 			return found(o)
-		case !beside && (q.isRound() || stored.isRound()), stored.isShorter(q.limit) && over.After(t.clock):
+		case !beside && (q.isRound() || stored.isRound()):
+		case stored.isShorter(q.limit) && over.After(t.clock):
 		case q.isShorter(stored) && !over.After(timeOf(&o.Event)):
 			return &api.ProcessOutcome{Time: over}
 		default:
