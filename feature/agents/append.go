@@ -163,7 +163,8 @@ func answerAppend(r *client.Result, events []event.Event, log string, err error)
 	out := new(answer)
 	if err != nil {
 		var p *client.Problem
-		if client.IsUnknown(err) || !errors.As(err, &p) || p.Status >= 500 || p.Right != "" {
+		isRefusal := !client.IsUnknown(err) && errors.As(err, &p) && p.Status < 500
+		if !isRefusal || p.Right != "" {
 			return nil, err
 		}
 		out.refused(p)

@@ -62,10 +62,11 @@ func (s *search) dropWaiting(m *fsm.Machine, now int64) error {
 	held := false // a worker has one that is gone, and may yet give it back
 	err := group.EachDue(s.view.State(), s.group, group.Span{Since: now + 1, Until: math.MaxInt64}, func(d group.Due) (bool, error) {
 		row, err := group.RowOf(s.view.State(), s.group, d.ID)
+		hasRow := err == nil && row != nil
 		gone := false
-		if err == nil && row != nil && row.Pauses(now) {
+		if hasRow && row.Pauses(now) {
 			gone, err = s.gone(row.Done + 1) // the event that was given back
-		} else if err == nil && row != nil && !held && len(row.Open) > 0 {
+		} else if hasRow && !held && len(row.Open) > 0 {
 			held, err = s.gone(row.Open[0])
 		}
 		if gone {

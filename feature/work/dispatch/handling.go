@@ -216,8 +216,12 @@ func (s *handlingSearch) settled(eras []era) (*Handling, error) {
 	end := s.view.Position()
 	for _, e := range eras {
 		found, err := s.settledIn(e, end)
-		if err != nil || found != nil && (found.At > 0 || e.begin == s.group.Begin) {
+		if err != nil {
 			return found, err
+		}
+		isCurrentEra := e.begin == s.group.Begin
+		if found != nil && (found.At > 0 || isCurrentEra) {
+			return found, nil
 		}
 		end = e.begin
 	}

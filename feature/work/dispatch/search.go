@@ -169,8 +169,12 @@ func (s *search) findDue(now int64, in group.Span) (first int64, err error) {
 			return false, s.ctx.Err()
 		}
 		row, err := group.RowOf(x, s.group, d.ID)
-		if err != nil || row == nil || row.Parked || row.At > now { // changed since
+		if err != nil {
 			return true, err
+		}
+		isStillDue := row != nil && !row.Parked && row.At <= now
+		if !isStillDue {
+			return true, nil
 		}
 		if dropped, err := s.dropGone(d.ID, row); err != nil || dropped {
 			return true, err
