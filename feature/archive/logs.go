@@ -144,7 +144,8 @@ func summarize(ctx context.Context, store Store, a archived, beside bool) (*Summ
 	for try := 1; errors.Is(err, fs.ErrNotExist) && try < readTries; try++ { // nodes have merged files meanwhile
 		err = l.findEnd(ctx, store)
 	}
-	if err == nil && l.Began.IsZero() && (beside || len(l.Ancestors) > 0) {
+	needsBeginning := beside || len(l.Ancestors) > 0
+	if err == nil && needsBeginning && l.Began.IsZero() {
 		err = l.findBeginning(ctx, store)
 	}
 	if l.Alive = l.Time; l.beat.Time.After(l.Time) {

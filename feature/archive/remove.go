@@ -166,8 +166,12 @@ func (s *sweep) purge(ctx context.Context) error {
 // size by chance. So for an erasure the contents are always compared.
 func (a *Archiver) storeAgain(ctx context.Context, f File, p part, erased bool) error {
 	now, err := a.Log.Excerpt(p.first, p.last, p.finished)
-	if err != nil || !erased && now.Packed() && now.Size() == f.Size {
+	if err != nil {
 		return err
+	}
+	isUnchanged := !erased && now.Packed() && now.Size() == f.Size
+	if isUnchanged {
+		return nil
 	}
 	if want, err := md5Of(ctx, now); err != nil || f.MD5 == want || a.contents(ctx, f) == want {
 		return err

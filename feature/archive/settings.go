@@ -31,7 +31,8 @@ func readSettings() (endpoint string, o *minio.Options, err error) {
 		return "", nil, err
 	}
 	u, err := url.Parse(address)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" {
 		return "", nil, fmt.Errorf("the endpoint %q must be a URL such as https://minio.example:9000", address)
 	}
 	if strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {

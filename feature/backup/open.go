@@ -40,11 +40,12 @@ func (o *RestoreOptions) Find(ctx context.Context, place, name string) (err erro
 		}
 	}
 	o.FromFS, o.From = eventlog.Disk, place
+	wantsTop := name == "" || name == archive.TopName
 	s, err := archive.SurveyPlace(ctx, place)
-	if err != nil && name != "" && name != archive.TopName { // the log can be restored although others can't be read
+	if err != nil && !wantsTop { // the log can be restored although others can't be read
 		s, err = archive.SurveyPlace(ctx, strings.TrimRight(place, "/")+"/"+name)
 	}
-	if errors.Is(err, archive.ErrNone) && !archive.IsBucket(place) && (name == "" || name == archive.TopName) {
+	if errors.Is(err, archive.ErrNone) && !archive.IsBucket(place) && wantsTop {
 		return nil // an ordinary backup; whoever reads it says what is missing
 	}
 	if err != nil {

@@ -81,7 +81,9 @@ func unreadable(err error) error {
 
 // explain returns what is wrong with the files of an archive from which a damaged segment is put together.
 func (r *restore) explain(s Segment, err error) error {
-	if from, archived := r.FromFS.(*archive.Dir); archived && from.Damage != nil && s.Base > from.Sealed && archive.IsDamage(err) {
+	from, archived := r.FromFS.(*archive.Dir)
+	isPutTogether := archived && s.Base > from.Sealed
+	if isPutTogether && from.Damage != nil && archive.IsDamage(err) {
 		return from.Damage
 	}
 	return err

@@ -365,10 +365,14 @@ func (r *run) fetch(ctx context.Context, s Segment, copied *bool) error {
 // verify checks that a file is completely the listed segment.
 func (r *run) verify(path string, s Segment) error {
 	has, err := verify(r.FS, path, s)
-	if err == nil && s.Hash == "" && r.endHash != "" && hex.EncodeToString(has.Hash[:]) != r.endHash {
-		err = &eventlog.CorruptError{File: path, Reason: "it is intact, but differs from the node's segment"}
+	if err != nil {
+		return err
 	}
-	return err
+	endHashApplies := s.Hash == "" && r.endHash != ""
+	if endHashApplies && hex.EncodeToString(has.Hash[:]) != r.endHash {
+		return &eventlog.CorruptError{File: path, Reason: "it is intact, but differs from the node's segment"}
+	}
+	return nil
 }
 
 // checkContinues refuses a copied segment that does not start with the intact part of the segment in the

@@ -294,9 +294,10 @@ func (k *check) snapshot() error {
 	for _, want := range m.Segments {
 		got, ok := k.whole[want.Name]
 		path := fs.PathJoin(k.found.LogDir, want.Name)
+		isAsListed := got.Base == want.Base && got.Last == want.Last && got.Size == want.Size && hex.EncodeToString(got.Hash[:]) == want.Hash
 		switch {
 		case !ok && damaged: // probably the damage that was found before
-		case got.Base != want.Base || got.Last != want.Last || got.Size != want.Size || hex.EncodeToString(got.Hash[:]) != want.Hash:
+		case !isAsListed:
 			k.add(path, 0, "it is not the segment that the snapshot lists", doRepair)
 		}
 	}

@@ -65,7 +65,8 @@ func Rebuild(ctx context.Context, o RebuildOptions) (r Rebuilt, err error) {
 		}
 	}
 	folded, err := fsm.Fold(ctx, fold)
-	if err == nil && d.LogID() != "" && folded.LogID != "" && folded.LogID != d.LogID() {
+	bothHaveIDs := err == nil && d.LogID() != "" && folded.LogID != ""
+	if bothHaveIDs && folded.LogID != d.LogID() {
 		err = &datadir.IdentityError{Dir: o.Dir, What: "log", Has: d.LogID(), Asked: folded.LogID}
 	}
 	if err != nil {

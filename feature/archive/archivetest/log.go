@@ -106,7 +106,8 @@ func ReadDir(t testing.TB, store archive.Store, dir string, n *Log) uint64 {
 	defer got.Close()
 	defer want.Close()
 	for p := range last {
-		if !got.Next() || !want.Next() || !bytes.Equal(got.Header(), want.Header()) || !bytes.Equal(got.Event().Data, want.Event().Data) {
+		bothHaveIt := got.Next() && want.Next()
+		if !bothHaveIt || !bytes.Equal(got.Header(), want.Header()) || !bytes.Equal(got.Event().Data, want.Event().Data) {
 			t.Fatalf("position %d: %v, %v", p+1, got.Err(), want.Err())
 		}
 	}
