@@ -163,7 +163,8 @@ func (t *dryRun) summary() {
 			parts = append(parts, words.Thousands(t.conflicts)+" refused, because another event has the id")
 		}
 		say("%s: %s; nothing was appended", what, strings.Join(parts, ", "))
-		if m := t.file.flags.Table.mapping; m != nil && m.commonTag() == "" && s.news == t.events && s.news > 0 {
+		allAreNew := s.news == t.events && s.news > 0
+		if m := t.file.flags.Table.mapping; m != nil && m.commonTag() == "" && allAreNew {
 			say("with a tag for all events, such as --map tag=import:orders, 'cairn erase --tag' can take the import back")
 		}
 	}

@@ -200,7 +200,9 @@ func (s *earlierImports) recognize(p *parsed) error {
 
 // hasNewStreams reports whether the log had none of the streams that --map can name, when the import first asked.
 func (im *importer) hasNewStreams(ctx context.Context, c *client.Client) (bool, error) {
-	if m := im.flags.Table.mapping; !im.askedForStreams && m != nil && m.stream != nil && !m.stream[0].field {
+	m := im.flags.Table.mapping
+	hasStreamPrefix := m != nil && m.stream != nil && !m.stream[0].field
+	if hasStreamPrefix && !im.askedForStreams {
 		page, err := c.Events(ctx, event.Filter{StreamPrefix: m.stream[0].text}, client.ReadOptions{Limit: 1, Raw: true})
 		if _, refused := errors.AsType[*client.Problem](err); err != nil && !refused {
 			return false, err
@@ -222,12 +224,17 @@ func (im *importer) findFormer(ctx context.Context, c *client.Client, p *parsed)
 		return err
 	}
 	there, err := c.EventByID(ctx, p.former.Stream, p.former.ID, client.ReadOptions{Raw: true})
-	if problem, ok := errors.AsType[*client.Problem](err); client.IsNotFound(err) || isForbidden(err) || ok && problem.Code == client.CodeInvalidRequest {
+	problem, ok := errors.AsType[*client.Problem](err)
+	isInvalid := ok && problem.Code == client.CodeInvalidRequest
+	if client.IsNotFound(err) || isForbidden(err) || isInvalid {
 		return nil
 	}
-	hasSameID := p.former.Stream == p.event.Stream && p.former.ID == p.event.ID
-	if err != nil || there.Erased && (hasSameID || im.flags.ErasedAnew) {
+	if err != nil {
 		return err
+	}
+	hasSameID := p.former.Stream == p.event.Stream && p.former.ID == p.event.ID
+	if there.Erased && (hasSameID || im.flags.ErasedAnew) {
+		return nil
 	}
 	isAsNow := hasSameID && event.SameContent(&there, &p.event) // the cell is in no field of the event
 	if !isAsNow && event.SameContent(&there, p.former) {

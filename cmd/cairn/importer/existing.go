@@ -49,7 +49,8 @@ const (
 // the cluster will recognize the repetition itself.
 func (s *existingEvents) find(ctx context.Context, e *event.Event, at logPosition) (*event.Event, error) {
 	there, err := s.at(ctx, at)
-	if err != nil || there != nil && there.Stream == e.Stream && there.ID == e.ID {
+	isSame := there != nil && there.Stream == e.Stream && there.ID == e.ID
+	if err != nil || isSame {
 		return there, err
 	}
 	if may, err := s.mayHaveAssigned(ctx, e); err != nil || !may {

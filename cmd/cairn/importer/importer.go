@@ -146,10 +146,12 @@ func (im *importer) one(ctx context.Context, in io.Reader, regular *os.File, std
 
 // several begins a new log with several files.
 func (im *importer) several(ctx context.Context, names []string) error {
-	switch f := im.flags; {
+	f := im.flags
+	hasFlagsForOneFile := f.Table.Type != "" || f.Table.mapping != nil || f.Stream != "" || f.Table.Last > 0
+	switch {
 	case f.Data == "" || f.DryRun || f.Print:
 		return usagef("only --data takes several files, without --dry-run and --print")
-	case f.Table.Type != "" || f.Table.mapping != nil || f.Stream != "" || f.Table.Last > 0:
+	case hasFlagsForOneFile:
 		return usagef("each file needs flags of its own: write the events of each with --print first, and give --data what that wrote")
 	}
 	files, closeAll, err := openPast(names)

@@ -89,7 +89,8 @@ func parseTemplate(s string) (t template, err error) {
 	if at < len(s) {
 		t = append(t, piece{text: s[at:]})
 	}
-	if t == nil || slices.ContainsFunc(t, func(p piece) bool { return p.text == "" || !p.field && strings.ContainsAny(p.text, "{}") }) {
+	isMalformed := func(p piece) bool { return p.text == "" || !p.field && strings.ContainsAny(p.text, "{}") }
+	if t == nil || slices.ContainsFunc(t, isMalformed) {
 		return nil, errors.New("no template")
 	}
 	return t, nil

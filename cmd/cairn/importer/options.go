@@ -53,15 +53,15 @@ func (f *Options) check(stdin bool) error {
 	}
 	f.Table.Values.Note, f.Table.Tell = f.Table.Note, f.DryRun
 	m := f.Table.mapping
-	if m != nil && stdin && m.id == nil && f.Data == "" && !f.Print {
+	if stdin && f.hasRowIDs() && f.goesToCluster() {
 		return usagef("--map: add id=…, because a line from a pipe can't be told from a repetition of it")
 	}
 	switch {
 	case f.Print && (f.Data != "" || f.DryRun || f.ErasedAnew):
 		return usagef("--print only writes events, without --data, --dry-run and --erased-anew")
-	case m != nil && m.time != nil && f.Data == "" && !f.Print:
+	case m != nil && m.time != nil && f.goesToCluster():
 		return usagef("--map: the log gives each event the time of its append; keep the file's in the data, such as data.at={Date}, or begin a new log with --data")
-	case f.Alike != "" && (m == nil || m.id != nil || f.Data != "" || f.Print):
+	case f.Alike != "" && (!f.hasRowIDs() || !f.goesToCluster()):
 		return usagef("--alike compares rows without an id with a log, so give it --map, and no id=…, --data or --print")
 	case f.ErasedAnew && (stdin || f.Data != ""):
 		return usagef("--erased-anew compares a file with a log first, so give it a file, and no --data")
@@ -72,6 +72,9 @@ func (f *Options) check(stdin bool) error {
 	}
 	return nil
 }
+
+// goesToCluster reports whether the events are meant for a running cluster, and not for a new log or for printing.
+func (f *Options) goesToCluster() bool { return f.Data == "" && !f.Print }
 
 // hasRowIDs reports whether the ids of the events are made of their rows.
 func (f *Options) hasRowIDs() bool { return f.Table.mapping != nil && f.Table.mapping.id == nil }

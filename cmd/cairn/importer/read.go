@@ -133,7 +133,7 @@ func (i *importFile) read() parsed {
 // complete fills in what a line may leave out, and validates the event as the server would.
 func (i *importFile) complete(p *parsed) (err error) {
 	e := &p.event
-	if p.time > 0 && i.flags.Data == "" && !i.flags.Print && p.origin == (logPosition{}) {
+	if p.time > 0 && i.flags.goesToCluster() && p.origin == (logPosition{}) {
 		return errTimeLost
 	}
 	if e.Erased { // whatever the file says beside that

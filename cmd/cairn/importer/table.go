@@ -155,7 +155,8 @@ func (f *TableOptions) rows(t *sheet.Table, line int, err error) eventFile {
 		default:
 			p.event, p.err = f.event(r)
 		}
-		if p.err == nil && !nested && data >= 0 && f.keepsDataAsText(row.Cells[data].Text) {
+		mayWarnOfJSON := p.err == nil && !nested && data >= 0
+		if mayWarnOfJSON && f.keepsDataAsText(row.Cells[data].Text) {
 			nested = true
 			f.Note(fmt.Sprintf("warning: line %d: the column %s has JSON, which becomes a text in one field. If it is the data of the events, as 'cairn sql' writes them, add %s",
 				row.Line, t.Columns[data], f.mapsForData(t.Columns)))
@@ -203,9 +204,12 @@ func (f *TableOptions) formerEvent(r tableRow, now *event.Event) *event.Event {
 		build = func(r tableRow) (event.Event, error) { return f.mapping.timeless(r) }
 	}
 	e, err := build(r)
+	if err != nil {
+		return nil
+	}
 	// Release 0.4 gave both rows of a repeated hour the same time. An id that is made of it may belong to the other row.
 	hasOtherTime := slices.ContainsFunc(r.cells, func(c sheet.Cell) bool { return c.Former != "" && c.Former != c.Raw })
-	if err != nil || hasOtherTime && (e.ID != now.ID || e.Stream != now.Stream) {
+	if hasOtherTime && (e.ID != now.ID || e.Stream != now.Stream) {
 		return nil
 	}
 	return &e
@@ -217,7 +221,8 @@ func (f *TableOptions) event(r tableRow) (event.Event, error) {
 	data := tableRow{r.columns, slices.Clone(r.cells)}
 	for i, name := range r.columns {
 		own := strings.ToLower(name)
-		if set := ownColumns[own]; set != nil && (f.Type == "" || own != "type") && sheet.Find(r.columns, own) == i {
+		isSetByFlag := own == "type" && f.Type != ""
+		if set := ownColumns[own]; set != nil && !isSetByFlag && sheet.Find(r.columns, own) == i {
 			text := r.cells[i].Raw
 			if r.cells[i].Former == text { // it is no number or date, and shown in another way
 				text = r.cells[i].Text

@@ -42,7 +42,8 @@ var (
 func parseDate(s, order string, given bool) (d Date, ok bool) {
 	s, _ = textOfFormula(s)
 	if areDigits(s) {
-		if d, ok = parseTimestamp(s); ok || !given || len(s) != 6 && len(s) != 8 {
+		mayBeInGivenOrder := given && (len(s) == 6 || len(s) == 8) // a date without separators, such as 010224
+		if d, ok = parseTimestamp(s); ok || !mayBeInGivenOrder {
 			return d, ok
 		}
 		s = s[:2] + "/" + s[2:4] + "/" + s[4:]
@@ -52,13 +53,14 @@ func parseDate(s, order string, given bool) (d Date, ok bool) {
 		return d, false
 	}
 	year, month, day := part[4], part[3], part[1]
+	mayBeginWithYear := !given && len(year) == 2 && part[2] == "-" // such as 24-02-01
 	switch {
 	case !areDigits(part[1]):
 		month, day = part[1], part[3]
 	case len(part[1]) == 4 || order == "ymd" && len(year) <= 2:
 		year, day = part[1], part[4]
 	case !areDigits(part[3]):
-	case order == "ymd" || !given && len(year) == 2 && part[2] == "-": // 24-02-01 may begin with the year
+	case order == "ymd" || mayBeginWithYear:
 		return d, false
 	case order == "mdy" && (given || part[2] != "."):
 		month, day = part[1], part[3]
@@ -67,7 +69,9 @@ func parseDate(s, order string, given bool) (d Date, ok bool) {
 	m, mok := monthOf(month)
 	n, err := strconv.Atoi(day)
 	d.Time = time.Date(y, m, n, 0, 0, 0, 0, time.UTC)
-	if !yok || !mok || err != nil || d.Time.Day() != n || d.Time.Month() != m {
+	hasAllParts := yok && mok && err == nil
+	isInCalendar := d.Time.Day() == n && d.Time.Month() == m
+	if !hasAllParts || !isInCalendar {
 		return d, false
 	}
 	clock := part[5] + part[6]

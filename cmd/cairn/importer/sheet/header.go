@@ -104,7 +104,8 @@ func kindOf(cell string) kind {
 // But such titles are of one kind. The line is refused if it has a date, an amount and a text, and no cell of another
 // kind than the one below it.
 func (t *Table) checkHeader(first []string) error {
-	if t.o.Header > 0 || t.o.names() || len(first) != len(t.Columns) || isCounted(t.Columns) {
+	isConfirmed := t.o.Header > 0 || t.o.names() // the user gave the line of the header, or names in it
+	if isConfirmed || len(first) != len(t.Columns) || isCounted(t.Columns) {
 		return nil
 	}
 	const advice = "add a first line with the names of the columns. If this line has them, add --header %d"
@@ -128,7 +129,8 @@ func (t *Table) checkHeader(first []string) error {
 			}
 		}
 	}
-	if hasAllKinds := day != "" && amount != "" && word != ""; hasAllKinds && !differs {
+	hasAllKinds := day != "" && amount != "" && word != ""
+	if hasAllKinds && !differs {
 		return fmt.Errorf("it looks like a row and not like a header, because it has %s and %s: "+advice, day, amount, t.Line)
 	}
 	if doubtful != "" {

@@ -281,8 +281,9 @@ func (t *Table) fillDown(r *sourceRow, isRow bool) (err error) {
 		i := Find(t.Columns, name)
 		t.sums.columns[i].filled = false
 		last := &t.above[i]
+		isUnreadable := len(r.cells) != len(t.Columns) || r.cells[i] == unreadable
 		switch {
-		case len(r.cells) != len(t.Columns) || r.cells[i] == unreadable || r.cells[i] != "" && !isRow:
+		case isUnreadable || r.cells[i] != "" && !isRow:
 			*last = above{lost: r.line}
 		case r.cells[i] != "":
 			*last = above{cell: r.cells[i], code: r.codes[i]}
@@ -384,7 +385,9 @@ func (t *Table) row(r sourceRow) Row {
 			}
 			row.Cells[i].Number = true
 			row.Cells[i].Text, err = t.o.Values.Number(t.Columns[i], cell, r.line)
-			if p, _ := readNumber(cell); err == nil && !t.asked && !t.o.Values.numbers.known && p.isAmbiguous() {
+			p, _ := readNumber(cell)
+			isGuessed := !t.o.Values.numbers.known && p.isAmbiguous()
+			if err == nil && isGuessed && !t.asked {
 				t.asked = true
 				t.o.Note(fmt.Sprintf("line %d: %s is taken for %s, and no other cell shows whether it is %s: --decimal says it", r.line, cell, p[0], p[1]))
 			}

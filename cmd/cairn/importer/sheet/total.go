@@ -76,18 +76,22 @@ func (s *sums) classify(cells []string, strict bool) (left string, err error) {
 	}
 	named, texts := s.named(cells)
 	unnamed := !named && s.rows > 1 && len(cells) == len(s.columns) && cells[0] == "" && s.columns[0].filled
+	mayBeTotal := !texts && (named || unnamed)
 	switch {
 	case !texts && named && s.numbered(cells):
 		return "", errors.New("it may be a row or a total")
-	case !texts && (named || unnamed) && s.adds(cells, named):
+	case mayBeTotal && s.adds(cells, named):
 		return "it is the total of the rows above", nil
 	case !texts && named:
 		return "", errors.New("it looks like a total, but is not the sum of the rows above")
-	case strict && s.fewest > 1 && cells[0] != "" && countFilled(cells) == 1: // notes stand in the first column
+	case strict && s.fewest > 1 && looksLikeNote(cells):
 		return "", errors.New("it has only one cell, unlike all rows above")
 	}
 	return "", nil
 }
+
+// looksLikeNote reports whether only the first cell is filled. Notes stand in the first column.
+func looksLikeNote(cells []string) bool { return cells[0] != "" && countFilled(cells) == 1 }
 
 // numbered reports whether cells begin with a number of their own, as all rows do and totals don't: order 18 of a
 // customer called Total.
@@ -137,9 +141,13 @@ func (s *sums) adds(cells []string, groups bool) bool {
 		}
 		amounts, ok := micros(cell)
 		for at := range s.columns {
+			mayBeItsColumn := at == i || len(cells) < len(s.columns)
+			if !mayBeItsColumn {
+				continue
+			}
 			c := &s.columns[at]
 			for way := range marks {
-				if (at != i && len(cells) >= len(s.columns)) || !ok[way] || c.ended[way] || amounts[way] == 0 {
+				if !ok[way] || c.ended[way] || amounts[way] == 0 {
 					continue
 				}
 				if from := c.begin(way, amounts[way]); from == 0 || from > 0 && groups {

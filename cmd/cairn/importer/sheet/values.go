@@ -178,7 +178,8 @@ func (v *Values) Number(column, cell string, line int) (string, error) {
 			return "", fmt.Errorf("%q is not in %s, like line %d", cell, had.name, had.line)
 		}
 	}
-	if v.Points && !v.semicolons && !v.numbers.known && p[0] == cell && cell != "" {
+	assumesPoint := v.Points && !v.semicolons && !v.numbers.known
+	if assumesPoint && p[0] == cell && cell != "" {
 		return p[0], nil
 	}
 	return v.numbers.choose(p, cell, "number such as 1234.50", "--decimal , or --decimal .")

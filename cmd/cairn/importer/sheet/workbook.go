@@ -153,7 +153,9 @@ func (b *workbook) read(name string) (found []sheetPart, err error) {
 		parts[l.ID] = l.Target
 	}
 	for _, s := range book.Sheets {
-		if shown := s.State == "" || s.State == "visible"; name == "" && shown || name != "" && strings.EqualFold(s.Name, name) {
+		shown := s.State == "" || s.State == "visible"
+		isNamed := name != "" && strings.EqualFold(s.Name, name)
+		if isNamed || name == "" && shown {
 			found = append(found, sheetPart{s.Name, parts[s.ID]})
 		}
 	}

@@ -117,7 +117,8 @@ func (b *workbook) rows(f io.Reader, layout *layout) source {
 				return sourceRow{line: line, err: err}
 			}
 			for _, c := range row.Cells {
-				if layout.percent == "" && c.Value != nil && (c.Type == "" || c.Type == "n") && b.formatOf(c.Style).percent {
+				isNumber := c.Value != nil && (c.Type == "" || c.Type == "n")
+				if layout.percent == "" && isNumber && b.formatOf(c.Style).percent {
 					layout.percent = c.Place
 				}
 			}
@@ -205,10 +206,11 @@ func (b *workbook) text(c *xlsxCell) (text, was string, err error) {
 	if c.Value != nil {
 		value = *c.Value
 	}
+	hasNoResult := c.Value == nil || value == "" && c.Type != "str" // the result of a formula may be an empty text
 	switch {
 	case c.Formula != nil && b.old:
 		return "", "", errOldResult
-	case c.Formula != nil && (c.Value == nil || value == "" && c.Type != "str"): // the result may be an empty text
+	case c.Formula != nil && hasNoResult:
 		return "", "", errNoResult
 	case value == "":
 		return "", "", nil
@@ -254,7 +256,8 @@ const firstRealYear = "1910"
 // the digits that it does not show.
 func (b *workbook) clock(c *xlsxCell, text string) (clock string, hidesDays bool) {
 	day, clock, _ := strings.Cut(text, "T")
-	if !b.formatOf(c.Style).clock || c.Value == nil || len(day) != len(time.DateOnly) || day >= firstRealYear {
+	isSumOfHours := len(day) == len(time.DateOnly) && day < firstRealYear
+	if !b.formatOf(c.Style).clock || c.Value == nil || !isSumOfHours {
 		return "", false
 	}
 	clock = cmp.Or(clock, "00:00:00")
@@ -305,10 +308,11 @@ func (b *workbook) number(value string, style int) (text, was string, err error)
 	case rounded >= 1e15 && rounded == math.Trunc(rounded): // digits may be lost, so it is shown as a spreadsheet shows it
 		return strings.Replace(strconv.FormatFloat(rounded, 'E', -1, 64), ".", numericPoint, 1), typed, nil
 	}
+	isUpToLeapDay := n > 0 && n < leapDay+1
 	switch {
 	case b.stylesIgnored:
 		return text, typed, nil
-	case f.date && !f.hours && n > 0 && n < leapDay+1:
+	case f.date && !f.hours && isUpToLeapDay:
 		return text, b.dateOf(n), nil
 	}
 	return text, text, nil
