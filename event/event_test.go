@@ -207,10 +207,12 @@ func TestOutcome_RoundTrip(t *testing.T) {
 		{Code: IDReused, Reused: []IDAt{{"id", "s", 4}, {"other", "s", 0}}},
 		{Code: Refused, Reason: "why"},
 		{Code: NotAttempted},
+		{Code: Accepted, GuardCost: 4194, First: 1, Last: 1, Versions: []StreamVersion{{"a", 1}}},
+		{Code: GuardFailed, GuardCost: 1, Guard: &GuardFailure{Projection: "p"}},
 	} {
 		b := EncodeOutcome(nil, &o)
 		got, n, err := DecodeOutcome(append(b, 1, 2, 3))
-		if err != nil || n != len(b) || got.Code != o.Code || got.Erased != o.Erased {
+		if err != nil || n != len(b) || got.Code != o.Code || got.Erased != o.Erased || got.GuardCost != o.GuardCost {
 			t.Fatalf("DecodeOutcome(%+v) took %d of %d bytes, %v", o, n, len(b), err)
 		}
 		if again := EncodeOutcome(nil, &got); !bytes.Equal(again, b) {

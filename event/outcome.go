@@ -46,6 +46,7 @@ const (
 	duplicateErased OutcomeCode = 12 // a Duplicate with Erased
 	acceptedSettled OutcomeCode = 13 // an Accepted with Settled
 	duplicateGone   OutcomeCode = 15 // a Duplicate with Deleted
+	costly          OutcomeCode = 17 // GuardCost follows, and then the outcome with its own code
 )
 
 // TryAgain is how NotNow is sent between nodes, in a form that all releases know: as Refused, with a Reason that begins with this.
@@ -61,6 +62,8 @@ type Outcome struct {
 	// Deleted is true for a Duplicate of events of which at least one was deleted with its stream: nobody gets it any
 	// more. From ClusterVersionDeletions on.
 	Deleted bool
+	// GuardCost is how many thousand steps guards have taken for the append, rounded down. From ClusterVersionTeams on.
+	GuardCost uint32
 
 	First    uint64          // position of its first event
 	Last     uint64          // position of its last event
@@ -192,6 +195,9 @@ func (c *Conflict) String() string {
 
 // EncodeOutcome appends the binary form of o to dst, for another node.
 func EncodeOutcome(dst []byte, o *Outcome) []byte {
+	if o.GuardCost > 0 {
+		dst = binary.AppendUvarint(append(dst, byte(costly)), uint64(o.GuardCost))
+	}
 	code := o.Code
 	switch {
 	case o.Deleted: // whether it was erased before, too, no longer matters
@@ -267,6 +273,10 @@ func EncodeOutcome(dst []byte, o *Outcome) []byte {
 func DecodeOutcome(b []byte) (Outcome, int, error) {
 	r := reader{b: b}
 	o := Outcome{Code: OutcomeCode(r.byte())}
+	if o.Code == costly {
+		o.GuardCost = uint32(r.uvarint())
+		o.Code = OutcomeCode(r.byte())
+	}
 	switch o.Code {
 	case duplicateErased:
 		o.Code, o.Erased = Duplicate, true

@@ -12,9 +12,9 @@ import (
 	"cairn/fsm/access"
 )
 
-// A token with a rate pays for everything with time: 1/rate seconds for a request, for each further event of an append, and for
-// each BytesPerRequest. What it has not paid yet is its debt. It is served as long as the debt from before is small, whatever the new
-// cost is. So an append with more events than the rate gets through, and the token waits afterwards.
+// A token with a rate pays for everything with time: 1/rate seconds for a request, for each further event of an append, for each
+// BytesPerRequest, and for each thousand steps of guards. What it has not paid yet is its debt. It is served as long as the debt from
+// before is small, whatever the new cost is. So an append with more events than the rate gets through, and the token waits afterwards.
 
 // BytesPerRequest is how many bytes of a request or its response count as much as a request. So much takes a node about as
 // long to read and send as a small request does.

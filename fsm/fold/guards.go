@@ -78,6 +78,9 @@ func (a *Append) FoldGuarded(e *event.Event, place int) (*event.Outcome, error) 
 	return nil, nil
 }
 
+// Steps returns how many steps FoldGuarded has taken for this append.
+func (a *Append) Steps() int { return a.budget.Spent() }
+
 // foldInto folds the event into the rows of one generation, one part after the other.
 func (a *Append) foldInto(g *projection.Generation, in *projection.Input, e *event.Event, place int) (*event.Outcome, error) {
 	a.touched.reset()

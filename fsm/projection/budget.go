@@ -19,6 +19,9 @@ type Budget struct{ left int }
 // NewBudget returns the budget for one append.
 func NewBudget() *Budget { return &Budget{maxBudget} }
 
+// Spent returns how many steps were taken.
+func (b *Budget) Spent() int { return maxBudget - b.left }
+
 // most returns how many steps an evaluation may take.
 func (b *Budget) most() int {
 	if b == nil {

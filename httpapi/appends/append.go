@@ -273,6 +273,7 @@ func (s *Service) propose(ctx context.Context, x *request.Exchange, a *event.App
 // decided counts a decision and returns its problem, or nil if the append was accepted. It may look
 // up the event that was in conflict until ctx is done.
 func (s *Service) decided(ctx context.Context, x *request.Exchange, a *event.Append, o *event.Outcome, err error, refused int) *request.Problem {
+	x.Charge(int(o.GuardCost)) // a thousand steps take about as long as a request, and all other appends wait meanwhile
 	var p *request.Problem
 	switch {
 	case err != nil:
