@@ -38,7 +38,7 @@ Whoever has the cluster's secret is never limited.`,
 	return []*cobra.Command{limit, {
 		Use:     "pause NAME",
 		Short:   "Refuse the requests of a token until it is resumed",
-		Long:    "Refuse the requests of a token with the status 429, until 'cairn token resume'.",
+		Long:    "Refuse the requests of a token with the status 429, until 'cairn token resume'.\nTimers that it has set still fire.",
 		Example: `  cairn token pause billing`,
 		Args:    exactArgs(1, "the name of a token"),
 		RunE:    a.changeLimit((*client.Client).PauseToken),

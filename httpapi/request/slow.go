@@ -3,6 +3,7 @@ package request
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -116,7 +117,12 @@ func (x *Exchange) tokenName() string {
 // LogAct logs what an administrator asks for, with the name of the token. It is for acts that may write no event, which would have
 // the name. Call it before the act, which may end this node.
 func (x *Exchange) LogAct(act string, details ...any) {
-	if !x.fromNode {
-		x.Node.Logger.Info("request of an administrator", append([]any{"act", act, "token", x.tokenName(), "client", x.Request.RemoteAddr}, details...)...)
+	if x.fromNode {
+		return
 	}
+	line := slog.NewRecord(time.Now(), slog.LevelInfo, "request of an administrator", 0)
+	line.Add("act", act, "token", x.tokenName(), "client", x.Request.RemoteAddr)
+	line.Add(details...)
+	// The handler writes it whatever the level of the log is. A log that fails is no reason to refuse the act.
+	_ = x.Node.Logger.Handler().Handle(x.Request.Context(), line)
 }

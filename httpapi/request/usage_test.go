@@ -113,6 +113,26 @@ func TestLimit_Requests(t *testing.T) {
 	})
 }
 
+// All appends wait while a guard works, so a token pays for that, also for an append that the guard refuses.
+func TestLimit_Guards(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ts, wild := limitedServer(t, apitest.NewNode(), 10)
+		const pairs = `{"when":{"*":"{}"},"guards":{"*":[{"rule":"event.data.map(a, event.data.map(b, a * b).sum()).sum() > 0"}]}}`
+		ts.Do("PUT", "/v1/projections/pairs", pairs, apitest.IsJSON, ts.Operator()).Check(t, 202, `"state":"live"`)
+		list := func(number string, n int) string {
+			return `{"type":"T","data":[` + strings.Repeat(number+",", n-1) + number + `]}`
+		}
+		for range 9 {
+			ts.Post("/v1/streams/a/events", list("1", 3), wild).Check(t, 201)
+		}
+		for number, status := range map[string]int{"1": 201, "0": 409} {
+			time.Sleep(time.Hour)
+			ts.Post("/v1/streams/a/events", list(number, 100), wild).Check(t, status)
+			ts.Get("/v1/whoami", wild).Check(t, 429)
+		}
+	})
+}
+
 // Who ignores Retry-After gets few answers.
 func TestLimit_RefusalsAreHeldBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -312,9 +332,9 @@ func (c slowCluster) ReadIndex(ctx context.Context) error {
 
 func TestLog_SlowRequestsAndActs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		logged, store := new(loggedLines), apitest.NewNode()
+		logged, level, store := new(loggedLines), new(slog.LevelVar), apitest.NewNode()
 		ts, wild := limitedServer(t, store, 0, func(o *httpapi.Options) {
-			o.Logger, o.Cluster = slog.New(slog.NewTextHandler(logged, nil)), slowCluster{store}
+			o.Logger, o.Cluster = slog.New(slog.NewTextHandler(logged, &slog.HandlerOptions{Level: level})), slowCluster{store}
 		})
 		expect := func(part string) {
 			t.Helper()
@@ -346,6 +366,7 @@ func TestLog_SlowRequestsAndActs(t *testing.T) {
 		ts.Get("/v1/events", wild)
 		expect("left_out=4")
 
+		level.Set(slog.LevelError) // acts are logged at every level
 		ann := ts.Token(t, "ann", event.Rights{Admin: true})
 		for _, act := range [][3]string{
 			{http.MethodPost, "/v1/cluster/transfer", `{}`}, {http.MethodPost, "/v1/cluster/upgrade", `{"hold":true}`}, {http.MethodPut, "/v1/cluster/size", `{"size":5}`},
