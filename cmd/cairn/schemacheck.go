@@ -266,6 +266,9 @@ func (k *schemaCheck) names() []string {
 // read checks the events that a filter chooses. done of all passes are finished.
 func (k *schemaCheck) read(ctx context.Context, c *client.Client, filter event.Filter, done, passes float64) error {
 	for e, err := range c.AllEvents(ctx, filter, client.ReadOptions{Raw: true}) {
+		if filter.Stream != "" && client.IsNotFound(err) { // a right may name a stream that doesn't exist
+			return nil
+		}
 		if err != nil {
 			return err
 		}

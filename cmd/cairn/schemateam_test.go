@@ -8,7 +8,7 @@ import (
 	"cairn/fsm/access"
 )
 
-// A team checks the streams that it may read, each once, and learns whether it may register the schema.
+// A team checks the streams that it may read, each once, and learns whether it may register the schema. Some of them don't exist.
 func TestSchema_CheckOfATeam(t *testing.T) {
 	n := newTestNode(t)
 	for _, stream := range []string{"billing", "billing-1", "billing-", "news", "billing_SECRET"} {
@@ -27,7 +27,7 @@ func TestSchema_CheckOfATeam(t *testing.T) {
 		return out.First
 	}
 	secret := access.NewSecret()
-	rights := event.Rights{Define: []string{"billing*"}, Read: []string{"billing-*", "billing-1", "news"}, Append: []string{"billing-*"}}
+	rights := event.Rights{Define: []string{"billing*"}, Read: []string{"billing-*", "billing-1", "news", "none", "order-*"}, Append: []string{"billing-*"}}
 	t.Setenv("CAIRN_TOKEN", secret.Token(decide(event.TypeTokenCreated, event.TokenCreated{Name: "billing", Hash: secret.Hash(), Rights: rights})))
 	decide(event.TypeAuthRequired, event.AuthRequired{})
 
