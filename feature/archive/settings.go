@@ -33,6 +33,7 @@ func readSettings() (endpoint string, o *minio.Options, err error) {
 	u, err := url.Parse(address)
 	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
 	if !isHTTP || u.Host == "" {
+		address = address[strings.LastIndex(address, "@")+1:] // a password may stand before
 		return "", nil, fmt.Errorf("the endpoint %q must be a URL such as https://minio.example:9000", address)
 	}
 	if strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {

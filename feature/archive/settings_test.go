@@ -117,6 +117,7 @@ func TestNewBucket_Endpoint(t *testing.T) {
 		"with a path":                 {"", "https://proxy.example/minio", "", "https://proxy.example, and the bucket in s3://"},
 		"with a path in services":     {strings.ReplaceAll(services, ":9000", "/minio"), "", "", "more than a host"},
 		"with a password":             {"", "https://me:hidden@proxy.example", "", "more than a host"},
+		"mistyped, with a password":   {"", "htps://me:hidden@proxy.example", "", "must be a URL"},
 		"without https:// or http://": {"", "minio.example:9000", "", "must be a URL"},
 	} {
 		t.Run(name, func(t *testing.T) {
