@@ -163,7 +163,7 @@ func (s *Service) transfer(x *request.Exchange) error {
 	}
 	x.LogAct("transfer the leadership", "to", request.Clip(to))
 	if err := s.Cluster.Transfer(ctx, to); err != nil {
-		return s.NotFound(err, fmt.Sprintf("there is no member %q", request.Clip(to)))
+		return s.NotFound(err, fmt.Sprintf("there is no member %q that votes, and only a voter can lead", request.Clip(to)))
 	}
 	return x.AnswerNothing()
 }
