@@ -184,8 +184,10 @@ func (c *Checker) verify(ctx context.Context, text string, isCurrent bool) (*ver
 	if err != nil && !isCurrent {
 		return nil, errBehind
 	}
+	// If a JWT does not name its key, an unknown key looks like a wrong signature.
+	keyIsUnknown := errors.Is(err, errKey) || errors.Is(err, errSignature) && t.header.KeyID == ""
 	switch mayAsk := p != nil && p.Keys == ""; {
-	case mayAsk && (errors.Is(err, errKey) || errors.Is(err, errSignature) && t.header.KeyID == ""):
+	case mayAsk && keyIsUnknown:
 		p, err = c.verifyWithNewKeys(ctx, t, p)
 	case mayAsk && errors.Is(err, errSignature): // some providers give a new key the name of the old one
 		if newer, again := c.verifyWithNewKeys(ctx, t, p); again == nil {
