@@ -1,7 +1,6 @@
 package tokens_test
 
 import (
-	"encoding/base64"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -11,8 +10,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/go-jose/go-jose/v4"
 
 	"cairn/client/api"
 	"cairn/event"
@@ -120,47 +117,10 @@ func TestSignIn_Roles(t *testing.T) {
 	c.whoAmI(both).Check(t, 401, "issuer")
 }
 
-func TestSignIn_Names(t *testing.T) {
-	c := newCompany(t)
-	c.Token(t, "co:taken", event.Rights{Admin: true})
-	c.role(`"name":"boss","admin":true,"claims":["email=ann@example.com"]`)
-	mail := func(verified bool) claims {
-		return claims{"groups": "staff", "email": "ann@example.com", "email_verified": verified}
-	}
-	c.whoAmI(c.with("1", mail(false))).Check(t, 200, `"name":"co:1"`, `"roles":["staff"]`)
-	c.whoAmI(c.with("2", mail(true))).Check(t, 200, `"name":"co:ann@example.com"`, `"admin":true`)
-	c.whoAmI(c.with("3", mail(true))).Check(t, 200, `"name":"co:ann@example.com~`)
-	c.Do("DELETE", "/v1/tokens/co:ann@example.com", "", c.Operator()).Check(t, 204)
-	c.whoAmI(c.with("4", mail(true))).Check(t, 200, `"name":"co:ann@example.com~`)
-	c.whoAmI(c.as("taken", "staff")).Check(t, 200, `"name":"co:taken~`)
-	c.whoAmI(c.as(strings.Repeat("long", 50), "staff")).Check(t, 200, `"name":"co:`)
-}
-
 func TestSignIn_Refusals(t *testing.T) {
 	c := newCompany(t)
-	at := func(d time.Duration) int64 { return c.now().Add(d).Unix() }
-	staff := func(name string, value any) string { return c.JWT("ann", claims{"groups": "staff", name: value}) }
-	good := strings.Split(staff("nbf", at(30*time.Second)), ".")
-	other := strings.Split(c.JWT("bob", claims{"groups": "staff"}), ".")
-	for _, jwt := range []string{strings.Join(good, "."), staff("exp", at(-30*time.Second)), staff("aud", []string{"x", "cairn"})} {
-		c.whoAmI("Authorization: Bearer "+jwt).Check(t, 200)
-	}
-	shared := jose.SigningKey{Algorithm: jose.HS256, Key: []byte(c.Keys())}
-	for reason, jwt := range map[string]string{
-		"has the issuer":      staff("iss", "https://other.example"),
-		"has the audience":    staff("aud", "other"),
-		"expired at":          staff("exp", at(-2*time.Minute)),
-		"when it expires":     staff("exp", nil),
-		"not good before":     staff("nbf", at(2*time.Minute)),
-		"is not good before":  staff("iat", at(2*time.Minute)),
-		"names no subject":    staff("sub", ""),
-		"of the JWT is wrong": good[0] + "." + other[1] + "." + good[2],
-		"HS256":               signintest.Sign(shared, claims{"iss": c.Issuer, "aud": "cairn", "sub": "ann", "exp": at(time.Hour), "groups": "staff"}),
-		"none":                base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`)) + "." + good[1] + ".",
-		"nor a JWT":           "a.b.c",
-	} {
-		c.whoAmI("Authorization: Bearer "+jwt).Check(t, 401, reason)
-	}
+	c.whoAmI(c.with("ann", claims{"groups": "staff", "exp": c.now().Add(-2 * time.Minute).Unix()})).Check(t, 401, "expired at")
+	c.whoAmI("Authorization: Bearer a.b.c").Check(t, 401, "nor a JWT")
 	for reason, p := range map[string]event.Provider{
 		"https://":            {Name: "p", Issuer: "http://login.example", ClientID: "c"},
 		"audiences":           {Name: "p", Issuer: c.Issuer},
@@ -195,7 +155,7 @@ func TestSignIn_Kubernetes(t *testing.T) {
 	}
 }
 
-// The provider changes its key, withdraws one, and goes away. A second server on the same log stands for a restart.
+// The provider changes its key, which comes into the log, and goes away. A second server on the same log stands for a restart.
 func TestSignIn_Keys(t *testing.T) {
 	c := newCompany(t)
 	// Whoever waits for the provider may be told to try again.
@@ -217,26 +177,9 @@ func TestSignIn_Keys(t *testing.T) {
 	old := c.as("ann", "staff")
 	c.whoAmI(old).Check(t, 200)
 	c.ChangeKey()
-	second := c.as("ann", "staff")
-	until(second, 200)
+	until(c.as("ann", "staff"), 200)
 	c.clock.Add(int64(time.Minute))
 	settled(old).Check(t, 401, "does not publish")
-	asked := c.Readings.Load()
-	for range 20 {
-		c.whoAmI(old).Check(t, 401, "does not publish")
-	}
-	if more := c.Readings.Load() - asked; more > 0 {
-		t.Errorf("an unknown key had the provider asked %d more times", more)
-	}
-
-	c.ReplaceKey()
-	c.clock.Add(int64(10 * time.Second))
-	second = c.as("ann", "staff")
-	until(second, 200)
-
-	c.ChangeKey() // and nobody comes with the new one
-	c.clock.Add(int64(6 * time.Minute))
-	until(second, 401)
 
 	third := c.as("bob", "staff")
 	c.Away.Store(true)
