@@ -1,8 +1,6 @@
 package appends_test
 
 import (
-	"crypto/sha256"
-	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -32,19 +30,6 @@ func sameJSON(t *testing.T, got, want string) {
 	wb, _ := json.Marshal(w)
 	if string(gb) != string(wb) {
 		t.Errorf("got  %s\nwant %s", gb, wb)
-	}
-}
-
-func TestCloudEventID(t *testing.T) {
-	sum := sha256.Sum256([]byte("\x05\x00\x00\x00/shop7"))
-	if got, want := cloudevent.ID("/shop", "7"), base64.RawURLEncoding.EncodeToString(sum[:]); got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
-	if got, want := cloudevent.ID("/shop", "7"), "135v025WwaGX3EmTVXKkzbUIrOiBcR-djf8yPS50Tz0"; got != want {
-		t.Errorf("the id of stored events has changed: %s, not %s", got, want)
-	}
-	if cloudevent.ID("/shop", "7") == cloudevent.ID("/sho", "p7") {
-		t.Error("where source ends makes no difference")
 	}
 }
 

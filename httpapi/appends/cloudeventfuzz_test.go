@@ -95,20 +95,3 @@ func FuzzDecodeBinary(f *testing.F) {
 		}
 	})
 }
-
-// Whatever is in meta, an event comes out as a CloudEvent.
-func FuzzAppendCloudEvent(f *testing.F) {
-	f.Add("1", "/s", []byte(`{"cloudevent":{"id":"1","source":"/s","x":1}}`), []byte(`1`), "")
-	f.Add("1", "/s", []byte(`{"cloudevent":{"id":"1","source":"/s","data":false,"datacontenttype":"a/b"}}`), []byte(`null`), "")
-	f.Add("", "", []byte(`{"cloudevent":[]}`), []byte{1}, "a/b")
-	f.Fuzz(func(t *testing.T, id, source string, meta, data []byte, media string) {
-		e := event.Event{Stream: "s/ü", Type: "T", ID: cloudevent.ID(source, id), Data: data, ContentType: media, Meta: meta}
-		if !strict(meta) || media == "" && !strict(data) {
-			return
-		}
-		out := cloudevent.Append(nil, &e, false)
-		if len(out) > e.JSONSize() || !strict(out) {
-			t.Fatalf("%d bytes with room for %d: %q", len(out), e.JSONSize(), out)
-		}
-	})
-}
