@@ -3,6 +3,8 @@ package main
 import (
 	"errors"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -13,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/signin/signintest"
 )
@@ -125,6 +128,37 @@ func TestLogin(t *testing.T) {
 	t.Setenv("CAIRN_TOKEN", admin)
 	if _, _, errs := try(t, "logout"); !strings.Contains(errs, "unset CAIRN_TOKEN") {
 		t.Errorf("with another token in the environment: %s", errs)
+	}
+}
+
+// The provider has taken the refresh token that is in the file. So the command must not go on as if nothing was renewed.
+func TestLogin_RenewedButNotSaved(t *testing.T) {
+	home := t.TempDir()
+	t.Setenv("XDG_CONFIG_HOME", home)
+	n, file := newTestNode(t), filepath.Join(home, "cairn", "contexts.json")
+	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if err := errors.Join(os.Remove(file), os.Mkdir(file, 0o700)); err != nil { // no file can replace a directory
+			t.Error(err)
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = io.WriteString(w, `{"access_token":"unused","id_token":"e30.e30.","refresh_token":"next"}`)
+	}))
+	defer provider.Close()
+	must(t, "context", "add", "prod", "--node", n.url)
+	err := changeContexts(func(known *contexts) error {
+		saved := known.Contexts["prod"]
+		saved.Token = operatorToken(t, n)
+		saved.Login = &savedLogin{Provider: api.SignInProvider{Name: "co", TokenURL: provider.URL}, Refresh: "first"}
+		known.Contexts["prod"] = saved
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	code, out, errs := try(t, "token", "whoami", "--context", "prod")
+	last := errs[strings.LastIndex(strings.TrimSpace(errs), "\n")+1:] // why it has ended; a warning would stand before that
+	if code == 0 || !strings.Contains(last, file) || !strings.Contains(last, "sign in again with 'cairn login --context prod'") {
+		t.Errorf("exit %d, %s%s", code, out, errs)
 	}
 }
 
