@@ -1,0 +1,37 @@
+package admin_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"cairn/client/api"
+	"cairn/fsm/access"
+	"cairn/httpapi/admin"
+	"cairn/httpapi/apitest"
+	"cairn/httpapi/request"
+)
+
+// unnoticed is a context whose end no select notices. It still tells why it has ended.
+type unnoticed struct{ context.Context }
+
+func (unnoticed) Done() <-chan struct{} { return nil }
+
+// A revocation ends both the context of a user's request and its Ending. A profile that is not waiting yet may notice either one.
+// The test has it notice Ending, which also ends when the node stops.
+func TestProfile_RevokedUser(t *testing.T) {
+	node := apitest.Serve(t, apitest.NewNode()).RequestNode()
+	x, _ := node.Begin(httptest.NewRecorder(), httptest.NewRequest("GET", "/debug/pprof/profile", nil), false)
+	defer x.End()
+	x.Caller = &access.Caller{Number: 9, User: 8, Name: "co:ann"} // the log has no such user
+	x.EndWithToken()
+	x.Request = x.Request.WithContext(unnoticed{x.Request.Context()})
+	node.CheckCallers()
+	err := admin.ProfileProcessor(x, new(bytes.Buffer), time.Minute)
+	if p, ok := errors.AsType[*request.Problem](err); !ok || p.Code != api.CodeUnauthenticated {
+		t.Errorf("got %v, want %s", err, api.CodeUnauthenticated)
+	}
+}
