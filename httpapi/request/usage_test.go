@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -359,12 +360,17 @@ func TestLog_SlowRequestsAndActs(t *testing.T) {
 			many.Go(func() { ts.Get("/v1/events", wild) })
 		}
 		many.Wait()
-		if n := strings.Count(logged.take(), "\n"); n == 0 || n > 10 {
-			t.Errorf("%d lines for 50 slow requests", n)
-		}
 		time.Sleep(time.Minute)
 		ts.Get("/v1/events", wild)
-		expect("left_out=4")
+		text := logged.take()
+		lines, leftOut := strings.Count(text, "\n"), 0
+		for _, count := range strings.Split(text, "left_out=")[1:] { // any of the lines may have one
+			n, _ := strconv.Atoi(strings.Fields(count)[0])
+			leftOut += n
+		}
+		if lines < 2 || lines > 11 || lines+leftOut != 51 {
+			t.Errorf("%d lines for 51 slow requests, and %d left out:\n%s", lines, leftOut, text)
+		}
 
 		level.Set(slog.LevelError) // acts are logged at every level
 		ann := ts.Token(t, "ann", event.Rights{Admin: true})
