@@ -17,7 +17,7 @@ import (
 type fault func(n *nemesis, ctx context.Context) (what string, hosts []*host, bit map[string]int64)
 
 // The faults. One nemesis causes those of a group one after the other, because they would disturb
-// each other.
+// each other. A fault of two groups happens only in the runs in which one nemesis has both.
 var faults = []struct {
 	name, group string
 	weight      int
@@ -26,7 +26,7 @@ var faults = []struct {
 	{"kill", "process", 8, (*nemesis).kill},
 	{"kill-all", "process", 1, (*nemesis).killAll},
 	{"power", "process", 6, (*nemesis).power},
-	{"bare-majority", "process", 2, (*nemesis).bareMajority},
+	{"bare-majority", "process network", 3, (*nemesis).bareMajority},
 	{"restart", "process", 3, (*nemesis).restart},
 	{"away", "process", 2, (*nemesis).away},
 	{"replaced", "process", 2, (*nemesis).replaced},
