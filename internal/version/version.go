@@ -4,4 +4,4 @@
 package version
 
 // Number is the version of the release that these sources are, or lead to. scripts/version.sh reads this line.
-const Number = "0.5.0"
+const Number = "0.6.0"
