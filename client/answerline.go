@@ -8,13 +8,14 @@ import (
 	"github.com/go-json-experiment/json"
 )
 
-// lineAnswer is a node's answer to one line. On a shared connection it names the line's request.
+// lineAnswer is a node's response to one NDJSON request line. On a shared connection it carries the number of that
+// request.
 type lineAnswer struct {
 	request uint64
-	named   bool   // request is set; else the answer is about all unanswered lines, or the next one
-	leader  string // the new leader, if there is one
+	named   bool   // whether request is set; if not, the response applies to the next pending line or to all of them
+	leader  string // address of the new leader, if it changed
 	result  Result
-	refused *refusedError // nil = the append succeeded
+	refused *refusedError // nil if the append succeeded
 }
 
 func decodeAnswer(node string, line []byte) (lineAnswer, error) {
@@ -24,13 +25,13 @@ func decodeAnswer(node string, line []byte) (lineAnswer, error) {
 	var form struct {
 		Request  *uint64 `json:"request"`
 		Leader   string  `json:"leader"`
-		Position uint64  `json:"position"` // as of which the append was refused
+		Position uint64  `json:"position"` // log position at which the append was rejected
 		resultForm
 	}
 	var a lineAnswer
 	err := json.Unmarshal(line, &form)
 	switch {
-	case form.Status >= 400: // whatever err is: members may have another form in a problem
+	case form.Status >= 400: // ignore err, because a problem document may use the same field names with other types
 		p := decodeProblem(form.Status, node, line)
 		p.Position = form.Position
 		a.refused, err = &refusedError{Problem: p}, nil
@@ -40,7 +41,7 @@ func decodeAnswer(node string, line []byte) (lineAnswer, error) {
 		err = fmt.Errorf("status %d", form.Status)
 	}
 	if err != nil {
-		return a, fmt.Errorf("%s: answer to a line: %w", node, err)
+		return a, fmt.Errorf("%s: decode response line: %w", node, err)
 	}
 	if a.leader = form.Leader; form.Request != nil {
 		a.request, a.named = *form.Request, true
@@ -48,8 +49,8 @@ func decodeAnswer(node string, line []byte) (lineAnswer, error) {
 	return a, nil
 }
 
-// decodeUsual decodes the answer that nearly all appends get: a success, for one stream with a plain
-// name, in exactly the form that nodes write. A JSON decoder needs much more time.
+// decodeUsual is the fast path for the most common response: a successful append to one stream whose name needs no
+// escaping, encoded exactly as nodes write it. It is much faster than a general JSON decoder.
 func decodeUsual(line []byte) (a lineAnswer, ok bool) {
 	p := parser{rest: line}
 	p.literal(`{`)
@@ -81,8 +82,8 @@ func decodeUsual(line []byte) (a lineAnswer, ok bool) {
 	return a, true
 }
 
-// parser reads a text that should have a certain form. After a deviation failed is true, and the
-// results mean nothing.
+// parser scans input that is expected to have a fixed layout. The first mismatch sets failed, after which all results
+// are meaningless.
 type parser struct {
 	rest   []byte
 	failed bool
@@ -92,7 +93,7 @@ func (p *parser) literal(s string) {
 	p.failed = !p.optional(s)
 }
 
-// optional skips s if the text continues with it, and reports whether it did.
+// optional consumes s if the remaining input starts with it, and reports whether it did.
 func (p *parser) optional(s string) bool {
 	if p.failed || len(p.rest) < len(s) || string(p.rest[:len(s)]) != s {
 		return false
@@ -101,7 +102,7 @@ func (p *parser) optional(s string) bool {
 	return true
 }
 
-// number reads a whole number of up to 19 digits.
+// number reads an unsigned integer of up to 19 digits.
 func (p *parser) number() (n uint64) {
 	i := 0
 	for ; i < len(p.rest) && i < 19 && '0' <= p.rest[i] && p.rest[i] <= '9'; i++ {
@@ -112,7 +113,7 @@ func (p *parser) number() (n uint64) {
 	return n
 }
 
-// until reads the text before the next byte end, and skips that byte.
+// until returns the input up to the next occurrence of end, and consumes that delimiter too.
 func (p *parser) until(end byte) []byte {
 	i := bytes.IndexByte(p.rest, end)
 	if i < 0 {

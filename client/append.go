@@ -10,26 +10,26 @@ import (
 	"cairn/event"
 )
 
-// Result says where the events of an append are in the log.
+// Result describes a committed append: the positions of its events and the new versions of its streams.
 type Result struct {
-	First, Last uint64            // positions of the first and the last event
-	Version     uint64            // of the stream after the append, if the events have one stream
-	Versions    map[string]uint64 // of each stream after the append
+	First, Last uint64            // log positions of the first and last event
+	Version     uint64            // stream version after the append, if all events belong to one stream
+	Versions    map[string]uint64 // version of each stream after the append
 	Time        time.Time
-	Duplicate   bool     // an earlier attempt, or an earlier call with the same ids, had appended the events
-	Erased      bool     // of these events, at least one was erased since; its data could not be compared
-	Deleted     bool     // of these events, at least one was deleted since; nobody can read it, and the append wrote nothing
-	IDs         []string // of the events; nil if the server made them of an idempotency key
+	Duplicate   bool     // an earlier attempt or call with the same event IDs had already appended the events
+	Erased      bool     // the append is a duplicate and one of its events has since been erased, so its data was not compared
+	Deleted     bool     // the append is a duplicate and one of its events has since been deleted; it was not written again
+	IDs         []string // event IDs; nil if the server derived them from an idempotency key
 }
 
-// AppendOption sets a precondition or the idempotency key of Append.
+// AppendOption configures [Client.Append], for example with an append condition or an idempotency key.
 type AppendOption func(*appendOptions)
 
 type appendOptions struct {
-	condition event.Condition // Kind 0 = there is none
+	condition event.Condition // Kind is zero if the append is unconditional
 	key       string
 	hasKey    bool
-	log       string // in which the expected version was read
+	log       string // ID of the log in which the expected version was read
 	answers   []*Delivery
 	err       error
 }
@@ -41,7 +41,8 @@ func (o *appendOptions) require(c event.Condition) {
 	o.condition = c
 }
 
-// ExpectVersion requires that the stream is at version n. Version 0 means that it does not exist.
+// ExpectVersion makes the append conditional on the stream being at version n (optimistic concurrency). Version 0
+// requires that the stream does not exist.
 func ExpectVersion(n uint64) AppendOption {
 	if n == 0 {
 		return Missing()
@@ -49,9 +50,9 @@ func ExpectVersion(n uint64) AppendOption {
 	return func(o *appendOptions) { o.require(event.Condition{Kind: event.StreamAtVersion, Version: n}) }
 }
 
-// ReadIn names the log in which the expected version was read: Log of the Page. After a restore or a
-// recovery, the cluster has another log, in which this version may be another event. Append then
-// fails with an error for which IsLogChanged holds.
+// ReadIn specifies the ID of the log in which the expected version was read; pass [Page].Log. After a restore or
+// recovery the cluster has a new log, in which the same version may refer to a different event. In that case Append
+// returns an error that satisfies [IsLogChanged].
 func ReadIn(log string) AppendOption { return func(o *appendOptions) { o.log = log } }
 
 // Exists requires that the stream exists.
@@ -64,25 +65,25 @@ func Missing() AppendOption {
 	return func(o *appendOptions) { o.require(event.Condition{Kind: event.StreamMissing}) }
 }
 
-// IdempotencyKey gives the events without an id the ids key/0, key/1, and so on. A program that was
-// restarted can then repeat the append with the same key, and the events are in the log once. If all
-// events have ids, the key tells the repeated append from that of another program, as Key does in
-// [event.Append].
+// IdempotencyKey makes an append safe to repeat, even after the application restarts. Events without an ID get the IDs
+// key/0, key/1 and so on, so the cluster stores them only once. If all events already have IDs, the key distinguishes a
+// retry from an identical append by another client, as Key does in [event.Append].
 func IdempotencyKey(key string) AppendOption {
 	return func(o *appendOptions) { o.key, o.hasKey = key, true }
 }
 
-// Append appends events to one stream, all or none. It returns when they are committed: on the disks
-// of a majority. Events without an id get a new one; the slice events is not changed.
+// Append atomically appends events to one stream. It returns once they are committed, that is, synced to disk by a
+// quorum. Events without an ID are assigned one; the events slice is not modified.
 //
 // Errors:
-//   - IsConflict: a precondition or a guard does not hold, or an id is taken. Nothing was written.
-//     Read again, and decide again; [Decide] does both.
-//   - IsUnknown: the append may have happened. Repeat it with the ids in the [UnknownError] or the
-//     same idempotency key; the events are in the log once.
-//   - IsUnavailable: no node could serve the append within Config.RetryFor. Nothing was written.
-//   - IsLeaseLost, IsAlreadySettled: see Settles. Nothing was written.
-//   - Another *Problem: the append was refused, as its Code and Detail say. Nothing was written.
+//   - [IsConflict]: the append condition failed, a guard rejected an event, or an event ID is already in use. Nothing
+//     was written. Reload the state and handle the command again; [Decide] does this automatically for failed
+//     conditions.
+//   - [IsUnknown]: the append may have committed. Retry with the IDs in the [UnknownError] or with the same idempotency
+//     key, and the cluster deduplicates the events.
+//   - [IsUnavailable]: no node could serve the append within Config.RetryFor. Nothing was written.
+//   - [IsLeaseLost], [IsAlreadySettled]: see [Settles]. Nothing was written.
+//   - Any other *[Problem]: the append was rejected for the reason in Code and Detail. Nothing was written.
 func (c *Client) Append(ctx context.Context, stream string, events []event.Event, options ...AppendOption) (Result, error) {
 	var o appendOptions
 	for _, option := range options {
@@ -113,9 +114,9 @@ func (c *Client) Append(ctx context.Context, stream string, events []event.Event
 	return c.append(ctx, &call)
 }
 
-// checkVersion returns an error if the expected version was read in a log that the cluster's log
-// does not contain up to that version. The server can't check this: the request names the newest log
-// that the client knows.
+// checkVersion returns an error if the expected version was read from an older log and the event at that version did
+// not survive into the current log. The server cannot check this, because a write always carries the ID of the newest
+// log that the client knows.
 func (c *Client) checkVersion(ctx context.Context, stream string, o *appendOptions) error {
 	if newest := c.history.newest(); o.log == "" || o.condition.Version == 0 || newest == "" || o.log == newest {
 		return nil
@@ -123,15 +124,15 @@ func (c *Client) checkVersion(ctx context.Context, stream string, o *appendOptio
 	p, err := c.ReadStream(ctx, stream, ReadOptions{From: o.condition.Version, Descending: true, Limit: 1, Log: o.log})
 	switch {
 	case IsNotFound(err) || err == nil && (len(p.Events) == 0 || p.Events[0].Version < o.condition.Version):
-		return nil // the append will be refused
+		return nil // the stream has not reached the expected version, so the server will reject the append
 	case err != nil:
 		return err
 	}
 	return c.checkContinues(ctx, p.node, p.Log, o.log, p.Events[0].Position)
 }
 
-// AppendMany appends the events of a to one or several streams, all or none, if all conditions of a
-// hold. Otherwise it is like Append. It does not change a.
+// AppendMany atomically appends the events of a to one or more streams, provided that all of a.Conditions are met. It
+// does not modify a. In all other respects it behaves like [Client.Append].
 func (c *Client) AppendMany(ctx context.Context, a event.Append) (Result, error) {
 	position := uint64(0)
 	for i := range a.Conditions {
@@ -140,14 +141,15 @@ func (c *Client) AppendMany(ctx context.Context, a event.Append) (Result, error)
 	return c.appendMany(ctx, a, "", position)
 }
 
-// appendMany is AppendMany with conditions that were read in a log up to a position.
+// appendMany is AppendMany for conditions that are based on reading the given log up to position.
 func (c *Client) appendMany(ctx context.Context, a event.Append, log string, position uint64) (Result, error) {
 	var ids []string
 	a.Events, ids = withIDs(answering(c.underWay.answered(a.Settles), a.Events))
 	return c.append(ctx, &appendCall{Append: a, log: log, position: position, ids: ids})
 }
 
-// withIDs returns events with an id each, and these ids. The slice is a copy if an id was missing.
+// withIDs assigns an ID to every event that lacks one, and returns the events and their IDs. It copies the slice before
+// modifying it.
 func withIDs(events []event.Event) ([]event.Event, []string) {
 	ids := make([]string, len(events))
 	copied := false
@@ -163,12 +165,12 @@ func withIDs(events []event.Event) ([]event.Event, []string) {
 	return events, ids
 }
 
-// haveIDs reports whether each event has an id of the caller's own.
+// haveIDs reports whether every event has a caller-supplied ID.
 func haveIDs(events []event.Event) bool {
 	return !slices.ContainsFunc(events, func(e event.Event) bool { return e.ID == "" })
 }
 
-// resultForm is the JSON form of a Result. Status is only in NDJSON responses.
+// resultForm is the JSON encoding of a Result. Status is present only in NDJSON responses.
 type resultForm struct {
 	Status        int               `json:"status"`
 	FirstPosition uint64            `json:"first_position"`

@@ -16,19 +16,19 @@ import (
 	"cairn/event/appendjson"
 )
 
-// appendCall is an append, either to one stream with options or to several streams with conditions.
-// It is sent as a line on a shared connection, or as a request of its own.
+// appendCall is an append to one stream (with options) or to several streams (with conditions). It is sent either as an
+// NDJSON line on a shared connection or as a separate HTTP request.
 type appendCall struct {
 	event.Append
 	stream   string
-	options  *appendOptions // nil = the events name their streams
-	log      string         // as in call
-	position uint64         // as in call
-	ids      []string       // of the events; nil = the server makes them of the idempotency key
+	options  *appendOptions // nil for AppendMany, where each event specifies its stream
+	log      string         // ID of the log that the conditions refer to; see call.log
+	position uint64         // highest log position that the conditions refer to
+	ids      []string       // event IDs; nil if the server derives them from the idempotency key
 }
 
-// append appends. If that answers a delivery, it goes on until the cluster has decided, or the handler has to end:
-// the handler's work would be lost otherwise.
+// append performs the append. If it acknowledges a delivery whose handler is still running, append retries until the
+// cluster accepts or rejects it or the handler must stop, because giving up would discard the handler's work.
 func (c *Client) append(ctx context.Context, a *appendCall) (Result, error) {
 	a.Events = c.underWay.tagged(&a.Append)
 	for pause := c.cfg.MinBackoff; ; pause = min(2*pause, c.cfg.MaxBackoff) {
@@ -92,12 +92,12 @@ func (c *Client) appendOnce(ctx context.Context, a *appendCall) (Result, error) 
 	return result, nil
 }
 
-// encodingError says that an event has a text that JSON can't have.
+// encodingError reports that an event cannot be encoded as JSON.
 type encodingError struct{ error }
 
 func (e *encodingError) Unwrap() error { return e.error }
 
-// request encodes the append as a request of its own.
+// request encodes the append as a standalone HTTP request.
 func (a *appendCall) request() (*call, error) {
 	var w appendjson.Encoder
 	r := &call{method: http.MethodPost, target: "/v1/append", position: a.position, leader: true, write: true}
@@ -114,7 +114,7 @@ func (a *appendCall) request() (*call, error) {
 	return r, w.Err
 }
 
-// header returns the options as the header of a request to append to one stream.
+// header encodes the options as the HTTP headers of a single-stream append.
 func (o *appendOptions) header() map[string]string {
 	h := map[string]string{}
 	switch o.condition.Kind {
@@ -131,7 +131,7 @@ func (o *appendOptions) header() map[string]string {
 	return h
 }
 
-// toStreams returns the append as one to several streams: its events name their stream.
+// toStreams converts the append to the multi-stream format, in which each event and condition specifies its stream.
 func (a *appendCall) toStreams() *event.Append {
 	if a.options == nil {
 		return &a.Append
@@ -142,7 +142,7 @@ func (a *appendCall) toStreams() *event.Append {
 		e := &to.Events[i]
 		e.Stream = a.stream
 		if e.ID == "" {
-			e.ID = a.options.key + "/" + strconv.Itoa(i) // the id that the server would make
+			e.ID = a.options.key + "/" + strconv.Itoa(i) // the ID that the server would derive from the key
 		}
 	}
 	if c := a.options.condition; c.Kind != 0 {
@@ -152,9 +152,9 @@ func (a *appendCall) toStreams() *event.Append {
 	return &to
 }
 
-// mayShare reports whether an idempotency key, if there is one, means the same in a line as in a header.
-// HTTP removes white space around a header and does not allow all characters in it, and the server
-// refuses some keys.
+// mayShare reports whether the append may use a shared connection. It may unless its idempotency key would behave
+// differently in an NDJSON line than in a header: HTTP trims white space from header values and forbids some
+// characters, and the server rejects some keys.
 func (a *appendCall) mayShare() bool {
 	key, has := a.Key, a.Key != ""
 	if a.options != nil && a.options.hasKey {
@@ -163,8 +163,8 @@ func (a *appendCall) mayShare() bool {
 	return !has || key != "" && len(key) <= sharedKey && !strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r == 0x7f })
 }
 
-// requestError turns the error of a line into the one that the same append would get as a request of
-// its own. It returns errNotShared if only that request can tell.
+// requestError converts an error from a shared connection to the error that a standalone request would have returned.
+// It returns errNotShared if the append must be resent as a standalone request to find that out.
 func (a *appendCall) requestError(err error, log string) error {
 	var refused *refusedError
 	if !errors.As(err, &refused) {
@@ -172,7 +172,7 @@ func (a *appendCall) requestError(err error, log string) error {
 	}
 	switch refused.Status {
 	case http.StatusBadRequest, http.StatusRequestEntityTooLarge:
-		return errNotShared // there, the detail names the fault in another way, and older nodes know the key
+		return errNotShared // a standalone request gets a different detail, and older nodes accept idempotency keys only there
 	case http.StatusConflict:
 		refused.Log = cmp.Or(refused.Log, log)
 		if refused.Code == CodeConditionFailed && a.options != nil && len(a.Settles) == 0 {

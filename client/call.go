@@ -30,49 +30,49 @@ const (
 	typeProblem = "application/problem+json"
 )
 
-// call is one request, which is sent to one node after the other until one serves it.
+// call is one logical request. The client tries nodes in turn until one serves it.
 type call struct {
-	method string // "" = GET
+	method string // empty means GET
 	target string // path and query
 	header map[string]string
-	form   any    // do encodes it as the body; nil = body is the body
-	body   []byte // JSON
+	form   any    // if non-nil, Client.do encodes it as the JSON body
+	body   []byte // encoded JSON body
 
-	// log is the log that the positions and versions in the request belong to; "" = the one in
-	// which the client's callers read them. position is the highest of these positions.
+	// log is the ID of the log that the request's positions and versions refer to. If empty, it is the log from which
+	// this client returned them. position is the highest position in the request.
 	log      string
 	position uint64
 
-	leader bool          // the leader serves it best
-	write  bool          // it changes something: if an attempt fails, the outcome is unknown
-	once   bool          // it must not be sent again after an attempt with an unknown outcome
-	limit  time.Duration // for one attempt; 0 = Config.AttemptTimeout
-	buffer []byte        // memory that the response may be read into
+	leader bool          // prefer to send the request to the leader
+	write  bool          // the request changes state, so a failed attempt may have an unknown outcome
+	once   bool          // do not retry after an attempt with an unknown outcome
+	limit  time.Duration // timeout per attempt; zero means Config.AttemptTimeout
+	buffer []byte        // optional buffer for the response body
 
-	redirects bool // they are followed
-	shares    bool // it reads the first page of a stream, and so may use a shared connection
-	pooled    bool // the response is read into a pageMemory
+	redirects bool // follow HTTP redirects
+	shares    bool // the request reads the first page of a stream, so it may use a shared connection
+	pooled    bool // read the response into a pooled buffer (pageMemory)
 }
 
-// change returns the call for a request that changes something.
+// change returns a call for a mutating request, with form as its JSON body.
 func change(method, target string, form any) *call {
 	return &call{method: method, target: target, form: form, leader: true, write: true}
 }
 
-// putDocument is change with a JSON document of the caller as the body.
+// putDocument returns a PUT call whose body is the caller's JSON document.
 func putDocument(target string, document []byte) *call {
 	r := change(http.MethodPut, target, nil)
-	r.body = append([]byte{}, document...) // not nil: it always has a content type
+	r.body = append([]byte{}, document...) // never nil, so that Content-Type is set even for an empty document
 	return r
 }
 
-// response is a successful response, read to its end.
+// response is a successful HTTP response whose body has been read completely.
 type response struct {
 	status int
 	header http.Header
 	body   []byte
-	memory *pageMemory // of body; nil = it is not from the pool
-	node   string      // address of the node that sent it
+	memory *pageMemory // pooled buffer that backs body; nil if body is not pooled
+	node   string      // address of the responding node
 }
 
 func (a *response) position() uint64 {
@@ -80,7 +80,6 @@ func (a *response) position() uint64 {
 	return n
 }
 
-// decode decodes the body into v.
 func (a *response) decode(v any) error {
 	if err := json.Unmarshal(a.body, v); err != nil {
 		return fmt.Errorf("%s sent a response that is not Cairn's: %w", a.node, err)
@@ -98,9 +97,9 @@ func fetch[T any](ctx context.Context, c *Client, r *call) (T, error) {
 	return v, err
 }
 
-// do sends r until a node serves or refuses it, ctx is done, or Config.RetryFor is over. Its error
-// is a *Problem if r was refused, an *UnavailableError if nothing was written, and an
-// *unknownOutcomeError if a write may have happened.
+// do retries r until a node serves or rejects it, ctx is done, or Config.RetryFor has elapsed. It returns a *Problem if
+// r was rejected, an *UnavailableError if nothing was written, and an *unknownOutcomeError if a write may have
+// committed.
 func (c *Client) do(ctx context.Context, r *call) (*response, error) {
 	c.learnIfDue(ctx)
 	sent := *r
@@ -116,15 +115,15 @@ func (c *Client) do(ctx context.Context, r *call) (*response, error) {
 	return c.try(ctx, &sent, nil)
 }
 
-// failedAttempt is an attempt to append over a shared connection.
+// failedAttempt records an append attempt that failed on a shared connection.
 type failedAttempt struct {
 	node  string
 	begun time.Time
 	err   error
 }
 
-// try is do for a request that names its log. first is the first attempt if that has been made
-// already, else nil.
+// try is the retry loop of do, for a request whose log ID is already resolved. If first is non-nil, it counts as the
+// first attempt.
 func (c *Client) try(ctx context.Context, r *call, first *failedAttempt) (*response, error) {
 	if err := cmp.Or(checkNames(r.target), checkHeader(r.header)); err != nil {
 		return nil, err
@@ -140,7 +139,7 @@ func (c *Client) try(ctx context.Context, r *call, first *failedAttempt) (*respo
 		} else {
 			a, err = c.attempt(ctx, t.next(), r)
 		}
-		r.shares = false // the connection may be the reason of a failure
+		r.shares = false // retries bypass the shared connection, which may have caused the failure
 		if err == nil {
 			c.noteResponse(a.node, a.header)
 			c.history.noteSeen(a.header.Get(headerLog), a.position())
@@ -148,7 +147,7 @@ func (c *Client) try(ctx context.Context, r *call, first *failedAttempt) (*respo
 		}
 		t.noteFailure(ctx, err, r.write)
 		var p *Problem
-		// A full disk is final: only an operator can free space.
+		// Do not retry on a full disk, because only an operator can free space.
 		isFinal := errors.As(err, &p) && (!p.transient() || p.Code == CodeDiskFull)
 		if isFinal && !t.tryOtherLogs(err) && (t.over() || !t.tryNextToken(err)) {
 			return nil, t.refusal(err, p.mayHoldLater())
@@ -156,12 +155,12 @@ func (c *Client) try(ctx context.Context, r *call, first *failedAttempt) (*respo
 		if ctx.Err() != nil || t.over() || (r.once && t.unknown) || t.pause(ctx, err) != nil {
 			return nil, t.giveUp(ctx, err)
 		}
-		c.learnIfDue(ctx) // while some node can still say where the others are
+		c.learnIfDue(ctx) // refresh the member list while at least one known node is still reachable
 	}
 }
 
-// attempt sends r to one node and reads the response. A response about another log than the
-// client's is an error.
+// attempt sends r to one node and reads the response. It returns an error if the node's log is neither the one that the
+// client knows nor a continuation of it.
 func (c *Client) attempt(ctx context.Context, node string, r *call) (*response, error) {
 	exchange := c.exchange
 	if r.shares {
@@ -184,8 +183,8 @@ func (c *Client) attempt(ctx context.Context, node string, r *call) (*response, 
 	return a, err
 }
 
-// wrongLogError says that a node has written to its log what was meant for another one. Only nodes
-// of the first release do that.
+// wrongLogError reports that a node accepted a write that was intended for a different log. Only nodes running the
+// first release do this.
 type wrongLogError struct{ error }
 
 func (e *wrongLogError) Unwrap() error { return e.error }
@@ -241,8 +240,9 @@ func (c *Client) exchange(ctx context.Context, node string, r *call) (_ *respons
 	return a, nil
 }
 
-// isCut reports whether a document is incomplete, although its response has ended as a whole one does. Some proxies end a cut
-// response in that way. A node ends each document with its only newline, which saves the check, but those before 0.5 don't.
+// isCut reports whether a JSON body is truncated even though the response ended normally, which some proxies cause.
+// Nodes end each document with its only newline, so a trailing newline avoids validating the body. Nodes before release
+// 0.5 do not send that newline.
 func isCut(resp *http.Response, body []byte) bool {
 	if resp.ContentLength >= 0 || resp.Request.Method == http.MethodHead || resp.Header.Get("Content-Type") != typeJSON {
 		return false
@@ -250,17 +250,15 @@ func isCut(resp *http.Response, body []byte) bool {
 	return !bytes.HasSuffix(body, []byte("\n")) && !jsontext.Value(body).IsValid(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 }
 
-// tooLong are the statuses with which servers refuse a request for its size alone. They would do so
-// again.
+// tooLong lists the status codes that reject a request purely for its size. Retrying such a request is pointless.
 var tooLong = []int{http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong, http.StatusRequestHeaderFieldsTooLarge}
 
-// refusal returns the error for a response that is not a success. Only a problem with one of Cairn's
-// codes comes from a node. Others come from a proxy, which may have passed the request on before it
-// failed.
+// refusal converts an unsuccessful response to an error. Only a problem document with a Cairn error code is a definite
+// rejection by a node. Anything else comes from a proxy, which may have forwarded the request before it failed.
 func refusal(resp *http.Response, node string, content []byte) error {
 	p := decodeProblem(resp.StatusCode, nodeName(resp, node), content)
 	if p.Code == "" && resp.Request.Method == http.MethodHead && resp.StatusCode < 500 && resp.Header.Get("Content-Type") == typeProblem {
-		p.Code = CodeInvalidRequest // a response to HEAD has no body that says more
+		p.Code = CodeInvalidRequest // a HEAD response has no body, so infer the code from the status
 		if resp.StatusCode == http.StatusNotFound {
 			p.Code = CodeNotFound
 		} else if resp.StatusCode == http.StatusTooManyRequests {
@@ -271,7 +269,7 @@ func refusal(resp *http.Response, node string, content []byte) error {
 		return &notSentError{&trustError{node + " speaks HTTPS; write https:// in its address", errWantsTLS}}
 	}
 	if slices.Contains(tooLong, resp.StatusCode) && p.Code == "" {
-		p.Code, p.Detail = CodeTooLarge, fmt.Sprintf("%s, or a proxy before it, takes no request of this size (status %d)", node, resp.StatusCode)
+		p.Code, p.Detail = CodeTooLarge, fmt.Sprintf("%s, or a proxy in front of it, rejected the request as too large (status %d)", node, resp.StatusCode)
 	}
 	if to := resp.Header.Get("Location"); p.Code == "" && to != "" {
 		return fmt.Errorf("the server at %s is not a Cairn node and redirects to %s: use the address of a node", node, to)
@@ -279,15 +277,14 @@ func refusal(resp *http.Response, node string, content []byte) error {
 	if p.Code == "" {
 		return fmt.Errorf("the server at %s is not a Cairn node: %w", node, p)
 	}
-	p.Position, _ = strconv.ParseUint(resp.Header.Get(headerPosition), 10, 64) // 0 = the node does not say
+	p.Position, _ = strconv.ParseUint(resp.Header.Get(headerPosition), 10, 64) // zero if the header is missing
 	if p.Log == "" {
 		p.Log = resp.Header.Get(headerLog)
 	}
 	return &refusedError{header: resp.Header, Problem: p}
 }
 
-// refused returns the error for a response that is not a success, to a request for a response
-// without end.
+// refused converts an unsuccessful response to a streaming request to an error.
 func (c *Client) refused(w *wire, node, log string, resp *http.Response) error {
 	content, _ := w.read(io.LimitReader(resp.Body, 64<<10), c.cfg.AttemptTimeout, nil)
 	err := refusal(resp, node, content)
@@ -299,11 +296,11 @@ func (c *Client) refused(w *wire, node, log string, resp *http.Response) error {
 	return err
 }
 
-// refusedError is a node's problem, with the header of the response.
+// refusedError is a Problem returned by a node, together with the response headers.
 type refusedError struct {
 	*Problem
 	header   http.Header
-	otherLog bool // the node has another log than the client's; another node may have the right one
+	otherLog bool // the node serves a different log than the client expects; another node may serve the right one
 }
 
 func (e *refusedError) Unwrap() error { return e.Problem }
@@ -315,7 +312,8 @@ func nodeName(resp *http.Response, address string) string {
 	return address
 }
 
-// causeOf returns why ctx is done, instead of err, with which the transport reports that it is done.
+// causeOf returns the cancellation cause of ctx if ctx is done, and err otherwise. The cause is more informative than
+// the transport's generic cancellation error.
 func causeOf(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
 		return cause
@@ -323,21 +321,21 @@ func causeOf(ctx context.Context, err error) error {
 	return err
 }
 
-// notSentError says that the node can't have received the request, because there never was a
-// connection. A failed dial alone does not prove that: net/http repeats some requests by itself when
-// a reused connection breaks.
+// notSentError reports that the node cannot have received the request, because no connection was ever obtained. A dial
+// error alone does not prove this, because net/http transparently retries some requests when a reused connection
+// breaks.
 type notSentError struct{ error }
 
 func (e *notSentError) Unwrap() error { return e.error }
 
-// unknownOutcomeError says that a write may or may not have happened. Appends turn it into an
-// *UnknownError with the ids of their events.
+// unknownOutcomeError reports that a write may or may not have committed. Appends convert it to an *UnknownError that
+// carries their event IDs.
 type unknownOutcomeError struct{ error }
 
 func (e *unknownOutcomeError) Unwrap() error { return e.error }
 
-// explainUnknown words the error of a change whose outcome is unknown. It returns other errors as
-// they are.
+// explainUnknown rewrites an unknown-outcome error as "it is not known whether <change>". It returns other errors
+// unchanged.
 func explainUnknown(err error, change string) error {
 	if unknown, ok := errors.AsType[*unknownOutcomeError](err); ok {
 		return fmt.Errorf("it is not known whether %s: %w", change, unknown.error)

@@ -14,7 +14,7 @@ import (
 // String returns the checkpoint in the form position@log.
 func (p Checkpoint) String() string { return strconv.FormatUint(p.Position, 10) + "@" + p.Log }
 
-// ParseCheckpoint reads what String returns.
+// ParseCheckpoint parses the position@log format produced by [Checkpoint.String].
 func ParseCheckpoint(s string) (Checkpoint, error) {
 	number, log, _ := strings.Cut(s, "@")
 	position, err := strconv.ParseUint(number, 10, 64)
@@ -24,9 +24,9 @@ func ParseCheckpoint(s string) (Checkpoint, error) {
 	return Checkpoint{Log: log, Position: position}, nil
 }
 
-// CheckpointFile is a [CheckpointStore] in a file with one line, position@log. Save replaces the whole
-// file and syncs it, so a crash leaves either the old or the new checkpoint. Only one program at a time
-// may use a file.
+// CheckpointFile is a [CheckpointStore] backed by the named file, which holds one line of the form position@log. Save
+// replaces the file atomically and syncs it, so a crash leaves either the old or the new checkpoint. Only one
+// subscriber may use a file at a time.
 type CheckpointFile string
 
 // Load returns the checkpoint in the file, or the zero Checkpoint if the file does not exist.
@@ -45,10 +45,10 @@ func (f CheckpointFile) Load(context.Context) (Checkpoint, error) {
 	return p, nil
 }
 
-// Save writes p to the file. When it returns, p is on the disk.
+// Save writes p to the file and syncs it to disk.
 func (f CheckpointFile) Save(_ context.Context, p Checkpoint) error {
 	path := string(f)
-	if real, err := filepath.EvalSymlinks(path); err == nil { // replace the file, not a link to it
+	if real, err := filepath.EvalSymlinks(path); err == nil { // replace the symlink's target, not the symlink
 		path = real
 	}
 	next, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")

@@ -1,47 +1,60 @@
-// Package client is the Go client of Cairn, a replicated event store.
+// Package client is the Go client for Cairn, a Raft-replicated event store for event sourcing and CQRS.
 //
-// [New] makes a [Client] from the addresses of some nodes. It finds the other nodes and the leader by
-// itself, and moves on to another node when one does not respond. Any number of goroutines may use it
-// at once. Close it when it is no longer needed.
+// Create a [Client] with [New] and the address of at least one node. The client discovers the other nodes and the
+// leader, and fails over when a node stops responding. It is safe for concurrent use: create one per cluster, share it,
+// and call [Client.Close] when you are done.
 //
-//   - Append: [Client.Append] and [Client.AppendMany], with preconditions; [Client.AppendStream] for
-//     many events; [Decide] for appends that depend on what was read.
-//   - Read: [Client.AllOfStream], [Client.AllEvents] and [Client.AllOfQuery] iterate over events;
-//     [Client.Row] and [Client.Rows] read the state that projections keep.
-//   - Follow: [Client.Follow] delivers new events as they are appended; [Client.Subscribe] also
-//     remembers what a program has processed.
-//   - Share work: [Client.Work] handles the events of a group together with other programs, each
-//     event once.
+//	c, err := client.New(client.Config{Nodes: []string{"127.0.0.1:7070"}})
+//	if err != nil {
+//		return err
+//	}
+//	defer c.Close()
+//
+//	opened := event.Event{Type: "CartOpened", Data: []byte(`{"customer":"c-1"}`)}
+//	_, err = c.Append(ctx, "cart-7", []event.Event{opened}, client.ExpectVersion(0))
+//
+// Every event has a position in the cluster's totally ordered log and a version within its stream. Both start at 1.
+//
+// # Common tasks
+//
+//   - Append events with [Client.Append], or atomically across streams with [Client.AppendMany]. [ExpectVersion] adds
+//     optimistic concurrency control, and [Client.AppendStream] pipelines bulk loads.
+//   - Handle commands with [Decide], which loads an aggregate or a dynamic consistency boundary (DCB), appends the
+//     resulting events, and retries on conflicts.
+//   - Read events with [Client.AllOfStream], [Client.AllEvents] and [Client.AllOfQuery].
+//   - Query the read models that server-side projections maintain with [Client.Row] and [Client.Rows].
+//   - Run a catch-up subscription with [Client.Follow], or with [Client.Subscribe], which also stores a checkpoint.
+//   - Distribute events among the competing consumers of a consumer group with [Client.Work].
+//   - Write durable workflows (sagas) with package [cairn/client/process].
 //
 // # Errors
 //
-// The client repeats what failed for up to Config.RetryFor. That is safe for appends, because each
-// event has an id, and events with the same ids are in the log once. What remains is one of three
-// errors:
-//   - *[Problem]: a node refused the request. Functions such as [IsConflict] and [IsNotFound] tell why.
+// The client retries transient failures for up to Config.RetryFor. Retrying an append is safe because every event has
+// an ID by which the cluster deduplicates it. A request that still fails returns one of three errors:
+//   - *[Problem]: a node rejected the request. Use predicates such as [IsConflict] and [IsNotFound] to find out why.
 //   - *[UnavailableError]: no node could serve the request. Nothing was written.
-//   - *[UnknownError]: the append may or may not have happened. Repeat it with the ids in the error.
+//   - *[UnknownError]: the append may or may not have committed. Retry it with the event IDs in the error.
 //
 // # Consistency
 //
-// A read returns everything that was committed before the call, unless its options have Local set.
+// Reads are linearizable: they reflect everything that was committed before the call. Setting Local in the read options
+// skips the quorum check and may return stale data.
 //
-// After a restore from a backup, or a recovery, the cluster has a new log, which may lack the newest
-// events. The client continues if the new log has everything that it has seen. Otherwise IsLogChanged
-// holds for the error. The client does not use nodes that still serve the old log.
+// After a restore from backup or a recovery from quorum loss, the cluster has a log with a new ID, which may lack the
+// most recent events. The client continues transparently if the new log contains everything that the client has seen.
+// Otherwise calls return an error that satisfies [IsLogChanged]. The client ignores nodes that still serve the old log.
 //
 // # Connections
 //
-// Concurrent appends use one connection to the leader, which two goroutines serve until it has been
-// idle for 10 s. Frequent reads of streams use another such connection.
-// A node that has failed is asked beside the calls whether it works again, for up to 2 s.
-// All other connections and goroutines of a Client end with the call that needs them, or stay in the
-// pool of its transport.
+// Concurrent appends share one connection to the leader, served by two goroutines until it has been idle for 10
+// seconds. Frequent stream reads share a second such connection. Failed nodes are probed in the background, for up to 2
+// seconds per probe. All other goroutines exit with the call that started them, and their connections are closed or
+// returned to the transport's pool.
 //
-// # Types of requests and responses
+// # Request and response types
 //
-// Types such as [Cluster] and [Projection] are declared in package cairn/client/api, which the server
-// uses, too. Its documentation has their fields.
+// Types such as [Cluster] and [Projection] are aliases for types in package [cairn/client/api], which the server also
+// uses. See that package for their fields.
 package client
 
 import (
@@ -62,51 +75,50 @@ import (
 
 // Config configures a Client. Only Nodes is required.
 type Config struct {
-	// Nodes are the addresses of some nodes of the cluster, such as "http://127.0.0.1:7070" or
-	// "127.0.0.1:7070". "unix:/run/cairn.sock" is a node that listens at a Unix socket. The client
-	// learns the other addresses from these nodes. If all of them are https://, the client never
-	// sends a request without TLS.
+	// Nodes lists the addresses of one or more cluster nodes, such as "http://127.0.0.1:7070", "127.0.0.1:7070" or, for
+	// a Unix socket, "unix:/run/cairn.sock". The client discovers the remaining nodes from these. If all addresses use
+	// https://, the client never sends a request without TLS.
 	Nodes []string
 
-	// Fixed restricts the client to Nodes. It tries them in their order, learns no other nodes, and
-	// does not prefer the leader. Use it if the nodes' own addresses can't be reached from the
-	// client, and in tests.
+	// Fixed disables discovery. The client tries only the addresses in Nodes, in order, and does not prefer the leader.
+	// Use it in tests, or when the addresses that the nodes advertise are unreachable from the client.
 	Fixed bool
 
-	// AttemptTimeout is how long a node may send nothing before the client tries another one. A
-	// response that keeps arriving may take any time. 0 = 3 s.
+	// AttemptTimeout is how long the client waits for data from a node before it tries another node. It does not limit
+	// a response that keeps making progress. Zero means 3 seconds.
 	AttemptTimeout time.Duration
 
-	// RetryFor is how long a call tries again after failures, counted from its start, or in
-	// AppendStream from the last answer. 0 = 30 s; less than 0 = each call is tried once.
-	// While its token is over its rate or paused, a call waits until its context ends.
+	// RetryFor is how long a call retries after failures, measured from the start of the call or, for AppendStream,
+	// from the last response. Zero means 30 seconds, and a negative value disables retries. While the token is
+	// rate-limited or paused, a call waits until its context is done.
 	RetryFor time.Duration
 
-	// MinBackoff and MaxBackoff limit the pause before another attempt. It doubles from one attempt
-	// to the next. 0 = 20 ms and 1 s.
+	// MinBackoff and MaxBackoff bound the delay between attempts, which doubles each time. Zero means 20 milliseconds
+	// and 1 second respectively.
 	MinBackoff, MaxBackoff time.Duration
 
-	// Schemas are the schemas that the program was written for: their numbers, by event type. New events
-	// without a number are of these schemas. Events are read in their form, also those of later schemas,
-	// and those with a newer name of the type. If that is not possible, a read or subscription ends with
-	// an error for which IsSchemaUnknown holds. So a program goes on while the schemas of its events
-	// change. It needs nodes of version 0.3.
+	// Schemas maps event types to the schema versions that the application was written for, so that it keeps working as
+	// schemas evolve. Appended events that specify no version get the one listed here. Reads convert events to the
+	// listed version, even if they were written with a later version or under a newer name of the type. If an event
+	// cannot be converted, the read or subscription fails with an error that satisfies [IsSchemaUnknown]. Schemas
+	// requires server release 0.3 or later.
 	Schemas map[string]uint32
 
-	// Token authenticates the client. It is sent to every node. "" = none.
+	// Token is the bearer token that the client sends to every node. If it is empty and TokenSource is nil, requests
+	// are unauthenticated.
 	Token string
 
-	// TokenSource takes the place of Token, for a token that changes while the program runs, such as a JWT. It is
-	// called for each request, also by several goroutines at once, and should be quick. Its error ends the call.
-	// A request or a subscription whose token is refused gets one more attempt, because the token may have been replaced.
+	// TokenSource replaces Token for credentials that change at run time, such as JWTs. It is called for every request,
+	// so it must be fast and safe for concurrent use. If it returns an error, the call fails. A request or subscription
+	// whose token is rejected is retried once, because the token may just have been rotated.
 	TokenSource func() (string, error)
 
-	// CA holds the certificates, as PEM, of the authorities that issue the nodes' certificates.
-	// nil = the authorities that the operating system trusts.
+	// CA holds the PEM-encoded certificates of the authorities that issue the nodes' certificates. If nil, the system's
+	// root certificates are used.
 	CA []byte
 
-	// Transport sends most requests, Streaming those of AppendStream, of concurrent appends and of
-	// frequent reads, which need HTTP/2. nil = the client makes its own.
+	// Transport sends ordinary requests. Streaming sends the bidirectional streams used by AppendStream, concurrent
+	// appends and frequent reads, and must support HTTP/2. If either is nil, the client creates its own.
 	Transport, Streaming http.RoundTripper
 }
 
@@ -132,7 +144,7 @@ func (c *Config) validate() error {
 	}
 	if strings.ContainsFunc(c.Token, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
 		// The error must not contain the token.
-		errs = append(errs, errors.New("token: has characters that no token has, such as spaces"))
+		errs = append(errs, errors.New("token: contains invalid characters, such as spaces"))
 	}
 	if c.Token != "" && c.TokenSource != nil {
 		errs = append(errs, errors.New("token: applies only without TokenSource"))
@@ -143,13 +155,13 @@ func (c *Config) validate() error {
 	return errors.Join(errs...)
 }
 
-// Client is a client of one cluster. New makes it.
+// Client is a client for one Cairn cluster. Create it with [New]. It is safe for concurrent use.
 type Client struct {
 	cfg       Config
 	plain     http.RoundTripper
 	streaming http.RoundTripper
 	http1Only sync.Map      // addresses of nodes that don't support HTTP/2
-	silence   time.Duration // streamSilence, or shorter in tests
+	silence   time.Duration // idle timeout of subscriptions: streamSilence, or shorter in tests
 	delay     time.Duration // probeDelay, or longer in tests
 	nodes     nodes
 	history   history
@@ -157,14 +169,14 @@ type Client struct {
 	reading   readSharing
 	underWay  underWay
 	turns     turns
-	learning  sync.Mutex // held by the one call that asks for the members
+	learning  sync.Mutex // held by the one call that is refreshing the member list
 	probes    sync.WaitGroup
-	open      context.Context // of the probes; Close ends it
+	open      context.Context // context of background probes; canceled by Close
 	close     context.CancelFunc
 }
 
-// New returns a client for the cluster of cfg.Nodes. It does not connect yet; use [Client.Discover] to
-// check whether the cluster responds. The error lists everything that is wrong with cfg.
+// New returns a client for the cluster at cfg.Nodes, or an error if cfg is invalid. It does not connect; use
+// [Client.Discover] to check that the cluster is reachable.
 func New(cfg Config) (*Client, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, fmt.Errorf("client: %w", err)
@@ -205,8 +217,7 @@ func New(cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// Close closes idle connections, and ends the goroutines that serve them. It does not disturb calls
-// that still run.
+// Close closes idle connections and stops the goroutines that serve them. It does not interrupt calls in flight.
 func (c *Client) Close() {
 	c.close()
 	c.probes.Wait()

@@ -12,15 +12,16 @@ import (
 )
 
 const (
-	// discoverLimit is how long a node may take to describe the cluster. After discoverNext another
-	// node is asked as well.
+	// discoverLimit is the timeout for fetching the cluster status from one node. If a node has not responded after
+	// discoverNext, the client also queries the next one.
 	discoverLimit = 2 * time.Second
 	discoverNext  = 200 * time.Millisecond
-	// changeLimit is how long a change of the cluster may take. A server takes up to 30 s.
+	// changeLimit is the timeout for a change to the cluster's configuration. It exceeds the server's own limit of 30
+	// seconds.
 	changeLimit = 35 * time.Second
 )
 
-// Cluster returns the state of the cluster, as the node that responds first sees it.
+// Cluster returns the cluster status as seen by the first node that responds.
 func (c *Client) Cluster(ctx context.Context) (Cluster, error) {
 	a, err := c.do(ctx, &call{target: "/v1/cluster"})
 	if err != nil {
@@ -29,7 +30,7 @@ func (c *Client) Cluster(ctx context.Context) (Cluster, error) {
 	return c.decodeCluster(a)
 }
 
-// decodeCluster decodes the cluster's state, and learns its members and leader.
+// decodeCluster decodes the cluster status and updates the client's record of the members and the leader.
 func (c *Client) decodeCluster(a *response) (Cluster, error) {
 	var s Cluster
 	if err := a.decode(&s); err != nil {
@@ -46,12 +47,12 @@ func (c *Client) decodeCluster(a *response) (Cluster, error) {
 	}
 	leader, _ := nodeURL(s.LeaderHTTP())
 	c.nodes.learn(members, leader)
-	c.probe() // appends on a shared connection don't, and would stay with a node that is not the leader
+	c.probe() // appends on a shared connection never probe, so they would otherwise not return to a recovered leader
 	return s, nil
 }
 
-// Discover asks each known node once, until one returns the state of the cluster. It fails within
-// seconds if no node responds, and so is a quick check of a connection. No other call needs it.
+// Discover queries each known node once, until one returns the cluster status. It fails within seconds if no node
+// responds, which makes it a quick connectivity check. Other methods do not require a prior call to Discover.
 func (c *Client) Discover(ctx context.Context) (Cluster, error) {
 	type reply struct {
 		cluster Cluster
@@ -88,7 +89,7 @@ func (c *Client) Discover(ctx context.Context) (Cluster, error) {
 	return Cluster{}, &UnavailableError{Nodes: nodes, Attempts: len(errs), Err: errors.Join(errs...)}
 }
 
-// askNode asks one node for the state of the cluster.
+// askNode fetches the cluster status from one node and records whether the node responded.
 func (c *Client) askNode(ctx context.Context, node string) (Cluster, error) {
 	a, err := c.attempt(ctx, node, &call{target: "/v1/cluster", limit: min(c.cfg.AttemptTimeout, discoverLimit)})
 	if err != nil {
@@ -101,19 +102,19 @@ func (c *Client) askNode(ctx context.Context, node string) (Cluster, error) {
 	return c.decodeCluster(a)
 }
 
-// probe asks a failed node whether it works again, if that is due. Nobody waits for it.
+// probe checks in the background whether a failed node has recovered, if the cooldown of any such node has expired.
 func (c *Client) probe() {
 	node := c.nodes.toProbe()
 	if node == "" {
 		return
 	}
 	c.probes.Go(func() {
-		_, _ = c.askNode(c.open, node) // it notes the result
+		_, _ = c.askNode(c.open, node) // askNode records the result in c.nodes
 	})
 }
 
-// learnIfDue asks for the members if what the client knows is old. One caller asks, and the others
-// continue with what is known. It ignores that no node responds: the call itself finds out.
+// learnIfDue refreshes the member list if it is stale. Only one caller refreshes it, while the others continue with the
+// cached list. Errors are ignored, because the caller's own request will report an unreachable cluster.
 func (c *Client) learnIfDue(ctx context.Context) {
 	if c.cfg.Fixed || !c.learning.TryLock() {
 		return
@@ -126,8 +127,8 @@ func (c *Client) learnIfDue(ctx context.Context) {
 	}
 }
 
-// Transfer makes another member the leader. to is its id; "" = the cluster chooses one. See
-// [Client.Resize] for the errors.
+// Transfer transfers Raft leadership to the member with the ID to. If to is empty, the cluster chooses a member. See
+// [Client.Resize] for error handling.
 func (c *Client) Transfer(ctx context.Context, to string) error {
 	form := map[string]string{}
 	if to != "" {
@@ -137,15 +138,16 @@ func (c *Client) Transfer(ctx context.Context, to string) error {
 	return err
 }
 
-// Remove removes a member from the cluster for good. It is RemoveServer without the result.
+// Remove permanently removes a member from the cluster. It is [Client.RemoveServer] without the server ID in the
+// result.
 func (c *Client) Remove(ctx context.Context, id string) error {
 	_, err := c.RemoveServer(ctx, id)
 	return err
 }
 
-// RemoveServer removes a member from the cluster for good, and returns the id of the removed server.
-// name is the id of the node or of its server. If a node lost its disk and came back, its id here
-// means the old server, which is dead. See [Client.Resize] for the errors.
+// RemoveServer permanently removes a member from the cluster and returns its server ID. name is a node ID or a server
+// ID. A node that rejoins with an empty disk gets a new server ID; its node ID then selects the old, dead server. See
+// [Client.Resize] for error handling.
 func (c *Client) RemoveServer(ctx context.Context, name string) (server string, err error) {
 	a, err := c.administer(ctx, &call{method: http.MethodDelete, target: "/v1/cluster/members/" + url.PathEscape(name)})
 	if err != nil {
@@ -154,28 +156,26 @@ func (c *Client) RemoveServer(ctx context.Context, name string) (server string, 
 	return cmp.Or(a.header.Get("Cairn-Server"), name), nil
 }
 
-// Resize sets the number of voters. Further nodes are non-voters, and one of them replaces a voter
-// that dies.
+// Resize sets the number of voters. Additional nodes are non-voters, one of which is promoted when a voter dies.
 //
-// This and the other changes of the cluster are not repeated when an attempt may have succeeded. The
-// error then says that the outcome is not known: look at [Client.Cluster] before you try again.
+// Changes to the cluster, including this one, are not retried if an attempt may have succeeded. The error then reports
+// an unknown outcome; check [Client.Cluster] before you try again.
 func (c *Client) Resize(ctx context.Context, size int) error {
 	_, err := c.administer(ctx, &call{method: http.MethodPut, target: "/v1/cluster/size", form: map[string]int{"size": size}})
 	return err
 }
 
-// Upgrade puts the newest cluster version that all nodes know into force. The cluster does so by
-// itself some time after the last node was upgraded. Afterwards no node can return to an older
-// program.
+// Upgrade activates the highest cluster version that all nodes support. The cluster also does this automatically some
+// time after the last node is upgraded. Afterwards, nodes can no longer be downgraded.
 func (c *Client) Upgrade(ctx context.Context) error {
 	_, err := c.administer(ctx, upgradeCall("{}"))
 	return err
 }
 
-// HoldUpgrade keeps the cluster at its version until Upgrade is called. Nodes with an older program
-// refuse this, so HoldUpgrade asks each node until one accepts it.
+// HoldUpgrade pins the current cluster version until [Client.Upgrade] is called. Nodes running an older release reject
+// the request, so HoldUpgrade tries each node until one accepts it.
 func (c *Client) HoldUpgrade(ctx context.Context) error {
-	var refused, failed error // a refusal says more than that another node does not respond
+	var refused, failed error // a rejection is more informative than a connection error, so it takes precedence
 	for _, node := range c.nodes.all() {
 		_, err := c.attempt(ctx, node, upgradeCall(`{"hold":true}`))
 		switch {
@@ -194,14 +194,14 @@ func upgradeCall(body string) *call {
 	return &call{method: http.MethodPost, target: "/v1/cluster/upgrade", body: []byte(body), limit: changeLimit}
 }
 
-// administer sends a change of the cluster. It does not repeat one that may have succeeded.
+// administer sends a change to the cluster's configuration. It does not retry an attempt that may have succeeded.
 func (c *Client) administer(ctx context.Context, r *call) (*response, error) {
 	r.leader, r.write, r.once, r.limit = true, true, true, changeLimit
 	a, err := c.do(ctx, r)
 	return a, explainUnknown(err, "the cluster changed")
 }
 
-// Ready returns nil if some node can serve requests now.
+// Ready returns nil if at least one node is ready to serve requests.
 func (c *Client) Ready(ctx context.Context) error {
 	_, err := c.do(ctx, &call{target: "/readyz"})
 	return err

@@ -7,8 +7,8 @@ import (
 	"cairn/event"
 )
 
-// Count returns how many events filter chooses, without reading them. Of o it uses how current the answer must be, and
-// AtPosition.
+// Count returns the number of events that match filter, without fetching them. It uses only the Local, MinPosition,
+// AtPosition and Log fields of o.
 func (c *Client) Count(ctx context.Context, filter event.Filter, o ReadOptions) (uint64, error) {
 	v := url.Values{"parts": {"1"}}
 	if err := filterParameters(&filter, v); err != nil {

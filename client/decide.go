@@ -12,43 +12,43 @@ import (
 	"cairn/event"
 )
 
-// Decider defines a decision for [Decide]: which events it depends on, and which events it appends. S
-// is the state that the events are folded into. It holds what the decision needs.
+// Decider describes how [Decide] handles a command: which events to load, how to fold them into a state of type S, and
+// which events to append. S is the aggregate or decision model, and needs to hold only what the decision depends on.
 type Decider[S any] struct {
-	// Streams and Query choose the events that the decision depends on: all events of the streams,
-	// and all events that match the query. Set at least one of them. A stream need not exist. The
-	// limit is 64 conditions: one for each stream, and one for the query. If Query names a category or streams,
-	// a token needs the right to read only these.
+	// Streams and Query define the consistency boundary: the decision depends on all events in Streams and all events
+	// that match Query (a dynamic consistency boundary, DCB). Set at least one of them. The streams need not exist yet.
+	// Each stream and the query add one append condition, up to a limit of 64. If Query is restricted to a category or
+	// to streams, the token needs read permission only for those.
 	Streams []string
 	Query   event.Query
 
-	// Begin returns the state before the first event. nil = the zero S.
+	// Begin returns the initial state. If it is nil, the initial state is the zero value of S.
 	Begin func() S
-	// Fold applies an event to the state. Decide calls it once for each chosen event, in the order of
-	// their positions, however often it has to read. Only if one of Streams is deleted meanwhile, it begins anew, with a
-	// new state. An error ends Decide.
+	// Fold applies an event to the state. It is called once for each selected event, in log order, even across retries.
+	// The exception is a concurrent deletion of one of Streams, after which folding restarts from the initial state. An
+	// error aborts [Decide].
 	Fold func(state *S, e *event.Event) error
-	// Decide returns the events to append; none = there is nothing to do. An error ends [Decide],
-	// which returns it unchanged. It may be called several times, so it must have no side effects.
-	// Events without a stream go to Streams[0], if there is one.
+	// Decide returns the events to append, or no events if there is nothing to do. Return an error to reject the
+	// command; [Decide] passes it on unchanged. The function is called again after each conflict, so it must have no
+	// side effects. Events without a stream are appended to Streams[0], if there is one.
 	Decide func(state *S) ([]event.Event, error)
 
-	// FailOnErased ends Decide with an *[ErasedError] at an event whose data were erased. Without it, Fold gets
-	// such an event, with Erased set and null as its data. It could then take a missing amount for 0.
+	// FailOnErased makes [Decide] return an *[ErasedError] when it reads an event whose payload was erased. By default
+	// Fold receives such events with Erased set and null data, and could mistake a missing amount for zero.
 	FailOnErased bool
 
-	// Settles is a delivery that the decision answers: see [Settles]. If there is nothing to append, it is
-	// not settled. nil = none
+	// Settles, if non-nil, is a consumer group delivery to acknowledge atomically with the append; see [Settles]. The
+	// delivery is not acknowledged if there are no events to append.
 	Settles *Delivery
 
-	// Tries is how many decisions may fail because other events were appended meanwhile. 0 = 30, and more
-	// until Config.RetryFor is over.
+	// Tries is the maximum number of attempts when concurrent appends cause conflicts. Zero means at least 30 attempts,
+	// and more until Config.RetryFor has elapsed.
 	Tries int
 }
 
 const defaultTries = 30
 
-// ErasedError says that a decision with FailOnErased depends on an event whose data were erased. Nothing was written.
+// ErasedError reports that a [Decider] with FailOnErased read an event whose payload was erased. Nothing was written.
 type ErasedError struct {
 	Stream            string
 	Version, Position uint64
@@ -60,36 +60,35 @@ func (e *ErasedError) Error() string {
 
 // Decision is the result of [Decide].
 type Decision[S any] struct {
-	State    S             // on which the decision is based
-	Events   []event.Event // the appended events, with their ids; none = there was nothing to do
-	Result   Result        // of the append; zero without events
-	Position uint64        // as of which State was read
-	Tries    int           // how often the decision was made
+	State    S             // state on which the decision was based, before the new events
+	Events   []event.Event // appended events, with their IDs; empty if there was nothing to do
+	Result   Result        // result of the append; zero if nothing was appended
+	Position uint64        // log position at which State was read
+	Tries    int           // number of calls to Decider.Decide
 }
 
-// Decide makes a decision that depends on events, and appends its result only if no such event was
-// added meanwhile. It reads the chosen events, folds them into a state, calls d.Decide, and appends
-// what that returns. If another program was faster, Decide reads the new events and decides again. So
-// what it appends is always based on all events that there were. This is optimistic concurrency
-// control.
+// Decide handles a command with optimistic concurrency control. It reads the events that d selects, folds them into a
+// state, calls d.Decide, and appends the returned events on the condition that no selected event has been appended
+// since the read. On a conflict it folds the new events and calls d.Decide again, so a committed decision is never
+// based on stale state.
 //
-// Decisions of one client that compete for a stream, or for the same query, take turns in the order in
-// which they came. If one takes longer than Config.MaxBackoff, the others go on without it.
+// Calls on the same client that contend for a stream or query are queued in arrival order. If one call holds up the
+// queue for longer than Config.MaxBackoff, the others proceed without it.
 //
-// Events without an id get a new one. Programs may also choose ids that only one of them can get, such
-// as invoice-7: if another program has appended the same event meanwhile, Decide reads it and decides
-// again. If the outcome of an append is unknown, Decide repeats it until it is known.
+// Events without an ID are assigned one. You may also use IDs that clients compete for, such as invoice-7: if another
+// client appends the same event first, Decide reads it and decides again. If the outcome of an append is unknown,
+// Decide retries the append to find out.
 //
 // Errors:
-//   - Errors of d.Fold and d.Decide, unchanged.
-//   - *ErasedError: see d.FailOnErased.
-//   - IsConflict: after d.Tries decisions, each time an event was added meanwhile. Or a guard refuses
-//     the events, or an id is taken.
-//   - IsUnknown: ctx ended, or Config.RetryFor was over, before the outcome of an append was known.
-//   - IsLeaseLost, IsAlreadySettled: d.Settles no longer counts.
-//   - The errors of reads, and other refusals of the append.
+//   - Errors from d.Fold and d.Decide are returned unchanged.
+//   - *[ErasedError]: see d.FailOnErased.
+//   - [IsConflict]: all d.Tries attempts conflicted with concurrent appends, a guard rejected the events, or an event
+//     ID is already in use.
+//   - [IsUnknown]: ctx was done or Config.RetryFor elapsed before the outcome of an append was known.
+//   - [IsLeaseLost], [IsAlreadySettled]: d.Settles can no longer be acknowledged.
+//   - Any error from a read, and any other rejection of the append.
 //
-// Any number of goroutines may call Decide at once, with the same Decider if its functions allow that.
+// Decide is safe for concurrent use. Goroutines may share a Decider if its functions are safe for concurrent use too.
 func Decide[S any](ctx context.Context, c *Client, d Decider[S]) (Decision[S], error) {
 	if len(d.Streams) == 0 && d.Query.IsZero() {
 		return Decision[S]{}, errors.New("decide: nothing to read; name streams or a query")
@@ -104,19 +103,19 @@ func Decide[S any](ctx context.Context, c *Client, d Decider[S]) (Decision[S], e
 	return r.made, err
 }
 
-// deciding is one call of Decide.
+// deciding holds the state of one call to Decide.
 type deciding[S any] struct {
 	Decider[S]
 	c        *Client
-	patience time.Time // until then there are more tries than Tries
+	patience time.Time // until this time, conflicts are retried even beyond Tries
 	made     Decision[S]
 	model    *model
-	changed  bool   // the state is not the one of the last decision
-	restarts int    // with a new state
-	places   places // in queues of turns; none = it has been in none
+	changed  bool   // the state has changed since the last call to Decider.Decide
+	restarts int    // number of restarts from the initial state, caused by stream deletions
+	places   places // this call's entries in the client's contention queues; empty if it has never queued
 }
 
-// begin begins with a new state.
+// begin resets the state, so that the next read starts from the first event.
 func (d *deciding[S]) begin() {
 	d.model = &model{c: d.c, query: d.Query}
 	for _, name := range d.Streams {
@@ -142,7 +141,7 @@ func (d *deciding[S]) run(ctx context.Context) error {
 			return err
 		}
 		if len(d.places) == 0 && d.mayTryAgain() {
-			if key := d.c.turns.contested(d.Streams, d.Query, events); key != "" { // it must not overtake those that wait
+			if key := d.c.turns.contested(d.Streams, d.Query, events); key != "" { // queue behind calls that are already waiting
 				if _, err = d.c.turns.take(ctx, key, &d.places); err != nil {
 					return err
 				}
@@ -184,18 +183,19 @@ func (d *deciding[S]) read(ctx context.Context) error {
 		if !IsDeleted(err) || d.restarts >= d.Tries {
 			return err
 		}
-		d.restarts++ // the state has events of a stream that was deleted since
+		d.restarts++ // the state includes events that have since been deleted
 		d.begin()
 	}
 }
 
-// append appends the events of a decision, if no chosen event was added since the last read.
+// append appends the events of a decision, on the condition that no selected event has been appended since the last
+// read.
 func (d *deciding[S]) append(ctx context.Context, events []event.Event) (err error) {
 	a := event.Append{Conditions: d.model.conditions()}
 	if d.Settles != nil {
 		a.Settles = []event.Settlement{d.Settles.Settlement()}
 	}
-	if haveIDs(events) { // another program may append exactly the same
+	if haveIDs(events) { // use a unique key, so that another client's identical append is not mistaken for a retry of this one
 		a.Key = event.NewID()
 	}
 	a.Events, _ = withIDs(answering(d.Settles, events))
@@ -205,13 +205,13 @@ func (d *deciding[S]) append(ctx context.Context, events []event.Event) (err err
 	return err
 }
 
-// crowd is for how many tries of other programs a decision pauses at most.
+// crowd bounds the backoff after a conflict, as a multiple of the duration of one attempt.
 const crowd = 16
 
-// contend waits before the next try, after one that took so long and ended in a conflict. First it waits for its turn
-// among the decisions of this client. A decision that loses again although it has the turn competes with other
-// programs. Then it pauses for a random time, so that they spread out. The pause shrinks with each conflict: if it
-// grew, newer decisions would win for ever.
+// contend waits before retrying an attempt that ran for took and ended in a conflict. It first queues behind this
+// client's other decisions on the same stream or query. A decision that conflicts again at the head of the queue is
+// competing with other clients, so it backs off for a random time. The backoff shrinks with each conflict, because a
+// growing backoff would let newer decisions starve older ones.
 func (d *deciding[S]) contend(ctx context.Context, conflict error, conflicts int, took time.Duration) error {
 	key := queryKey(d.Query)
 	if p, ok := errors.AsType[*Problem](conflict); ok && slices.Contains(d.Streams, p.Stream) {
@@ -224,7 +224,7 @@ func (d *deciding[S]) contend(ctx context.Context, conflict error, conflicts int
 	return sleep(ctx, rand.N(min(most, d.c.cfg.MaxBackoff)+1))
 }
 
-// withStream returns a copy of events, in which those without a stream have the first of streams.
+// withStream returns a copy of events in which events without a stream are assigned to streams[0].
 func withStream(events []event.Event, streams []string) []event.Event {
 	if len(streams) == 0 {
 		return events
@@ -239,11 +239,11 @@ func withStream(events []event.Event, streams []string) []event.Event {
 	return named
 }
 
-// appendKnown appends with conditions that were read in a log up to a position. While the outcome is
-// unknown, it repeats the append, until ctx is done or Config.RetryFor is over.
+// appendKnown is like appendMany, but retries while the outcome is unknown, until ctx is done or Config.RetryFor has
+// elapsed.
 func (c *Client) appendKnown(ctx context.Context, a event.Append, log string, position uint64) (Result, error) {
 	patience := c.cfg.RetryFor
-	if patience < 0 { // this limits each append to one attempt, but not the decision
+	if patience < 0 { // a negative RetryFor disables retries within each append, but not this loop
 		patience = defaultRetryFor
 	}
 	begun, pause := time.Now(), c.cfg.MinBackoff
@@ -259,10 +259,10 @@ func (c *Client) appendKnown(ctx context.Context, a event.Append, log string, po
 			unknown = latest
 		case unknown == nil || refusedForGood(err):
 			return Result{}, err
-		default: // this error says more than the one of the first attempt
+		default: // the outcome is still unknown, but the latest error is more informative
 			unknown = &UnknownError{IDs: unknown.IDs, Err: err}
 		}
-		// An earlier attempt may still arrive. Only an answer to the same append tells its outcome.
+		// An earlier attempt may still commit. Only a response to a retry of the same append reveals the outcome.
 		if time.Since(begun) >= patience || sleep(ctx, pause+rand.N(pause+1)) != nil {
 			return Result{}, unknown
 		}
@@ -270,9 +270,9 @@ func (c *Client) appendKnown(ctx context.Context, a event.Append, log string, po
 	}
 }
 
-// refusedForGood reports whether err, the refusal of a repeated append, also holds for earlier attempts
-// that may still arrive. It does if the condition can never hold again, another append has the id, or a
-// delivery is lost.
+// refusedForGood reports whether err, the rejection of a retried append, also applies to earlier attempts that may
+// still be in flight. It does if the condition can never be met again, another append has used the event ID, or the
+// delivery can no longer be acknowledged.
 func refusedForGood(err error) bool {
 	var p *Problem
 	if !errors.As(err, &p) {

@@ -13,48 +13,51 @@ import (
 )
 
 type (
-	// Deletion says what was deleted of a stream.
+	// Deletion describes the events that were deleted from a stream.
 	Deletion = api.Deletion
 
-	// DeletionPlan says what the deletion of a stream would do.
+	// DeletionPlan describes the effects that deleting a stream would have.
 	DeletionPlan = api.DeletionPlan
 
-	// NeedingProcesses are the processes that need what a deletion or an erasure would remove.
+	// NeedingProcesses lists the workflows (processes) that still depend on events that a deletion or erasure would
+	// remove.
 	NeedingProcesses = api.NeedingProcesses
 
-	// NeedingProcess is one of NeedingProcesses.
+	// NeedingProcess is one workflow instance in [NeedingProcesses].
 	NeedingProcess = api.NeedingProcess
 )
 
-// DeleteOptions say what to delete of a stream. The zero value deletes all of it.
+// DeleteOptions selects the part of a stream to delete. The zero value deletes the whole stream.
 type DeleteOptions struct {
-	// Before is a version that stays, with all after it. 0 = the whole stream is deleted.
+	// Before truncates the stream: only versions below Before are deleted. Zero deletes the whole stream.
 	Before uint64
-	// Version is the version that the stream must have, such as that of a DeletionPlan. If it has another one, nothing is
-	// deleted, and IsConflict holds for the error. 0 = any version.
+	// Version is the expected stream version, for example from a [DeletionPlan]. If the stream is at another version,
+	// nothing is deleted and the error satisfies [IsConflict]. Zero accepts any version.
 	Version uint64
-	// Log is the id of the log in which the versions were read. "" = the one that this client knows.
+	// Log is the ID of the log in which the versions were read. Empty means the newest log that this client knows.
 	Log string
-	// By says who wants the deletion. It stands in the log for good. Nodes of older programs refuse a request that has it.
+	// By identifies the requester and is stored permanently in the log. Servers that predate this field reject requests
+	// that set it.
 	By string
 }
 
-// removalLimit is how long a node may take for a deletion or an erasure, or to say what it would do. If the client asked another
-// node earlier, both would search for the same events.
+// removalLimit is the per-attempt timeout for a deletion, an erasure or a dry run of either. It is long because failing
+// over early would make two nodes search for the same events.
 const removalLimit = 105 * time.Second
 
-// Delete deletes a stream, or its first versions, for good. When it returns, no node returns the events any more. The stream
-// is as if it were new, but its versions go on, and the ids of its events stay used. It needs the right to delete.
+// Delete permanently deletes a stream or truncates its oldest events. Once it returns, linearizable reads no longer
+// return those events. A deleted stream can be written again as if it were new, but its version numbers continue and
+// its event IDs remain in use. Delete requires the delete permission.
 //
-// If the stream never existed, IsNotFound holds for the error. Deleting what is deleted already changes nothing. So if the
-// error says that the outcome is not known, call Delete again. If another program may have begun the stream anew since, set
-// Version: then its events stay.
+// If the stream never existed, the error satisfies [IsNotFound]. Delete is idempotent, so call it again if the outcome
+// is unknown. If another client may have recreated the stream in the meantime, set o.Version to protect the new events.
 func (c *Client) Delete(ctx context.Context, stream string, o DeleteOptions) (Deletion, error) {
 	d, err := fetch[Deletion](ctx, c, c.deletion(stream, &o, false))
-	return d, explainUnknown(err, "the stream was deleted; delete it again, unless it has begun anew")
+	return d, explainUnknown(err, "the stream was deleted; delete it again, unless it has been recreated since")
 }
 
-// PlanDeletion returns what Delete would delete, and what becomes of projections and groups. It changes nothing.
+// PlanDeletion is a dry run of [Client.Delete]. It reports what would be deleted and how projections and consumer
+// groups would be affected.
 func (c *Client) PlanDeletion(ctx context.Context, stream string, o DeleteOptions) (DeletionPlan, error) {
 	return fetch[DeletionPlan](ctx, c, c.deletion(stream, &o, true))
 }
@@ -72,7 +75,7 @@ func (c *Client) deletion(stream string, o *DeleteOptions, dry bool) *call {
 	}
 	r := change(http.MethodDelete, withQuery(streamPath(stream), to), nil)
 	r.write, r.limit, r.log = !dry, removalLimit, o.Log
-	r.header = map[string]string{headerIdempotencyKey: event.NewID()} // an attempt may arrive after the stream has begun anew
+	r.header = map[string]string{headerIdempotencyKey: event.NewID()} // a delayed attempt must not delete a recreated stream
 	if o.Version > 0 {
 		r.header["If-Match"] = fmt.Sprintf(`"%d"`, o.Version)
 	}

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Diagnostics returns what the node says about itself at a path such as /metrics or /debug/pprof/heap, and the id of the
-// node that has responded. It asks once, and waits at most for so long.
+// Diagnostics fetches a diagnostic endpoint such as /metrics or /debug/pprof/heap, and returns the body and the ID of
+// the responding node. It makes one attempt, with limit as its timeout.
 func (f *Files) Diagnostics(ctx context.Context, path string, limit time.Duration) (body []byte, node string, err error) {
 	a, err := f.c.attempt(ctx, f.node, &call{target: path, limit: limit})
 	if err != nil {

@@ -8,17 +8,15 @@ import (
 	"cairn/event/appendjson"
 )
 
-// EncodeEvent appends an event to dst in the JSON form in which it can be appended again. `cairn import`
-// reads such events, one on each line. The form has no position, version and time. An erased event is
-// marked as erased, and stays so where it is imported.
+// EncodeEvent appends e to dst as JSON, in the format that `cairn import` reads (one event per line). The encoding
+// omits position, version and time. An erased event is marked as such and remains erased after an import.
 func EncodeEvent(dst []byte, e *event.Event) ([]byte, error) {
 	w := appendjson.Encoder{B: dst, MarksErased: true}
 	w.Event(e, true)
 	return w.B, w.Err
 }
 
-// filterParameters adds a filter to the parameters of GET /v1/events. The filter's stream is not one of
-// them: it is part of the path.
+// filterParameters encodes f as query parameters for GET /v1/events. It omits f.Stream, which belongs in the path.
 func filterParameters(f *event.Filter, to url.Values) error {
 	if f.Query.Category != "" || f.Query.Streams != nil {
 		return fmt.Errorf("a query that names streams or a category can't be part of a filter: use Query, or the filter's own fields")
@@ -33,7 +31,7 @@ func filterParameters(f *event.Filter, to url.Values) error {
 			to.Add("tag", tag)
 		}
 		if len(to["type"])+len(to["tag"]) == 0 {
-			to.Set("system", "false") // a query never matches events of the store's own streams
+			to.Set("system", "false") // a query never matches system events
 		}
 	default:
 		return fmt.Errorf("a filter can have one query item, not %d; use Query for several", len(f.Query.Items))

@@ -8,30 +8,29 @@ import (
 	"cairn/event"
 )
 
-// Erase erases the payloads of events. When it returns, nodes that have applied the erasure no longer
-// show them to any reader. [Client.Erasure] tells when they are gone from all files.
+// Erase erases event payloads, for example to fulfil a GDPR request. Once it returns, nodes that have applied the
+// erasure no longer serve the payloads. Use [Client.Erasure] to find out when they have also been removed from all
+// files.
 //
-// If the cluster has another log by now, and a position in r can be another event there, nothing is
-// erased, and IsLogChanged holds for the error.
+// If the cluster's log has been replaced, so that a position in r may refer to a different event, nothing is erased and
+// the error satisfies [IsLogChanged].
 //
-// Erasing what is erased already changes nothing. So if the error says that the outcome is not known,
-// call Erase again.
+// Erase is idempotent, so call it again if the outcome is unknown.
 func (c *Client) Erase(ctx context.Context, r ErasureRequest) (Erasure, error) {
 	e, err := fetch[Erasure](ctx, c, erasure("/v1/erasures", &r))
-	return e, explainUnknown(err, "the payloads were erased; call it again, that is safe")
+	return e, explainUnknown(err, "the payloads were erased; it is safe to retry")
 }
 
-// PlanErasure returns what Erase would erase, and which projections that would affect. It changes
-// nothing.
+// PlanErasure is a dry run of [Client.Erase]. It reports what would be erased and which projections would be affected.
 func (c *Client) PlanErasure(ctx context.Context, r ErasureRequest) (ErasurePlan, error) {
 	plan := erasure("/v1/erasures?dry_run=true", &r)
 	plan.write = false
 	return fetch[ErasurePlan](ctx, c, plan)
 }
 
-// erasure returns the call for a request that names events by their positions in a log.
+// erasure builds the call for an erasure request, bound to the log that the request's positions refer to.
 func erasure(target string, r *ErasureRequest) *call {
-	asked := *r // older nodes know only one stream and one tag
+	asked := *r // prefer the singular fields, because older nodes do not support Streams and Tags
 	if asked.Stream == "" && len(asked.Streams) == 1 {
 		asked.Stream, asked.Streams = asked.Streams[0], nil
 	}
@@ -40,20 +39,20 @@ func erasure(target string, r *ErasureRequest) *call {
 	}
 	call := change(http.MethodPost, target, &asked)
 	call.log, call.limit = r.Log, removalLimit
-	call.header = map[string]string{headerIdempotencyKey: event.NewID()} // a row is gone after the first attempt
+	call.header = map[string]string{headerIdempotencyKey: event.NewID()} // a retry could not find a selected row again, because the first attempt removes it
 	for _, position := range r.Positions {
 		call.position = max(call.position, position)
 	}
 	return call
 }
 
-// Erasure returns one erasure, with each node's progress. If there is none with this id, IsNotFound
-// holds for the error.
+// Erasure returns an erasure and each node's progress. If there is no erasure with this ID, the error satisfies
+// [IsNotFound].
 func (c *Client) Erasure(ctx context.Context, id string) (Erasure, error) {
 	return fetch[Erasure](ctx, c, &call{target: "/v1/erasures/" + url.PathEscape(id)})
 }
 
-// Erasures returns all erasures, the oldest first, without the progress of the nodes.
+// Erasures returns all erasures, oldest first, without per-node progress.
 func (c *Client) Erasures(ctx context.Context) ([]Erasure, error) {
 	all, err := fetch[struct {
 		Erasures []Erasure `json:"erasures"`

@@ -9,22 +9,22 @@ import (
 	"cairn/event"
 )
 
-// eventParser reads events in exactly the form that nodes write, with much less work than a JSON
-// decoder. What it accepts, it reads as event.DecodeEvent would.
+// eventParser is a fast path for decoding events in the exact JSON layout that nodes write. For any input that it
+// accepts, it produces the same result as event.DecodeEvent.
 type eventParser struct {
 	parser
-	text   bytes.Buffer // of values
+	text   bytes.Buffer // input buffer of the values decoder
 	values jsontext.Decoder
 
-	// The names in the previous event. The next event shares their memory if its names are the same.
+	// These strings come from the previous event. The next event reuses them if they are equal, to avoid allocations.
 	stream, typ, by string
 	attributes      []string
 
-	day      string // of the previous event, such as 2026-01-31T
-	midnight int64  // when that day began, in nanoseconds since 1970
+	day      string // date prefix of the previous event's time, such as 2026-01-31T
+	midnight int64  // start of the previous event's day, in Unix nanoseconds
 }
 
-// attributeNames are the beginnings of the members of event.Attributes, up to their values.
+// attributeNames holds the JSON prefix `,"name":` for each of event.Attributes.
 var attributeNames = func() (names []string) {
 	for _, a := range event.Attributes {
 		names = append(names, `,"`+a.Name+`":`)
@@ -99,7 +99,7 @@ func (p *eventParser) plain() []byte {
 	return text
 }
 
-// name reads a string that is often the same as last, the previous one of its kind.
+// name reads a string and stores it in *last. It does not allocate if *last already has that value.
 func (p *eventParser) name(last *string) string {
 	if text := p.plain(); string(text) != *last {
 		*last = string(text)
@@ -122,7 +122,7 @@ func (p *eventParser) value() []byte {
 	value, err := p.values.ReadValue()
 	p.rest, value = p.rest[p.values.InputOffset():], bytes.Clone(value)
 	for _, space := range []byte(" \t\r\n") {
-		if err == nil && bytes.IndexByte(value, space) >= 0 { // perhaps only within strings
+		if err == nil && bytes.IndexByte(value, space) >= 0 { // the white space may be inside strings, which Compact preserves
 			err = value.Compact(jsontext.PreserveRawStrings(true))
 			break
 		}
@@ -131,8 +131,8 @@ func (p *eventParser) value() []byte {
 	return value
 }
 
-// time reads a time in the form of event.FormatTime, with the quote after it. It calculates the date
-// only for the first event of a day.
+// time reads a timestamp in the format of event.FormatTime, and its closing quote. It parses the date only if it
+// differs from that of the previous event.
 func (p *eventParser) time() int64 {
 	const form = `2026-01-31T09:30:00.000000000Z"`
 	if p.failed = p.failed || len(p.rest) < len(form); p.failed {
@@ -142,7 +142,7 @@ func (p *eventParser) time() int64 {
 	if string(b[:11]) != p.day {
 		day := string(b[:11])
 		midnight, err := event.ParseTime(day + "00:00:00Z")
-		if err != nil || event.FormatTime(midnight)[:11] != day { // ParseTime moves a time that events can't have
+		if err != nil || event.FormatTime(midnight)[:11] != day { // ParseTime clamps out-of-range times
 			p.failed = true
 			return 0
 		}
@@ -162,7 +162,7 @@ func (p *eventParser) time() int64 {
 	return p.midnight + ((hour*60+minute)*60+second)*1e9 + nanosecond
 }
 
-// anyEvent reads an event in any JSON form.
+// anyEvent is the slow path, which reads an event in any valid JSON layout.
 func (p *eventParser) anyEvent(e *event.Event) {
 	p.failed = false
 	if b := p.value(); !p.failed {
@@ -172,7 +172,7 @@ func (p *eventParser) anyEvent(e *event.Event) {
 	}
 }
 
-// only reads a text that is one event, in any JSON form.
+// only decodes b, which must contain exactly one event. It tries the fast path first.
 func (p *eventParser) only(b []byte) (e event.Event, err error) {
 	p.parser = parser{rest: b}
 	if p.event(&e); p.failed || len(p.rest) > 0 {

@@ -9,22 +9,23 @@ import (
 )
 
 type (
-	// Expiry has the rules that end streams, and says what holds the space of deleted events.
+	// Expiry lists the stream expiry (retention) rules, and reports what keeps the disk space of deleted events from
+	// being reclaimed.
 	Expiry = api.Expiry
 
-	// ExpiryRule ends the streams of a category some time after their last event.
+	// ExpiryRule deletes each stream of a category a fixed time after its last event.
 	ExpiryRule = api.ExpiryRule
 )
 
-// Expire sets the rule that ends each stream of a category that long after its last event, such as "12h" or "30d". It
-// replaces the rule that the category had. Streams that are due already are deleted at once, for good: PlanExpiry says how
-// many. It needs the right to administer.
+// Expire sets or replaces the expiry rule of a category. Each of its streams is deleted once its last event is older
+// than after, a duration such as "12h" or "30d". Streams that are already that old are deleted immediately and
+// permanently; [Client.PlanExpiry] counts them. Expire requires the admin permission.
 func (c *Client) Expire(ctx context.Context, category, after string) (ExpiryRule, error) {
 	r, err := fetch[ExpiryRule](ctx, c, expiryCall(category, after, false))
-	return r, explainUnknown(err, "the rule was set; set it again, that is safe")
+	return r, explainUnknown(err, "the rule was set; it is safe to retry")
 }
 
-// PlanExpiry returns what Expire would do now. It changes nothing.
+// PlanExpiry is a dry run of [Client.Expire].
 func (c *Client) PlanExpiry(ctx context.Context, category, after string) (ExpiryRule, error) {
 	return fetch[ExpiryRule](ctx, c, expiryCall(category, after, true))
 }
@@ -39,13 +40,13 @@ func expiryCall(category, after string, dry bool) *call {
 	return r
 }
 
-// EndExpiry ends the rule of a category. If it has none, IsNotFound holds for the error.
+// EndExpiry removes the expiry rule of a category. If there is none, the error satisfies [IsNotFound].
 func (c *Client) EndExpiry(ctx context.Context, category string) error {
 	_, err := c.do(ctx, change(http.MethodDelete, expiryPath(category), nil))
-	return explainUnknown(err, "the rule was ended; end it again, that is safe")
+	return explainUnknown(err, "the rule was removed; it is safe to retry")
 }
 
-// Expiry returns the rules, and what still holds space.
+// Expiry returns all expiry rules, and reports what keeps disk space from being reclaimed.
 func (c *Client) Expiry(ctx context.Context) (Expiry, error) {
 	return fetch[Expiry](ctx, c, c.read("/v1/expiry", &ReadOptions{}, nil))
 }

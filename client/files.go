@@ -12,11 +12,11 @@ import (
 	"time"
 )
 
-// filesIdle is how long a node may send nothing before a request for its files fails.
+// filesIdle is the idle timeout for file downloads.
 const filesIdle = 30 * time.Second
 
-// Files reads the files of one node. Backups, repairs and nodes that catch up use it. It may be
-// used by any number of goroutines at once.
+// Files downloads the log and snapshot files of one node. It is used by backups, repairs and nodes that are catching
+// up, and is safe for concurrent use.
 type Files struct {
 	c    *Client
 	node string
@@ -33,9 +33,9 @@ func NewFiles(node string, transport http.RoundTripper) (*Files, error) {
 	return c.Files(node)
 }
 
-// Files returns a reader for the files of the node at an address. It uses the client's token and
-// connections. If all of Config.Nodes use TLS, it refuses an address without TLS. A node with another
-// log than the client's is refused.
+// Files returns a reader for the files of the node at the given address. The reader shares the client's token and
+// connections. If all of Config.Nodes use TLS, an address without TLS is an error. Requests fail if the node serves a
+// different log than the client expects.
 func (c *Client) Files(node string) (*Files, error) {
 	base, err := nodeURL(node)
 	if err != nil {
@@ -48,11 +48,11 @@ func (c *Client) Files(node string) (*Files, error) {
 	return &Files{c: c, node: base, idle: filesIdle}, nil
 }
 
-// Log lists the files of the log, with everything that was committed before the call.
+// Log lists the segment files of the log. The listing covers everything that was committed before the call.
 func (f *Files) Log(ctx context.Context) (LogFiles, error) { return f.log(ctx, "/v1/segments") }
 
-// LocalLog lists the files of the log with what the node has, which may be less than what is
-// committed. It needs no leader.
+// LocalLog lists the segment files that the node has locally, which may lag behind the committed log. It works without
+// a leader.
 func (f *Files) LocalLog(ctx context.Context) (LogFiles, error) {
 	return f.log(ctx, "/v1/segments?consistency=local")
 }
@@ -67,51 +67,52 @@ func (f *Files) log(ctx context.Context, target string) (files LogFiles, err err
 	return files, err
 }
 
-// bounded limits a whole request. Programs may ask whether its error is context.DeadlineExceeded.
+// bounded applies a timeout to an entire request. The cause wraps context.DeadlineExceeded, because callers may test
+// for it.
 func (f *Files) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, f.idle, fmt.Errorf("%s sent nothing for %s: %w", f.node, f.idle, context.DeadlineExceeded))
 }
 
-// redirected follows redirects, such as those of a proxy from http to https. Only files are read
-// that way: appends go to the node that was named.
+// redirected is a transport that follows redirects, such as a proxy's redirect from http to https. Only Files uses it;
+// appends are never redirected.
 type redirected struct{ http.RoundTripper }
 
 func (t redirected) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp, err := (&http.Client{Transport: t.RoundTripper}).Do(req)
 	if wrapped := (*url.Error)(nil); errors.As(err, &wrapped) {
-		err = wrapped.Err // the callers add the address
+		err = wrapped.Err // callers add the address themselves
 	}
 	return resp, err
 }
 
-// Segment reads the bytes of a log file from offset up to, and without, end. The caller must close
-// the reader. A node that sends nothing for 30 s is an error.
+// Segment reads the byte range [offset, end) of a segment file. The caller must close the reader. Reading fails if the
+// node sends nothing for 30 seconds.
 func (f *Files) Segment(ctx context.Context, name string, offset, end int64) (io.ReadCloser, error) {
 	body, _, err := f.file(ctx, "/v1/segments/"+url.PathEscape(name), offset, end, "")
 	return body, err
 }
 
-// packedForm is how nodes name the form of packed log files. newestCodec is the newest kind of them that this version
-// of Cairn reads: nodes send files of later kinds unpacked.
+// packedForm is the Content-Encoding of compressed segment files. newestCodec is the newest compression codec that this
+// release can read; nodes decompress files with newer codecs before sending them.
 const (
 	packedForm  = "x-cairn-packed"
 	newestCodec = "2"
 )
 
-// StoredSegment reads a whole log file of the given size in the form in which the node has stored it. If
-// packed is true, that is a compressed one with fewer bytes, which only nodes can read.
+// StoredSegment reads a whole segment file, whose uncompressed size is size, as the node stores it. If packed is true,
+// the body is in a compressed format that only nodes can read.
 func (f *Files) StoredSegment(ctx context.Context, name string, size int64) (body io.ReadCloser, packed bool, err error) {
 	body, form, err := f.file(ctx, "/v1/segments/"+url.PathEscape(name), 0, size, packedForm)
 	return body, form == packedForm, err
 }
 
-// State reads the bytes of a state file in one of the node's snapshots, as Segment does.
+// State reads a byte range of a state file in one of the node's snapshots, like [Files.Segment].
 func (f *Files) State(ctx context.Context, snapshot, name string, offset, end int64) (io.ReadCloser, error) {
 	body, _, err := f.file(ctx, "/v1/snapshots/"+url.PathEscape(snapshot)+"/state/"+url.PathEscape(name), offset, end, "")
 	return body, err
 }
 
-// file reads a part of a file. It also returns the Content-Encoding, which is accept or nothing.
+// file reads a byte range of a file. It also returns the Content-Encoding, which is either accept or empty.
 func (f *Files) file(ctx context.Context, path string, offset, end int64, accept string) (body io.ReadCloser, encoding string, err error) {
 	if offset == end { // HTTP has no empty ranges
 		return io.NopCloser(bytes.NewReader(nil)), "", nil
@@ -154,20 +155,20 @@ func (f *Files) open(w *wire, path string, offset, end int64, accept string) (*h
 	return nil, errors.Join(err, resp.Body.Close())
 }
 
-// fileBody is the content of a file. It ends with an error if the node falls silent.
+// fileBody is the body of a file download. Read fails if the idle timeout expires.
 type fileBody struct {
 	awaited
 	body io.Closer
 }
 
-// Close ends the request, also if the file was not read to its end.
+// Close cancels the request, even if the file has not been read completely.
 func (b *fileBody) Close() error {
 	b.w.end()
 	return b.body.Close()
 }
 
-// NoteBackup tells the node that a backup is complete, so that the cluster's metrics show its age.
-// Nodes older than cluster version 3 refuse this with CodeNotFound.
+// NoteBackup reports a completed backup to the node, so that the cluster's metrics show its age. Nodes that predate
+// cluster version 3 reject the request with [CodeNotFound].
 func (f *Files) NoteBackup(ctx context.Context) error {
 	ctx, cancel := f.bounded(ctx)
 	defer cancel()

@@ -20,45 +20,43 @@ import (
 	"cairn/event/appendjson"
 )
 
-// streamSilence is how long a node may send nothing on an event stream before the client gives the
-// connection up. Nodes send something every 10 s.
+// streamSilence is the idle timeout of a subscription's connection. Nodes send a heartbeat every 10 seconds.
 const streamSilence = 25 * time.Second
 
-// FollowOptions say which events to follow, and from where.
+// FollowOptions selects the events and the starting position of a subscription.
 type FollowOptions struct {
-	// Filter chooses the events. If Filter.Stream is set, only that stream is followed, which need not
-	// exist yet. Of the other fields only Query may be set then. A Query with several items can't be
-	// combined with other fields.
+	// Filter selects the events. If Filter.Stream is set, the subscription covers only that stream, which need not
+	// exist yet, and Filter.Query is the only other field allowed. A Query with several items cannot be combined with
+	// any other field.
 	Filter event.Filter
 
-	// After is the position after which to begin. 0 = begin with the first event.
+	// After is the position after which the subscription starts. Zero starts at the first event.
 	After uint64
-	// Log is the id of the log that After belongs to. "" = the log in which this client read After.
+	// Log is the ID of the log that After refers to. Empty means the log from which this client read After.
 	//
-	// After a restore or a recovery, the cluster has another log. Follow continues in it if it has
-	// everything up to the position reached. Otherwise Follow fails with an error for which
-	// IsLogChanged holds.
+	// After a restore or recovery the cluster has a new log. Follow continues in the new log if it contains everything
+	// up to the subscription's position, and otherwise fails with an error that satisfies [IsLogChanged].
 	Log string
 
-	// CaughtUp, if set, is called when all events up to position were delivered and the next ones
-	// are live. It is called again after each reconnection.
+	// CaughtUp, if set, is called when all existing events up to position have been delivered and the subscription
+	// becomes live. It is called again after each reconnection.
 	CaughtUp func(position uint64)
-	// Progress, if set, is called with each position up to which all chosen events were delivered.
-	// To resume there later, store position and log, and pass them as After and Log.
+	// Progress, if set, is called whenever the subscription advances; all matching events up to position have then been
+	// delivered. To resume later, store position and log and pass them as After and Log.
 	Progress func(position uint64, log string)
 	// Interrupted, if set, is called when the connection is lost, before Follow connects again.
 	Interrupted func(err error)
 
-	Local bool // follow what the node has, without asking the others at the start
-	Raw   bool // return events as they are stored, not converted to the newest schema of their type
+	Local bool // start from the node's local state, without a quorum check
+	Raw   bool // return events as stored, without upcasting them to the latest schema version
 }
 
-// Follow yields the chosen events, each once and in order: first the existing ones, then new ones as
-// they are appended. If the connection breaks or falls silent, Follow connects to another node, for
-// as long as that takes.
+// Follow runs a catch-up subscription. It yields each matching event once, in log order: first the existing events,
+// then new ones as they are appended. If the connection breaks or times out, Follow reconnects to another node, and
+// keeps trying indefinitely.
 //
-// It ends when the loop ends, when ctx is done, with its error, or when the cluster refuses, with a
-// *Problem. It calls the callbacks in the goroutine of the loop.
+// The iteration stops when the caller leaves the loop, when ctx is done (yielding its cause), or when the cluster
+// rejects the subscription (yielding a *[Problem]). The callbacks in o run on the iterating goroutine.
 func (c *Client) Follow(ctx context.Context, o FollowOptions) iter.Seq2[event.Event, error] {
 	return func(yield func(event.Event, error) bool) {
 		f := &subscription{c: c, o: o, position: o.After, log: o.Log, yield: yield}
@@ -68,14 +66,14 @@ func (c *Client) Follow(ctx context.Context, o FollowOptions) iter.Seq2[event.Ev
 	}
 }
 
-// subscription is the state of one Follow. The goroutine of its caller owns it.
+// subscription holds the state of one call to Follow. The iterating goroutine owns it.
 type subscription struct {
 	c        *Client
 	o        FollowOptions
 	target   string
-	query    []byte // body of the request; nil = the target says what to follow
-	position uint64 // all chosen events up to here were delivered
-	log      string // "" = not known yet
+	query    []byte // request body; nil if the filter is encoded in target
+	position uint64 // all matching events up to this position have been delivered
+	log      string // log ID; empty until known
 	yield    func(event.Event, error) bool
 	stopped  bool // yield returned false
 	events   eventParser
@@ -98,7 +96,7 @@ func (f *subscription) run(ctx context.Context) error {
 		case isFatal(err) && !t.tryOtherLogs(err) && !t.tryNextToken(err):
 			return t.refusal(err, false)
 		}
-		if f.position != before { // the connection worked for a while
+		if f.position != before { // the connection made progress, so reset the backoff
 			t = f.c.newRetries(false)
 		}
 		if f.o.Interrupted != nil {
@@ -117,7 +115,7 @@ func isFatal(err error) bool {
 	return errors.As(err, &p) && !p.transient() || errors.As(err, new(*invalidStreamError))
 }
 
-// invalidStreamError says that a node sent something else than an event stream of Cairn.
+// invalidStreamError reports that a response is not a valid Cairn event stream.
 type invalidStreamError struct {
 	node string
 	err  error
@@ -140,7 +138,7 @@ func (f *subscription) setTarget() error {
 	filter, path := f.o.Filter, "/v1/events"
 	if filter.Stream != "" {
 		if chosen := (event.Filter{Stream: filter.Stream, Query: filter.Query}); !reflect.DeepEqual(filter, chosen) {
-			return errors.New("the events of one stream are chosen by type and tags alone")
+			return errors.New("the events of one stream can be filtered only by type and tags")
 		}
 		path = streamPath(filter.Stream) + "/events"
 	}
@@ -186,7 +184,7 @@ func (f *subscription) connect(ctx context.Context, t *retries) error {
 	}
 	if f.position > 0 {
 		id := strconv.FormatUint(f.position, 10)
-		if f.log != "" { // else the position is the caller's, and may be in the future
+		if f.log != "" { // otherwise the position came from the caller, and may lie beyond the end of the log
 			id += "@" + log
 		}
 		req.Header.Set("Last-Event-ID", id)
@@ -210,7 +208,8 @@ func (f *subscription) connect(ctx context.Context, t *retries) error {
 	return err
 }
 
-// deliver delivers messages until the connection ends, which is always an error.
+// deliver handles messages until the caller stops iterating or the connection ends. The end of the connection is always
+// an error.
 func (f *subscription) deliver(node string, r *messageReader) error {
 	for !f.stopped {
 		m, err := r.next()
@@ -239,7 +238,7 @@ func (f *subscription) handle(node string, m *message) error {
 		return logChanged(node, log, f.log, 0)
 	}
 	switch {
-	case m.event == "problem": // nodes report problems in this way to clients that look like a browser
+	case m.event == "problem": // nodes report errors in-band to clients that look like browsers
 		return &refusedError{Problem: decodeProblem(http.StatusInternalServerError, node, m.data)}
 	case m.event == "caught_up":
 		var body struct {
@@ -257,14 +256,14 @@ func (f *subscription) handle(node string, m *message) error {
 		f.advance(position)
 		return nil
 	case m.event != "" && m.event != "message":
-		return nil // a newer server may send more kinds
+		return nil // ignore message types that newer servers may add
 	}
 	e, err := f.events.only(m.data)
 	if err != nil {
 		return &invalidStreamError{node, err}
 	}
 	if e.Position <= f.position {
-		return nil // it was delivered before the connection broke
+		return nil // already delivered before the reconnection
 	}
 	if !f.yield(e, nil) {
 		f.stopped = true

@@ -3,75 +3,75 @@ package client
 import "cairn/client/api"
 
 type (
-	// Cluster is the state of a cluster, as one node sees it.
+	// Cluster is the status of a cluster as seen by one node.
 	Cluster = api.Cluster
 
 	// Member is one node of a cluster.
 	Member = api.Member
 
-	// Archive is a copy of the log that the nodes keep in a store.
+	// Archive is the status of the log archive, a copy of the log that the nodes upload to external storage.
 	Archive = api.Archive
 
-	// ErasureArchive is the progress of an erasure in the archive of the log.
+	// ErasureArchive is the progress of an erasure in the log archive.
 	ErasureArchive = api.ErasureArchive
 
-	// ErasureEarlier is the progress of an erasure in the archive of an earlier log.
+	// ErasureEarlier is the progress of an erasure in the archive of a log that predates a restore or recovery.
 	ErasureEarlier = api.ErasureEarlier
 
 	// Disk is the free space on a node's disk.
 	Disk = api.Disk
 
-	// Upgrade is the next cluster version.
+	// Upgrade describes the pending upgrade to the next cluster version.
 	Upgrade = api.Upgrade
 
-	// SecretUse is the progress of a change of the cluster's secret.
+	// SecretUse is the progress of a rotation of the cluster secret.
 	SecretUse = api.SecretUse
 
 	// Defined is the result of defining a projection.
 	Defined = api.Defined
 
-	// Trial says how a new definition did with existing events.
+	// Trial is the result of testing a new projection definition against existing events.
 	Trial = api.Trial
 
-	// Attempt says how a definition did that was only tried.
+	// Attempt is the result of a dry run of a projection definition.
 	Attempt = api.Attempt
 
-	// GuardRefusal is an event that a guard would refuse if it were appended again.
+	// GuardRefusal is an existing event that a guard would reject if it were appended again.
 	GuardRefusal = api.GuardRefusal
 
 	// Projection is the status of a projection.
 	Projection = api.Projection
 
-	// BlockingEvent is the event that keeps a generation of a projection from going live.
+	// BlockingEvent is the event that prevents a new generation (build) of a projection from going live.
 	BlockingEvent = api.BlockingEvent
-	// WithdrawnDefinition is a definition of a projection that could not go live.
+	// WithdrawnDefinition is a projection definition that was withdrawn because it could not go live.
 	WithdrawnDefinition = api.WithdrawnDefinition
 
-	// Name is a type, tag or category that events have.
+	// Name is an event type, tag or category that occurs in the log.
 	Name = api.Name
 
-	// RowCounts has numbers of rows.
+	// RowCounts holds the row counts of a projection.
 	RowCounts = api.RowCounts
 
-	// FailedRow is a row that stopped at an event that could not be folded into it.
+	// FailedRow is a projection row that is no longer updated because an event could not be applied to it.
 	FailedRow = api.FailedRow
 
-	// ErasureRequest says which payloads to erase.
+	// ErasureRequest selects the events whose payloads to erase.
 	ErasureRequest = api.ErasureRequest
 
-	// ErasurePlan says what an erasure would affect.
+	// ErasurePlan describes the effects that an erasure would have.
 	ErasurePlan = api.ErasurePlan
 
-	// ChangedRow is a row before and after an erasure.
+	// ChangedRow shows a projection row before and after an erasure.
 	ChangedRow = api.ChangedRow
 
-	// StoppedRow is a row that an erasure stops.
+	// StoppedRow is a projection row that would fail when it is rebuilt without the erased events.
 	StoppedRow = api.StoppedRow
 
-	// TimerSet says when an append will be decided that waits for its time.
+	// TimerSet confirms a scheduled append (timer) and reports when it is due.
 	TimerSet = api.TimerSet
 
-	// Timer is an append that waits for its time, or did.
+	// Timer is a scheduled append, either pending or finished.
 	Timer = api.Timer
 
 	// Erasure is an erasure and its progress.
@@ -80,52 +80,52 @@ type (
 	// ErasureNode is one node's progress with an erasure.
 	ErasureNode = api.ErasureNode
 
-	// TypeSchemas lists the schemas of an event type.
+	// TypeSchemas lists the schema versions of an event type.
 	TypeSchemas = api.TypeSchemas
 
-	// SchemaTrial is what a schema would change.
+	// SchemaTrial describes the effects that registering a schema would have.
 	SchemaTrial = api.SchemaTrial
 
-	// GroupDefinition says which events a group hands out to workers, and how.
+	// GroupDefinition specifies which events a consumer group delivers to its workers, and how.
 	GroupDefinition = api.GroupDefinition
 
-	// Group is the state of a group.
+	// Group is the status of a consumer group.
 	Group = api.Group
 
-	// LastWorker is a worker, and when it got or settled an event.
+	// LastWorker identifies the worker that last leased or settled an event, and the time.
 	LastWorker = api.LastWorker
 
-	// ParkedEvent is an event of a group that no worker could handle.
+	// ParkedEvent is a parked (dead-lettered) event of a consumer group.
 	ParkedEvent = api.ParkedEvent
 
-	// DelayedEvent is an event that a worker has given back, and that waits until a time.
+	// DelayedEvent is an event that a worker has returned for redelivery at a later time.
 	DelayedEvent = api.DelayedEvent
 
-	// LogFiles lists the files of the log as of one position.
+	// LogFiles lists the segment files of the log as of one position.
 	LogFiles = api.LogFiles
 
-	// SegmentFile is one file of the log.
+	// SegmentFile describes one segment file of the log.
 	SegmentFile = api.SegmentFile
 
-	// Record is an event as it is stored.
+	// Record is an event in its stored binary encoding.
 	Record = api.Record
 
-	// Inclusion proves that an event is in the log.
+	// Inclusion is a Merkle proof that an event is in the log.
 	Inclusion = api.Inclusion
 
-	// Consistency proves that a log begins with the events of a shorter one.
+	// Consistency is a Merkle proof that an earlier state of the log is a prefix of a later one.
 	Consistency = api.Consistency
 
 	// Keys are the public keys that verify signed tree heads.
 	Keys = api.Keys
 
-	// NodeKey is the key of one server.
+	// NodeKey is the public key of one server.
 	NodeKey = api.NodeKey
 
-	// Token is a token with its rights.
+	// Token describes an access token and its permissions.
 	Token = api.Token
 
-	// Identity is the name and the rights that the cluster gives a client.
+	// Identity is the authenticated name of a client and its permissions.
 	Identity = api.Identity
 )
 
@@ -164,7 +164,7 @@ const (
 	CodeCorrupt          = api.CodeCorrupt
 	CodeInternal         = api.CodeInternal
 
-	// CodePrefix comes before the code in [Problem].Type.
+	// CodePrefix precedes the error code in [Problem].Type.
 	CodePrefix = api.CodePrefix
 )
 

@@ -6,14 +6,15 @@ import (
 	"net/http/httputil"
 )
 
-// Forward passes a request on to a node, with the client's token if it has one, and the node's response
-// back. The next node is tried if one can't be reached, but a request with a body is sent only once. If
-// no node responds, the caller's connection ends without a response.
+// Forward acts as a reverse proxy: it sends r to a node, adding the client's token if there is one, and copies the
+// response to w. It fails over if a node is unreachable, except that a request with a body is sent only once. If no
+// node responds, it aborts the incoming connection without a response.
 //
-// The caller decides who may send requests: all of them have the rights of the client's token.
+// The caller must authorize requests itself, because every forwarded request gets the permissions of the client's
+// token.
 func (c *Client) Forward(w http.ResponseWriter, r *http.Request) {
 	proxy := httputil.ReverseProxy{
-		Rewrite:       func(r *httputil.ProxyRequest) {}, // forwarding knows the node
+		Rewrite:       func(r *httputil.ProxyRequest) {}, // the transport selects the node
 		Transport:     forwarding{c},
 		FlushInterval: -1,
 		ErrorHandler:  func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
@@ -21,7 +22,7 @@ func (c *Client) Forward(w http.ResponseWriter, r *http.Request) {
 	proxy.ServeHTTP(w, r)
 }
 
-// forwarding sends requests to the node that responded last, or to another one.
+// forwarding is a transport that sends requests to the node that responded last, and fails over to the others.
 type forwarding struct{ c *Client }
 
 func (f forwarding) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -42,7 +43,7 @@ func (f forwarding) RoundTrip(r *http.Request) (*http.Response, error) {
 		out.ContentLength = r.ContentLength
 		for name, values := range r.Header {
 			switch name {
-			case "Cookie", "Origin", "Referer": // they are about the caller's address
+			case "Cookie", "Origin", "Referer": // these headers apply to the proxy's origin, not to the node
 			default:
 				if out.Header[name] == nil {
 					out.Header[name] = values

@@ -12,23 +12,23 @@ import (
 	"cairn/event"
 )
 
-// history is what the client knows of the logs that its cluster has had. A restore or a recovery
-// begins a new log, which has the events of the old one up to some position.
+// history tracks the logs that the cluster has had. A restore or recovery starts a log with a new ID, which shares a
+// prefix with its ancestor.
 //
-// A position or a version means something in one log only, but callers pass them as plain numbers.
-// So for each request the client names the newest log in which its callers have seen such a
-// position. Callers that use positions of several logs at once must name the log of each.
+// Positions and versions are meaningful only within one log, but callers pass them as plain numbers. The client
+// therefore attributes each position to the newest log in which its callers have seen that position. Callers that mix
+// positions from several logs must specify the log ID of each.
 //
-// When the cluster has a new log that continues the one the client knows, the client moves to it. It
-// never moves back, and does not use nodes that still serve an older log or a foreign one.
+// The client switches to a new log if that log descends from the one it knows. It never switches back, and it ignores
+// nodes that serve an older or unrelated log.
 type history struct {
 	mu        sync.Mutex
-	log       string                      // the newest log; "" = none is known yet
-	seen      map[string]uint64           // by log, the last position that callers have seen
-	ancestors map[string][]event.Ancestor // by log, once they were needed; they never change
+	log       string                      // ID of the newest log; empty until one is known
+	seen      map[string]uint64           // highest position returned to callers, by log ID
+	ancestors map[string][]event.Ancestor // ancestors by log ID; fetched on demand and immutable
 }
 
-// noteSeen notes that a caller sees a position of a log.
+// noteSeen records that a position of the given log has been returned to a caller.
 func (h *history) noteSeen(log string, position uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -37,15 +37,15 @@ func (h *history) noteSeen(log string, position uint64) {
 	}
 }
 
-// newest returns the newest log that is known.
+// newest returns the ID of the newest known log.
 func (h *history) newest() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.log
 }
 
-// move makes to the newest log. It returns false if from is no longer the newest, because another
-// call was faster.
+// move is a compare-and-swap on the ID of the newest log. It returns false if a concurrent call has already replaced
+// from.
 func (h *history) move(from, to string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -59,12 +59,12 @@ func (h *history) move(from, to string) bool {
 	return true
 }
 
-// logFor returns the log that a request must name if its positions, and its versions, belong to log
-// and are not above position. If log is "", it is the one in which callers have seen such a position.
+// logFor returns the log ID to send with a request whose positions and versions were read from log, at or before
+// position. An empty log means the log in which callers have seen that position.
 //
-// A position of an older log is refused if the newest log does not have it. A write always names the
-// newest log, so that no node takes it that still serves an older one. Its versions are valid there,
-// because both logs are the same up to the position.
+// It returns an error if position belongs to an older log and lies beyond the prefix that the newest log shares with
+// it. A write always carries the ID of the newest log, so that nodes that still serve an older log reject it. The
+// write's versions remain valid, because both logs are identical up to position.
 func (h *history) logFor(log string, position uint64, write bool) (string, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -84,23 +84,22 @@ func (h *history) logFor(log string, position uint64, write bool) (string, error
 	return h.log, nil
 }
 
-// logChanged returns the problem that a log is not the one that a position belongs to. common is the
-// last position that both have; 0 = the one does not continue the other.
+// logChanged returns a log-changed Problem for a position that was read from log was, when the node now serves log is.
+// common is the last position that both logs share, or zero if the served log does not descend from the other.
 func logChanged(node, is, was string, common uint64) *Problem {
 	p := &Problem{Type: CodePrefix + CodeLogChanged, Code: CodeLogChanged, Status: http.StatusConflict, Node: node, Log: is, CommonPosition: common}
 	if common == 0 {
-		p.Detail = fmt.Sprintf("node %s serves log %s, which does not continue log %s: restart the program if it only appends; else begin again from the start", node, is, was)
+		p.Detail = fmt.Sprintf("node %s serves log %s, which does not continue log %s: restart the application if it only appends; otherwise reprocess the log from the start", node, is, was)
 	} else {
-		p.Detail = fmt.Sprintf("the cluster has log %s, which continues log %s after position %d: undo what came of later events, or begin again from the start",
+		p.Detail = fmt.Sprintf("the cluster has log %s, which continues log %s after position %d: undo the effects of later events, or reprocess the log from the start",
 			is, was, common)
 	}
 	return p
 }
 
-// checkLog compares the log that a response is about with the one the client knows, and moves to it
-// if it is newer. The log is named in the header or the problem. The error says that the log does
-// not continue the known one, or that this could not be found out. If the client knows no log yet,
-// checkLog compares with the one that the request named.
+// checkLog compares the log ID in a response header or problem with the newest known log, and switches to the
+// response's log if it is a descendant. It returns an error if it is not, or if the ancestry cannot be fetched. If the
+// client knows no log yet, it compares with named, the log ID sent in the request.
 func (c *Client) checkLog(ctx context.Context, node, named string, header http.Header, p *Problem) error {
 	log := header.Get(headerLog)
 	if log == "" && p != nil {
@@ -124,8 +123,8 @@ func (c *Client) checkLog(ctx context.Context, node, named string, header http.H
 	return nil
 }
 
-// checkContinues returns nil if log is, which a node has, contains log was up to position. was = ""
-// means that no log is known. Otherwise the error is a *Problem with the last common position.
+// checkContinues returns nil if the node's log (is) matches the earlier log (was) up to position, or if either ID is
+// empty. If the logs diverge sooner, it returns a *Problem with the last common position.
 func (c *Client) checkContinues(ctx context.Context, node, is, was string, position uint64) error {
 	if was == "" || is == "" || is == was {
 		return nil
@@ -137,8 +136,8 @@ func (c *Client) checkContinues(ctx context.Context, node, is, was string, posit
 	return err
 }
 
-// commonPosition returns the last position that a node's log has in common with an older log, which
-// it continues. If it does not continue that log, the error is a *Problem.
+// commonPosition returns the last position that a node's log shares with its ancestor older. It returns a *Problem if
+// older is not an ancestor.
 func (c *Client) commonPosition(ctx context.Context, node, log, older string) (uint64, error) {
 	c.history.mu.Lock()
 	ancestors, known := c.history.ancestors[log]
@@ -156,7 +155,7 @@ func (c *Client) commonPosition(ctx context.Context, node, log, older string) (u
 	return ancestors[i].Position, nil
 }
 
-// fetchAncestors asks a node which logs its log continues. Any token may know that.
+// fetchAncestors fetches and caches the ancestors of a node's log. This requires no particular permission.
 func (c *Client) fetchAncestors(ctx context.Context, node, log string) ([]event.Ancestor, error) {
 	a, err := c.exchange(ctx, node, &call{target: "/v1/cluster"})
 	var state Cluster
@@ -164,13 +163,13 @@ func (c *Client) fetchAncestors(ctx context.Context, node, log string) ([]event.
 		err = a.decode(&state)
 	}
 	ancestors := state.Ancestors
-	if err == nil && ancestors == nil { // nodes of the first release don't say
+	if err == nil && ancestors == nil { // nodes running the first release omit this field
 		a, ancestors, err = c.readAncestors(ctx, node)
 	}
 	var p *Problem
 	switch {
 	case errors.As(err, &p) && !p.transient():
-		return nil, nil // no log is known that it could continue
+		return nil, nil // treat the log as having no ancestors
 	case err != nil:
 		return nil, fmt.Errorf("ask %s about log %s: %w", node, log, err)
 	case a.header.Get(headerLog) != log:
@@ -182,7 +181,7 @@ func (c *Client) fetchAncestors(ctx context.Context, node, log string) ([]event.
 	return ancestors, nil
 }
 
-// readAncestors reads the same from the stream $log, for which a token needs a right.
+// readAncestors reads a log's ancestors from the $log system stream, which requires read permission.
 func (c *Client) readAncestors(ctx context.Context, node string) (*response, []event.Ancestor, error) {
 	a, err := c.exchange(ctx, node, &call{target: streamPath(event.StreamLog) + "/events?consistency=local&limit=10000"})
 	if err != nil {

@@ -13,44 +13,44 @@ import (
 	"cairn/event"
 )
 
-// Delivery is an event that a group has handed out to a worker. The worker has it until Expires, and
-// settles it before: with [Settles] in the append that answers it, with [Client.Settle], or by returning
-// from its handler in [Client.Work].
+// Delivery is an event that a consumer group has leased to a worker. Before the lease expires, the worker must settle
+// it, that is, acknowledge, retry or park it. It does so by passing [Settles] to the append that records its result, by
+// calling [Client.Settle], or by returning from its handler in [Client.Work].
 type Delivery struct {
 	Event event.Event
 	Group string
-	Key   string // whose events are handed out in order; "" = the event waits for no other one
-	// Attempt is the number of this attempt. It counts those in which a worker failed or did not answer, and not
-	// those that ended with [RetryIn].
+	Key   string // ordering key: events with the same key are delivered in order; empty if the event is unordered
+	// Attempt is the number of this delivery attempt. Failures and expired leases increment it, but retries requested
+	// with [RetryIn] do not.
 	Attempt int
-	// Redelivered is true if an earlier attempt may have begun the event. So its effects outside the log may have
-	// happened already: a card was charged, or a model was asked.
+	// Redelivered is true if an earlier attempt may have started handling the event, so that external side effects,
+	// such as charging a card, may already have happened.
 	Redelivered bool
-	// Fence rises each time an event is handed out. Send it along with effects outside of Cairn: a
-	// receiver that knows a higher one for the same Key can refuse a worker that was overtaken.
+	// Fence is a fencing token that increases with each delivery of an event. Pass it to external systems, so that they
+	// can reject a stale worker once they have seen a higher token for the same Key.
 	Fence   uint64
-	Log     string    // id of the log that Event.Position and Fence belong to
-	Expires time.Time // by the clock of this machine
+	Log     string    // ID of the log that Event.Position and Fence refer to
+	Expires time.Time // when the lease expires, by the local clock
 }
 
-// Settlement returns what an [event.Append] needs in Settles to answer the delivery.
+// Settlement returns the value to add to [event.Append].Settles to acknowledge the delivery atomically with an append.
 func (d *Delivery) Settlement() event.Settlement {
 	return event.Settlement{Group: d.Group, Position: d.Event.Position, Fence: d.Fence}
 }
 
-// LeaseOptions say which deliveries a worker wants.
+// LeaseOptions configures [Client.Lease].
 type LeaseOptions struct {
-	Worker string        // a name for people; it is in the log
-	Max    int           // most events, up to 1,000; 0 = 1
-	Run    int           // most events of one key, which the worker must settle in order; 0 = 1
-	Wait   time.Duration // how long to wait for the first event, up to a minute; 0 = not at all
-	// Key is the idempotency key. The same key gets the same deliveries, so a program that was interrupted
-	// can ask for them again. "" = a new one.
+	Worker string        // human-readable worker name, which is stored in the log
+	Max    int           // maximum number of events, up to 1,000; zero means 1
+	Run    int           // maximum number of events per ordering key, which must be settled in order; zero means 1
+	Wait   time.Duration // how long to wait for the first event, up to a minute; zero returns immediately
+	// Key is the idempotency key. Repeating a request with the same key returns the same deliveries, so an interrupted
+	// worker can recover them. If it is empty, the client generates one.
 	Key string
 }
 
-// Lease asks a group for events. There are none if nothing came in time. [Client.Work] does this and all
-// that follows.
+// Lease leases events from a consumer group. The result is empty if no event becomes available within o.Wait. Most
+// applications should use [Client.Work], which leases, extends and settles automatically.
 func (c *Client) Lease(ctx context.Context, group string, o LeaseOptions) ([]*Delivery, error) {
 	form := api.LeaseRequest{Worker: o.Worker, Max: o.Max, Run: o.Run}
 	if o.Wait > 0 {
@@ -64,7 +64,7 @@ func (c *Client) Lease(ctx context.Context, group string, o LeaseOptions) ([]*De
 	r.limit = o.Wait + c.cfg.AttemptTimeout
 	a, err := c.do(ctx, r)
 	if err != nil {
-		return nil, explainUnknown(err, "events were handed out; ask again with the same key")
+		return nil, explainUnknown(err, "events were leased; retry with the same key")
 	}
 	var leased api.Leased
 	if err := a.decode(&leased); err != nil {
@@ -74,7 +74,7 @@ func (c *Client) Lease(ctx context.Context, group string, o LeaseOptions) ([]*De
 	list := make([]*Delivery, len(leased.Deliveries))
 	for i, form := range leased.Deliveries {
 		d := Delivery{Group: group, Key: form.Key, Attempt: int(form.Attempt), Fence: form.Fence, Log: a.header.Get(headerLog),
-			Redelivered: form.Redelivered || form.Attempt > 1} // older nodes do not say it
+			Redelivered: form.Redelivered || form.Attempt > 1} // older nodes do not set Redelivered
 		left, err := event.ParseDuration(form.ExpiresIn)
 		if err == nil {
 			d.Event, err = events.only(form.Event)
@@ -88,37 +88,37 @@ func (c *Client) Lease(ctx context.Context, group string, o LeaseOptions) ([]*De
 	return list, nil
 }
 
-// verdict is the error with which a handler says what should become of its event.
+// verdict is the error that a handler returns to park its event or to request a delayed retry.
 type verdict struct {
 	result string
-	in     time.Duration // of api.WorkRetry
+	in     time.Duration // for api.WorkRetry: delay before redelivery
 	reason string
-	idle   bool // of api.WorkRetry: no handler has begun the event
+	idle   bool // for api.WorkRetry: no handler has started on the event
 }
 
 func (v *verdict) Error() string { return v.reason }
 
-// Verdict says whether the event is parked, or handed out again after a time. Package process asks for it.
+// Verdict reports whether the event is to be parked and, if not, the delay before redelivery. Package process calls it
+// through an interface.
 func (v *verdict) Verdict() (parks bool, again time.Duration) { return v.result == api.WorkPark, v.in }
 
-// Park returns an error that leaves an event to a person, who reads the reason with [Client.Parked]. It
-// may be wrapped.
+// Park returns an error that a handler can return to park (dead-letter) the event. [Client.Parked] lists parked events
+// with their reasons. The error may be wrapped.
 func Park(reason string) error { return &verdict{result: api.WorkPark, reason: reason} }
 
-// RetryIn returns an error that has an event handed out again after a time. A longer one than a day is cut to a
-// day: the handler then decides again. Other errors do so, too, but they use up one of the group's attempts, and
-// the pause grows by itself. It may be wrapped.
+// RetryIn returns an error that a handler can return to have the event redelivered after wait, which is capped at 24
+// hours. Ordinary errors also cause a redelivery, but they count against the group's attempt limit and use automatic
+// backoff. The error may be wrapped.
 func RetryIn(wait time.Duration, reason string) error {
 	return &verdict{result: api.WorkRetry, in: min(max(wait, 0), maxRetryIn), reason: reason}
 }
 
 const (
 	maxRetryIn = 24 * time.Hour
-	maxReason  = 4000 // bytes that nodes keep
+	maxReason  = 4000 // maximum length of a reason that nodes store, in bytes
 )
 
-// resultOf returns how a worker tells a group the outcome of a delivery: nil, the error of a handler, or
-// errExtend.
+// resultOf converts the outcome of a delivery (nil, a handler's error or errExtend) to its wire format.
 func resultOf(d *Delivery, outcome error) api.WorkResult {
 	r := api.WorkResult{Position: d.Event.Position, Fence: d.Fence, Result: api.WorkDone}
 	var v *verdict
@@ -143,24 +143,25 @@ func resultOf(d *Delivery, outcome error) api.WorkResult {
 	return r
 }
 
-// errExtend stands for the wish to keep a delivery for longer.
+// errExtend is a pseudo-outcome that requests a lease extension.
 var errExtend = errors.New("extend")
 
-// Settle tells a group what became of a delivery. nil means that the event is done. Other outcomes are
-// those of a handler: an error has it handed out again, and there are [Park] and [RetryIn].
+// Settle reports the outcome of a delivery to its consumer group. As with a handler's return value, nil acknowledges
+// the event, [Park] dead-letters it, and [RetryIn] or any other error causes a redelivery.
 //
-// If IsLeaseLost or IsAlreadySettled holds for the error, the outcome did not count.
+// If the returned error satisfies [IsLeaseLost] or [IsAlreadySettled], the outcome was not recorded.
 func (c *Client) Settle(ctx context.Context, d *Delivery, outcome error) error {
 	return c.settleOne(ctx, d, resultOf(d, outcome))
 }
 
-// Extend begins the time for a delivery, and for the others of its key, anew. If IsLeaseLost holds for the
-// error, the event was handed out again, or taken back, and the worker should stop.
+// Extend renews the lease on d and on the other deliveries with the same ordering key. If the error satisfies
+// [IsLeaseLost], the event was redelivered or the lease was revoked, and the worker should stop handling it.
 func (c *Client) Extend(ctx context.Context, d *Delivery) error {
 	return c.settleOne(ctx, d, resultOf(d, errExtend))
 }
 
-// ExtendFor is [Client.Extend] for a worker that can't ask again in time: the delivery is its own for so long from now.
+// ExtendFor is like [Client.Extend], but renews the lease for the given duration from now. It is for workers that
+// cannot renew periodically.
 func (c *Client) ExtendFor(ctx context.Context, d *Delivery, in time.Duration) error {
 	r := resultOf(d, errExtend)
 	r.In = in.String()
@@ -170,12 +171,13 @@ func (c *Client) ExtendFor(ctx context.Context, d *Delivery, in time.Duration) e
 func (c *Client) settleOne(ctx context.Context, d *Delivery, r api.WorkResult) error {
 	all, err := c.settle(ctx, d.Group, d.Log, api.SettleRequest{Results: []api.WorkResult{r}})
 	if err != nil {
-		return explainUnknown(err, "the event was settled; settle it again, that is safe")
+		return explainUnknown(err, "the event was settled; it is safe to retry")
 	}
 	return all[0]
 }
 
-// settle sends results about deliveries of one log. It returns an error for each result; nil = it counted.
+// settle sends the outcomes of deliveries that belong to one log. It returns one error per outcome, which is nil if the
+// outcome was recorded.
 func (c *Client) settle(ctx context.Context, group, log string, form api.SettleRequest) ([]error, error) {
 	r := change(http.MethodPost, groupPath(group)+"/settle", form)
 	r.log = log
@@ -186,7 +188,7 @@ func (c *Client) settle(ctx context.Context, group, log string, form api.SettleR
 	idle := func(r api.WorkResult) bool { return r.Begun != nil }
 	if codeOf(err) == CodeInvalidRequest && slices.ContainsFunc(form.Results, idle) {
 		for i := range form.Results {
-			form.Results[i].Begun = nil // older nodes do not know it
+			form.Results[i].Begun = nil // older nodes reject this field
 		}
 		r.form = form
 		a, err = c.do(ctx, r)
@@ -202,7 +204,7 @@ func (c *Client) settle(ctx context.Context, group, log string, form api.SettleR
 		return nil, err
 	}
 	if len(settled.Results) != len(form.Results) {
-		return nil, fmt.Errorf("%s answered %d results with %d", a.node, len(form.Results), len(settled.Results))
+		return nil, fmt.Errorf("%s was sent %d results but responded to %d", a.node, len(form.Results), len(settled.Results))
 	}
 	all := make([]error, len(form.Results))
 	for i, s := range settled.Results {
@@ -210,17 +212,17 @@ func (c *Client) settle(ctx context.Context, group, log string, form api.SettleR
 			continue
 		}
 		p := &Problem{Type: s.Type, Code: strings.TrimPrefix(s.Type, CodePrefix), Status: s.Status, Node: a.node,
-			Group: group, EventPosition: s.Position, Detail: fmt.Sprintf("the event at position %d was handed out again, or taken back", s.Position)}
+			Group: group, EventPosition: s.Position, Detail: fmt.Sprintf("the event at position %d was redelivered, or its lease was revoked", s.Position)}
 		if p.Code == CodeAlreadySettled {
-			p.Detail = fmt.Sprintf("the event at position %d is settled already", s.Position)
+			p.Detail = fmt.Sprintf("the event at position %d is already settled", s.Position)
 		}
 		all[i] = p
 	}
 	return all, nil
 }
 
-// settleApart sends results again that were refused together, in two halves: one that a node does not take must
-// not keep the others from counting. err was the refusal.
+// settleApart splits a batch that was rejected with err and resends each half, so that one invalid result does not
+// block the others.
 func (c *Client) settleApart(ctx context.Context, group, log string, form api.SettleRequest, err error) ([]error, error) {
 	half := len(form.Results) / 2
 	if half == 0 {

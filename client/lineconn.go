@@ -10,14 +10,13 @@ import (
 	"time"
 )
 
-// lineConn is one request to a node in which each line is an append or a read, and its response in which each
-// line is an answer. It is the one way in which calls share a connection. It has two users, which differ in
-// what they promise:
-//   - pipeline keeps the order of its lines. After a failure it sends them all again on a new connection.
-//   - sharedConn serves callers that know nothing of each other. Its lines are named, so that none waits
-//     for another. After a failure each caller tries again by itself.
+// lineConn is a bidirectional NDJSON stream to a node. Each request line is an append or a read, and each response line
+// is the result of one. It has two users with different guarantees:
+//   - pipeline preserves the order of its lines. After a failure it resends all pending lines on a new connection.
+//   - sharedConn multiplexes independent callers. Its lines are numbered, so responses can arrive out of order. After a
+//     failure each caller retries on its own.
 //
-// One goroutine calls its methods. Others may add lines to the queue, and end the wire.
+// Only one goroutine may call its methods. Other goroutines may add lines to the queue and cancel the wire.
 type lineConn struct {
 	*wire
 	c        *Client
@@ -27,8 +26,8 @@ type lineConn struct {
 	watching sync.WaitGroup
 }
 
-// newLineConn prepares a connection that sends all lines of a queue. It fails after Config.AttemptTimeout
-// unless watch is called. The caller must close it.
+// newLineConn prepares a connection that sends all lines of q. It times out after Config.AttemptTimeout unless watch is
+// called. The caller must close it.
 func (c *Client) newLineConn(ctx context.Context, node string, q *lineQueue, mode lineMode) *lineConn {
 	return &lineConn{wire: newWire(ctx, node, c.cfg.AttemptTimeout), c: c, queue: q, body: q.rewind(mode)}
 }
@@ -39,7 +38,8 @@ func (l *lineConn) close() {
 	l.watching.Wait()
 }
 
-// request returns the request. log is the one that the conditions of its lines belong to; "" = any.
+// request builds the streaming HTTP request. log is the ID of the log that the append conditions refer to; empty
+// accepts any log.
 func (l *lineConn) request(target, log string) (*http.Request, error) {
 	req, err := l.c.request(l.wire, http.MethodPost, l.node, target, l.body)
 	if err != nil {
@@ -53,10 +53,10 @@ func (l *lineConn) request(target, log string) (*http.Request, error) {
 	return req, nil
 }
 
-// readFrom names the body of the response.
+// readFrom sets the response body from which next reads.
 func (l *lineConn) readFrom(body io.Reader) { l.answers.r = bufio.NewReaderSize(body, 64<<10) }
 
-// next returns the next answer, or io.EOF at the end of the response. name is that of the node in errors.
+// next returns the next response line, or io.EOF at the end of the response. name identifies the node in errors.
 func (l *lineConn) next(name string) (lineAnswer, error) {
 	line, err := l.answers.readLine()
 	if err != nil {
@@ -65,8 +65,8 @@ func (l *lineConn) next(name string) (lineAnswer, error) {
 	return decodeAnswer(name, line)
 }
 
-// watch limits the time of each line from now on, instead of that of the request. It calls idle, unless
-// that is nil, whenever it finds no line and the last answer is older than sharedIdle.
+// watch replaces the timeout for the whole request with a timeout per line. If idle is non-nil, watch calls it whenever
+// the queue is empty and the last response is older than sharedIdle.
 func (l *lineConn) watch(idle func()) {
 	l.rest()
 	l.watching.Go(func() {
@@ -75,8 +75,8 @@ func (l *lineConn) watch(idle func()) {
 	})
 }
 
-// checkTime ends the connection if the oldest line has waited for longer than an attempt may take, and
-// nothing was answered meanwhile. It returns when to check again.
+// checkTime fails the connection if the oldest line has exceeded the attempt timeout and no response has arrived in the
+// meantime. It returns the delay until the next check.
 func (l *lineConn) checkTime(idle func()) time.Duration {
 	limit, s := l.c.cfg.AttemptTimeout, l.queue.state()
 	quiet := later(s.heard, s.begun)
@@ -90,7 +90,7 @@ func (l *lineConn) checkTime(idle func()) time.Duration {
 		return limit
 	}
 	since := s.added
-	if !l.body.named { // a line in order also waits for those before it
+	if !l.body.named { // responses are ordered, so a line's timeout starts at the previous response
 		since = later(since, quiet)
 	}
 	if left := limit + time.Duration(s.size)*time.Second/uploadRate - time.Since(since); left > 0 {
@@ -101,7 +101,7 @@ func (l *lineConn) checkTime(idle func()) time.Duration {
 		l.fail(err, since)
 		return limit
 	}
-	// Later lines were answered, so the connection works. Only this named line fails.
+	// Later lines received responses, so the connection is healthy. Fail only this line.
 	if line, _ := l.queue.drop(s.first); line != nil {
 		line.finish(Result{}, err)
 	}

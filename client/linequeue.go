@@ -14,49 +14,50 @@ import (
 	"cairn/event/appendjson"
 )
 
-// lineQueue holds the appends that are to go over a lineConn, until they are answered. Any goroutine
-// may add lines, the transport reads them (lineBody), and the receiver of the answers removes them. A
-// queue may outlive its connection: the next one sends all its lines again. Lines are numbered from 0.
+// lineQueue holds the request lines of a lineConn until their responses arrive. Any goroutine may add lines, the
+// transport reads them through lineBody, and the goroutine that reads responses removes them. A queue may outlive its
+// connection, in which case the next connection resends all pending lines. Lines are numbered from 0.
 type lineQueue struct {
 	maxLines, maxBytes int
 
 	mu      sync.Mutex
-	more    sync.Cond     // of mu; the body may have more to read, or has ended
-	room    sync.Cond     // of mu; a line was removed, or the queue is stopped
-	lines   []*queuedLine // the oldest first; nil = removed before an older one, so never the first
-	first   uint64        // number of lines[0]
-	bytes   int           // of lines
-	touched int           // how many of lines any connection has taken
+	more    sync.Cond     // uses mu; signaled when the request body may have more data or has ended
+	room    sync.Cond     // uses mu; signaled when a line is removed or the queue is stopped
+	lines   []*queuedLine // oldest first; lines removed out of order are nil, but lines[0] never is
+	first   uint64        // sequence number of lines[0]
+	bytes   int           // total size of the queued lines
+	touched int           // length of the prefix of lines that may have been sent on any connection
 	ended   bool          // no more lines are added
 	stopped bool          // no more lines are added or sent
-	heard   time.Time     // when the last line got its outcome
+	heard   time.Time     // when a line last completed
 
-	current *lineBody    // the body of the current connection's request; nil = it is closed
-	begun   time.Time    // when that connection began
-	next    int          // index of the line that it takes next
-	out     bytes.Buffer // what the transport has not read yet of the last line that it has taken
+	current *lineBody    // request body of the current connection; nil once it is closed
+	begun   time.Time    // when the current connection was started
+	next    int          // index of the next line to send on the current connection
+	out     bytes.Buffer // encoded lines that the transport has not read yet
 }
 
-// queuedLine is one append, or one read.
+// queuedLine is one pending append or read, encoded as an NDJSON line.
 type queuedLine struct {
 	b     []byte    // a JSON object and a newline
-	err   error     // its outcome; a line that has one is not sent
-	since time.Time // when it was added
+	err   error     // why the line failed; a line with an error is not sent
+	since time.Time // when the line was queued
 
-	// Only for AppendStream.
+	// These fields are used only by AppendStream.
 	ids         []string
-	first       event.IDAt // stream and id of its first event
-	others      []string   // further streams that it appends to
+	first       event.IDAt // stream and ID of the append's first event
+	others      []string   // other streams that the append writes to
 	conditional bool
 	settles     []event.Settlement
 
-	// Only for a shared connection. Whoever removes the line sets result, read or err, and sends to done.
+	// These fields are used only on a shared connection. The goroutine that removes the line sets result, read or err,
+	// and then signals done.
 	result Result
 	read   readAnswer
 	done   chan struct{}
 }
 
-// encode makes the line that of an append.
+// encode encodes the append a into the line.
 func (l *queuedLine) encode(a *event.Append, keepErased bool) {
 	w := appendjson.Encoder{B: l.b[:0], MarksErased: keepErased}
 	w.Raw("{")
@@ -72,8 +73,8 @@ func newLineQueue(maxLines, maxBytes int) *lineQueue {
 	return q
 }
 
-// push adds a line. If the queue is full, it waits for room or returns false. It also returns false when
-// the queue has ended or is stopped.
+// push adds a line. If the queue is full, it blocks if wait is set and returns false otherwise. It also returns false
+// if the queue has been ended or stopped.
 func (q *lineQueue) push(l *queuedLine, wait bool) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -93,7 +94,7 @@ func (q *lineQueue) push(l *queuedLine, wait bool) bool {
 	return true
 }
 
-// end makes the queue take no more lines. Those that it has are still sent.
+// end closes the queue to new lines. Lines that are already queued are still sent.
 func (q *lineQueue) end() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -101,7 +102,7 @@ func (q *lineQueue) end() {
 	q.more.Broadcast()
 }
 
-// stop makes the queue take and send no more lines.
+// stop closes the queue to new lines and stops sending the queued ones.
 func (q *lineQueue) stop() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -110,7 +111,7 @@ func (q *lineQueue) stop() {
 	q.room.Broadcast()
 }
 
-// wait returns true when there is a line, and false when there will be none.
+// wait blocks until the queue has a line to process. It returns false if the queue is stopped, or is ended and empty.
 func (q *lineQueue) wait() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -120,15 +121,15 @@ func (q *lineQueue) wait() bool {
 	return !q.stopped && len(q.lines) > 0
 }
 
-// queueState is what a lineQueue is like at one moment.
+// queueState is a point-in-time snapshot of a lineQueue.
 type queueState struct {
-	lines int       // from the oldest unanswered line to the newest
-	sent  int       // how many of them the current connection has read to their end
-	ended bool      // no more are added
-	first uint64    // number of the oldest line
-	size  int       // its bytes; 0 = there is none
-	added time.Time // when it was added
-	heard time.Time // when the last line got its outcome
+	lines int       // number of lines from the oldest pending line to the newest
+	sent  int       // number of queued lines that the current connection has sent completely
+	ended bool      // the queue accepts no more lines
+	first uint64    // sequence number of the oldest line
+	size  int       // size of the oldest line in bytes; zero if the queue is empty
+	added time.Time // when the oldest line was queued
+	heard time.Time // when a line last completed
 	begun time.Time // when the current connection began
 }
 
@@ -156,15 +157,15 @@ func (q *lineQueue) taken() []*queuedLine {
 	return slices.Clone(q.lines[:q.touched])
 }
 
-// refuse sets the outcome of the i-th line, which is then not sent again. Only the receiver may call it.
+// refuse fails the i-th line with err, so that it is not resent. Only the goroutine that reads responses may call it.
 func (q *lineQueue) refuse(i int, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.lines[i].err = err
 }
 
-// answer removes a line because its answer has come. It returns nil if the line is not in the queue, or
-// the current connection has not sent it.
+// answer removes and returns the line whose response has arrived. It returns nil if the line is not queued or has not
+// been sent on the current connection.
 func (q *lineQueue) answer(number uint64) *queuedLine {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -177,7 +178,8 @@ func (q *lineQueue) answer(number uint64) *queuedLine {
 	return q.removeLocked(int(number - q.first))
 }
 
-// popUnsendable removes the oldest line if it has its outcome without an answer. Otherwise it returns nil.
+// popUnsendable removes and returns the oldest line if it has already failed and so will get no response. Otherwise it
+// returns nil.
 func (q *lineQueue) popUnsendable() *queuedLine {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -188,8 +190,8 @@ func (q *lineQueue) popUnsendable() *queuedLine {
 	return q.removeLocked(0)
 }
 
-// drop removes the oldest line without an answer, if that has this number. It reports whether the
-// line may have been sent.
+// drop removes the oldest pending line if it has the given sequence number. It also reports whether the line may have
+// been sent.
 func (q *lineQueue) drop(number uint64) (l *queuedLine, touched bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -211,7 +213,7 @@ func (q *lineQueue) removeLocked(i int) *queuedLine {
 		gone++
 	}
 	if gone == len(q.lines) {
-		q.lines = q.lines[:0] // its memory serves the next lines
+		q.lines = q.lines[:0] // reuse the backing array
 	} else {
 		q.lines = q.lines[gone:]
 	}
@@ -223,16 +225,16 @@ func (q *lineQueue) removeLocked(i int) *queuedLine {
 	return l
 }
 
-// lineMode says how a connection sends lines.
+// lineMode configures how a connection sends lines.
 type lineMode struct {
-	named   bool // each line has a number, which its answer repeats; answers come in any order
-	inOrder bool // a line waits until the earlier ones to other streams are answered
-	held    bool // no line is sent until release is called; under lineQueue.mu
-	short   int  // the body ends instead of waiting for more lines, and has so many bytes or one line; 0 = it is endless
+	named   bool // each line carries a number that its response echoes, so responses may arrive in any order
+	inOrder bool // hold back a line until earlier lines for other streams have completed
+	held    bool // send nothing until release is called; guarded by lineQueue.mu
+	short   int  // if positive, the body never waits for lines and is limited to this many bytes (but at least one line)
 }
 
-// rewind begins a new connection, which sends all unanswered lines again. The body of the connection
-// before it reads no more.
+// rewind returns the request body for a new connection, which resends all pending lines. Reads from the previous body
+// fail from now on.
 func (q *lineQueue) rewind(mode lineMode) *lineBody {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -242,15 +244,15 @@ func (q *lineQueue) rewind(mode lineMode) *lineBody {
 	return q.current
 }
 
-// lineBody is the body of one connection's request. Its Read waits for lines.
+// lineBody is the request body of one connection. Read blocks until lines are available.
 type lineBody struct {
 	lineMode
 	q    *lineQueue
-	size int // of the lines taken so far; under q.mu
+	size int // bytes taken from the queue so far; guarded by q.mu
 }
 
-// Read reads as many bytes of lines as fit. After it has waited, it yields the processor once: callers
-// that were answered together can then send their next lines together.
+// Read fills to with queued lines. After blocking it yields the processor once, so that callers that were woken by the
+// same batch of responses can queue their next lines and have them sent as one batch.
 func (b *lineBody) Read(to []byte) (int, error) {
 	q := b.q
 	q.mu.Lock()
@@ -272,7 +274,7 @@ func (b *lineBody) Read(to []byte) (int, error) {
 	return 0, http.ErrBodyReadAfterClose
 }
 
-// release lets a body that is held send its lines.
+// release allows a body that was created with lineMode.held to start sending.
 func (b *lineBody) release() {
 	b.q.mu.Lock()
 	defer b.q.mu.Unlock()
@@ -304,8 +306,8 @@ func (b *lineBody) takeLocked() bool {
 	return true
 }
 
-// mayFollow reports whether the line stays in order if it is sent before the lines before it are
-// answered. The server keeps the order within a stream.
+// mayFollow reports whether l can be sent while the lines in before are still pending, without being reordered. The
+// server preserves order only within a stream.
 func (l *queuedLine) mayFollow(before []*queuedLine) bool {
 	for _, last := range slices.Backward(before) {
 		if last.err == nil {
@@ -315,7 +317,7 @@ func (l *queuedLine) mayFollow(before []*queuedLine) bool {
 	return true
 }
 
-// onlyStream returns the stream of a line that depends on no other stream, else "".
+// onlyStream returns the stream that the line appends to, or "" if the line also depends on other streams.
 func (l *queuedLine) onlyStream() string {
 	if l.conditional || len(l.others) > 0 {
 		return ""
@@ -323,7 +325,7 @@ func (l *queuedLine) onlyStream() string {
 	return l.first.Stream
 }
 
-// Close ends the reads of this connection.
+// Close detaches the body from the queue, so that pending and future reads fail.
 func (b *lineBody) Close() error {
 	b.q.mu.Lock()
 	defer b.q.mu.Unlock()

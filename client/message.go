@@ -68,7 +68,7 @@ func (r *messageReader) next() (*message, error) {
 	}
 }
 
-// readLine returns the next line without its end. It is valid until the next call.
+// readLine returns the next line without its line terminator. The slice is valid until the next call.
 func (r *messageReader) readLine() ([]byte, error) {
 	line, err := r.r.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {

@@ -9,19 +9,18 @@ import (
 	"cairn/event"
 )
 
-// model reads the events that a decision depends on. The goroutine of its caller owns it.
+// model incrementally reads the events that a call to Decide depends on. The calling goroutine owns it.
 type model struct {
 	c        *Client
-	streams  []event.StreamVersion // with the versions read so far
+	streams  []event.StreamVersion // streams to read, each with the last version read
 	query    event.Query
-	position uint64 // all chosen events up to here were read
-	log      string // that versions and position belong to; "" = nothing was read yet
+	position uint64 // all selected events up to this position have been read
+	log      string // ID of the log that the versions and position refer to; empty before the first read
 }
 
-// read calls fold for each chosen event that is new since the last call, in the order of positions.
-// It reads everything as of the same position, that of the first response. So all events of the next
-// call have higher positions than those of this one. Events from several sources are kept in memory
-// until they can be sorted.
+// read calls fold, in log order, for each selected event appended since the last call. All sources are read as of the
+// position of the first response, so every event of the next call has a higher position than the events of this one.
+// Events from multiple sources are buffered in memory and sorted.
 func (m *model) read(ctx context.Context, fold func(*event.Event) error) error {
 	r := &modelRead{model: m, fold: fold, buffers: len(m.streams) > 1 || len(m.streams) == 1 && !m.query.IsZero()}
 	for i := range m.streams {
@@ -41,7 +40,7 @@ func (m *model) read(ctx context.Context, fold func(*event.Event) error) error {
 	return foldAll(buffered, fold)
 }
 
-// conditions require that no chosen event was added since the last read.
+// conditions returns append conditions that fail if a selected event has been appended since the last read.
 func (m *model) conditions() []event.Condition {
 	var list []event.Condition
 	for _, s := range m.streams {
@@ -57,7 +56,7 @@ func (m *model) conditions() []event.Condition {
 	return list
 }
 
-// modelRead is one call of model.read.
+// modelRead holds the state of one call to model.read.
 type modelRead struct {
 	model    *model
 	fold     func(*event.Event) error
@@ -66,10 +65,10 @@ type modelRead struct {
 	buffered []event.Event
 }
 
-// stream reads the new events of a stream, and notes its version.
+// stream reads the new events of a stream and updates s.Version.
 func (r *modelRead) stream(ctx context.Context, s *event.StreamVersion) error {
-	// The version was read as of MinPosition in Log. If the cluster has another log now, the version is
-	// the same there if that log has this position, too.
+	// s.Version was read at MinPosition in Log. Sending both detects a restore: the version is still valid in a new log
+	// only if that log shares this position.
 	page, err := r.model.c.ReadStream(ctx, s.Stream, ReadOptions{
 		From: s.Version + 1, MinPosition: r.model.position, AtPosition: r.at, Limit: pageSize, Log: r.model.log,
 	})
@@ -83,8 +82,8 @@ func (r *modelRead) stream(ctx context.Context, s *event.StreamVersion) error {
 	return nil
 }
 
-// asOf notes the position as of which a response is. It returns an error if the log of the response
-// lacks events that were read before.
+// asOf records the log and position at which a response was read. It returns an error if that log lacks events that
+// were read earlier.
 func (r *modelRead) asOf(ctx context.Context, node, log string, position uint64) error {
 	if err := r.model.c.checkContinues(ctx, node, log, r.model.log, r.model.position); err != nil {
 		return err
@@ -93,7 +92,7 @@ func (r *modelRead) asOf(ctx context.Context, node, log string, position uint64)
 	return nil
 }
 
-// pages takes the first page, or the error of reading it, and all pages after it.
+// pages folds or buffers the events of p and of all subsequent pages. err is the error from reading p.
 func (r *modelRead) pages(ctx context.Context, p Page, err error) error {
 	for {
 		if err != nil {

@@ -9,41 +9,41 @@ import (
 )
 
 const (
-	// learnEvery is how old the known members may get before the client asks for them again. A
-	// client that only appends hears of the leader alone, while the others may move.
+	// learnEvery is the interval at which the member list is refreshed. Without it, a client that only appends would
+	// track the leader but miss address changes of the other nodes.
 	learnEvery = 5 * time.Second
-	// learnAgain is the same after a node has failed or the leader has changed. A node may have moved
-	// then, and the next one to fail may be the last that could say where to.
+	// learnAgain is the shorter refresh interval after a node failure or leader change. A node may have changed its
+	// address, and the client must find out before the last node that it knows fails too.
 	learnAgain = time.Second
 	// maxFormer is how many former members the client remembers.
 	maxFormer = 64
-	// A node that failed is not preferred for a while, longer after each failure.
+	// A failed node is avoided for a cooldown period, which doubles with each failure within these bounds.
 	minCooldown = 250 * time.Millisecond
 	maxCooldown = 10 * time.Second
 )
 
-// nodes is what the client knows of the cluster: its nodes, and the leader.
+// nodes tracks the addresses and health of the cluster's nodes, and the current leader.
 type nodes struct {
 	seeds []string // Config.Nodes; never changes
-	// dropIdle closes idle connections. After a node has moved, the client would try all of them in
-	// vain, and would not look up the node's name again. nil = there are none
+	// dropIdle, if non-nil, closes idle connections. Without it, after a node's IP address changed, the client would
+	// try every stale pooled connection instead of resolving the name again.
 	dropIdle func()
-	// secure allows only nodes with TLS. Otherwise a request, with its token, could be sent as plain
-	// text just because the cluster names a node that has no TLS yet.
+	// secure restricts the client to nodes with TLS. Otherwise a request and its token could be sent in plain text just
+	// because the cluster advertises a node that does not use TLS yet.
 	secure bool
 
 	mu      sync.Mutex
-	members []string             // this and all below under mu: as the cluster named them, without duplicates
-	former  []string             // former members, the latest first
-	leader  string               // "" = not known
+	members []string             // advertised member addresses, deduplicated; mu guards this and all following fields
+	former  []string             // addresses of former members, most recent first
+	leader  string               // leader's address; empty if unknown
 	current string               // the node that responded last, which reads prefer
 	failing map[string]*cooldown // nodes that have failed and not responded since
-	learned time.Time            // when the client last asked for the members
-	changed bool                 // since then a node has failed, or the leader has changed
+	learned time.Time            // when the member list was last refreshed
+	changed bool                 // a node has failed or the leader has changed since the last refresh
 }
 
-// cooldown is how long a failed node is left alone. Then it is probed, while calls go to nodes that
-// work: a call could wait for seconds for an address that swallows packets.
+// cooldown is the period during which a failed node is avoided. Afterwards the node is probed in the background while
+// calls keep using healthy nodes, because an address that drops packets would stall a call for seconds.
 type cooldown struct {
 	length  time.Duration
 	until   time.Time
@@ -56,7 +56,7 @@ func (n *nodes) pick(preferLeader bool, tried []string) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if preferLeader && n.leader != "" && len(tried) == 0 && n.failing[n.leader] == nil {
-		return n.leader // nearly every append ends here
+		return n.leader // fast path for almost every append
 	}
 	now := time.Now()
 	cooled, last := "", ""
@@ -78,8 +78,8 @@ func (n *nodes) pick(preferLeader bool, tried []string) string {
 	return cmp.Or(cooled, last)
 }
 
-// toProbe returns a failed node that may work again, or "". The caller must ask it, and then call
-// answered or failed.
+// toProbe returns a failed node whose cooldown has expired, or "" if there is none. The caller must probe the node and
+// then call answered or failed.
 func (n *nodes) toProbe() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -92,15 +92,16 @@ func (n *nodes) toProbe() string {
 	return ""
 }
 
-// candidatesLocked returns all known nodes, the best first. Some may be "" or repeated.
+// candidatesLocked returns all known addresses in order of preference. The list may contain empty strings and
+// duplicates.
 func (n *nodes) candidatesLocked(preferLeader bool) []string {
 	list := make([]string, 0, 2+len(n.members)+len(n.seeds)+len(n.former))
 	if preferLeader {
 		list = append(list, n.leader)
 	}
 	list = append(list, n.current)
-	// The configured addresses may be other names for the members, so they come after them. Former
-	// members come last: if all nodes have moved, they may have moved back.
+	// Configured addresses may be aliases of members, so they come after the members. Former members are the last
+	// resort, in case nodes have returned to their old addresses.
 	return append(append(append(list, n.members...), n.seeds...), n.former...)
 }
 
@@ -117,7 +118,7 @@ func (n *nodes) all() []string {
 	return list
 }
 
-// answered notes that a node responded, and the leader that it named; "" = none.
+// answered records that node responded and reported leader as the leader's address, which may be empty.
 func (n *nodes) answered(node, leader string, fixed bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -131,7 +132,7 @@ func (n *nodes) answered(node, leader string, fixed bool) {
 	}
 }
 
-// failed notes that a node did not respond or can't serve.
+// failed records that node did not respond or cannot serve requests, and starts or extends its cooldown.
 func (n *nodes) failed(node string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -157,7 +158,7 @@ func (n *nodes) failed(node string) {
 	cool.until = time.Now().Add(cool.length)
 }
 
-// learn takes the members and the leader from a cluster's state.
+// learn replaces the member list and the leader with those from a cluster status.
 func (n *nodes) learn(members []string, leader string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -174,12 +175,12 @@ func (n *nodes) learn(members []string, leader string) {
 	n.former = n.former[:min(len(n.former), maxFormer)]
 	n.members, n.leader, n.learned, n.changed = members, leader, time.Now(), false
 	if cool := n.failing[leader]; cool != nil {
-		cool.until = time.Now() // another node reaches it, so it may work again
+		cool.until = time.Now() // another node can reach the leader, so end its cooldown
 	}
 }
 
-// mayAsk reports whether the client may use an address that the cluster names. It uses sockets only if
-// it was configured with one: on another machine, the same path is another socket.
+// mayAsk reports whether the client may use an advertised address. Unix sockets are allowed only if the client was
+// configured with one, because the same path on another machine is a different socket.
 func (n *nodes) mayAsk(node string) bool {
 	if strings.HasPrefix(node, schemeSocket) {
 		return slices.ContainsFunc(n.seeds, func(seed string) bool { return strings.HasPrefix(seed, schemeSocket) })
@@ -187,7 +188,7 @@ func (n *nodes) mayAsk(node string) bool {
 	return !n.secure || strings.HasPrefix(node, "https:")
 }
 
-// due reports whether the caller should ask for the members now. It returns true to one caller only.
+// due reports whether the caller should refresh the member list now. It returns true to only one caller per interval.
 func (n *nodes) due() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -202,7 +203,7 @@ func (n *nodes) due() bool {
 	return true
 }
 
-// learnSoon makes due return true after learnAgain.
+// learnSoon shortens the time until the next refresh of the member list to learnAgain.
 func (n *nodes) learnSoon() {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -11,24 +11,25 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// lookupsAtOnce is how many ids are looked up at a time.
+// lookupsAtOnce is the maximum number of concurrent event ID lookups.
 const lookupsAtOnce = 16
 
-// lookup is what the log said about a line.
+// lookup is the result of searching the log for a pipelined append by its first event ID.
 type lookup struct {
-	position uint64 // of the line's first event; 0 = the log does not have it, or nobody knows
-	absent   uint64 // the log did not have it as of this position; 0 = nobody knows
+	position uint64 // position of the append's first event; zero if it is absent or unknown
+	absent   uint64 // log position at which the event was known to be absent; zero if unknown
 }
 
-// noteBegun asks for the log's position before lines are sent, once for each log. Events up to there say
-// nothing about the lines: an earlier run of the program may have appended them. The response to lines has
-// only the position of its node, which may be behind. If no node responds, begun stays 0.
+// noteBegun records the head position of the log in p.begun before any line is sent, once per log. Events up to that
+// position prove nothing about this pipeline, because an earlier run of the application may have appended them. It uses
+// a linearizable read, because the append response carries only the node's local position, which may lag. If no node
+// responds, p.begun remains zero.
 func (p *pipeline) noteBegun(ctx context.Context) {
 	if !p.asks {
 		return
 	}
 	p.asks = false
-	r := p.c.read("/v1/types", &ReadOptions{}, nil) // see Position
+	r := p.c.read("/v1/types", &ReadOptions{}, nil) // a read that requires no permission, as in Client.Position
 	r.limit = min(p.c.cfg.AttemptTimeout, discoverLimit)
 	var tried []string
 	for ctx.Err() == nil {
@@ -36,8 +37,8 @@ func (p *pipeline) noteBegun(ctx context.Context) {
 		if node == "" {
 			return
 		}
-		// Unlike do, exchange does not move the client to a newer log. The first lines may have
-		// conditions that were read in the older one.
+		// Use exchange rather than do, which could switch the client to a newer log. The conditions of the first lines
+		// may have been read from the older log.
 		if a, err := p.c.exchange(ctx, node, r); err == nil {
 			p.begun, p.log = a.position(), a.header.Get(headerLog)
 			return
@@ -46,24 +47,22 @@ func (p *pipeline) noteBegun(ctx context.Context) {
 	}
 }
 
-// resolveOvertaken finds refused lines whose outcome was lost with the connection. A line is one
-// append. Example: lines A and B append to the same stream. The cluster refuses A and accepts B,
-// but the connection is lost before the client learns this. If the client sent A again, the cluster
-// could accept it now, after B.
+// resolveOvertaken finds appends (lines) whose rejection was lost with the connection, so that they are not resent out
+// of order. For example, A and B append to the same stream. The cluster rejects A and accepts B, but the connection
+// breaks before the client sees either response. If the client resent A, the cluster might now accept it, after B.
 //
-// The cluster decides the lines of one stream in their order. So if B is in the log, and A was not there
-// as of B's position, A was refused. resolveOvertaken sets that as the outcome of A, which is then not
-// sent again. The node may still be deciding lines meanwhile, so A is looked up again if the log did not
-// have B yet when it did not have A. While begun is unknown, no line counts as refused.
+// The cluster processes the appends to one stream in order. So if B is in the log and A was absent at B's position, A
+// was rejected, and resolveOvertaken marks it as failed. The node may still be processing lines, so A is looked up
+// again if its lookup preceded B's position. No line is marked as rejected while p.begun is unknown.
 func (p *pipeline) resolveOvertaken(ctx context.Context) error {
 	lines := p.queue.taken()
-	related := make(map[string]int) // number of lines of each stream
+	related := make(map[string]int) // number of lines per stream
 	for i := range lines {
 		for stream := range lines[i].streams() {
 			related[p.orderOf(stream)]++
 		}
 	}
-	// Most lines that were being decided when the connection broke are decided after a short pause.
+	// Wait briefly, so that most lines that were in flight when the connection broke have completed.
 	if len(lines) == 0 || p.begun == 0 || p.o.OneByOne || sleep(ctx, p.c.cfg.MinBackoff) != nil {
 		return ctx.Err()
 	}
@@ -99,7 +98,7 @@ func (l *queuedLine) streams() iter.Seq[string] {
 	}
 }
 
-// orderOf returns the same text for streams whose lines are decided in their order.
+// orderOf returns the ordering key of a stream. The cluster processes lines with the same key in order.
 func (p *pipeline) orderOf(stream string) string {
 	if p.o.InOrder {
 		return ""
@@ -107,7 +106,7 @@ func (p *pipeline) orderOf(stream string) string {
 	return stream
 }
 
-// lookUp looks up the lines with the indexes due, and notes in found what the log says.
+// lookUp searches the log for the lines whose indexes are in due, and stores the results in found.
 func (p *pipeline) lookUp(ctx context.Context, lines []*queuedLine, due []int, found []lookup) error {
 	lookups, within := errgroup.WithContext(ctx)
 	lookups.SetLimit(lookupsAtOnce)
@@ -117,9 +116,9 @@ func (p *pipeline) lookUp(ctx context.Context, lines []*queuedLine, due []int, f
 			e, err := p.c.EventByID(within, first.Stream, first.ID, ReadOptions{Raw: true})
 			found[i] = lookup{position: e.Position}
 			var refused *Problem
-			if errors.As(err, &refused) && !refused.transient() { // another reason: the token may not read it, for example
+			if errors.As(err, &refused) && !refused.transient() { // a rejection other than not-found, such as forbidden, leaves the result unknown
 				if refused.Code == CodeNotFound {
-					found[i].absent = refused.Position // 0 = the node is too old to tell
+					found[i].absent = refused.Position // older nodes omit the position, which leaves it zero
 				}
 				return nil
 			}
@@ -129,10 +128,10 @@ func (p *pipeline) lookUp(ctx context.Context, lines []*queuedLine, due []int, f
 	return lookups.Wait()
 }
 
-// compare returns which lines were refused, and which must be looked up again because a later line
-// came into the log after they were looked up.
+// compare returns the indexes of the lines that were rejected, and of those that must be looked up again because a
+// later line committed after their lookup.
 func (p *pipeline) compare(lines []*queuedLine, found []lookup) (refused, again []int) {
-	following := make(map[string]uint64) // position of the next line in the log
+	following := make(map[string]uint64) // by ordering key, the position of the next line that committed
 	for i := len(lines) - 1; i >= 0; i-- {
 		next := uint64(0)
 		for stream := range lines[i].streams() {
@@ -140,7 +139,7 @@ func (p *pipeline) compare(lines []*queuedLine, found []lookup) (refused, again 
 			if at := following[order]; at > 0 && (next == 0 || at < next) {
 				next = at
 			}
-			if found[i].position > p.begun { // else it was there before, which says nothing about earlier lines
+			if found[i].position > p.begun { // an event that predates the pipeline proves nothing about earlier lines
 				following[order] = found[i].position
 			}
 		}
@@ -155,7 +154,8 @@ func (p *pipeline) compare(lines []*queuedLine, found []lookup) (refused, again 
 	return refused, again
 }
 
-// overtaken returns the error for such a refused line. The exact reason for the refusal is lost.
+// overtaken returns the error for a line whose rejection was lost with the connection. The exact reason is unknown, so
+// the code is a guess.
 func overtaken(line *queuedLine) error {
 	code := CodeGuardFailed
 	if line.conditional {

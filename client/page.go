@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	// pageSize is how many events an iteration asks for at first.
+	// pageSize is the number of events that an iterator requests for its first page.
 	pageSize = 1000
-	// largePage is how many it asks for from the second page on. Each page costs a node, besides its
-	// events, as much as a thousand of them.
+	// largePage is the page size from the second page on. A node's fixed cost per page is about that of serving a
+	// thousand events.
 	largePage = 4000
 )
 
-// pageLimit returns how many items to ask for if limit items are wanted; 0 or less = all.
+// pageLimit returns the page size to request for limit items, capped at most. A limit of zero or less means all items.
 func pageLimit(limit, most int) int {
 	if limit <= 0 {
 		return most
@@ -31,8 +31,8 @@ func pageLimit(limit, most int) int {
 	return min(limit, most)
 }
 
-// eachPage yields the items of all pages that next returns, at most limit items; 0 or less = all.
-// next also returns whether there are more pages.
+// eachPage yields the items of successive pages until next reports that there are no more. If limit is positive, it
+// stops after that many items.
 func eachPage[T any](limit int, yield func(T, error) bool, next func() (items []T, more bool, err error)) {
 	for more := true; more; {
 		var items []T
@@ -53,8 +53,8 @@ func eachPage[T any](limit int, yield func(T, error) bool, next func() (items []
 	}
 }
 
-// eachLinked yields the items of the page that r asks for, and of all pages after it. of returns the items
-// of a page and its link to the next.
+// eachLinked yields the items of the page that r requests and of all subsequent pages. The function of extracts a
+// page's items and its next link.
 func eachLinked[P, T any](ctx context.Context, c *Client, r *call, limit int, yield func(T, error) bool, of func(*P) ([]T, string)) {
 	eachPage(limit, yield, func() ([]T, bool, error) {
 		var page P
@@ -71,19 +71,19 @@ func eachLinked[P, T any](ctx context.Context, c *Client, r *call, limit int, yi
 	})
 }
 
-// iterate yields the events of all pages. A caller that needs a second page probably reads on. So
-// the pages are larger from then on, and the next one is fetched while the caller uses the last.
+// iterate yields the events of all pages. A caller that needs a second page is likely to keep reading, so from then on
+// iterate requests larger pages and prefetches the next page while the caller consumes the current one.
 func (c *Client) iterate(ctx context.Context, o ReadOptions, first func(*ReadOptions) (*call, error)) iter.Seq2[event.Event, error] {
 	return func(yield func(event.Event, error) bool) {
-		o, left := o, o.Limit // left 0 or less = no limit
+		o, left := o, o.Limit // left <= 0 means no limit
 		o.Limit = pageLimit(left, pageSize)
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		r, err := first(&o)
 		ask := func() (*response, error) { return c.do(ctx, r) }
 		get := ask
-		var events []event.Event // of the last page; the next page reuses their memory
-		var spare []byte         // memory for the next response
+		var events []event.Event // events of the current page; the next page reuses the slice
+		var spare []byte         // buffer for the next response
 		for second := false; err == nil; second = true {
 			var a *response
 			if a, err = get(); err != nil {
@@ -94,12 +94,12 @@ func (c *Client) iterate(ctx context.Context, o ReadOptions, first func(*ReadOpt
 			if fetchAhead {
 				r, spare = p.nextLarge(left-largePage, spare), nil
 				get = sync.OnceValues(ask)
-				go get() // the call above waits for it, or cancel ends it
+				go get() // the next iteration waits for the result, or cancel aborts it
 			}
 			if p, err = a.page(asked, events); err != nil {
 				break
 			}
-			events, spare = p.Events, a.body // the events have copies of all they need
+			events, spare = p.Events, a.body // decoded events do not reference the body, so it can be reused
 			if p.Next == "" {
 				a.release()
 			}
@@ -130,8 +130,8 @@ func (p *Page) next() *call {
 	return &r
 }
 
-// nextLarge is next with a large page, but not more than the number of events wanted; 0 or less =
-// all. The response may use the memory of buffer.
+// nextLarge is like next, but requests largePage events, or wanted if that is positive and smaller. The response may be
+// read into buffer.
 func (p *Page) nextLarge(wanted int, buffer []byte) *call {
 	r := p.next()
 	r.buffer = buffer
@@ -144,17 +144,17 @@ func (p *Page) nextLarge(wanted int, buffer []byte) *call {
 	return r
 }
 
-// pageMemory is memory for the response with a page. It is reused once the page is decoded.
+// pageMemory is a pooled buffer for a response body. It is reused once the page has been decoded.
 type pageMemory []byte
 
-// maxPageMemory is the most bytes that are kept for the next response.
+// maxPageMemory is the capacity in bytes above which a buffer is not returned to the pool.
 const maxPageMemory = 1 << 20
 
 var pageMemories = sync.Pool{New: func() any { return new(pageMemory) }}
 
 func newPageMemory() *pageMemory { return pageMemories.Get().(*pageMemory) }
 
-// release gives the memory of the body back, which must not be used any more.
+// release returns the body's buffer to the pool. The body must not be used afterwards.
 func (a *response) release() {
 	if a.memory != nil && cap(a.body) <= maxPageMemory {
 		*a.memory = a.body
@@ -163,7 +163,7 @@ func (a *response) release() {
 	a.body, a.memory = nil, nil
 }
 
-// pageForm is what a page has besides its events.
+// pageForm is the JSON encoding of a page, with the events left undecoded.
 type pageForm struct {
 	Events  []jsontext.Value `json:"events"`
 	Version uint64           `json:"version"`
@@ -173,13 +173,13 @@ type pageForm struct {
 
 const pageBegin = `{"events":[`
 
-// outline returns what is known of the page in a response to r before the page is decoded. Next may
-// be missing.
+// outline returns the page metadata that is available without decoding the events. Next may be empty even if there is a
+// next page.
 func (a *response) outline(r *call) Page {
 	return Page{Next: localTarget(a.node, nextOf(a.body)), Position: a.position(), Log: a.header.Get(headerLog), node: a.node, request: r}
 }
 
-// page decodes the page in a response to r. Its events use the memory of buffer as far as it goes.
+// page decodes the response to r as a page. It reuses buffer for the events if it is large enough.
 func (a *response) page(r *call, buffer []event.Event) (Page, error) {
 	form, events, ok := decodeUsualPage(a.body, buffer)
 	if !ok {
@@ -193,7 +193,7 @@ func (a *response) page(r *call, buffer []event.Event) (Page, error) {
 	return p, nil
 }
 
-// decodePage decodes a page in any JSON form, and says what is wrong with it.
+// decodePage is the slow path, which decodes a page in any JSON layout and returns descriptive errors.
 func decodePage(node string, b []byte) (pageForm, []event.Event, error) {
 	var form pageForm
 	if err := json.Unmarshal(b, &form); err != nil {
@@ -209,13 +209,13 @@ func decodePage(node string, b []byte) (pageForm, []event.Event, error) {
 	return form, events, nil
 }
 
-// decodeUsualPage decodes a page in exactly the form in which nodes write it, in a fraction of the
-// time. Events in another form make it slower.
+// decodeUsualPage is the fast path for pages in the exact layout that nodes write. Individual events in another layout
+// fall back to the general decoder.
 func decodeUsualPage(b []byte, buffer []event.Event) (form pageForm, events []event.Event, ok bool) {
 	p := eventParser{parser: parser{rest: b}}
 	p.literal(pageBegin)
 	if events = buffer[:0]; events == nil {
-		events = make([]event.Event, 0, min(bytes.Count(b, []byte(`Z","id":"`)), largePage)) // a guess
+		events = make([]event.Event, 0, min(bytes.Count(b, []byte(`Z","id":"`)), largePage)) // estimate the number of events
 	}
 	for more := !p.optional("]"); more && !p.failed; more = p.optional(",") {
 		events = append(events, event.Event{})
@@ -228,7 +228,7 @@ func decodeUsualPage(b []byte, buffer []event.Event) (form pageForm, events []ev
 	if len(events) > 0 {
 		p.literal("]")
 	}
-	if end := p.parser; end.optional(`,"version":`) { // how the last page of a stream ends
+	if end := p.parser; end.optional(`,"version":`) { // fast path for the trailer of a stream's last page
 		version := end.number()
 		if end.literal("}"); !end.failed && (len(end.rest) == 0 || string(end.rest) == "\n") {
 			return pageForm{Version: version}, events, true
@@ -238,8 +238,8 @@ func decodeUsualPage(b []byte, buffer []event.Event) (form pageForm, events []ev
 	return form, events, ok
 }
 
-// nextOf returns the address of the next page if it is at the end of the page, where nodes write it.
-// Valid JSON with this end can't mean anything else, so the rest of the page need not be read.
+// nextOf returns the next link if it is the last field of the page, which is where nodes write it. That suffix is
+// unambiguous in valid JSON, so the rest of the page need not be parsed.
 func nextOf(page []byte) string {
 	page, ended := bytes.CutSuffix(bytes.TrimSuffix(page, []byte("\n")), []byte(`"}`))
 	at := bytes.LastIndexByte(page, '"') + 1

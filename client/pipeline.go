@@ -16,22 +16,22 @@ import (
 	"cairn/event"
 )
 
-// PipelineOptions say how AppendStream sends appends.
+// PipelineOptions configures [Client.AppendStream].
 type PipelineOptions struct {
-	// Window is how many appends may be sent and not answered yet. 0 = 1024.
+	// Window is the maximum number of appends in flight. Zero means 1024.
 	Window int
-	// WindowBytes is how many bytes these appends may have together. 0 = 4 MiB.
+	// WindowBytes is the maximum total size of the appends in flight. Zero means 4 MiB.
 	WindowBytes int
-	// InOrder makes the cluster decide appends to different streams in their order, too. With nodes
-	// of the first release, or until all nodes are upgraded, this is much slower: an append then
-	// waits until the earlier ones to other streams are answered.
+	// InOrder preserves the order of appends across streams, not only within each stream. It is much slower while any
+	// node runs the first release, because an append must then wait for the responses to earlier appends to other
+	// streams.
 	InOrder bool
-	// OneByOne attempts each append only if the one before it succeeded, whatever their streams.
-	// After a refused append, all others get an error with the code CodeNotAttempted. Below cluster
-	// version 3 this is much slower.
+	// OneByOne attempts each append only if the previous one succeeded, regardless of their streams. After a rejection,
+	// all remaining appends fail with [CodeNotAttempted]. It is much slower below cluster version 3.
 	OneByOne bool
-	// KeepErased stores events with Erased as erased events, which no projection gets. They must have no
-	// data and meta. It needs cluster version 4. Without it, and in all other appends, Erased is ignored.
+	// KeepErased stores events that have Erased set as erased events, which projections skip. Such events must have no
+	// data or metadata. It requires cluster version 4. Without this option, and in all other kinds of append, Erased is
+	// ignored.
 	KeepErased bool
 	// Interrupted, if set, is called when the connection is lost, before AppendStream connects
 	// again.
@@ -40,25 +40,26 @@ type PipelineOptions struct {
 
 // LineOutcome is the outcome of one append of AppendStream.
 type LineOutcome struct {
-	Line   int // number of the append, from 0
+	Line   int // zero-based index of the append in the input sequence
 	Result Result
-	Err    error // why it was refused; nil = it succeeded
+	Err    error // why the append was rejected; nil if it succeeded
 }
 
-// AppendStream sends many appends over one connection without waiting for each response. It yields
-// their outcomes in the order of lines. Use it to import events quickly.
+// AppendStream pipelines many appends over one connection, without waiting for each response, and yields their outcomes
+// in input order. Use it for bulk imports.
 //
-// Appends to one stream are decided in their order, appends to different streams in any order unless
-// InOrder is set. A refused append does not stop the later ones unless OneByOne is set.
+// Appends to the same stream are applied in order. Appends to different streams may be reordered unless o.InOrder is
+// set. A rejected append does not stop later ones unless o.OneByOne is set.
 //
-// When the connection breaks, or a node can't serve for a while, AppendStream sends all unanswered
-// appends again. Their ids make that safe. The sequence ends after the last outcome, or with an error:
-//   - *UnknownError: some appends have no answer. It has the ids of their events.
-//   - *UnavailableError: the remaining appends were not sent.
-//   - *Problem: the server refuses the whole request.
+// If the connection breaks or a node is temporarily unavailable, AppendStream resends all pending appends, which the
+// cluster deduplicates by event ID. The sequence ends after the last outcome, or with one of these errors:
+//   - *[UnknownError]: some appends received no response. The error lists their event IDs.
+//   - *[UnavailableError]: the remaining appends were not sent.
+//   - *[Problem]: the server rejected the whole request.
 //
-// lines runs in its own goroutine. It must end soon when ctx is done or its yield returns false,
-// because AppendStream waits for it. If it panics, the appends before that get their outcomes, and an error follows them.
+// The lines iterator runs in its own goroutine. It must return promptly when ctx is done or its yield function returns
+// false, because AppendStream waits for it. If it panics, AppendStream yields the outcomes of the preceding appends and
+// then an error.
 func (c *Client) AppendStream(ctx context.Context, lines iter.Seq[event.Append], o PipelineOptions) iter.Seq2[LineOutcome, error] {
 	return func(yield func(LineOutcome, error) bool) {
 		if o.Window <= 0 {
@@ -70,7 +71,7 @@ func (c *Client) AppendStream(ctx context.Context, lines iter.Seq[event.Append],
 		ctx, cancel := context.WithCancelCause(ctx)
 		p := &pipeline{c: c, o: o, yield: yield, queue: newLineQueue(o.Window, o.WindowBytes), size: min(o.WindowBytes, mostOfProxies), asks: !o.OneByOne}
 		var feeder sync.WaitGroup
-		broken := make(chan error, 1) // why lines has not returned; nil = it has
+		broken := make(chan error, 1) // receives nil if lines returned normally, and an error if it panicked or exited
 		feeder.Go(func() {
 			caught.Run(func() error { p.feed(lines); return nil }, func(err error) {
 				broken <- err
@@ -83,7 +84,7 @@ func (c *Client) AppendStream(ctx context.Context, lines iter.Seq[event.Append],
 		cancel(nil)
 		p.queue.stop()
 		if err != nil {
-			yield(LineOutcome{}, err) // before Wait, so that the caller can make lines end
+			yield(LineOutcome{}, err) // yield before Wait, so that the caller can unblock the lines iterator
 		}
 		feeder.Wait()
 		if why := <-broken; why != nil && err == nil && !p.stopped {
@@ -92,37 +93,37 @@ func (c *Client) AppendStream(ctx context.Context, lines iter.Seq[event.Append],
 	}
 }
 
-// mostOfProxies is the size of requests that proxies take if they are not configured otherwise. Short requests have no more:
-// a proxy without buffers would pass on the first lines of a larger one, and lose their answers.
+// mostOfProxies is the default request size limit of common proxies. Bounded (non-streaming) requests stay within it,
+// because a non-buffering proxy would forward the first lines of a larger request and then drop their responses.
 const mostOfProxies = 1 << 20
 
-// errHeldBack says that the response to an endless request has not begun. A node begins it at once, but behind a proxy that speaks
-// HTTP/1.1 to the node it waits for the end of the request. duplex=true would help only with some proxies: nginx passes on no more of
-// a request once the response has begun. So no line is sent before the response has begun. If it does not, the lines go in short
-// requests.
+// errHeldBack reports that the response headers of a streaming request did not arrive in time. A node sends them
+// immediately, except behind a proxy that uses HTTP/1.1 upstream, where it waits for the end of the request. Setting
+// duplex=true would help only with some proxies: nginx stops forwarding a request once its response has started. The
+// client therefore sends no lines until the headers arrive, and falls back to bounded requests if they do not.
 var errHeldBack = errors.New("the response waits for the end of the request")
 
-// pipeline is one AppendStream: it sends the lines of its queue over one lineConn after the other. The
-// goroutine of its caller owns it; feed uses only c, o and queue.
+// pipeline holds the state of one call to AppendStream. It sends the queued lines over a series of lineConns, one at a
+// time. The iterating goroutine owns it; the feed goroutine uses only c, o and queue.
 type pipeline struct {
 	c        *Client
 	o        PipelineOptions
 	queue    *lineQueue
 	yield    func(LineOutcome, error) bool
-	log      string   // the log of the node on this connection; before the first one, that of begun
-	begun    uint64   // events of that log up to here say nothing about the lines; 0 = it is not known
-	asks     bool     // noteBegun must ask for that position
-	last     uint64   // first position of the last append that this connection answered
-	short    bool     // lines go in requests that end, and the response follows each
-	heldBack []string // nodes whose response to an endless request has not begun in time
-	size     int      // most bytes of such a request, except if a single line has more
-	answered int      // outcomes yielded
-	refused  bool     // with OneByOne: nothing more is attempted
-	endAt    int      // this connection ends when so many lines are answered; 0 = it does not
+	log      string   // log ID of the current connection or, before the first one, the log that begun refers to
+	begun    uint64   // head position of the log before any line was sent; zero if unknown
+	asks     bool     // noteBegun has yet to fetch the head position
+	last     uint64   // first position of the latest append acknowledged on this connection
+	short    bool     // send lines in bounded requests instead of one streaming request
+	heldBack []string // nodes that did not send the headers of a streaming response in time
+	size     int      // size limit of a bounded request in bytes, unless a single line exceeds it
+	answered int      // number of outcomes yielded
+	refused  bool     // with OneByOne, an append was rejected, so the rest are not attempted
+	endAt    int      // close the connection when answered reaches this value; zero means never
 	stopped  bool     // yield returned false
 }
 
-// feed adds lines to the queue until there are no more, or it is stopped.
+// feed encodes and queues appends until lines is exhausted or the queue is stopped.
 func (p *pipeline) feed(lines iter.Seq[event.Append]) {
 	for a := range lines {
 		a.Events = p.c.underWay.tagged(&a)
@@ -144,7 +145,7 @@ func (p *pipeline) feed(lines iter.Seq[event.Append]) {
 func (p *pipeline) run(ctx context.Context) error {
 	p.c.learnIfDue(ctx)
 	t := p.c.newRetries(true)
-	inDoubt := false // a connection has broken with lines that may be stored
+	inDoubt := false // a connection broke with lines in flight that may have committed
 	for p.queue.wait() {
 		if p.refused {
 			line, _ := p.queue.drop(uint64(p.answered))
@@ -169,7 +170,7 @@ func (p *pipeline) run(ctx context.Context) error {
 		case !isFinal:
 			inDoubt = len(p.queue.taken()) > 0 && (inDoubt || !errors.As(err, new(*notSentError)))
 		case t.tryOtherLogs(err), t.tryNextToken(err):
-		case inDoubt && refused.Code == CodeUnauthenticated: // the token may have been good for these lines
+		case inDoubt && refused.Code == CodeUnauthenticated: // the token may still have been valid when the pending lines were first sent
 			return p.giveUp(ctx, t, err)
 		default:
 			return t.refusal(err, false)
@@ -178,11 +179,11 @@ func (p *pipeline) run(ctx context.Context) error {
 		if p.answered != before || now.lines == 0 {
 			t = p.c.newRetries(true)
 		}
-		t.start = later(t.start, later(now.heard, now.added)) // the time without anything to send does not count
+		t.start = later(t.start, later(now.heard, now.added)) // idle time does not count against RetryFor
 		if ctx.Err() != nil || t.over() {
 			return p.giveUp(ctx, t, err)
 		}
-		if err == nil { // a server that stops ends the connection when nothing is unanswered
+		if err == nil { // a server that shuts down closes the connection cleanly once no line is pending
 			continue
 		}
 		if p.o.Interrupted != nil {
@@ -199,7 +200,7 @@ func (p *pipeline) run(ctx context.Context) error {
 	return nil
 }
 
-// giveUp returns the error when there is no further attempt.
+// giveUp returns the final error after the last attempt. It is an *UnknownError if any pending line may have been sent.
 func (p *pipeline) giveUp(ctx context.Context, t *retries, err error) error {
 	var ids []string
 	for _, line := range p.queue.taken() {
@@ -224,14 +225,14 @@ func (p *pipeline) connect(ctx context.Context, t *retries) error {
 		if refused, ok := errors.AsType[*Problem](err); !ok || refused.Code != CodeInvalidRequest {
 			return err
 		}
-		// The node does not know the parameter, so the client keeps the order.
+		// The node does not support the ordered parameter, so enforce the order on the client.
 		return p.exchange(ctx, t, node, "?on_error=continue", true)
 	}
 	return p.exchange(ctx, t, node, "?on_error=continue", false)
 }
 
-// exchange sends the unanswered lines, and those that are added meanwhile, over one connection. It
-// returns when the last line is answered or the connection breaks.
+// exchange sends the pending lines, and any that are queued later, over one connection. It returns after the last
+// response or when the connection breaks.
 func (p *pipeline) exchange(ctx context.Context, t *retries, node, query string, inOrder bool) error {
 	log, mode := p.c.history.newest(), lineMode{inOrder: inOrder}
 	if p.short = p.c.needsShortRequests(node) || slices.Contains(p.heldBack, node); p.short {
@@ -266,8 +267,8 @@ func (p *pipeline) exchange(ctx context.Context, t *retries, node, query string,
 	}
 	p.last = 0
 	if p.endAt = 0; log != "" && log != p.c.history.newest() {
-		// The conditions of the lines in the queue were read in the log that this request names.
-		// Those of later lines may belong to the newer log, and need another request.
+		// The cluster has a newer log. The conditions of the queued lines refer to the log ID in this request, but
+		// later lines may refer to the newer log and so need a new request.
 		p.endAt = p.answered + p.queue.state().lines
 	}
 	conn.body.release()
@@ -280,27 +281,28 @@ func (p *pipeline) exchange(ctx context.Context, t *retries, node, query string,
 	return err
 }
 
-// open sends the request of a connection. It returns errHeldBack if that is endless, and its response does not begin in time.
+// open sends the connection's request. It returns errHeldBack if the request is a streaming one and the response
+// headers do not arrive in time.
 func (p *pipeline) open(ctx context.Context, t *retries, conn *lineConn, req *http.Request, log string) (*http.Response, error) {
 	if p.short {
 		return t.open(ctx, conn.wire, p.c.plain, req, log)
 	}
 	late := time.AfterFunc(p.c.cfg.AttemptTimeout/3, func() { conn.cancel(errHeldBack) })
 	resp, err := t.open(ctx, conn.wire, p.c.streaming, req, log)
-	if !late.Stop() && err == nil { // the response has begun at the last moment, but the request is being ended
+	if !late.Stop() && err == nil { // the headers arrived just as the timer canceled the request
 		return nil, errors.Join(errHeldBack, resp.Body.Close())
 	}
 	return resp, err
 }
 
-// shorten makes the next requests smaller, because a proxy refused one for its size. A line that is
-// refused alone gets that as its outcome. It returns false if the size was not the reason.
+// shorten halves the size of subsequent requests after a proxy rejected one as too large. A line that is too large by
+// itself fails with err. It returns false if the queue is empty, in which case size cannot have been the cause.
 func (p *pipeline) shorten(node string, err error) bool {
 	first := p.queue.state().size
 	switch {
 	case first == 0:
 		return false
-	case !p.short: // the proxy reads a whole request before it passes it on
+	case !p.short: // the proxy buffers whole requests, so streaming cannot work
 		p.c.http1Only.Store(node, true)
 	case p.size <= first:
 		problem := (*Problem)(nil)
@@ -312,7 +314,7 @@ func (p *pipeline) shorten(node string, err error) bool {
 	return true
 }
 
-// receive yields outcomes until the connection ends. That is an error unless all lines are answered.
+// receive yields outcomes until the connection ends, which is an error if responses are still outstanding.
 func (p *pipeline) receive(node string, conn *lineConn) error {
 	for {
 		if !p.yieldUnsendable() {
@@ -335,12 +337,12 @@ func (p *pipeline) receive(node string, conn *lineConn) error {
 			}
 			out.Err = a.refused.Problem
 		} else if !out.Result.Duplicate {
-			if out.Result.First == p.last { // no two lines append the same event
+			if out.Result.First == p.last { // two new appends cannot have the same position
 				return fmt.Errorf("%s sent the answer to one line twice", node)
 			}
 			p.last = out.Result.First
 		}
-		if !p.yieldUnsendable() { // lines that were added while this answer was awaited
+		if !p.yieldUnsendable() { // unsendable lines may have been queued while waiting for this response
 			return nil
 		}
 		line := p.queue.answer(uint64(p.answered))
@@ -360,8 +362,8 @@ func (p *pipeline) receive(node string, conn *lineConn) error {
 	}
 }
 
-// yieldUnsendable yields the outcomes of the oldest lines if these can't be sent: they could not be
-// encoded, or were refused before. It returns false if the caller wants no more outcomes.
+// yieldUnsendable yields the outcomes of lines at the head of the queue that will not be sent, because they could not
+// be encoded or were already rejected. It returns false if the caller has stopped iterating.
 func (p *pipeline) yieldUnsendable() bool {
 	for {
 		line := p.queue.popUnsendable()

@@ -11,8 +11,9 @@ import (
 	"cairn/event"
 )
 
-// afterValue returns what follows the JSON value at the beginning of b. It returns nil if the value is wrong, and also if it
-// is unusual: with white space, \u, escapes in names, or many members. A JSON decoder has to read these.
+// afterValue skips the JSON value at the start of b and returns the remaining input. It returns nil if the value is
+// invalid or needs the general decoder, for example because it has white space, \u escapes, escaped field names or many
+// fields.
 func afterValue(b []byte, depth int) []byte {
 	if len(b) < 2 || depth > event.MaxDepth {
 		return nil
@@ -45,7 +46,7 @@ func afterObject(b []byte, depth int) []byte {
 	if b[1] == '}' {
 		return b[2:]
 	}
-	var sums [48]uint32 // of the names so far. Two that are equal may be of the same name
+	var sums [48]uint32 // hashes of the field names so far; a collision may be a duplicate name
 	for n := range sums {
 		rest, escapes := afterString(b[1:])
 		if rest == nil || escapes {
@@ -64,7 +65,8 @@ func afterObject(b []byte, depth int) []byte {
 	return nil
 }
 
-// afterString passes eight bytes at once, as event.isPlain does.
+// afterString skips a JSON string and reports whether it contains escapes. Like event.isPlain, it scans eight bytes at
+// a time.
 func afterString(b []byte) (rest []byte, escapes bool) {
 	const each, top = 0x0101010101010101, 0x8080808080808080
 	for b = after(b, `"`); len(b) > 0; {

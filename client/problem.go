@@ -12,95 +12,96 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Problem is the error of a request that a node refused: a problem document (RFC 9457) with the members
-// that Cairn adds. Code says what is wrong. Functions such as [IsConflict] test it. Detail explains it
-// to people.
+// Problem is the error returned when a node rejects a request. It is an RFC 9457 problem document with Cairn's
+// extension fields. Code identifies the kind of error, and predicates such as [IsConflict] test it. Detail is a
+// human-readable explanation. Most other fields are set only for particular codes.
 type Problem struct {
 	Type   string `json:"type"`
 	Title  string `json:"title"`
 	Status int    `json:"status"`
 	Detail string `json:"detail"`
 
-	Code string `json:"-"` // the end of Type: one of the Code constants
-	Node string `json:"-"` // id of the node that refused the request, or its address
-	// Position is the position as of which the node responded, for example that a stream does not
-	// exist. 0 = the node does not say.
+	Code string `json:"-"` // Type without CodePrefix; one of the Code constants
+	Node string `json:"-"` // ID or address of the node that rejected the request
+	// Position is the log position at which the node evaluated the request, for example at which a stream did not
+	// exist. It is zero if the node did not report one.
 	Position uint64 `json:"-"`
 
-	Right string `json:"right"` // forbidden: the right that the token lacks
+	Right string `json:"right"` // for CodeForbidden, the permission that the token lacks
 
-	RetryAfter uint64 `json:"retry_after"` // rate-limited: seconds to wait before the next attempt
+	RetryAfter uint64 `json:"retry_after"` // for CodeRateLimited, the number of seconds to wait before retrying
 
-	// Of condition-failed.
-	Condition           jsontext.Value `json:"condition"` // the condition that does not hold
+	// These fields are set for [CodeConditionFailed].
+	Condition           jsontext.Value `json:"condition"` // the append condition that failed
 	Stream              string         `json:"stream"`
-	Expected            jsontext.Value `json:"expected"` // the version, or whatever else the condition requires
-	Actual              uint64         `json:"actual"`   // the version that the stream has
+	Expected            jsontext.Value `json:"expected"` // expected version, or the condition's other requirement
+	Actual              uint64         `json:"actual"`   // current version of the stream
 	ConflictingPosition uint64         `json:"conflicting_position"`
-	ConflictingType     string         `json:"conflicting_type"` // "" = the node did not have the event yet
+	ConflictingType     string         `json:"conflicting_type"` // empty if the node had not yet applied the conflicting event
 
-	// FirstVersion, of deleted, is the version with which Stream begins now; 0 = it has no event.
+	// FirstVersion is set for [CodeDeleted]. It is the oldest remaining version of Stream, or zero if no events remain.
 	FirstVersion uint64 `json:"first_version"`
 
-	// Of id-reused and outcome-unknown.
+	// IDs lists the affected event IDs for [CodeIDReused] and [CodeOutcomeUnknown].
 	IDs []ProblemID `json:"ids"`
 
-	// Of guard-failed and fold-failed: the projection that refused the append, and where.
+	// For [CodeGuardFailed] and [CodeFoldFailed], these fields identify the projection, event and row that caused the
+	// rejection.
 	Projection string `json:"projection"`
-	Event      int    `json:"event"`   // index of the event in the append, from 0; also of schema-violation
-	Key        string `json:"key"`     // of the row
-	Message    string `json:"message"` // the reason; also of bad-definition
-	// Of guard-failed.
-	Guard         string `json:"guard"`          // the rule that does not hold
-	StatePosition uint64 `json:"state_position"` // of the last event in the state that the guard tested; 0 = there was none
+	Event      int    `json:"event"`   // zero-based index of the event in the append; also set for CodeSchemaViolation
+	Key        string `json:"key"`     // key of the projection row
+	Message    string `json:"message"` // reason for the rejection; also set for CodeBadDefinition
+	// These fields are set for [CodeGuardFailed].
+	Guard         string `json:"guard"`          // the guard expression that was violated
+	StatePosition uint64 `json:"state_position"` // position of the last event in the state that the guard checked; zero if none
 
-	// Group, of already-settled and lease-lost, is the name of the group. EventPosition is the event.
+	// Group is the consumer group for [CodeAlreadySettled] and [CodeLeaseLost]. EventPosition identifies the event.
 	Group string `json:"group"`
 
-	// Of schema-violation and schema-unknown.
+	// These fields are set for [CodeSchemaViolation] and [CodeSchemaUnknown].
 	EventType string         `json:"event_type"`
-	Schema    uint32         `json:"schema"` // number of the schema
-	Errors    []ProblemPlace `json:"errors"` // of schema-violation
-	// EventPosition, of schema-unknown, is the position of the event that the program can't read. 0 = the
-	// program names a schema that does not exist.
+	Schema    uint32         `json:"schema"` // schema version
+	Errors    []ProblemPlace `json:"errors"` // for CodeSchemaViolation, the individual violations
+	// EventPosition is, for [CodeSchemaUnknown], the position of the event that cannot be converted to the requested
+	// schema version. It is zero if that version does not exist. See also Group.
 	EventPosition uint64 `json:"position"`
 
-	// Of bad-definition: where the fault is.
-	Path   string `json:"path"`   // in the definition, such as when.FundsDeposited
-	Line   int    `json:"line"`   // in the expression at Path, from 1; 0 = the fault is not in an expression
-	Column int    `json:"column"` // in that line
+	// For [CodeBadDefinition], these fields locate the error.
+	Path   string `json:"path"`   // path within the definition, such as when.FundsDeposited
+	Line   int    `json:"line"`   // 1-based line in the expression at Path; zero if the error is not in an expression
+	Column int    `json:"column"` // column within Line
 
-	Progress float64 `json:"progress"` // projection-building: from 0 to 1
+	Progress float64 `json:"progress"` // for CodeBuilding, the build progress from 0 to 1
 
-	Newest uint32 `json:"newest"` // schema-conflict: number of the type's newest schema; 0 = it has none
+	Newest uint32 `json:"newest"` // for CodeSchemaConflict, the type's latest schema version; zero if it has none
 
-	Log string `json:"log"` // id of the log that the response is about; "" = the node does not say
-	// CommonPosition, of log-changed, is the last position that Log has in common with the log of the
-	// request. Events after it are not in Log. 0 = Log does not continue that log.
+	Log string `json:"log"` // ID of the log that the response refers to; empty if the node did not report one
+	// CommonPosition is set for [CodeLogChanged]. It is the last position that Log shares with the request's log, whose
+	// later events are missing from Log. It is zero if Log does not descend from that log.
 	CommonPosition uint64 `json:"common_position"`
 
-	LastPosition uint64 `json:"last_position"` // beyond-end: position of the last event
+	LastPosition uint64 `json:"last_position"` // for CodeBeyondEnd, the position of the last event in the log
 
-	// Of corrupt.
+	// For [CodeCorrupt], these fields locate the corruption.
 	File   string `json:"file"`
 	Offset int64  `json:"offset"`
 }
 
-// ProblemPlace is a place in an event's data that violates a schema.
+// ProblemPlace describes one schema violation in an event's data.
 type ProblemPlace struct {
 	Path    string `json:"path"` // JSON pointer (RFC 6901)
 	Message string `json:"message"`
 }
 
-// ProblemID is an event id that a problem is about, and the position of the event that has it; 0 = none
-// is known.
+// ProblemID is an event ID that a [Problem] refers to. Position is the position of the event with that ID, or zero if
+// unknown.
 type ProblemID struct {
 	ID       string
 	Stream   string
 	Position uint64
 }
 
-// UnmarshalJSON reads an id alone, or an object with all fields.
+// UnmarshalJSON accepts either a bare ID string or an object with all fields.
 func (p *ProblemID) UnmarshalJSON(b []byte) error {
 	if len(b) > 0 && b[0] == '"' {
 		return json.Unmarshal(b, &p.ID)
@@ -123,12 +124,11 @@ func (p *Problem) Error() string {
 	return p.Code + ": " + what
 }
 
-// decodeProblem returns the Problem in any response with a status of 400 or more, also if a proxy sent
-// it.
+// decodeProblem builds a Problem from any error response, including a non-JSON one from a proxy.
 func decodeProblem(status int, node string, body []byte) *Problem {
 	p := &Problem{}
 	if err := json.Unmarshal(body, p); err != nil {
-		// A newer server may have changed the form of a member. The most important ones are these.
+		// A newer server may have changed the type of an extension field. Fall back to the standard fields.
 		var core struct {
 			Type   string `json:"type"`
 			Title  string `json:"title"`
@@ -145,28 +145,28 @@ func decodeProblem(status int, node string, body []byte) *Problem {
 	if code, ok := strings.CutPrefix(p.Type, CodePrefix); ok {
 		p.Code = code
 	}
-	if !slices.Contains([]string{CodeSchemaUnknown, CodeAlreadySettled, CodeLeaseLost}, p.Code) { // an answer to a line has another position
+	if !slices.Contains([]string{CodeSchemaUnknown, CodeAlreadySettled, CodeLeaseLost}, p.Code) { // otherwise "position" is the log position of an NDJSON response line, not an event's
 		p.EventPosition = 0
 	}
 	p.Node = node
 	return p
 }
 
-// transient reports whether the same request may succeed soon, or at another node. Building a projection
-// can take hours, so that is not transient. A problem without a code comes from a proxy.
+// transient reports whether the same request may succeed soon or on another node. Building a projection can take hours,
+// so that is not considered transient. A problem without a code comes from a proxy.
 func (p *Problem) transient() bool {
 	return p.Code == "" || p.Status >= 500 && p.Code != CodeBuilding || p.Code == CodeNotAttempted || p.Code == CodeRateLimited
 }
 
-// unknown reports whether an append may have happened although p is the response. It has not if the
-// status is 503, or the disk is full.
+// unknown reports whether an append may have committed despite the error p. Status 503 and a full disk guarantee that
+// it has not.
 func (p *Problem) unknown() bool {
 	return p.Status >= 500 && p.Status != http.StatusServiceUnavailable && p.Code != CodeDiskFull
 }
 
-// mayHoldLater reports whether the append that p refused could succeed later. A stream below the expected
-// version can still reach it, but a stream above it can't. The state that a guard tests can become
-// anything. A token that is refused now may have been good for an earlier attempt.
+// mayHoldLater reports whether another in-flight attempt of the append that p rejected could still succeed. A stream
+// below the expected version can still reach it, but a stream above it cannot. The state that a guard checks can change
+// arbitrarily, and a token that is rejected now may have been valid for an earlier attempt.
 func (p *Problem) mayHoldLater() bool {
 	switch p.Code {
 	case CodeGuardFailed, CodeFoldFailed, CodeSchemaViolation, CodeDiskFull, CodeUnauthenticated:
@@ -182,12 +182,12 @@ func (p *Problem) mayHoldLater() bool {
 	return p.Actual < expected
 }
 
-// UnavailableError says that no node could serve a request within Config.RetryFor, or before the context
-// ended. Nothing was written.
+// UnavailableError reports that no node could serve a request before Config.RetryFor elapsed or the context was done.
+// Nothing was written.
 type UnavailableError struct {
-	Nodes    []string // that were tried
+	Nodes    []string // addresses that were tried
 	Attempts int
-	Err      error // of the last attempt
+	Err      error // error from the last attempt
 }
 
 func (e *UnavailableError) Error() string {
@@ -196,10 +196,10 @@ func (e *UnavailableError) Error() string {
 
 func (e *UnavailableError) Unwrap() error { return e.Err }
 
-// UnknownError says that an append may or may not have happened. Repeat it with the same ids: the events
-// are then in the log once.
+// UnknownError reports that an append may or may not have committed. Retry it with the same event IDs; the cluster
+// stores the events only once.
 type UnknownError struct {
-	IDs []string // of the events, in their order
+	IDs []string // event IDs, in append order
 	Err error    // why the outcome is unknown
 }
 
@@ -216,52 +216,53 @@ func count(n int, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// IsConflict reports whether an append was refused because of events in the log: a condition or a guard
-// does not hold, or an id is taken. Read again, and decide again.
+// IsConflict reports whether an append was rejected because of events already in the log: an append condition failed, a
+// guard was violated, or an event ID is already in use. Reload the state and handle the command again.
 func IsConflict(err error) bool {
 	return isRefused(err, CodeConditionFailed) || isRefused(err, CodeGuardFailed) || isRefused(err, CodeIDReused)
 }
 
-// IsIDReused reports whether an append was refused because another append has used one of its ids in the
+// IsIDReused reports whether an append was rejected because a different append has used one of its event IDs in the
 // same stream.
 func IsIDReused(err error) bool { return isRefused(err, CodeIDReused) }
 
-// IsUnknown reports whether an append may or may not have happened. Repeat it with the same ids.
+// IsUnknown reports whether the outcome of an append is unknown, meaning that it may have committed. Retry it with the
+// same event IDs.
 func IsUnknown(err error) bool {
 	return errors.As(err, new(*UnknownError)) || codeOf(err) == CodeOutcomeUnknown
 }
 
-// IsGuardFailed reports whether a guard of a projection refused an append. The *[Problem] has the guard
-// and its message.
+// IsGuardFailed reports whether an append was rejected by a guard, an invariant that a projection enforces at append
+// time. The *[Problem] contains the guard and its message.
 func IsGuardFailed(err error) bool { return isRefused(err, CodeGuardFailed) }
 
-// IsBadDefinition reports whether a definition of a projection or a schema is wrong. The *[Problem] says
-// where.
+// IsBadDefinition reports whether the definition of a projection, schema or consumer group is invalid. The *[Problem]
+// locates the error.
 func IsBadDefinition(err error) bool { return codeOf(err) == CodeBadDefinition }
 
-// IsBuilding reports whether a projection can't be read yet, because it is being built. The *[Problem]
-// has the progress.
+// IsBuilding reports whether a projection cannot be read yet because it is still being built. The *[Problem] contains
+// the progress.
 func IsBuilding(err error) bool { return codeOf(err) == CodeBuilding }
 
-// IsNotFound reports whether the stream, event, row or other thing that was asked for does not exist.
+// IsNotFound reports whether the requested stream, event, row or other resource does not exist.
 func IsNotFound(err error) bool { return codeOf(err) == CodeNotFound }
 
-// IsDeleted reports whether a program can't go on reading a stream, because events were deleted that it goes on from. What
-// it has made of them is out of date. Begin anew: read the stream from its first event, without ReadOptions.From.
+// IsDeleted reports whether a stream read cannot resume because the events that it resumes from have been deleted. Any
+// state derived from them is stale: discard it and read the stream again without ReadOptions.From.
 func IsDeleted(err error) bool { return codeOf(err) == CodeDeleted }
 
-// IsLogChanged reports whether a position or version belongs to another log than the cluster has now,
-// after a restore or a recovery, and is not in that log. The *[Problem] has the last common position.
+// IsLogChanged reports whether a position or version comes from before a restore or recovery and is not valid in the
+// cluster's current log. The *[Problem] contains the last position that both logs share.
 func IsLogChanged(err error) bool { return codeOf(err) == CodeLogChanged }
 
-// IsDiskFull reports whether an append was refused because too few nodes have free disk space. Nothing was
-// written. Repeat the append when an operator has freed space; the *[Problem] says on which nodes.
+// IsDiskFull reports whether an append was rejected because too few nodes have free disk space. Nothing was written.
+// Retry after an operator has freed space on the nodes that the *[Problem] lists.
 func IsDiskFull(err error) bool { return isRefused(err, CodeDiskFull) }
 
 // IsUnavailable reports whether no node could serve the request. Nothing was written.
 func IsUnavailable(err error) bool { return errors.As(err, new(*UnavailableError)) && !IsUnknown(err) }
 
-// isRefused reports whether an append was refused with a code, and no earlier attempt may have succeeded.
+// isRefused reports whether a request was rejected with the given code and no earlier attempt can have succeeded.
 func isRefused(err error, code string) bool { return codeOf(err) == code && !IsUnknown(err) }
 
 func codeOf(err error) string {

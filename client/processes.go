@@ -11,13 +11,15 @@ import (
 
 func processesPath(name string) string { return "/v1/processes/" + url.PathEscape(name) }
 
-// DefineProcesses defines the group of processes and their list, or adds types to the group. Package process calls it.
+// DefineProcesses creates the consumer group of a workflow and the projection that lists its instances, or adds event
+// types to the existing group. Applications use it through package [cairn/client/process].
 func (c *Client) DefineProcesses(ctx context.Context, name string, d api.ProcessDefinition) error {
 	_, err := c.do(ctx, change(http.MethodPut, processesPath(name), d))
-	return explainUnknown(err, "the processes were defined; define them again, that is safe")
+	return explainUnknown(err, "the processes were defined; it is safe to retry")
 }
 
-// ReportProcess tells a node what the function of a process came to, and returns how it goes on. Package process calls it.
+// ReportProcess reports the step or wait that a workflow function has reached, and returns the node's instructions.
+// Applications use it through package [cairn/client/process].
 func (c *Client) ReportProcess(ctx context.Context, d *Delivery, report *api.ProcessReport) (api.ProcessReply, error) {
 	r := change(http.MethodPost, withQuery(processesPath(d.Group)+"/report", c.cfg.readAs(nil, false)), report)
 	r.log, r.position = d.Log, max(d.Fence, report.Last)
@@ -25,5 +27,5 @@ func (c *Client) ReportProcess(ctx context.Context, d *Delivery, report *api.Pro
 	if reply.Leave != nil && reply.Leave.How == api.LeaveSettled {
 		c.underWay.noteSettled([]event.Settlement{d.Settlement()})
 	}
-	return reply, explainUnknown(err, "the report has counted; send it again, that is safe")
+	return reply, explainUnknown(err, "the report was recorded; it is safe to retry")
 }

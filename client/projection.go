@@ -9,19 +9,19 @@ import (
 	"time"
 )
 
-// DefineProjection defines a projection, or changes its definition: a JSON document, which
-// docs/projections.md describes. It returns when the definition is in the log. Then call WaitLive to
-// wait until the rows can be read and the guards hold. Repeating a definition changes nothing.
+// DefineProjection creates or updates a projection, a read model that the cluster maintains. The definition is a JSON
+// document, described in docs/projections.md. The call is idempotent and returns once the definition is committed. Use
+// [Client.WaitLive] to wait until the rows can be read and the guards are enforced.
 //
-// If IsBadDefinition holds for the error, the definition is wrong, or fails for every existing event
-// that it was tried with. The *Problem says where the fault is.
+// If the error satisfies [IsBadDefinition], the definition is invalid or failed for every existing event that it was
+// tested against. The *[Problem] locates the error.
 func (c *Client) DefineProjection(ctx context.Context, name string, definition []byte) (Defined, error) {
 	d, _, err := c.ApplyProjection(ctx, name, definition, false)
 	return d, err
 }
 
-// ApplyProjection is DefineProjection that also returns how the definition did with existing events.
-// With force, a definition that fails for all of them is accepted.
+// ApplyProjection is like [Client.DefineProjection], but also returns the result of testing the definition against
+// existing events. If force is true, the definition is accepted even if it fails for all of them.
 func (c *Client) ApplyProjection(ctx context.Context, name string, definition []byte, force bool) (Defined, Trial, error) {
 	target := projectionPath(name)
 	if force {
@@ -29,7 +29,7 @@ func (c *Client) ApplyProjection(ctx context.Context, name string, definition []
 	}
 	a, err := c.do(ctx, putDocument(target, definition))
 	if err != nil {
-		return Defined{}, Trial{}, explainUnknown(err, "the projection was defined; define it again, that is safe")
+		return Defined{}, Trial{}, explainUnknown(err, "the projection was defined; it is safe to retry")
 	}
 	var form struct {
 		Defined
@@ -40,16 +40,17 @@ func (c *Client) ApplyProjection(ctx context.Context, name string, definition []
 	return form.Defined, form.Trial, err
 }
 
-// TryOptions say with which events to try a definition, and which rows to return.
+// TryOptions selects the events that [Client.TryProjection] applies and the rows that it returns.
 type TryOptions struct {
-	After  uint64        // begin after this position
-	For    time.Duration // how long, up to 10 s; 0 = half a second
-	Prefix string        // only rows whose keys begin with it
-	Limit  int           // at most so many rows; 0 = 100
+	After  uint64        // start after this position
+	For    time.Duration // time budget, up to 10 seconds; zero means 500 milliseconds
+	Prefix string        // return only rows whose keys have this prefix
+	Limit  int           // maximum number of rows; zero means 100
 }
 
-// TryProjection folds events by a definition, as many as there is time for, and returns the first rows. It
-// stores nothing. If IsBadDefinition holds for the error, the definition is wrong.
+// TryProjection is a dry run of a projection definition. It applies as many events as the time budget allows and
+// returns the first rows, without storing anything. If the definition is invalid, the error satisfies
+// [IsBadDefinition].
 func (c *Client) TryProjection(ctx context.Context, definition []byte, o TryOptions) ([]Row, Attempt, error) {
 	v := url.Values{"timeout": {cmp.Or(o.For, 500*time.Millisecond).String()}}
 	if o.Prefix != "" {
@@ -69,14 +70,14 @@ func (c *Client) TryProjection(ctx context.Context, definition []byte, o TryOpti
 	return rows, form.Attempt, err
 }
 
-// DeleteProjection deletes a projection with its rows and guards. If it does not exist, IsNotFound
-// holds for the error. That can also mean that an earlier attempt of this call has deleted it.
+// DeleteProjection deletes a projection with its rows and guards. If the projection does not exist, the error satisfies
+// [IsNotFound], which can also mean that an earlier attempt of this call deleted it.
 func (c *Client) DeleteProjection(ctx context.Context, name string) error {
 	_, err := c.do(ctx, change(http.MethodDelete, projectionPath(name), nil))
-	return explainUnknown(err, "the projection was deleted; delete it again, that is safe")
+	return explainUnknown(err, "the projection was deleted; it is safe to retry")
 }
 
-// Projections returns the status of all projections, in the order of their names.
+// Projections returns the status of all projections, sorted by name.
 func (c *Client) Projections(ctx context.Context) ([]Projection, error) {
 	all, err := fetch[struct {
 		Projections []Projection `json:"projections"`
@@ -94,10 +95,10 @@ const (
 	waitLiveMax = time.Second
 )
 
-// WaitLive returns when a generation of a projection is live: its rows can be read, and its guards
-// hold. DefineProjection returns the generation. WaitLive polls the status, and passes it to each unless
-// that is nil. It fails if the projection is deleted or gets another definition meanwhile, and if an
-// event keeps it from going live (Projection.Blocked).
+// WaitLive blocks until a generation of a projection is live, meaning that its rows can be read and its guards are
+// enforced. A generation is one build of the projection; [Client.DefineProjection] returns its number. WaitLive polls
+// the status and passes it to the callback each, if that is non-nil. It fails if the projection is deleted or
+// redefined, or if an event prevents it from going live (Projection.Blocked).
 func (c *Client) WaitLive(ctx context.Context, name string, generation uint64, each func(*Projection)) error {
 	for wait := waitLiveMin; ; wait = min(2*wait, waitLiveMax) {
 		p, err := c.Projection(ctx, name)

@@ -7,9 +7,8 @@ import (
 	"strconv"
 )
 
-// TreeHead returns the head of the Merkle tree over the first size events, as a signed C2SP
-// checkpoint. size 0 means all events. Package golang.org/x/mod/sumdb/note verifies the checkpoint
-// with the keys from [Client.Keys].
+// TreeHead returns the head of the Merkle tree over the first size events, as a signed C2SP checkpoint. A size of zero
+// means all events. Verify the checkpoint with package golang.org/x/mod/sumdb/note and the keys from [Client.Keys].
 func (c *Client) TreeHead(ctx context.Context, size uint64) ([]byte, error) {
 	target := "/v1/tree/head"
 	if size > 0 {
@@ -23,24 +22,24 @@ func (c *Client) Keys(ctx context.Context) (Keys, error) {
 	return fetch[Keys](ctx, c, &call{target: "/v1/keys"})
 }
 
-// Inclusion returns the proof that the event at a position is one of the first size events.
+// Inclusion returns a Merkle proof that the event at position is in the tree over the first size events.
 func (c *Client) Inclusion(ctx context.Context, position, size uint64) (Inclusion, error) {
 	return fetch[Inclusion](ctx, c, &call{target: fmt.Sprintf("/v1/tree/inclusion?position=%d&size=%d", position, size), position: size})
 }
 
-// Consistency returns the proof that the first from events were not changed while the log grew to to
-// events. from and to are sizes of the log, as in tree heads.
+// Consistency returns a Merkle proof that the log at size from is a prefix of the log at size to. Sizes are numbers of
+// events, as in tree heads.
 func (c *Client) Consistency(ctx context.Context, from, to uint64) (Consistency, error) {
 	return fetch[Consistency](ctx, c, &call{target: fmt.Sprintf("/v1/tree/consistency?from=%d&to=%d", from, to), position: to})
 }
 
-// Record returns the event at a position as it is stored: the bytes that its proof is about.
+// Record returns the event at position in its stored encoding, which is what Merkle proofs cover.
 func (c *Client) Record(ctx context.Context, position uint64) (Record, error) {
 	return fetch[Record](ctx, c, &call{target: fmt.Sprintf("/v1/events/%d/record", position), position: position})
 }
 
-// Receipt returns a file that proves the event at a position without a server, in the form of C2SP
-// tlog-proof.
+// Receipt returns a self-contained proof of the event at position, in the C2SP tlog-proof format. It can be verified
+// offline.
 func (c *Client) Receipt(ctx context.Context, position uint64) ([]byte, error) {
 	return c.fetchBytes(ctx, "/v1/receipts/"+strconv.FormatUint(position, 10), position)
 }
@@ -53,7 +52,7 @@ func (c *Client) fetchBytes(ctx context.Context, target string, position uint64)
 	return a.body, nil
 }
 
-// Entries returns the stored headers of n events, at most 256, from position 256*bundle+1 on.
+// Entries returns the stored headers of n events, at most 256, starting at position 256*bundle+1.
 func (c *Client) Entries(ctx context.Context, bundle uint64, n int) ([][]byte, error) {
 	path := fmt.Sprintf("%03d", bundle%1000)
 	for rest := bundle / 1000; rest > 0; rest /= 1000 {

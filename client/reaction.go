@@ -5,17 +5,16 @@ import (
 	"cairn/event"
 )
 
-// ReactionID returns an id for an event that a program appends in reaction to e. name names the
-// program's reaction, and n numbers its events from 0.
+// ReactionID returns a deterministic ID for an event that a handler appends in reaction to e. name identifies the
+// handler, and n numbers the events of one reaction from 0.
 //
-// The same arguments always give the same id. So a program that crashed and does not know whether it
-// has reacted can simply react again. If the events are the same as the first time, the append changes
-// nothing. Otherwise it is refused, and IsIDReused holds for the error. Always append to the same
-// stream, because ids are unique within a stream only.
+// Deterministic IDs make a handler idempotent, so it can simply run again after a crash. If it produces the same
+// events, the append is deduplicated. If it produces different ones, the append is rejected with an error that
+// satisfies [IsIDReused]. Always append to the same stream, because event IDs are unique only within a stream.
 //
-// The id depends on the stream and the id of e, not on its position, which may be another event after a
-// restore from a backup. It is the base64url form of the SHA-256 over e.Stream, e.ID and name, each
-// after its length as 8 bytes in big endian, and then n as 8 bytes.
+// The ID depends on the stream and ID of e rather than on its position, which may refer to a different event after a
+// restore from backup. It is the base64url-encoded SHA-256 hash of e.Stream, e.ID and name, each prefixed with its
+// length as a big-endian uint64, followed by n as a big-endian uint64.
 func ReactionID(e *event.Event, name string, n int) string {
 	return api.DerivedID(e.Stream, e.ID, name, uint64(n))
 }

@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	// schemeSocket begins the address of a node that listens at a Unix socket.
+	// schemeSocket is the address prefix of a node that listens on a Unix socket.
 	schemeSocket = "unix:"
-	// socketDomain ends the host name that stands for a socket in requests. Before it comes the path
-	// of the socket in hexadecimal digits. No name server knows such a host.
+	// socketDomain is the suffix of the placeholder host name that represents a Unix socket in URLs. It follows the
+	// hex-encoded socket path. The .invalid domain never resolves in DNS.
 	socketDomain = ".socket.invalid"
 )
 
-// nodeURL returns the one form of a node's address: scheme://host:port, or unix:/path.
+// nodeURL normalizes a node address to scheme://host:port or unix:/path.
 func nodeURL(address string) (string, error) {
 	s := strings.TrimSpace(address)
 	if path, isSocket := strings.CutPrefix(s, schemeSocket); isSocket && path != "" {
@@ -38,8 +38,8 @@ func nodeURL(address string) (string, error) {
 	return u.Scheme + "://" + u.Host + strings.TrimRight(u.EscapedPath(), "/"), nil
 }
 
-// checkNames returns an error if a name in the path of a request is empty, "." or "..". Servers and proxies take
-// such a path for another one, such as that of all events.
+// checkNames returns an error if a path segment of target is empty, "." or "..". Servers and proxies would normalize
+// such a path to a different resource, such as the list of all events.
 func checkNames(target string) error {
 	path, _, _ := strings.Cut(target, "?")
 	before := ""
@@ -52,8 +52,8 @@ func checkNames(target string) error {
 	return nil
 }
 
-// checkHeader returns an error if a value, such as a key of the program, can't be sent in a header. Every node would seem
-// to fail otherwise.
+// checkHeader returns an error if a value, such as a caller's idempotency key, is not a valid header value. Otherwise
+// the transport's error would be mistaken for a failure of every node.
 func checkHeader(header map[string]string) error {
 	for name, value := range header {
 		if strings.ContainsFunc(value, func(r rune) bool { return unicode.IsControl(r) && r != '\t' }) {
@@ -69,7 +69,7 @@ func invalidRequest(format string, args ...any) error {
 		Detail: fmt.Sprintf(format, args...)}
 }
 
-// request makes a request to a node, with the client's token.
+// request builds an HTTP request to a node and adds the client's token.
 func (c *Client) request(ctx context.Context, method, node, target string, body io.Reader) (*http.Request, error) {
 	path, isSocket := strings.CutPrefix(node, schemeSocket)
 	if isSocket {
@@ -95,8 +95,8 @@ func (c *Client) request(ctx context.Context, method, node, target string, body 
 	return req, nil
 }
 
-// socketOf returns the path of the socket that a host, with or without a port, stands for; "" if it is
-// not a socket.
+// socketOf returns the Unix socket path encoded in a host or host:port address, or "" if the address is not a socket
+// placeholder.
 func socketOf(address string) string {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -106,12 +106,12 @@ func socketOf(address string) string {
 	if !ok {
 		return ""
 	}
-	path, _ := hex.DecodeString(digits) // only request makes them
+	path, _ := hex.DecodeString(digits) // cannot fail, because only Client.request generates these host names
 	return string(path)
 }
 
-// localTarget returns a target that a node named without the path of the node's address. A proxy with
-// such a path adds it to what its nodes say, but other nodes don't have it.
+// localTarget strips the path prefix of a node's address from a link that the node returned. A proxy that is mounted
+// under a path adds that prefix to links, but it is not valid for other nodes.
 func localTarget(node, target string) string {
 	if target == "" {
 		return ""

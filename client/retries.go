@@ -12,24 +12,24 @@ import (
 	"time"
 )
 
-// retries chooses the nodes and the pauses for the attempts of one call, and remembers what these
-// attempts have shown.
+// retries is the retry state of one call. It selects the node and the backoff for each attempt, and records the
+// results.
 type retries struct {
 	c        *Client
 	leader   bool // prefer the leader
 	start    time.Time
-	node     string   // of the last attempt
-	tried    []string // nodes tried in this round; a pause follows each round
+	node     string   // node used for the latest attempt
+	tried    []string // nodes tried in this round; a backoff follows each round
 	asked    []string // nodes tried in any round
 	attempts int
 	backoff  time.Duration
-	unknown  bool     // an attempt may have written
-	problem  *Problem // the last refusal
+	unknown  bool     // an earlier attempt may have committed
+	problem  *Problem // the most recent rejection
 
-	tokenRefused bool // and no node has served a request since
+	tokenRefused bool // the token was rejected, and no request has succeeded since
 
-	otherLog []string  // nodes that have another log
-	since    time.Time // when the first of them responded
+	otherLog []string  // nodes that serve a different log than the client expects
+	since    time.Time // when the first node was added to otherLog
 }
 
 func (c *Client) newRetries(leader bool) *retries {
@@ -48,7 +48,7 @@ func (t *retries) next() string {
 	return node
 }
 
-// begin notes that an attempt at node begins.
+// begin records the start of an attempt on node.
 func (t *retries) begin(node string) {
 	t.tried = append(t.tried, node)
 	if !slices.Contains(t.asked, node) {
@@ -58,17 +58,17 @@ func (t *retries) begin(node string) {
 	t.attempts++
 }
 
-// noteResponse notes that a node serves requests, and the leader that it names.
+// noteResponse marks a node as healthy and records the leader from its response header.
 func (c *Client) noteResponse(node string, header http.Header) {
 	c.nodes.answered(node, header.Get(headerLeader), c.cfg.Fixed)
 }
 
-// noteFailure notes why the last attempt failed. write says whether it could have written.
+// noteFailure records why the latest attempt failed. write indicates that the request changes state.
 func (t *retries) noteFailure(ctx context.Context, err error, write bool) {
 	t.unknown = t.unknown || isWrongLog(err)
 	if refused, ok := errors.AsType[*refusedError](err); ok {
 		t.problem = refused.Problem
-		if refused.Code == CodeRateLimited { // that is no failure, so a call waits for as long as it takes
+		if refused.Code == CodeRateLimited { // rate limiting is not a failure, so it does not count against RetryFor
 			t.start = time.Now()
 		}
 		t.unknown = t.unknown || write && refused.unknown()
@@ -81,19 +81,21 @@ func (t *retries) noteFailure(ctx context.Context, err error, write bool) {
 		return
 	}
 	t.unknown = t.unknown || write && !errors.As(err, new(*notSentError))
-	// The node is not to blame if the caller gave up or has no token. A shared connection has noted its failure already.
+	// Do not mark the node as failed if the caller canceled or TokenSource failed. A shared connection has already
+	// marked it.
 	if ctx.Err() == nil && codeOf(err) != CodeUnauthenticated && !errors.As(err, new(*sharedError)) {
 		t.c.nodes.failed(t.node)
 	}
 }
 
-// longestLimitPause is after how long a client asks again, whatever the node has said. The limit may have been lifted.
+// longestLimitPause caps the Retry-After delay of a rate-limited request, because the limit may be lifted in the
+// meantime.
 const longestLimitPause = 10 * time.Second
 
-// awaitLimit waits as long as a node says that has refused the token for its limit. The next attempt goes to the same node, because each
-// node would grant the rate again.
+// awaitLimit waits for the delay that a rate-limiting node requested. The next attempt goes to the same node, because
+// limits are per node and failing over would circumvent them.
 func (t *retries) awaitLimit(ctx context.Context, refused *refusedError) error {
-	seconds, _ := strconv.ParseUint(refused.header.Get("Retry-After"), 10, 31) // the answer to a line has no header
+	seconds, _ := strconv.ParseUint(refused.header.Get("Retry-After"), 10, 31) // NDJSON response lines have no headers and use RetryAfter instead
 	wait := min(time.Duration(max(1, seconds, min(refused.RetryAfter, math.MaxInt32)))*time.Second, longestLimitPause)
 	t.tried = t.tried[:0]
 	err := sleep(ctx, wait+rand.N(wait/10))
@@ -101,9 +103,8 @@ func (t *retries) awaitLimit(ctx context.Context, refused *refusedError) error {
 	return err
 }
 
-// open sends a request whose response has no end. It returns no error if the node serves the
-// request; the caller must then close the response's body. With an error, the response is nil if
-// there was none.
+// open sends a request that has a streaming response. On success the caller must close the response body. On failure
+// the response is nil only if none was received.
 func (t *retries) open(ctx context.Context, w *wire, via http.RoundTripper, req *http.Request, log string) (*http.Response, error) {
 	resp, err := w.send(via, req)
 	switch {
@@ -120,13 +121,13 @@ func (t *retries) open(ctx context.Context, w *wire, via http.RoundTripper, req 
 	}
 	t.noteFailure(ctx, err, false)
 	if resp != nil {
-		_ = resp.Body.Close() // the error says more
+		_ = resp.Body.Close() // err is more informative than an error from Close
 	}
 	return resp, t.c.nameProxy(t.node, err)
 }
 
-// tryOtherLogs reports whether err only says that the node has another log, and other nodes may
-// still have the right one.
+// tryOtherLogs reports whether to retry because err means only that this node serves a different log, and another node
+// may still serve the right one.
 func (t *retries) tryOtherLogs(err error) bool {
 	if refused, ok := errors.AsType[*refusedError](err); !ok || !refused.otherLog {
 		return false
@@ -141,8 +142,8 @@ func (t *retries) tryOtherLogs(err error) bool {
 		slices.ContainsFunc(t.c.nodes.all(), func(node string) bool { return !slices.Contains(t.otherLog, node) })
 }
 
-// tryNextToken reports whether err only says that a token of the TokenSource was refused. That gets one more attempt, because the
-// token may have been replaced.
+// tryNextToken reports whether to retry because a token from TokenSource was rejected. It allows one retry, because the
+// token may just have been rotated.
 func (t *retries) tryNextToken(err error) bool {
 	p, ok := errors.AsType[*Problem](err)
 	if !ok || p.Code != CodeUnauthenticated || t.c.cfg.TokenSource == nil || t.tokenRefused {
@@ -152,11 +153,11 @@ func (t *retries) tryNextToken(err error) bool {
 	return true
 }
 
-// over reports whether the time for retries is used up.
+// over reports whether Config.RetryFor has elapsed.
 func (t *retries) over() bool { return time.Since(t.start) >= t.c.cfg.RetryFor }
 
-// pause waits before the next attempt. It does not wait if the node failed and there is another one
-// to try. Otherwise it waits for the backoff with jitter, or as long as an overloaded node asks for.
+// pause waits before the next attempt. It returns immediately if the node failed and another one is untried. Otherwise
+// it backs off with jitter, honoring the Retry-After header of an overloaded node up to Config.MaxBackoff.
 func (t *retries) pause(ctx context.Context, err error) error {
 	var refused *refusedError
 	isRefusal := errors.As(err, &refused) && !refused.otherLog
@@ -176,14 +177,14 @@ func (t *retries) pause(ctx context.Context, err error) error {
 	if isRefusal {
 		t.tried = t.tried[:0]
 		if !t.leader || refused.Code == CodeNoLeader || refused.Code == CodeTimeout {
-			t.tried = append(t.tried, t.node) // another node may reach the majority
+			t.tried = append(t.tried, t.node) // another node may be able to reach a quorum
 		}
 	}
 	return sleep(ctx, wait)
 }
 
-// refusal returns the error of a call that was refused. If an earlier attempt may still arrive, and
-// may then succeed although this one was refused, the outcome is unknown.
+// refusal returns the final error of a rejected call. The outcome is unknown if an earlier attempt may still be in
+// flight and could succeed despite this rejection.
 func (t *retries) refusal(err error, mayHoldLater bool) error {
 	mayHoldLater = mayHoldLater || isWrongLog(err)
 	if refused, ok := errors.AsType[*refusedError](err); ok {
@@ -195,11 +196,11 @@ func (t *retries) refusal(err error, mayHoldLater bool) error {
 	return err
 }
 
-// giveUp returns the error of a call that ends without a response.
+// giveUp returns the final error of a call that stops retrying without a definite result.
 func (t *retries) giveUp(ctx context.Context, err error) error {
 	if refused, ok := errors.AsType[*refusedError](err); ok {
 		err = refused.Problem
-	} else if t.problem != nil && !t.unknown { // it says more than that the time is over
+	} else if t.problem != nil && !t.unknown { // an earlier rejection is more informative than a timeout
 		err = t.problem
 	}
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(err, cause) {

@@ -6,34 +6,35 @@ import (
 	"time"
 )
 
-// RowChanges are the rows of a projection that changed since an earlier response.
+// RowChanges lists the rows of a projection that have changed since a checkpoint. Use it to keep an external copy of a
+// read model up to date.
 type RowChanges struct {
-	// Compare says why the rows that the program has can't be continued: "beginning" if there are none
-	// yet, "definition", "erasure", "history" after a restore, or "absence" if so much has happened that
-	// comparing takes less time. Then there are no Rows and Ended. Read all rows with [Client.Rows], as
-	// of Checkpoint, drop the others, and go on from there. "" = there is nothing to compare.
+	// Compare is non-empty if the caller must fully resynchronize its copy, and gives the reason: "beginning" (there is
+	// no checkpoint yet), "definition" (the projection was redefined), "erasure", "history" (the log was restored) or
+	// "absence" (so much has changed that a full read is faster). Rows and Ended are then empty. Read all rows as of
+	// Checkpoint with [Client.Rows], delete any others from the copy, and continue from Checkpoint.
 	Compare string
-	Rows    []Row    // as they are now, each row once
-	Ended   []string // keys of rows that no longer exist, and perhaps never did
-	// More says that more rows have changed. Ask again at once, up to AsOf, and use the results together:
-	// only with the last one are the rows as of one position.
+	Rows    []Row    // current state of each changed row
+	Ended   []string // keys of deleted rows; may include rows that never existed
+	// More indicates that further changes remain. Call again immediately with AsOf, and apply all results together: the
+	// rows are consistent as of one position only after the last response.
 	More bool
-	AsOf uint64 // position
+	AsOf uint64 // log position at which the rows were read
 	// Checkpoint is where to continue. Store it in the same transaction as the rows.
 	Checkpoint Checkpoint
-	Generation uint64 // of the projection
+	Generation uint64 // generation (build) of the projection
 }
 
-// RowChangesOptions say which changes to return.
+// RowChangesOptions configures [Client.RowChanges].
 type RowChangesOptions struct {
-	After Checkpoint    // of the last response; the zero Checkpoint = there was none
-	AsOf  uint64        // of the last response if it had More, so that a growing log can't outrun the program; 0 = now
-	Wait  time.Duration // how long to wait for a change, up to a minute; 0 = not at all
-	Limit int           // about how many rows a response has, up to 10,000; 0 = 1,000
+	After Checkpoint    // checkpoint from the previous response; zero for the first call
+	AsOf  uint64        // AsOf of the previous response if it had More set, so that paging terminates; zero means the latest position
+	Wait  time.Duration // how long to wait for a change, up to a minute; zero returns immediately
+	Limit int           // approximate number of rows per response, up to 10,000; zero means 1,000
 }
 
-// RowChanges returns which rows of a projection changed after a checkpoint. There are none if nothing
-// changed within Wait.
+// RowChanges returns the rows of a projection that changed after a checkpoint. The result has no rows if nothing
+// changes within o.Wait.
 func (c *Client) RowChanges(ctx context.Context, projection string, o RowChangesOptions) (RowChanges, error) {
 	v := url.Values{}
 	if o.After != (Checkpoint{}) {
@@ -45,7 +46,8 @@ func (c *Client) RowChanges(ctx context.Context, projection string, o RowChanges
 	if o.AsOf > 0 {
 		v.Set("at_position", Checkpoint{Log: o.After.Log, Position: o.AsOf}.String())
 	}
-	// The checkpoint may be of any log, also one that ended. So the call does not name it.
+	// Do not bind the call to the checkpoint's log, because the server also accepts checkpoints from a log that has
+	// been replaced.
 	r := c.read(projectionPath(projection)+"/changes", &ReadOptions{Limit: o.Limit}, v)
 	r.limit = o.Wait + c.cfg.AttemptTimeout
 	form, err := fetch[struct {

@@ -8,8 +8,8 @@ import (
 	"cairn/event"
 )
 
-// numbered returns events in which those without a schema have the one that the program was written for.
-// The slice is a copy if it had to change.
+// numbered fills in the schema version from c.Schemas for events that specify none. It copies the slice before
+// modifying it.
 func (c *Config) numbered(events []event.Event) []event.Event {
 	copied := false
 	for i := range events {
@@ -25,8 +25,8 @@ func (c *Config) numbered(events []event.Event) []event.Event {
 	return events
 }
 
-// readAs adds the schemas in whose form events are read to the parameters of a request. Raw events have
-// no other form than the stored one.
+// readAs adds query parameters that request events in the schema versions of c.Schemas. It adds none for raw reads,
+// which return events as stored.
 func (c *Config) readAs(to url.Values, raw bool) url.Values {
 	if len(c.Schemas) == 0 || raw {
 		return to
@@ -41,7 +41,6 @@ func (c *Config) readAs(to url.Values, raw bool) url.Values {
 	return to
 }
 
-// IsSchemaUnknown reports whether a program can't go on because of the schemas in Config.Schemas: an
-// event has a later schema, and can't be converted to the one that the program knows. Or there is no
-// such schema. EventType, Schema and EventPosition of the *[Problem] tell which event it is.
+// IsSchemaUnknown reports whether a schema version in Config.Schemas does not exist, or an event with a later version
+// cannot be converted to it. The EventType, Schema and EventPosition fields of the *[Problem] identify the event.
 func IsSchemaUnknown(err error) bool { return isRefused(err, CodeSchemaUnknown) }

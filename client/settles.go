@@ -10,29 +10,30 @@ import (
 	"cairn/event"
 )
 
-// Settles makes an append the answer to a delivery: the event is settled in the same step. The append is
-// refused if the delivery no longer counts; then IsLeaseLost or IsAlreadySettled holds for the error, and
-// nothing was written. So each event is answered once, whatever crashes.
+// Settles acknowledges a consumer group delivery atomically with the append, so that a handler's result is stored
+// exactly once even if workers crash. If the lease was lost or the event is already settled, nothing is written and the
+// error satisfies [IsLeaseLost] or [IsAlreadySettled].
 //
-// The new events get the delivered one as their cause, and its correlation, unless they have these or an id.
-// In a handler of [Client.Work], the append is tried again for as long as the handler may go on. There they can also
-// inherit its tags: see WorkOptions.InheritTags.
+// New events without an ID get the delivered event's ID as their causation ID and inherit its correlation ID, unless
+// those fields are already set. Inside a [Client.Work] handler, the append is retried until the handler's context is
+// done, and the events can also inherit tags (see WorkOptions.InheritTags).
 //
-// [Decider] and [event.Append] have a field Settles that does the same.
+// The Settles fields of [Decider] and [event.Append] have the same effect.
 func Settles(d *Delivery) AppendOption {
 	return func(o *appendOptions) { o.answers = append(o.answers, d) }
 }
 
-// IsLeaseLost reports whether a worker was too late: the event was handed out again, or taken back. What
-// the worker wanted to write or settle did not count.
+// IsLeaseLost reports whether a worker has lost its lease, because the event was redelivered or the lease was revoked.
+// The worker's append or settlement had no effect.
 func IsLeaseLost(err error) bool { return isRefused(err, CodeLeaseLost) }
 
-// IsAlreadySettled reports whether an event of a group can't be settled because it is settled already.
+// IsAlreadySettled reports whether a consumer group delivery could not be settled because the event has already been
+// settled.
 func IsAlreadySettled(err error) bool { return isRefused(err, CodeAlreadySettled) }
 
-// answering returns events with the cause and the correlation of answers to a delivery; nil = they are none.
-// Events with an id stay as they are: they may be in the log already, and the same id with another cause is
-// refused. The slice is a copy if something was missing.
+// answering fills in the causation and correlation IDs of events from the delivery d, if d is non-nil. Events that have
+// an ID are left unchanged, because they may already be in the log, and the same ID with a different causation ID would
+// be rejected. It copies the slice before modifying it.
 func answering(d *Delivery, events []event.Event) []event.Event {
 	if d == nil {
 		return events
@@ -52,22 +53,22 @@ func answering(d *Delivery, events []event.Event) []event.Event {
 	return events
 }
 
-// underWay has the deliveries that handlers of Work have at the moment. So Work learns what became of the
-// appends that settle them, in whatever way these were sent.
+// underWay tracks the deliveries whose Work handlers are currently running. It lets Work see the outcome of appends
+// that acknowledge those deliveries, whichever method sent them.
 type underWay struct {
 	mu   sync.Mutex
 	open map[event.Settlement]*handling
 }
 
-// handling is a delivery that a handler has.
+// handling is the state of a delivery whose handler is running.
 type handling struct {
 	d    *Delivery
-	ctx  context.Context // of the handler
-	tags []string        // that its answers inherit
+	ctx  context.Context // the handler's context
+	tags []string        // tags to add to the events of appends that acknowledge the delivery
 
-	// Under underWay.mu:
+	// These fields are guarded by underWay.mu.
 	settled bool
-	refused error // why the last append that would settle it can never succeed; nil = it can
+	refused error // permanent rejection of an append that would have acknowledged the delivery, or nil
 }
 
 func (u *underWay) begin(ctx context.Context, d *Delivery, inheritTags bool) {
@@ -83,7 +84,8 @@ func (u *underWay) begin(ctx context.Context, d *Delivery, inheritTags bool) {
 	u.open[d.Settlement()] = h
 }
 
-// end forgets a delivery. It reports whether an append has settled it, and why one never can.
+// end stops tracking a delivery. It reports whether an append acknowledged it, and returns the error if such an append
+// was permanently rejected.
 func (u *underWay) end(d *Delivery) (settled bool, refused error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -92,7 +94,7 @@ func (u *underWay) end(d *Delivery) (settled bool, refused error) {
 	return h.settled, h.refused
 }
 
-// each calls f with those of these deliveries that are under way.
+// each calls f for every listed delivery whose handler is running.
 func (u *underWay) each(all []event.Settlement, f func(*handling)) {
 	if len(all) == 0 {
 		return
@@ -107,13 +109,13 @@ func (u *underWay) each(all []event.Settlement, f func(*handling)) {
 	}
 }
 
-// noteSettled notes that an append was accepted that settles these deliveries.
+// noteSettled records that a committed append acknowledged these deliveries.
 func (u *underWay) noteSettled(all []event.Settlement) {
 	u.each(all, func(h *handling) { h.settled = true })
 }
 
-// noteRefused notes that an append that settles these deliveries was not accepted. It reports whether the same
-// append may still be, and a handler waits for that.
+// noteRefused records the failure of an append that would have acknowledged these deliveries. It reports whether to
+// retry, which is the case if the failure is transient and the handler's context is not done.
 func (u *underWay) noteRefused(all []event.Settlement, err error) (again bool) {
 	u.each(all, func(h *handling) {
 		if isWrongAnswer(err) {
@@ -124,17 +126,18 @@ func (u *underWay) noteRefused(all []event.Settlement, err error) (again bool) {
 	return again
 }
 
-// wrongAnswers are the refusals that an append gets for its events, or for the token's rights. It is not worth
-// running a handler again for them. A condition is the handler's own: it may read again, and set another one.
+// wrongAnswers lists the rejections caused by an append's events or by the token's permissions, for which rerunning the
+// handler is pointless. A failed condition is not among them, because the handler can read again and use a new
+// condition.
 var wrongAnswers = []string{CodeInvalidRequest, CodeInvalidEvent, CodeTooLarge, CodeForbidden, CodeIDReused, CodeGuardFailed,
 	CodeFoldFailed, CodeSchemaUnknown, CodeSchemaViolation}
 
-// isWrongAnswer reports whether an append can never succeed.
+// isWrongAnswer reports whether err is a permanent rejection of an append.
 func isWrongAnswer(err error) bool {
 	return !IsUnknown(err) && slices.Contains(wrongAnswers, codeOf(err)) || errors.As(err, new(*encodingError))
 }
 
-// answered returns the delivery that an append answers; nil = none, or several.
+// answered returns the running delivery that an append acknowledges, or nil unless there is exactly one.
 func (u *underWay) answered(all []event.Settlement) (d *Delivery) {
 	if len(all) == 1 {
 		u.each(all, func(h *handling) { d = h.d })
@@ -142,8 +145,8 @@ func (u *underWay) answered(all []event.Settlement) (d *Delivery) {
 	return d
 }
 
-// tagged returns the events of an append with the tags that they inherit. They are the same in each attempt, so events with
-// an id get them, too. The slice is a copy if there are such tags.
+// tagged returns the events of a with the tags inherited from the deliveries that it acknowledges. The tags are the
+// same in every attempt, so events that have an ID get them too. It copies the slice before modifying it.
 func (u *underWay) tagged(a *event.Append) []event.Event {
 	var tags []string
 	u.each(a.Settles, func(h *handling) { tags = append(tags, h.tags...) })
@@ -162,8 +165,8 @@ func (u *underWay) tagged(a *event.Append) []event.Event {
 	return events
 }
 
-// checkSettles returns an error if the cluster has another log now, which lacks a delivery that an append
-// settles.
+// checkSettles returns an error if one of the deliveries was lost when the cluster's log was replaced by a restore or
+// recovery.
 func (c *Client) checkSettles(all []event.Settlement) error {
 	var err error
 	c.underWay.each(all, func(h *handling) {

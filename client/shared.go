@@ -7,41 +7,40 @@ import (
 )
 
 const (
-	// sharedIdle is how long a connection without appends stays open.
+	// sharedIdle is how long an idle shared connection stays open.
 	sharedIdle = 10 * time.Second
-	// sharedAgain is how long the client does not try a shared connection to a node again after the
-	// node, or a proxy before it, has turned out not to support one.
+	// sharedAgain is how long the client waits before retrying a shared connection to a node that does not support one,
+	// or whose proxy does not.
 	sharedAgain = 30 * time.Second
-	// sharedAfter is how many appends one after the other justify a shared connection. On it, each
-	// append spends half the time outside of the cluster.
+	// sharedAfter is the number of sequential requests after which the client opens a shared connection, which halves
+	// the time that an append spends outside the cluster.
 	sharedAfter = 100
-	// sharedBytes is the largest append that uses a shared connection. A larger one gains nothing by
-	// it, and would delay the others.
+	// sharedBytes is the size limit for an append on a shared connection. A larger append would gain nothing and delay
+	// the others.
 	sharedBytes = 64 << 10
-	// sharedWaiting is how many bytes of appends may be unanswered on a connection. Lines of callers
-	// that gave up stay among them. A node works on half as many at a time.
+	// sharedWaiting limits the bytes in flight on a shared connection, including the lines of callers that have stopped
+	// waiting. A node processes at most half this amount at a time.
 	sharedWaiting = 8 << 20
-	// sharedKey is the longest idempotency key of such an append. The server decides whether a longer
-	// one is valid.
+	// sharedKey is the maximum length of an idempotency key on a shared connection. Longer keys are sent in a
+	// standalone request, so that the server validates them.
 	sharedKey = 128
 )
 
-// sharing lets concurrent appends use one connection, as lines of one endless request to the leader.
-// Each append then costs a fraction of a system call, and the server proposes many together
-// (BenchmarkAppend compares the two).
+// sharing multiplexes concurrent appends as NDJSON lines of one streaming request to the leader. This amortizes system
+// calls and lets the server propose many appends together; BenchmarkAppend measures the gain.
 //
-// Without such a connection, each append is a request of its own. So are the appends of programs that
-// append little, and not concurrently.
+// Appends use standalone HTTP requests while no such connection is open, and in applications that make only a few
+// sequential appends.
 type sharing struct {
-	forReads  bool                       // it is that of readSharing
+	forReads  bool                       // this instance belongs to readSharing and carries reads
 	appending atomic.Int32               // appends in progress
-	alone     atomic.Uint64              // calls that were requests of their own
-	conn      atomic.Pointer[sharedConn] // the newest, which may be opening or over; nil = there was none
-	lines     sync.Pool                  // of *queuedLine; not global, because a synctest bubble needs its own channels
+	alone     atomic.Uint64              // number of calls sent as standalone requests
+	conn      atomic.Pointer[sharedConn] // latest connection, which may be opening or closed; nil if there has been none
+	lines     sync.Pool                  // pool of *queuedLine; not global, because a synctest bubble needs its own channels
 
 	mu       sync.Mutex
-	unshared map[string]time.Time // under mu; nodes not to share a connection to, and until when
-	closed   bool                 // under mu
+	unshared map[string]time.Time // by node, the time until which sharing is disabled; guarded by mu
+	closed   bool                 // guarded by mu
 }
 
 // shared returns the open connection to the node that serves appends. If there is none it returns nil,
@@ -75,10 +74,10 @@ func (h *sharing) open(c *Client, node string) {
 	}
 	s := c.newSharedConn(h, node)
 	h.conn.Store(s)
-	go s.run() // it ends when the connection is idle or breaks, at the latest after close
+	go s.run() // exits when the connection is idle, breaks or is closed
 }
 
-// newLine returns a line for the connection. Its caller may give it back with reuse once it is finished.
+// newLine returns a line from the pool. Once the line has completed, the caller may return it with reuse.
 func (h *sharing) newLine() *queuedLine {
 	if l, again := h.lines.Get().(*queuedLine); again {
 		return l
@@ -91,15 +90,15 @@ func (h *sharing) reuse(l *queuedLine) {
 	h.lines.Put(l)
 }
 
-// avoid makes calls to a node requests of their own for some time.
+// avoid prevents new shared connections to node for the given duration.
 func (h *sharing) avoid(node string, long time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.unshared[node] = time.Now().Add(long)
 }
 
-// close ends the connection once all its appends are answered. It waits for the end if no append is
-// in progress.
+// close closes the shared connection once its pending appends have completed. If none is pending, it waits for the
+// connection's goroutine to exit.
 func (h *sharing) close() {
 	h.mu.Lock()
 	h.closed = true

@@ -14,18 +14,18 @@ import (
 	"cairn/event"
 )
 
-// sharedConn is a lineConn for the appends of many callers, or for their reads. The goroutine of run opens
-// it and reads the answers.
+// sharedConn is a lineConn that multiplexes either the appends or the reads of many callers. The run goroutine opens it
+// and reads the responses.
 type sharedConn struct {
 	*lineConn
 	sharing *sharing
-	name    string       // of the node; set before open is
-	log     string       // of the request and the node; set before open is
-	open    atomic.Bool  // the response has begun
-	callers atomic.Int32 // how many wait for a line, or are about to add one
+	name    string       // node ID; written before open is set
+	log     string       // log ID of the connection; written before open is set
+	open    atomic.Bool  // the response has started, so the connection is ready for use
+	callers atomic.Int32 // number of callers that are waiting for a response or about to queue a line
 	over    chan struct{}
 
-	received atomic.Int64 // bytes of answers to reads
+	received atomic.Int64 // total bytes of read responses received
 }
 
 func (c *Client) newSharedConn(h *sharing, node string) *sharedConn {
@@ -45,13 +45,14 @@ func (s *sharedConn) isOver() bool {
 	}
 }
 
-// errNotShared says that a connection does not accept an append or a read, which must be a request of its own.
+// errNotShared reports that an append or read cannot use the shared connection and must be sent as a standalone
+// request.
 var errNotShared = errors.New("the connection accepts no more lines")
 
-// append sends an append and waits for the answer.
+// append sends an append and waits for its response.
 func (s *sharedConn) append(ctx context.Context, a *event.Append) (Result, error) {
 	l := s.sharing.newLine()
-	// An append that can't be encoded gets its error as a request of its own.
+	// If the append cannot be encoded, let the standalone request path report the error.
 	if l.encode(a, false); l.err != nil || len(l.b) > sharedBytes {
 		return Result{}, errNotShared
 	}
@@ -62,8 +63,8 @@ func (s *sharedConn) append(ctx context.Context, a *event.Append) (Result, error
 	return l.result, l.err
 }
 
-// await sends a line and waits until it is finished. If ctx ends first, the line stays in the queue. So
-// a silent node is noticed, even if no caller waits as long as an attempt may take.
+// await queues a line and waits for it to complete. If ctx is done first, the line stays queued, so that an
+// unresponsive node is detected even if no caller waits for a full attempt timeout.
 func (s *sharedConn) await(ctx context.Context, l *queuedLine) error {
 	if ctx.Err() != nil {
 		return &notSentError{context.Cause(ctx)}
@@ -84,14 +85,14 @@ func (s *sharedConn) await(ctx context.Context, l *queuedLine) error {
 	return nil
 }
 
-// finish gives a line that was removed from the queue back to its caller.
+// finish stores the outcome of a line that has been removed from the queue, and wakes its caller.
 func (l *queuedLine) finish(r Result, err error) {
 	l.result, l.err = r, err
 	l.done <- struct{}{}
 }
 
-// retire makes the connection accept no more appends, and end when no caller waits for an answer. It
-// reports whether that is now.
+// retire stops the connection from accepting new lines, so that it closes once no caller is waiting. It reports whether
+// the connection was closed immediately.
 func (s *sharedConn) retire() bool {
 	s.queue.end()
 	if s.callers.Load() > 0 {
@@ -101,7 +102,7 @@ func (s *sharedConn) retire() bool {
 	return true
 }
 
-// run opens the connection and reads answers until it ends.
+// run opens the connection and reads responses until it closes.
 func (s *sharedConn) run() {
 	defer close(s.over)
 	defer s.close()
@@ -121,15 +122,16 @@ func (s *sharedConn) run() {
 		s.failAll(causeOf(s.wire, s.receive()))
 		return
 	}
-	// A node or a proxy may end the connection at any time, and reads can be repeated. So they fail only if the
-	// node was silent, and else become requests of their own.
+	// A node or proxy may close the connection at any time, and reads are safe to repeat. Pending reads therefore fail
+	// only on a timeout, and otherwise fall back to standalone requests.
 	s.failAll(causeOf(s.wire, errors.Join(errNotShared, s.receiveReads())))
 }
 
-// errUnsupported says that a node, or a proxy before it, does not support shared connections.
+// errUnsupported reports that a node, or a proxy in front of it, does not support shared connections.
 var errUnsupported = errors.New("no shared connection is possible")
 
-// checkSupport returns errUnsupported if the node does not support lines that name their request, or reads in lines.
+// checkSupport returns errUnsupported if the node does not support numbered request lines or, for a read connection,
+// multiplexed reads.
 func (s *sharedConn) checkSupport() error {
 	a, err := s.c.exchange(s.wire, s.node, &call{target: "/v1/limits"})
 	if p, ok := errors.AsType[*Problem](err); ok && !p.transient() {
@@ -148,21 +150,21 @@ func (s *sharedConn) checkSupport() error {
 	return nil
 }
 
-// connect opens the connection. It is usable once the response begins. A proxy that collects a whole
-// request before it forwards it never lets that happen.
+// connect opens the connection, which is usable once the response headers arrive. They never do behind a proxy that
+// buffers whole requests.
 func (s *sharedConn) connect() (io.ReadCloser, error) {
 	if err := s.checkSupport(); err != nil {
 		return nil, err
 	}
 	target, log := "/v1/append?on_error=continue", s.c.history.newest()
 	if s.sharing.forReads {
-		target, log = "/v1/reads", "" // each read names its log
+		target, log = "/v1/reads", "" // each read line carries its own log ID
 	}
 	req, err := s.request(target, log)
 	if err != nil {
 		return nil, err
 	}
-	req.Close = true // close the connection with the request, also if CloseIdleConnections was called too early
+	req.Close = true // close the connection when the request ends, even if CloseIdleConnections has already run
 	resp, err := s.send(s.c.streaming, req)
 	if err != nil {
 		s.c.noteHTTP1Only(s.node, err)
@@ -183,11 +185,12 @@ func (s *sharedConn) connect() (io.ReadCloser, error) {
 	return resp.Body, nil
 }
 
-// probeDelay is a little less than the 200 ms for which HAProxy, by default, holds back each line that it passes on by HTTP/1.1.
+// probeDelay is the latency above which a probe fails. It is just below the 200 ms for which HAProxy, by default,
+// delays each line that it forwards over HTTP/1.1.
 const probeDelay = 190 * time.Millisecond
 
-// answersProbe reports whether a line that reads nothing gets its answer without delay, in one of three tries. The response to reads
-// begins at once also behind nginx, which then passes on no more of the request.
+// answersProbe reports whether a no-op read gets a prompt response in one of three tries. Receiving headers is not
+// enough, because nginx passes them on immediately but then stops forwarding the request.
 func (s *sharedConn) answersProbe() bool {
 	for number := range uint64(3) {
 		begun := time.Now()
@@ -202,7 +205,7 @@ func (s *sharedConn) answersProbe() bool {
 	return false
 }
 
-// receive passes answers to the callers until the connection ends.
+// receive dispatches append responses to their callers until the connection closes.
 func (s *sharedConn) receive() error {
 	var last error
 	for {
@@ -219,7 +222,7 @@ func (s *sharedConn) receive() error {
 		if a.refused != nil {
 			err = a.refused
 		}
-		if !a.named { // why the node ends the connection
+		if !a.named { // an unnumbered line explains why the node is closing the connection
 			last = cmp.Or(err, last)
 		} else if l := s.queue.answer(a.request); l != nil {
 			l.finish(a.result, err)
@@ -227,7 +230,7 @@ func (s *sharedConn) receive() error {
 	}
 }
 
-// failAll fails the unanswered lines of a connection that has ended.
+// failAll fails all pending lines after the connection has closed.
 func (s *sharedConn) failAll(err error) {
 	s.open.Store(false)
 	s.queue.stop() // lines that the transport has not taken are never sent
@@ -243,8 +246,8 @@ func (s *sharedConn) failAll(err error) {
 	}
 }
 
-// sharedError is the end of a connection, which each of its appends reports. The client has already
-// noted that the node failed.
+// sharedError wraps the failure of a shared connection, which every pending call reports. It indicates that the node
+// has already been marked as failed.
 type sharedError struct{ error }
 
 func (e *sharedError) Unwrap() error { return e.error }

@@ -18,31 +18,32 @@ import (
 const (
 	// sharedTarget is the longest path and query of a read that uses a shared connection.
 	sharedTarget = 2 << 10
-	// aloneAfterRedirect is how many reads are requests of their own after a node has redirected one. So a program
-	// whose pages are all too long for a line asks twice for few of them.
+	// aloneAfterRedirect is the number of reads that bypass the shared connection after a node redirects one because
+	// its page is too large for a line. This limits duplicate requests in applications whose pages are all large.
 	aloneAfterRedirect = 8
 
-	// On a slow link a small answer waits for all large ones before it, while connections of their own would share the link. Sharing
-	// saves nothing there. A link is slow if a read has waited slowWait, while at least slowBytes came at less than slowRate.
+	// On a slow link, multiplexing causes head-of-line blocking and saves nothing. A link counts as slow if a read
+	// waited for slowWait while at least slowBytes arrived at less than slowRate.
 	slowWait  = 250 * time.Millisecond
 	slowBytes = 64 << 10
-	slowRate  = 2 << 20 // bytes a second
+	slowRate  = 2 << 20 // bytes per second
 )
 
-// readSharing lets reads of streams use one connection, as sharing does for appends. The node begins each
-// read when its line arrives, so it is as consistent as a request of its own.
+// readSharing multiplexes stream reads over one connection, as sharing does for appends. The node starts each read when
+// its line arrives, so consistency is the same as for a standalone request.
 type readSharing struct {
 	sharing
-	redirected atomic.Int32 // how many of the next reads are not to use the connection
+	redirected atomic.Int32 // number of upcoming reads that bypass the shared connection
 }
 
 // sharedReads returns the open connection for reads to a node. If there is none it returns nil, and opens one in
 // the background if there are enough reads.
 func (c *Client) sharedReads(node string, r *call) *sharedConn {
 	h := &c.reading
-	// A read that names a position mostly asks for the few events since then, however long the stream is.
+	// Reads that specify a position keep using the connection, because they usually fetch only a few new events,
+	// however long the stream is.
 	if n := h.redirected.Load(); n > 0 && r.position == 0 {
-		h.redirected.CompareAndSwap(n, n-1) // if another read was faster, one more goes alone
+		h.redirected.CompareAndSwap(n, n-1) // losing this race only causes one extra standalone read
 		return nil
 	}
 	s := h.conn.Load()
@@ -66,7 +67,8 @@ func (c *Client) exchangeShared(ctx context.Context, node string, r *call) (*res
 	return c.exchange(ctx, node, r)
 }
 
-// read sends a read and waits for the response. It returns errNotShared if the read must be a request of its own.
+// read sends a read and waits for the response. It returns errNotShared if the read must be sent as a standalone
+// request.
 func (s *sharedConn) read(ctx context.Context, r *call) (*response, error) {
 	l := s.sharing.newLine()
 	w := appendjson.Encoder{B: l.b[:0]}
@@ -103,18 +105,18 @@ func (s *sharedConn) read(ctx context.Context, r *call) (*response, error) {
 	}
 	header.Set(headerNode, s.name)
 	err = refusal(&http.Response{StatusCode: answer.Status, Header: header, Request: &http.Request{}}, s.node, answer.Body)
-	if codeOf(err) == CodeOverloaded { // only a response of its own says how long to wait
+	if codeOf(err) == CodeOverloaded { // only a standalone response has a Retry-After header
 		return nil, errNotShared
 	}
 	return nil, err
 }
 
-// isSlow reports whether a link is slow on which so many bytes came while a read waited.
+// isSlow reports whether the link counts as slow, given how long a read waited and how many bytes arrived in that time.
 func isSlow(waited time.Duration, bytes int64) bool {
 	return waited >= slowWait && bytes >= slowBytes && float64(bytes) < slowRate*waited.Seconds()
 }
 
-// receiveReads passes answers to the callers until the connection ends.
+// receiveReads dispatches read responses to their callers until the connection closes.
 func (s *sharedConn) receiveReads() error {
 	for {
 		line, err := s.answers.readLine()
@@ -124,7 +126,7 @@ func (s *sharedConn) receiveReads() error {
 		s.received.Add(int64(len(line)))
 		a, err := decodeReadAnswer(line)
 		if err != nil {
-			return fmt.Errorf("%s: answer to a read: %w", s.node, err)
+			return fmt.Errorf("%s: decode read response: %w", s.node, err)
 		}
 		if l := s.queue.answer(a.Request); l != nil {
 			a.memory = newPageMemory()
@@ -136,7 +138,7 @@ func (s *sharedConn) receiveReads() error {
 	}
 }
 
-// readAnswer is a node's answer to a line that asks for a read.
+// readAnswer is a node's response line for a multiplexed read.
 type readAnswer struct {
 	Request  uint64         `json:"request"`
 	Status   int            `json:"status"`
@@ -144,17 +146,17 @@ type readAnswer struct {
 	Log      string         `json:"log"`
 	Body     jsontext.Value `json:"body"`
 
-	memory *pageMemory // of Body
+	memory *pageMemory // pooled buffer that backs Body
 }
 
-// decodeReadAnswer decodes a line. In the form that nodes write, the body is the end of the line. Then it is not
-// checked here, because the caller of the read decodes it.
+// decodeReadAnswer decodes a response line. Nodes write the body last, so the fast path slices it out without
+// validating it; the caller of the read decodes it anyway.
 func decodeReadAnswer(line []byte) (a readAnswer, err error) {
 	p := eventParser{parser: parser{rest: line}}
 	p.literal(`{"request":`)
 	a.Request = p.number()
 	if p.failed {
-		return a, fmt.Errorf("%.200s", line) // why the node ends the connection
+		return a, fmt.Errorf("%.200s", line) // an unnumbered line explains why the node is closing the connection
 	}
 	p.literal(`,"status":200,"position":`)
 	a.Status, a.Position = http.StatusOK, p.number()

@@ -10,17 +10,16 @@ import (
 	"cairn/event"
 )
 
-// SQLCheckpoint keeps a checkpoint in an SQL database, in the table cairn_checkpoints, which it creates. A
-// program moves the checkpoint in the same transaction in which it stores its results. Then both are there
-// or neither is, whatever crashes, and a second copy of the program can't store anything twice.
+// SQLCheckpoint stores a checkpoint in the table cairn_checkpoints of an SQL database, creating the table if necessary.
+// The application advances the checkpoint in the same transaction that updates its read model, so neither a crash nor a
+// second instance of the application can apply an event twice.
 type SQLCheckpoint struct {
 	DB   *sql.DB
-	Name string // of the results; each name has a checkpoint of its own
+	Name string // identifies the subscriber; each name has its own checkpoint
 }
 
-// ErrOvertaken says that a checkpoint is not where the program left it, because another copy of the
-// program has moved it. The transaction must be rolled back. The program can load the checkpoint again, and
-// go on from there.
+// ErrOvertaken reports that another instance of the application has moved the checkpoint. Roll back the transaction;
+// you can then reload the checkpoint and continue from there.
 var ErrOvertaken = errors.New("another copy of this program has moved the checkpoint")
 
 // Load returns the checkpoint. It is the zero Checkpoint if there is none yet.
@@ -29,7 +28,8 @@ func (s SQLCheckpoint) Load(ctx context.Context) (Checkpoint, error) {
 	var text string
 	err := s.DB.QueryRowContext(ctx, get).Scan(&text)
 	if err != nil && !errors.Is(err, sql.ErrNoRows) {
-		// The table is probably missing. If another copy creates it now, this fails and the next query works.
+		// The table is probably missing. If another instance creates it concurrently, this statement fails but the next
+		// query succeeds.
 		_, created := s.DB.ExecContext(ctx, "CREATE TABLE cairn_checkpoints (name VARCHAR(200) NOT NULL PRIMARY KEY, checkpoint VARCHAR(200) NOT NULL)")
 		if again := s.DB.QueryRowContext(ctx, get).Scan(&text); again == nil || errors.Is(again, sql.ErrNoRows) {
 			err = again
@@ -52,13 +52,13 @@ func (s SQLCheckpoint) Load(ctx context.Context) (Checkpoint, error) {
 	return ParseCheckpoint(text)
 }
 
-// Move replaces the checkpoint from, which Load returned or the program moved to before. The error is
-// ErrOvertaken if it is another one. Until the transaction ends, no other copy can move it. So call Move
-// before the results are written.
+// Move is a compare-and-swap on the checkpoint within tx. from must be the value from Load or from the previous Move;
+// if the stored value differs, Move returns [ErrOvertaken]. Move locks the checkpoint until the transaction ends, so
+// call it before writing any results.
 func (s SQLCheckpoint) Move(ctx context.Context, tx *sql.Tx, from, to Checkpoint) error {
 	moved, err := s.replace(ctx, tx, from, to)
 	if err == nil && !moved && from == to {
-		// MySQL counts only the rows that an UPDATE changes. So the checkpoint moves away and back.
+		// MySQL counts only the rows that an UPDATE actually changes, so move the checkpoint away and back.
 		away := Checkpoint{Log: from.Log, Position: from.Position + 1}
 		if moved, err = s.replace(ctx, tx, from, away); moved && err == nil {
 			moved, err = s.replace(ctx, tx, away, to)
@@ -73,7 +73,7 @@ func (s SQLCheckpoint) Move(ctx context.Context, tx *sql.Tx, from, to Checkpoint
 	return nil
 }
 
-// replace stores to instead of from, and reports whether that changed the row.
+// replace updates the checkpoint if it equals from, and reports whether a row was changed.
 func (s SQLCheckpoint) replace(ctx context.Context, tx *sql.Tx, from, to Checkpoint) (bool, error) {
 	done, err := tx.ExecContext(ctx, "UPDATE cairn_checkpoints SET checkpoint = "+storedForm(to)+
 		" WHERE name = "+quoteSQL(s.Name)+" AND checkpoint = "+storedForm(from))
@@ -91,14 +91,14 @@ func storedForm(p Checkpoint) string {
 	return quoteSQL(p.String())
 }
 
-// quoteSQL returns a literal. Databases write placeholders for values in different ways.
+// quoteSQL returns s as an SQL string literal. Placeholders are avoided because their syntax differs between databases.
 func quoteSQL(s string) string {
 	return "'" + strings.NewReplacer("'", "''", `\`, "/", "\x00", "").Replace(s) + "'"
 }
 
-// ExactlyOnce returns a Subscriber whose handler stores the results of events with tx. The checkpoint is
-// moved in the same transaction, so each event counts once, whatever crashes. If another copy of the
-// program runs, Subscribe ends with ErrOvertaken.
+// ExactlyOnce returns a [Subscriber] that calls handle and advances the checkpoint in one SQL transaction. Writes that
+// handle makes through tx therefore take effect exactly once per event, even across crashes. If another instance moves
+// the checkpoint, [Client.Subscribe] returns [ErrOvertaken].
 func ExactlyOnce(at SQLCheckpoint, handle func(ctx context.Context, tx *sql.Tx, events []event.Event) error) Subscriber {
 	return &exactlyOnce{SQLCheckpoint: at, handle: handle}
 }

@@ -13,47 +13,45 @@ import (
 	"cairn/event"
 )
 
-// Checkpoint is the place in the log up to which a subscriber has processed its events. The zero
-// Checkpoint is the beginning. The position needs the id of its log: after a restore from a backup, the
-// same position may be another event.
+// Checkpoint is the log position up to which a subscriber has processed events. The zero value is the start of the log.
+// It includes the log ID because, after a restore from backup, the same position may refer to a different event.
 type Checkpoint struct {
-	Log      string // id of the log; "" = not known yet
+	Log      string // log ID; empty if not yet known
 	Position uint64
 }
 
-// Batch is a number of events for a subscriber.
+// Batch is a group of events delivered to a [Subscriber] in one call.
 type Batch struct {
-	// Events are in the order of the log. There may be none. Then only the checkpoint has moved, past
-	// events that the filter does not choose.
+	// Events holds the events in log order. It is empty if the checkpoint has only advanced past events that do not
+	// match the filter.
 	Events []event.Event
 	// Checkpoint is where to continue after this batch.
 	Checkpoint Checkpoint
 }
 
-// Subscriber processes the events of [Client.Subscribe], which never calls two of its methods at once.
+// Subscriber processes the events of [Client.Subscribe], which never calls its methods concurrently.
 //
-// To process each event exactly once, store the results of a batch and its checkpoint in one database
-// transaction. Otherwise use [AtLeastOnce].
+// To process each event exactly once, store a batch's results and its checkpoint in one database transaction, as
+// [ExactlyOnce] does. Otherwise use [AtLeastOnce].
 type Subscriber interface {
 	// Load returns the checkpoint of the last batch that was processed, or the zero Checkpoint. It is
 	// called once, at the start.
 	Load(ctx context.Context) (Checkpoint, error)
-	// Take processes a batch, and may keep it. An error ends Subscribe. After a crash, all events after
-	// the checkpoint that Load returns are delivered again.
+	// Take processes a batch, which it may retain. An error stops the subscription. After a crash, all events after the
+	// checkpoint that Load returns are redelivered.
 	Take(ctx context.Context, b Batch) error
 }
 
-// CheckpointStore stores the checkpoint of a subscriber for [AtLeastOnce]. [CheckpointFile] is one.
+// CheckpointStore persists a subscriber's checkpoint for [AtLeastOnce]. [CheckpointFile] implements it.
 type CheckpointStore interface {
 	// Load returns the checkpoint that was saved last, or the zero Checkpoint.
 	Load(ctx context.Context) (Checkpoint, error)
-	// Save replaces the checkpoint. It returns when p is as durable as the store makes it.
+	// Save replaces the checkpoint. It must not return until p has been persisted.
 	Save(ctx context.Context, p Checkpoint) error
 }
 
-// AtLeastOnce returns a Subscriber that calls handle for each batch with events, and then saves the
-// checkpoint. After a crash in between, the events of the last batch are delivered again. So handle
-// must be safe to repeat; appending events with a [ReactionID] is.
+// AtLeastOnce returns a [Subscriber] that calls handle for each non-empty batch and then saves the checkpoint. A crash
+// between the two redelivers the batch, so handle must be idempotent. Use [ReactionID] to make its appends idempotent.
 func AtLeastOnce(store CheckpointStore, handle func(ctx context.Context, events []event.Event) error) Subscriber {
 	return &atLeastOnce{store, handle}
 }
@@ -75,30 +73,30 @@ func (r *atLeastOnce) Take(ctx context.Context, b Batch) error {
 	return nil
 }
 
-// SubscribeOptions say which events to deliver, and in which batches.
+// SubscribeOptions configures the filtering and batching of [Client.Subscribe].
 type SubscribeOptions struct {
-	// Filter chooses the events, as in FollowOptions.
+	// Filter selects the events, as in [FollowOptions].
 	Filter event.Filter
-	// MaxEvents is the maximum number of events in a batch. 0 = 100.
+	// MaxEvents is the maximum number of events in a batch. Zero means 100.
 	MaxEvents int
-	// MaxWait is how long an event may wait for others that fill its batch. 0 = it does not wait: a
-	// batch has the events that arrived while the one before it was processed.
+	// MaxWait is how long to wait for a batch to fill. If it is zero, a batch contains the events that arrived while
+	// the previous batch was being processed.
 	MaxWait time.Duration
-	// Interrupted, if set, is called as in FollowOptions, but from another goroutine. If it panics, Subscribe returns an error.
+	// Interrupted, if set, is called from a background goroutine when the connection is lost, before Subscribe
+	// reconnects. If it panics, Subscribe returns an error.
 	Interrupted func(err error)
 }
 
 const defaultMaxEvents = 100
 
-// Subscribe delivers events to s, in order and without gaps, from the checkpoint of s on. It runs until
-// ctx is done, s returns an error, or the cluster refuses. It always returns an error, which wraps that
-// reason. All its goroutines have ended then.
+// Subscribe runs a catch-up subscription with checkpoints. It delivers batches of events to s, in order and without
+// gaps, starting after the checkpoint from s.Load. It runs until ctx is done, s returns an error, or the cluster
+// rejects the subscription. It then waits for its goroutines to exit and returns a non-nil error that wraps the cause.
 //
-// After a restore or a recovery, the cluster has another log. Subscribe continues in it if it has all
-// events up to the checkpoint. Otherwise IsLogChanged holds for the error, and s may have processed
-// events that the log no longer has. Then either delete the results and begin again from the zero
-// Checkpoint, or undo the effects of all events after the CommonPosition of the *Problem and continue
-// from there.
+// After a restore or recovery the cluster has a new log. Subscribe continues in the new log if it contains all events
+// up to the checkpoint. Otherwise the error satisfies [IsLogChanged], and s may have processed events that no longer
+// exist. Either rebuild from the zero Checkpoint, or undo the effects of all events after [Problem].CommonPosition and
+// resume from there.
 func (c *Client) Subscribe(ctx context.Context, s Subscriber, o SubscribeOptions) error {
 	if o.MaxEvents < 0 || o.MaxWait < 0 {
 		return errors.New("subscribe: neither MaxEvents nor MaxWait can be less than 0")
@@ -125,7 +123,7 @@ func (c *Client) Subscribe(ctx context.Context, s Subscriber, o SubscribeOptions
 	return explainChange(b.at, followed)
 }
 
-// explainChange adds to the problem log-changed what its program can do. Other errors stay as they are.
+// explainChange adds recovery advice to a log-changed error. It returns other errors unchanged.
 func explainChange(at Checkpoint, err error) error {
 	p, ok := errors.AsType[*Problem](err)
 	if !ok || p.Code != CodeLogChanged {
@@ -139,13 +137,14 @@ func explainChange(at Checkpoint, err error) error {
 		"delete the results and begin again from the zero checkpoint%s: %w", at.Log, at.Position, or, err)
 }
 
-// arrival is an event, or only a new checkpoint.
+// arrival is one item received from the subscription: an event, or just a checkpoint update.
 type arrival struct {
-	event event.Event // position 0 = there is no event
+	event event.Event // zero for a checkpoint-only update
 	at    Checkpoint
 }
 
-// feed follows events and sends them to b.arrived. It returns why it ended, never nil.
+// feed runs the subscription and sends its events to b.arrived. It always returns a non-nil error, the reason it
+// stopped.
 func (c *Client) feed(ctx context.Context, from Checkpoint, b *batcher) error {
 	f := &subscription{c: c, position: from.Position, log: from.Log}
 	last := from.Position
@@ -172,12 +171,12 @@ func (c *Client) feed(ctx context.Context, from Checkpoint, b *batcher) error {
 	return context.Cause(ctx)
 }
 
-// batcher makes batches of arrivals. The goroutine of Subscribe owns it, except for arrived, which
-// feed sends to and closes.
+// batcher groups arrivals into batches. The goroutine that called Subscribe owns it, except for arrived, which feed
+// sends to and closes.
 type batcher struct {
 	o       SubscribeOptions
 	arrived chan arrival
-	at      Checkpoint // everything up to here was processed
+	at      Checkpoint // checkpoint of the last processed batch
 }
 
 // deliver passes batches to s until arrived is closed, ctx is done, or s returns an error.
@@ -195,7 +194,7 @@ func (b *batcher) deliver(ctx context.Context, s Subscriber) error {
 	return nil
 }
 
-// gather makes a batch that begins with a.
+// gather builds a batch that starts with a, within the MaxEvents and MaxWait limits.
 func (b *batcher) gather(ctx context.Context, a arrival) Batch {
 	var batch Batch
 	if batch.add(a); len(batch.Events) > 0 {

@@ -13,21 +13,21 @@ import (
 	"cairn/event/appendjson"
 )
 
-// AppendAt has an append wait until a time. Until then it is a timer. When the time has come, the cluster
-// appends the events, once, if the conditions of a hold then. The timer fires with the rights of this
-// Client's token and the schemas of now, even if the program has ended.
+// AppendAt schedules an append (a timer). At the given time the cluster appends the events once, provided that
+// a.Conditions are met then. The timer fires even if the application has exited, with the permissions of this client's
+// token and the schema versions that were current when it was set.
 //
-// The append may have up to 64 KiB. If the error says that the outcome is not known, call AppendAt again with
-// the same Key in a: then there is one timer. Without a Key, a second call sets a second timer.
+// The append is limited to 64 KiB. If the outcome is unknown, call AppendAt again with the same a.Key, which prevents a
+// duplicate timer. Without a Key, each call creates a new timer.
 //
-// A Key sets no other timer after its first one has ended. Then the error is a *Problem with CodeAlreadySettled, unless
-// the timer was due at this time and has fired.
+// A Key cannot be reused after its timer has finished. Doing so returns a *[Problem] with [CodeAlreadySettled], unless
+// that timer had the same due time and has fired.
 func (c *Client) AppendAt(ctx context.Context, at time.Time, a event.Append) (TimerSet, error) {
 	return c.setTimer(ctx, "at", at.UTC().Format(time.RFC3339Nano), a)
 }
 
-// AppendIn is [Client.AppendAt] for a time from now. The clock of the cluster decides, and that of this machine may be wrong.
-// The time from now is another one with each call, so a handler that may run twice uses AppendAt.
+// AppendIn is like [Client.AppendAt], but takes a delay, which is measured by the cluster's clock rather than the local
+// one. Each call produces a different due time, so handlers that may run twice should use AppendAt.
 func (c *Client) AppendIn(ctx context.Context, in time.Duration, a event.Append) (TimerSet, error) {
 	return c.setTimer(ctx, "in", max(in, 0).String(), a)
 }
@@ -49,21 +49,21 @@ func (c *Client) setTimer(ctx context.Context, member, when string, a event.Appe
 	return set, explainUnknown(err, "the timer was set; call it again with the same key")
 }
 
-// Timers returns the timers that wait, the earliest first.
+// Timers iterates over the pending timers, earliest due time first.
 func (c *Client) Timers(ctx context.Context) iter.Seq2[Timer, error] {
 	return func(yield func(Timer, error) bool) {
 		eachLinked(ctx, c, &call{target: "/v1/timers"}, 0, yield, func(page *api.Timers) ([]Timer, string) { return page.Timers, page.Next })
 	}
 }
 
-// Timer returns a timer, also one that has ended. If there is none with this id, IsNotFound holds for the
-// error.
+// Timer returns a pending or finished timer. If there is no timer with this ID, the error satisfies [IsNotFound].
 func (c *Client) Timer(ctx context.Context, id string) (Timer, error) {
 	return fetch[Timer](ctx, c, &call{target: "/v1/timers/" + url.PathEscape(id)})
 }
 
-// CancelTimer cancels a timer. If it has ended already, the error is a *Problem with CodeAlreadySettled.
+// CancelTimer cancels a pending timer. If the timer has already finished, it returns a *[Problem] with
+// [CodeAlreadySettled].
 func (c *Client) CancelTimer(ctx context.Context, id string) (Timer, error) {
 	t, err := fetch[Timer](ctx, c, change(http.MethodDelete, "/v1/timers/"+url.PathEscape(id), nil))
-	return t, explainUnknown(err, "the timer was cancelled; call it again, that is safe")
+	return t, explainUnknown(err, "the timer was cancelled; it is safe to retry")
 }

@@ -10,8 +10,9 @@ import (
 	"cairn/event"
 )
 
-// CreateToken creates a token with the Name, Rights, Limit and Expires of t. The token itself is in the
-// Secret of the result. Store it: no later call returns it. With a Role it has no secret.
+// CreateToken creates an access token with the Name, Rights, Limit and Expires of t. Store the Secret of the result,
+// because it cannot be retrieved later. If t has a Role, it grants permissions to OpenID Connect users instead, and has
+// no secret.
 func (c *Client) CreateToken(ctx context.Context, t Token) (Token, error) {
 	form := struct {
 		Name string `json:"name"`
@@ -34,41 +35,43 @@ func (c *Client) Tokens(ctx context.Context) ([]Token, error) {
 	return all.Tokens, err
 }
 
-// RevokeToken revokes a token for good. Requests that still run with it end, too.
+// RevokeToken permanently revokes a token. Requests in flight that use it are terminated.
 func (c *Client) RevokeToken(ctx context.Context, name string) error {
 	_, err := c.do(ctx, change(http.MethodDelete, "/v1/tokens/"+url.PathEscape(name), nil))
-	return explainUnknown(err, "the token was revoked; revoke it again, that is safe")
+	return explainUnknown(err, "the token was revoked; it is safe to retry")
 }
 
-// RevokeTokenAndList is RevokeToken, and returns the tokens that this one has made, also through others. They go on working.
-// Nodes before release 0.5 refuse it as an invalid request, and revoke nothing.
+// RevokeTokenAndList is like [Client.RevokeToken], but also returns the tokens that the revoked token created, directly
+// or indirectly. Those tokens remain valid. Servers before release 0.5 reject the request as invalid and revoke
+// nothing.
 func (c *Client) RevokeTokenAndList(ctx context.Context, name string) (made []Token, err error) {
 	left, err := fetch[api.Revoked](ctx, c, change(http.MethodDelete, "/v1/tokens/"+url.PathEscape(name)+"?made=true", nil))
-	return left.Made, explainUnknown(err, "the token was revoked; revoke it again, that is safe")
+	return left.Made, explainUnknown(err, "the token was revoked; it is safe to retry")
 }
 
-// LimitToken sets how many requests per second each node takes with a token; 0 = no limit. Each further event of an append
-// counts as a request. It returns the token as it is now.
+// LimitToken sets a token's rate limit in requests per second per node, and returns the updated token. Zero removes the
+// limit. An append counts as one request per event.
 func (c *Client) LimitToken(ctx context.Context, name string, rate uint32) (Token, error) {
 	return c.changeLimit(ctx, name, api.LimitChange{Rate: &rate})
 }
 
-// PauseToken makes all nodes refuse the requests of a token until ResumeToken. It returns the token as it is now.
+// PauseToken makes all nodes reject a token's requests until [Client.ResumeToken] is called. It returns the updated
+// token.
 func (c *Client) PauseToken(ctx context.Context, name string) (Token, error) {
 	return c.changeLimit(ctx, name, api.LimitChange{Paused: new(true)})
 }
 
-// ResumeToken ends the pause of a token, which keeps its rate. It returns the token as it is now.
+// ResumeToken re-enables a paused token without changing its rate limit. It returns the updated token.
 func (c *Client) ResumeToken(ctx context.Context, name string) (Token, error) {
 	return c.changeLimit(ctx, name, api.LimitChange{Paused: new(false)})
 }
 
 func (c *Client) changeLimit(ctx context.Context, name string, to api.LimitChange) (Token, error) {
 	t, err := fetch[Token](ctx, c, change(http.MethodPost, "/v1/tokens/"+url.PathEscape(name)+"/limit", to))
-	return t, explainUnknown(err, "the limit was changed; change it again, that is safe")
+	return t, explainUnknown(err, "the limit was changed; it is safe to retry")
 }
 
-// WhoAmI returns the name and the rights that the cluster gives this client by its token.
+// WhoAmI returns the name and permissions associated with this client's token.
 func (c *Client) WhoAmI(ctx context.Context) (Identity, error) {
 	return fetch[Identity](ctx, c, &call{target: "/v1/whoami"})
 }

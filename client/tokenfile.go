@@ -10,17 +10,17 @@ import (
 	"time"
 )
 
-// rewriteTime is how long the file of an expired JWT may be missing or empty.
+// rewriteTime is how long to wait for a missing or empty token file once the cached JWT has expired.
 const rewriteTime = 5 * time.Second
 
-// TokenFile returns a Config.TokenSource for a file that somebody else keeps current, such as the token of a service account in
-// Kubernetes. It reads a good file at most once a second. While the file is missing or empty, the last token is used. If that is a JWT
-// which has expired, it waits some seconds for the file.
+// TokenFile returns a Config.TokenSource that reads a file that another process keeps up to date, such as a Kubernetes
+// service account token. A successful read is cached for one second. While the file is missing or empty, the last token
+// is used; if that is an expired JWT, the source waits up to five seconds for the file and then fails.
 func TokenFile(path string) func() (string, error) {
 	var mu sync.Mutex
 	var token string
-	var read time.Time     // when the file had the token; zero = it had none at the last call
-	var deadline time.Time // of the wait for the file; zero = none has begun since it had a token
+	var read time.Time     // time of the last successful read; zero if the last read failed
+	var deadline time.Time // when to stop waiting for the file; zero if no wait has started since the last successful read
 	return func() (string, error) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -54,12 +54,12 @@ func readToken(path string) (string, error) {
 	case found == "":
 		err = fmt.Errorf("%s is empty", path)
 	case strings.ContainsFunc(found, func(r rune) bool { return r <= ' ' || r >= 0x7f }):
-		err = fmt.Errorf("%s has characters that no token has, such as spaces", path)
+		err = fmt.Errorf("%s contains characters that are invalid in a token, such as spaces", path)
 	}
 	return found, err
 }
 
-// hasExpired reports whether a token is a JWT that says so itself.
+// hasExpired reports whether token is a JWT whose exp claim has passed. It does not verify the signature.
 func hasExpired(token string) bool {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {

@@ -9,23 +9,23 @@ import (
 	"cairn/event"
 )
 
-// SetProvider adds a provider of OpenID Connect, or replaces the one with its name. The node reads the provider's keys first.
-// Its users get rights from tokens with a Role.
+// SetProvider adds an OpenID Connect provider, or replaces the one with the same name. The node first fetches the
+// provider's signing keys. Grant permissions to its users by creating tokens with a Role.
 func (c *Client) SetProvider(ctx context.Context, p event.Provider) error {
 	_, err := c.do(ctx, change(http.MethodPost, "/v1/providers", p))
-	return explainUnknown(err, "the provider was set; set it again, that is safe")
+	return explainUnknown(err, "the provider was set; it is safe to retry")
 }
 
-// Providers returns the providers of OpenID Connect, ordered by name.
+// Providers returns the OpenID Connect providers, sorted by name.
 func (c *Client) Providers(ctx context.Context) ([]event.Provider, error) {
 	all, err := fetch[api.Providers](ctx, c, c.read("/v1/providers", &ReadOptions{}, nil))
 	return all.Providers, err
 }
 
-// RemoveProvider removes a provider that has no roles any more.
+// RemoveProvider removes an OpenID Connect provider. Its roles must be revoked first.
 func (c *Client) RemoveProvider(ctx context.Context, name string) error {
 	_, err := c.do(ctx, change(http.MethodDelete, "/v1/providers/"+url.PathEscape(name), nil))
-	return explainUnknown(err, "the provider was removed; remove it again, that is safe")
+	return explainUnknown(err, "the provider was removed; it is safe to retry")
 }
 
 // AdmitUser lets a revoked user sign in again.
@@ -34,7 +34,7 @@ func (c *Client) AdmitUser(ctx context.Context, name string) error {
 	return explainUnknown(err, "the user was admitted; look at the list of tokens")
 }
 
-// SignInProviders returns the providers with which people can sign in. It needs no token.
+// SignInProviders returns the providers that support interactive sign-in. It does not require a token.
 func (c *Client) SignInProviders(ctx context.Context) ([]api.SignInProvider, error) {
 	all, err := fetch[api.SignIn](ctx, c, &call{target: "/v1/sign-in"})
 	return all.Providers, err

@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-// newTransport returns a transport for plain or for streaming requests. Plain ones use HTTP/2 if TLS
-// offers it, else HTTP/1.1. Streaming ones need HTTP/2, also without TLS.
+// newTransport returns a transport for ordinary or for streaming requests. Ordinary requests use HTTP/2 if TLS
+// negotiates it, and HTTP/1.1 otherwise. Streaming requests always use HTTP/2, even without TLS.
 func newTransport(streaming bool, roots *x509.CertPool) *http.Transport {
-	// Without probes a subscriber would wait for the next heartbeats of a machine that is gone.
+	// TCP keep-alives let a subscriber detect a dead host much sooner than missed heartbeats would.
 	probes := net.KeepAliveConfig{Enable: true, Idle: 3 * time.Second, Interval: time.Second, Count: 3}
 	dialer := &net.Dialer{Timeout: 2 * time.Second, KeepAliveConfig: probes}
 	t := &http.Transport{
@@ -52,7 +52,7 @@ func newTransport(streaming bool, roots *x509.CertPool) *http.Transport {
 	return t
 }
 
-// proxyOf returns the proxy that the environment names for a request, or nil. Sockets have none.
+// proxyOf returns the proxy that the environment configures for r, or nil. Unix sockets are never proxied.
 func proxyOf(r *http.Request) (*url.URL, error) {
 	if socketOf(r.URL.Host) != "" {
 		return nil, nil
@@ -60,8 +60,8 @@ func proxyOf(r *http.Request) (*url.URL, error) {
 	return http.ProxyFromEnvironment(r)
 }
 
-// nameProxy adds to the error of a request to a node the proxy through which it went, if there is one. That may well be the
-// cause. A node's own refusal stays as it is.
+// nameProxy adds the HTTP proxy that a request used, if any, to its error, because the proxy may be the cause.
+// Rejections from a node are returned unchanged.
 func (c *Client) nameProxy(node string, err error) error {
 	t, known := c.plain.(*http.Transport)
 	if err == nil || !known || t.Proxy == nil || codeOf(err) != "" || strings.HasPrefix(node, schemeSocket) {
@@ -79,12 +79,12 @@ func (c *Client) nameProxy(node string, err error) error {
 	if c.cfg.Transport == nil {
 		origin = fmt.Sprintf(" (named by %s_PROXY; NO_PROXY has the exceptions)", strings.ToUpper(u.Scheme))
 	}
-	return fmt.Errorf("through the proxy %s%s: %w", proxy.Host, origin, err) // the whole URL may have a password
+	return fmt.Errorf("through the proxy %s%s: %w", proxy.Host, origin, err) // print only the host, because the URL may contain a password
 }
 
 var errNoHTTP2 = errors.New("it does not support HTTP/2")
 
-// requireHTTP2 refuses a connection on which a request without end would never get a response.
+// requireHTTP2 rejects a TLS connection without HTTP/2, on which a streaming request would never get a response.
 func requireHTTP2(s tls.ConnectionState) error {
 	if s.NegotiatedProtocol != "h2" {
 		return errNoHTTP2
@@ -92,7 +92,7 @@ func requireHTTP2(s tls.ConnectionState) error {
 	return nil
 }
 
-// noteHTTP1Only notes that a node does not support HTTP/2 if err, of a streaming request, says so.
+// noteHTTP1Only marks a node as lacking HTTP/2 if err, from a streaming request, indicates that.
 func (c *Client) noteHTTP1Only(node string, err error) {
 	for _, text := range []string{"looked like an HTTP/1.1 header", "tls: no application protocol", errNoHTTP2.Error()} {
 		if strings.Contains(err.Error(), text) {
@@ -101,8 +101,8 @@ func (c *Client) noteHTTP1Only(node string, err error) {
 	}
 }
 
-// needsShortRequests reports whether lines for a node must go in requests that end. A request without
-// end gets no response from a server without HTTP/2, or through a proxy.
+// needsShortRequests reports whether lines must be sent to node in bounded requests. A streaming request gets no
+// response from a server without HTTP/2 or through a plain HTTP proxy.
 func (c *Client) needsShortRequests(node string) bool {
 	if _, known := c.http1Only.Load(node); known {
 		return true

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// explainTrust says what to do about a node that responds but can't be used: because of its
-// certificate, or because only one side uses TLS. It returns other errors as they are.
+// explainTrust rewrites a certificate error or an HTTP/HTTPS mismatch as a message that explains how to fix it. It
+// returns other errors unchanged.
 func explainTrust(node string, err error) error {
 	var name x509.HostnameError
 	var invalid x509.CertificateInvalidError
@@ -46,16 +46,16 @@ type trustError struct {
 func (e *trustError) Error() string { return e.text }
 func (e *trustError) Unwrap() error { return e.error }
 
-// IsUntrusted reports whether a node responded, but its certificate was refused, or only one side uses
-// TLS. Trying again does not help; the text of the error says what does.
+// IsUntrusted reports whether a node was reachable but its certificate was rejected, or only one side uses TLS.
+// Retrying does not help; the error message explains how to fix the problem.
 func IsUntrusted(err error) bool {
 	return errors.As(err, new(*tls.CertificateVerificationError)) || hasNoTLS(err) || errors.Is(err, errWantsTLS)
 }
 
 var errWantsTLS = errors.New("the request came without TLS")
 
-// wantsTLS reports whether a response is that of a TLS port to a request without TLS. It knows the
-// texts of nodes and other Go programs, nginx and Apache.
+// wantsTLS reports whether a response is a TLS port's rejection of a plain HTTP request. It recognizes the messages of
+// Cairn, other Go servers, nginx and Apache.
 func wantsTLS(status int, content []byte) bool {
 	return status == http.StatusBadRequest && slices.ContainsFunc([]string{"HTTPS port", "HTTPS server", "SSL-enabled server"},
 		func(text string) bool { return bytes.Contains(content, []byte(text)) })

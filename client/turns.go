@@ -11,44 +11,43 @@ import (
 	"cairn/event/appendjson"
 )
 
-// turns lets the decisions of one client that compete for a stream or a query go one after the other, in the order in
-// which they came. Otherwise they would refuse each other, and the same one could lose each time. Turns only save
-// work: the conditions of the appends still decide.
+// turns serializes, in FIFO order, the Decide calls of one client that contend for a stream or query. Otherwise they
+// would keep conflicting with each other, and one of them could starve. This is only an optimization: append conditions
+// still guarantee correctness.
 //
-// A queue begins with a conflict, and ends when it is empty. So decisions without competition never wait. A decision
-// that competes in several places needs all their turns at once. It takes them in the order of their keys, so no two
-// decisions wait for each other.
+// A queue is created on the first conflict and removed when it is empty, so uncontended calls never wait. A call that
+// contends for several keys must be at the head of all their queues. It joins them in key order to avoid deadlock.
 type turns struct {
-	// limit is how long one turn may take. Then the queue ends and all its decisions go on, so that they don't
-	// depend on a function that blocks, or that decides about the same stream itself.
+	// limit is how long one call may stay at the head of a queue. After that the queue is dissolved and all its calls
+	// proceed, so that they are not stalled by a callback that blocks or that itself calls Decide on the same stream.
 	limit time.Duration
 
 	mu     sync.Mutex
-	queues map[string]*turnQueue // under mu; by the name of a stream, or by queryKey
+	queues map[string]*turnQueue // keyed by stream name or queryKey; guarded by mu
 }
 
-// turnQueue has the decisions that compete for one stream or query. Its fields are under turns.mu.
+// turnQueue holds the Decide calls that contend for one stream or query. Its fields are guarded by turns.mu.
 type turnQueue struct {
 	key     string
-	places  []*place    // the first one has the turn; none = the queue has ended
-	overdue *time.Timer // of that turn
+	places  []*place    // the first entry may proceed; empty once the queue is dissolved
+	overdue *time.Timer // dissolves the queue if the first entry exceeds turns.limit
 }
 
-// place is that of one decision in a queue.
+// place is one Decide call's entry in a turnQueue.
 type place struct {
 	queue *turnQueue
-	ready chan struct{} // closed when it has the turn, or the queue has ended
+	ready chan struct{} // closed when the entry reaches the head of the queue or the queue is dissolved
 }
 
-// queryKey returns the key of a query's queue. No stream has such a name.
+// queryKey returns the queue key for a query. It starts with a NUL byte, so it cannot collide with a stream name.
 func queryKey(q event.Query) string {
 	w := appendjson.Encoder{B: []byte{0}}
 	w.Query(q)
 	return string(w.B)
 }
 
-// contested returns the key of a queue whose decisions would lose against these events, or "" if there is none. streams
-// and query are what the events depend on.
+// contested returns the key of a queue whose calls would conflict with an append of events, or "" if there is none.
+// streams and query are what the caller read to produce the events.
 func (t *turns) contested(streams []string, query event.Query, events []event.Event) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -71,11 +70,12 @@ func (t *turns) contested(streams []string, query event.Query, events []event.Ev
 	return ""
 }
 
-// places are those of one decision, in the order of their keys. The decision must leave them, also after an error.
+// places holds the queue entries of one Decide call, sorted by key. The call must release them with turns.leave, even
+// after an error.
 type places []*place
 
-// take waits for the turn in the queue with that key, and reports whether others were before it. The turns that the
-// decision has had so far are its own again afterwards.
+// take waits until the caller is at the head of the queue for key, and reports whether it had to wait. To preserve the
+// lock order, it releases and reacquires the caller's entries with greater keys.
 func (t *turns) take(ctx context.Context, key string, own *places) (waited bool, err error) {
 	at, had := slices.BinarySearchFunc(*own, key, func(p *place, key string) int { return strings.Compare(p.queue.key, key) })
 	if had && t.isQueued((*own)[at]) {
@@ -101,7 +101,7 @@ func (t *turns) take(ctx context.Context, key string, own *places) (waited bool,
 	return waited, nil
 }
 
-// isQueued reports whether the queue of a place has not ended.
+// isQueued reports whether the queue that p belongs to has not been dissolved.
 func (t *turns) isQueued(p *place) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -123,7 +123,7 @@ func (t *turns) join(key string) (p *place, mustWait bool) {
 	return p, len(q.places) > 1
 }
 
-// leave gives up places.
+// leave removes the entries from their queues and wakes their successors.
 func (t *turns) leave(own places) {
 	for _, p := range own {
 		t.mu.Lock()
@@ -149,14 +149,14 @@ func (t *turns) leaveLocked(p *place) {
 	t.beginLocked(q.places[0])
 }
 
-// beginLocked begins the turn of the first place of a queue.
+// beginLocked wakes p, which has reached the head of its queue, and starts its time limit.
 func (t *turns) beginLocked(p *place) {
 	q := p.queue
 	close(p.ready)
 	q.overdue = time.AfterFunc(t.limit, func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if len(q.places) == 0 || q.places[0] != p { // the turn has just ended
+		if len(q.places) == 0 || q.places[0] != p { // p left the queue just as the timer fired
 			return
 		}
 		for _, waiting := range q.places[1:] {

@@ -11,28 +11,27 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// RegisterSchema registers the next schema of an event type. registration is a JSON document, which
-// docs/schemas.md describes. RegisterSchema returns when the schema is in force. created is false if
-// the same schema was registered before; repeating a registration is always safe.
+// RegisterSchema registers the next schema version of an event type and waits until it is active. registration is a
+// JSON document, described in docs/schemas.md. The call is idempotent; created is false if the same schema was already
+// registered.
 //
 // Errors:
-//   - IsBadDefinition: the schema can't be used, and the *Problem says where its fault is. This
-//     includes a schema that would stop rows of projections with guards; ForceSchema registers it
-//     nevertheless.
-//   - IsSchemaConflict: number is not the next one. Newest of the *Problem is the latest number.
-//   - *SchemaPendingError: the schema is registered, but ctx ended before it was in force.
+//   - [IsBadDefinition]: the schema is invalid, and the *[Problem] locates the error. This includes a schema that would
+//     make rows of projections with guards fail; [Client.ForceSchema] overrides that check.
+//   - [IsSchemaConflict]: number is not the next version. [Problem].Newest is the latest version.
+//   - *[SchemaPendingError]: the schema is registered, but ctx was done before it became active.
 func (c *Client) RegisterSchema(ctx context.Context, typ string, number uint32, registration []byte) (created bool, err error) {
 	return c.register(ctx, schemaPath(typ, number), typ, number, registration)
 }
 
-// ForceSchema is RegisterSchema for a schema that stops rows. If their projections have guards,
-// nothing can be appended to these rows any more.
+// ForceSchema is like [Client.RegisterSchema], but accepts a schema that makes projection rows fail. If such a
+// projection has guards, further appends that affect those rows are rejected.
 func (c *Client) ForceSchema(ctx context.Context, typ string, number uint32, registration []byte) (created bool, err error) {
 	return c.register(ctx, schemaPath(typ, number)+"?stop_rows=true", typ, number, registration)
 }
 
-// TrySchema returns what RegisterSchema would change for stored events, projections and the programs that
-// append events of the type. It registers nothing. The errors are those of RegisterSchema.
+// TrySchema is a dry run of [Client.RegisterSchema] and returns the same errors. It reports how the schema would affect
+// stored events, projections, and the clients that append events of this type.
 func (c *Client) TrySchema(ctx context.Context, typ string, number uint32, registration []byte) (SchemaTrial, error) {
 	r := putDocument(schemaPath(typ, number)+"?dry_run=true", registration)
 	r.write = false
@@ -42,7 +41,7 @@ func (c *Client) TrySchema(ctx context.Context, typ string, number uint32, regis
 func (c *Client) register(ctx context.Context, target, typ string, number uint32, registration []byte) (created bool, err error) {
 	a, err := c.do(ctx, putDocument(target, registration))
 	if err != nil {
-		return false, explainUnknown(err, "the schema was registered; register it again, that is safe")
+		return false, explainUnknown(err, "the schema was registered; it is safe to retry")
 	}
 	var form struct {
 		Created bool `json:"created"`
@@ -54,22 +53,22 @@ func (c *Client) register(ctx context.Context, target, typ string, number uint32
 	return form.Created, err
 }
 
-// SchemaPendingError says that a schema is registered for good, but the caller stopped waiting
-// before it was in force. There is nothing to repeat.
+// SchemaPendingError reports that a schema was registered but the caller stopped waiting before it became active. There
+// is no need to retry.
 type SchemaPendingError struct {
 	Type   string
 	Number uint32
-	Err    error // why the waiting ended
+	Err    error // why the wait was aborted
 }
 
 func (e *SchemaPendingError) Error() string {
-	return fmt.Sprintf("schema %d of type %q is registered, but not in force before the projections that use the type are built for it: %v",
+	return fmt.Sprintf("schema %d of type %q is registered, but is not active until the projections that use the type have been rebuilt: %v",
 		e.Number, e.Type, e.Err)
 }
 
 func (e *SchemaPendingError) Unwrap() error { return e.Err }
 
-// waitSchema returns when a schema is in force. Projections may have to be built for it first.
+// waitSchema polls until a schema version is active, which may require projections to be rebuilt first.
 func (c *Client) waitSchema(ctx context.Context, typ string, number uint32) error {
 	for wait := waitLiveMin; ; wait = min(2*wait, waitLiveMax) {
 		types, err := c.Types(ctx)
@@ -85,13 +84,13 @@ func (c *Client) waitSchema(ctx context.Context, typ string, number uint32) erro
 	}
 }
 
-// Schema returns a schema of an event type in the form that RegisterSchema takes. If it does not
-// exist, IsNotFound holds for the error.
+// Schema returns one schema version of an event type, in the format that [Client.RegisterSchema] accepts. If it does
+// not exist, the error satisfies [IsNotFound].
 func (c *Client) Schema(ctx context.Context, typ string, number uint32) (jsontext.Value, error) {
 	return fetch[jsontext.Value](ctx, c, c.read(schemaPath(typ, number), &ReadOptions{}, nil))
 }
 
-// Types returns the event types that have schemas, in the order of their names.
+// Types returns the event types that have schemas, sorted by name.
 func (c *Client) Types(ctx context.Context) ([]TypeSchemas, error) {
 	all, err := fetch[struct {
 		Types []TypeSchemas `json:"types"`
@@ -99,7 +98,7 @@ func (c *Client) Types(ctx context.Context) ([]TypeSchemas, error) {
 	return all.Types, err
 }
 
-// IsSchemaConflict reports whether a schema was refused because its number is not the next one.
+// IsSchemaConflict reports whether a schema was rejected because its version is not the next in sequence.
 func IsSchemaConflict(err error) bool { return codeOf(err) == CodeSchemaConflict }
 
 func schemaPath(typ string, number uint32) string {

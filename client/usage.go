@@ -8,21 +8,22 @@ import (
 )
 
 type (
-	// Usage says what tokens and projections cost.
+	// Usage reports resource consumption by token and by projection.
 	Usage = api.Usage
-	// TokenUsage is what the nodes together do for the tokens of one name.
+	// TokenUsage is the usage of one token name, summed over all nodes.
 	TokenUsage = api.TokenUsage
-	// Used is how much a token has used.
+	// Used holds the usage counters of a token.
 	Used = api.Used
-	// ProjectionUsage is how long a projection keeps a node busy.
+	// ProjectionUsage is the processing time that a node spends on a projection.
 	ProjectionUsage = api.ProjectionUsage
-	// Spent is the time that a projection has taken, in seconds.
+	// Spent is a projection's processing time in seconds.
 	Spent = api.Spent
 )
 
-// Usage watches all nodes for up to a minute, and returns what tokens and projections have cost. With the right metrics or admin it has
-// all of them. Otherwise it has the client's own token, and the projections that it may read.
+// Usage samples all nodes for the given duration, up to a minute, and returns resource consumption by token and by
+// projection. With the metrics or admin permission the result covers all of them. Otherwise it covers the client's own
+// token and the projections that it may read.
 func (c *Client) Usage(ctx context.Context, during time.Duration) (Usage, error) {
-	const asking = 10 * time.Second // the other nodes, of which some may not answer
+	const asking = 10 * time.Second // extra time for the node to query its peers, some of which may not respond
 	return fetch[Usage](ctx, c, &call{target: "/v1/usage?during=" + during.String(), limit: during + asking})
 }

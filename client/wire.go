@@ -14,28 +14,27 @@ import (
 	"time"
 )
 
-// headerRequest identifies a request, and the node repeats it in the response. A proxy may send a
-// response twice. On a reused connection the second one looks like the response to the next request,
-// and this header tells them apart. Nodes of the first release don't repeat it.
+// headerRequest carries a request ID that the node echoes in its response. It detects a response that a proxy sent
+// twice, which on a reused connection would look like the response to the next request. Nodes running the first release
+// do not echo it.
 const headerRequest = "Cairn-Request"
 
-// uploadRate is how many bytes of a request per second a healthy connection transfers. A request's
-// time limit grows by it: the client can't see how far a body has come, because much of it waits in
-// buffers of the operating system.
+// uploadRate is the assumed minimum upload speed in bytes per second, used to extend the timeout of large requests. The
+// client cannot observe upload progress, because much of a body sits in kernel buffers.
 const uploadRate = 256 << 10
 
-// wire is one request to a node, with its response. It is also the context of the request. It fails
-// when the node sends nothing for too long, however long the whole response takes.
+// wire is the context of one HTTP exchange with a node. It enforces an idle timeout: it is canceled when the node sends
+// nothing for too long, regardless of the total duration.
 type wire struct {
 	context.Context
 	node   string
 	cancel context.CancelCauseFunc
 	timer  *time.Timer
-	since  atomic.Int64             // when the timer was started, in nanoseconds since 1970
-	conn   atomic.Pointer[net.Conn] // that carries the request; nil = there never was one
+	since  atomic.Int64             // when the timer was last reset, in Unix nanoseconds
+	conn   atomic.Pointer[net.Conn] // connection that carries the request; nil if none was obtained
 }
 
-// newWire begins a request. It fails if the node sends nothing within limit.
+// newWire returns a request context that is canceled if the node sends nothing within limit.
 func newWire(ctx context.Context, node string, limit time.Duration) *wire {
 	w := &wire{node: node}
 	w.Context, w.cancel = context.WithCancelCause(ctx)
@@ -47,23 +46,23 @@ func newWire(ctx context.Context, node string, limit time.Duration) *wire {
 	return w
 }
 
-// expect makes the request fail if the node sends nothing within limit from now.
+// expect resets the idle timeout to limit.
 func (w *wire) expect(limit time.Duration) {
 	w.since.Store(time.Now().UnixNano())
 	w.timer.Reset(limit)
 }
 
-// rest suspends the time limit until the next call of expect.
+// rest suspends the idle timeout until the next call to expect.
 func (w *wire) rest() { w.timer.Stop() }
 
-// end releases the resources of the request, and ends it if it still runs.
+// end stops the timer and cancels the request if it is still running.
 func (w *wire) end() {
 	w.timer.Stop()
 	w.cancel(nil)
 }
 
-// fail ends the request because the node has sent nothing expected since then. If nothing at all has
-// arrived on the connection, fail closes it. Otherwise HTTP/2 would send the next request on it, too.
+// fail cancels the request with the timeout error err. If nothing at all has arrived on the connection since the given
+// time, it also closes the connection, because HTTP/2 would otherwise reuse it for the next request.
 func (w *wire) fail(err error, since time.Time) {
 	w.cancel(err)
 	if c := w.conn.Load(); c != nil && isSilent(*c, since.UnixNano()) {
@@ -76,7 +75,8 @@ func (w *wire) send(transport http.RoundTripper, req *http.Request) (*http.Respo
 	id := strconv.FormatUint(rand.Uint64(), 36)
 	req.Header.Set(headerRequest, id)
 	trace := httptrace.ClientTrace{GotConn: func(i httptrace.GotConnInfo) { w.conn.Store(&i.Conn) }}
-	// While HTTP/2 waits for more of an endless body, it does not notice that the context is cancelled.
+	// The HTTP/2 transport does not notice cancellation while it is blocked reading a streaming body, so close the
+	// body.
 	if req.Body != nil && req.ContentLength <= 0 {
 		context.AfterFunc(w, func() { _ = req.Body.Close() })
 	}
@@ -88,12 +88,12 @@ func (w *wire) send(transport http.RoundTripper, req *http.Request) (*http.Respo
 		}
 		return nil, err
 	}
-	resp.Request = req // a caller's own transport may not set it
+	resp.Request = req // a custom transport might not set this field
 	if other := resp.Header.Get(headerRequest); other != "" && other != id {
 		err := fmt.Errorf("%s sent the response to another request", w.node)
 		w.cancel(err)
 		if c := w.conn.Load(); c != nil {
-			_ = (*c).Close() // the next response on it would be wrong, too
+			_ = (*c).Close() // later responses on this connection would be mismatched too
 		}
 		_ = resp.Body.Close()
 		return nil, err
@@ -101,8 +101,7 @@ func (w *wire) send(transport http.RoundTripper, req *http.Request) (*http.Respo
 	return resp, nil
 }
 
-// read reads a response to its end, into buffer if that is large enough. Each part of it must arrive
-// within limit.
+// read reads body to its end, reusing buffer if it is large enough. limit is the idle timeout for each read.
 func (w *wire) read(body io.Reader, limit time.Duration, buffer []byte) ([]byte, error) {
 	b := slices.Grow(buffer[:0], 512)
 	for {
@@ -116,13 +115,13 @@ func (w *wire) read(body io.Reader, limit time.Duration, buffer []byte) ([]byte,
 			return b, causeOf(w, fmt.Errorf("read the response of %s: %w", w.node, err))
 		}
 		if len(b) == cap(b) {
-			b = slices.Grow(b, min(len(b), 1<<20)) // append would copy a long page many more times
+			b = slices.Grow(b, min(len(b), 1<<20)) // grow faster than append does, to copy large pages less often
 		}
 	}
 }
 
-// awaited is the body of a long response. Each part of it must arrive within limit. No time limit
-// runs while the reader processes what has arrived.
+// awaited wraps a response body so that each Read must complete within limit. Time that the caller spends between reads
+// does not count.
 type awaited struct {
 	w     *wire
 	body  io.Reader
@@ -139,10 +138,10 @@ func (a *awaited) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// heardConn knows when data last arrived on it.
+// heardConn is a net.Conn that records when it last received data.
 type heardConn struct {
 	net.Conn
-	heard atomic.Int64 // in nanoseconds since 1970
+	heard atomic.Int64 // time of the last received data, in Unix nanoseconds
 }
 
 func (c *heardConn) Read(b []byte) (int, error) {
@@ -153,8 +152,8 @@ func (c *heardConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// isSilent reports whether nothing has arrived on a connection since then. It returns false if the
-// connection is not the client's own and so does not know.
+// isSilent reports whether c has received nothing since the given Unix time in nanoseconds. It returns false for
+// connections from a custom transport, which do not record this.
 func isSilent(c net.Conn, since int64) bool {
 	if secure, ok := c.(interface{ NetConn() net.Conn }); ok {
 		c = secure.NetConn()

@@ -10,23 +10,25 @@ import (
 	"cairn/event"
 )
 
-// WorkOptions say how [Client.Work] handles events.
+// WorkOptions configures [Client.Work].
 type WorkOptions struct {
-	// Parallel is how many events are handled at the same time. 0 = 1.
+	// Parallel is the maximum number of concurrent handlers. Zero means 1.
 	Parallel int
-	// Worker is a name for people. The log notes which worker had an event. "" = host name and process id.
+	// Worker is a human-readable name that is recorded in the log with each lease. It defaults to the host name and
+	// process ID.
 	Worker string
-	// Grace is how long handlers may go on when the context of Work has ended. Then theirs ends, too.
-	// 0 = 10 s; less than 0 = both end together.
+	// Grace is how long running handlers may continue after the context of Work is done, before their own contexts are
+	// canceled. Zero means 10 seconds, and a negative value cancels them immediately.
 	Grace time.Duration
-	// Erased has the handler get events whose data were erased, too. Without it they are done at once, and
-	// Failed is told: the handler could take the missing data for zeros.
+	// Erased passes events whose payload was erased to the handler. By default such events are acknowledged without
+	// calling the handler and reported to Failed, because a handler could mistake missing data for zero values.
 	Erased bool
-	// InheritTags adds the tags of an event to the events that answer it with [Settles], so that an erasure by tag
-	// finds these, too. So do queries and groups: a group that selects events only by tags gets its own answers.
+	// InheritTags copies the tags of the delivered event to events appended with [Settles], so that an erasure by tag
+	// covers them too. Queries and consumer groups also see these tags, so a group that matches only by tag will
+	// receive its own output.
 	InheritTags bool
-	// Failed, if set, is called when an event was not handled: with the error of its handler, or with one
-	// for which IsLeaseLost holds if the outcome no longer counted.
+	// Failed, if set, is called when an event was not handled successfully. It receives the handler's error, or an
+	// error that satisfies [IsLeaseLost] if the handler finished too late.
 	Failed func(d *Delivery, err error)
 	// Interrupted, if set, is called when no node has responded for Config.RetryFor, before Work tries
 	// again.
@@ -37,44 +39,44 @@ type WorkOptions struct {
 
 const (
 	defaultGrace = 10 * time.Second
-	// leaseWait is how long a node waits for events. A node that hangs is noticed so much later.
+	// leaseWait is the long-poll timeout of a lease request. It delays the detection of a hung node by the same amount.
 	leaseWait = 10 * time.Second
-	// workAhead is how long events may wait in this program for a handler. If handlers are quick, Work asks
-	// for several events at once, which costs the cluster less. Others would have to wait for them.
+	// workAhead is how much work to prefetch, measured in handler time. Leasing in batches is cheaper for the cluster
+	// when handlers are fast, but prefetched events are unavailable to other workers.
 	workAhead = 100 * time.Millisecond
-	// maxAhead is how many events may wait.
+	// maxAhead is the maximum number of prefetched events.
 	maxAhead = 500
 )
 
-// Work handles the events of a group, together with all other workers of the group. It calls handle for
-// each event:
+// Work runs a worker of a consumer group. It competes with the group's other workers for events and calls handle for
+// each event that it leases. The handler's result determines what happens next:
 //
-//   - nil: the event is done.
-//   - An error: the event is handed out again. The pause before that grows with each attempt, and after
-//     the last one the event is parked. [RetryIn] and [Park] decide that themselves.
-//   - A panic counts as an error, and other events go on. Its stack is written to standard error.
+//   - nil acknowledges the event.
+//   - An error causes a redelivery with increasing backoff. After the last attempt the event is parked (dead-lettered).
+//     Return [RetryIn] or [Park] to choose explicitly.
+//   - A panic is treated as an error and does not affect other events. Its stack trace is written to standard error.
 //
-// If the answer to an event is an append with [Settles], the event is answered exactly once. Everything
-// else that handle does may happen again, for example after a crash: see Delivery.Redelivered. If handle
-// returns the error of such an append, and the same one could never succeed, the event is parked at once:
-// it is too large, for example, or a guard or a schema refuses it.
+// Delivery is at least once, so a handler's side effects may be repeated, for example after a crash (see
+// Delivery.Redelivered). An append with [Settles] is the exception: it commits at most once per event, atomically with
+// the acknowledgment. If handle returns the error of such an append and the rejection is permanent, for example because
+// of its size, a guard or a schema, the event is parked immediately.
 //
-// Events of the same key are handled one after the other, in the order of the log, whichever worker has
-// them. An event that is handled for long stays with its worker. If it was handed out to another one all
-// the same, because no node could be reached in time, the context of handle ends.
+// Events with the same ordering key are handled one at a time and in log order, across all workers. Work renews the
+// lease while a handler runs. If the lease is lost anyway, because no node could be reached in time, the handler's
+// context is canceled.
 //
-// Work ends when ctx does, or with a *Problem if the cluster refuses: the group does not exist, for
-// example. It gives back the events that no handler has begun, so that no other worker has to wait for
-// them, and returns when all handlers have returned. It always returns an error, which wraps the reason.
+// Work runs until ctx is done or the cluster rejects it with a *[Problem], for example because the group does not
+// exist. It then releases prefetched events so that other workers can take them, waits for running handlers, and
+// returns a non-nil error that wraps the cause.
 //
-// Handlers run in their own goroutines. No two calls of the functions in o run at once.
+// Each handler runs in its own goroutine. The callbacks in o are never called concurrently.
 func (c *Client) Work(ctx context.Context, group string, handle func(ctx context.Context, d *Delivery) error, o WorkOptions) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	o.Parallel, o.Grace = max(o.Parallel, 1), cmp.Or(o.Grace, defaultGrace)
 	if o.Worker == "" {
-		host, _ := os.Hostname() // without one, the process id must do
+		host, _ := os.Hostname() // on failure, the process ID alone identifies the worker
 		o.Worker = fmt.Sprintf("%s/%d", host, os.Getpid())
 	}
 	w := &work{c: c, group: group, handle: handle, o: o, key: event.NewID(), busy: map[runKey]*run{}, unsettled: map[*run]bool{},
@@ -86,40 +88,40 @@ func (c *Client) Work(ctx context.Context, group string, handle func(ctx context
 	return w.run(ctx)
 }
 
-// work is one call of Work. The goroutine of its caller owns all fields. Calls of the cluster and of
-// handlers run in their own goroutines, and each sends its outcome to one of the channels.
+// work is the event loop of one call to Work. The calling goroutine owns all fields. Requests and handlers run in their
+// own goroutines and send their outcomes to the channels.
 type work struct {
 	c      *Client
 	group  string
 	handle func(context.Context, *Delivery) error
 	o      WorkOptions
 
-	// The contexts of requests for events, of handlers, and of all calls. They end in this order.
+	// These are the contexts of lease requests, of handlers, and of all requests. Shutdown cancels them in that order.
 	asks, handlers, calls          context.Context
 	endAsks, endHandlers, endCalls context.CancelFunc
 
-	ready     []*run          // their next event can begin; the oldest first
-	busy      map[runKey]*run // a handler has their next event
-	unsettled map[*run]bool   // all that are not settled, also those in ready and busy
-	results   []result        // that the cluster does not know yet, in their order
-	open      int             // events in unsettled
-	average   time.Duration   // how long a handler takes on average; 0 = none has returned yet
+	ready     []*run          // per-key batches whose next event is ready for a handler, oldest first
+	busy      map[runKey]*run // per-key batches that have a running handler
+	unsettled map[*run]bool   // all leased batches, including those in ready and busy
+	results   []result        // outcomes not yet sent to the cluster, in order
+	open      int             // total number of events in unsettled
+	average   time.Duration   // moving average of handler duration; zero until the first handler returns
 
-	key         string // of the next request for events: the same until it is answered
-	interrupted bool   // no node responded to the last request for events
-	asking      bool   // a request for events is under way
-	sending     bool   // results are under way
+	key         string // idempotency key of the next lease request; reused until a response arrives
+	interrupted bool   // the cluster has been unreachable since the last successful lease request
+	asking      bool   // a lease request is in flight
+	sending     bool   // a settle request is in flight
 	leased      chan leased
 	handled     chan handled
 	settled     chan settled
 
-	err     error       // why Work ends; nil = it goes on
-	endSoon *time.Timer // ends the context of handlers, and when all have returned that of calls
-	last    bool        // all have returned
-	untold  int         // events that were handled, and the cluster does not know it
+	err     error       // reason for shutting down; nil while running
+	endSoon *time.Timer // during shutdown, cancels the handlers and, once they have returned, the remaining requests
+	last    bool        // all handlers have returned during shutdown
+	untold  int         // number of handled events whose acknowledgment could not be sent
 }
 
-// These are outcomes of calls.
+// These types carry the outcomes of lease requests, handlers and settle requests to the event loop.
 type (
 	leased struct {
 		deliveries []*Delivery
@@ -132,7 +134,7 @@ type (
 	settled struct {
 		results []result
 		each    []error
-		err     error // of the request
+		err     error // error of the request as a whole
 	}
 )
 
@@ -177,7 +179,7 @@ func (w *work) run(ctx context.Context) error {
 	}
 }
 
-// stop makes Work end with err. Handlers go on for a while.
+// stop starts shutting down with err as the cause. Running handlers get the grace period to finish.
 func (w *work) stop(err error) {
 	if w.err != nil {
 		return
@@ -191,15 +193,15 @@ func (w *work) stop(err error) {
 	w.endSoon = time.AfterFunc(max(w.o.Grace, 0), w.endHandlers)
 }
 
-// ended returns the error of Work.
+// ended returns the error that Work reports after shutdown.
 func (w *work) ended() error {
 	if w.untold > 0 {
-		return fmt.Errorf("%s handled, and the cluster could not be told, so it will hand them out again: %w", count(w.untold, "event"), w.err)
+		return fmt.Errorf("%s handled but not acknowledged, so the cluster will redeliver them: %w", count(w.untold, "event"), w.err)
 	}
 	return w.err
 }
 
-// ask asks for events if handlers could begin them soon.
+// ask starts a lease request if handlers will soon have capacity for more events.
 func (w *work) ask() {
 	if w.asking || w.err != nil {
 		return
@@ -220,19 +222,20 @@ func (w *work) ask() {
 		begun := time.Now()
 		all, err := w.c.Lease(w.asks, w.group, o)
 		if err != nil && w.asks.Err() != nil && !isFatal(err) {
-			// A node may have handed out events when the request ended. The same key gets them.
+			// The node may have leased events just as the request was canceled. Fetch them with the same idempotency
+			// key, so that they can be released.
 			o.Max, o.Wait = 1, 0
 			all, err = w.c.Lease(w.calls, w.group, o)
 		} else if err != nil && !isFatal(err) {
 			_ = sleep(w.asks, w.c.cfg.MaxBackoff)
-		} else if err == nil && len(all) == 0 && time.Since(begun) < w.c.cfg.MaxBackoff { // a node that stops does not wait for events
+		} else if err == nil && len(all) == 0 && time.Since(begun) < w.c.cfg.MaxBackoff { // a node that is shutting down does not long-poll, so avoid a busy loop
 			_ = sleep(w.asks, w.c.cfg.MaxBackoff)
 		}
 		w.leased <- leased{all, err}
 	}()
 }
 
-// ahead returns how many events may wait for a handler.
+// ahead returns the number of events to prefetch, based on how long handlers take.
 func (w *work) ahead() int {
 	took := w.average
 	for _, r := range w.busy {
@@ -244,7 +247,7 @@ func (w *work) ahead() int {
 	return min(int(time.Duration(w.o.Parallel)*workAhead/took), maxAhead)
 }
 
-// add adds events that the group has handed out.
+// add processes a lease response and queues its deliveries, grouped by ordering key.
 func (w *work) add(l leased) {
 	w.asking = false
 	if l.err != nil {
@@ -276,7 +279,8 @@ func (w *work) add(l leased) {
 	}
 }
 
-// failed notes that the cluster could not be asked, or has refused.
+// failed handles a request error. A permanent rejection stops the worker, and any other error is reported to
+// Interrupted.
 func (w *work) failed(err error) {
 	switch {
 	case w.err != nil:

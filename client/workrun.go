@@ -10,24 +10,24 @@ import (
 	"cairn/client/internal/caught"
 )
 
-// run has the events of one key that a group has handed out together. They are handled one after the
-// other, each when the one before it is settled.
+// run is a batch of events with the same ordering key that were leased together. Each event is handled only after the
+// previous one has been settled.
 type run struct {
-	events []*Delivery // that are not settled, at least one
+	events []*Delivery // remaining leased events; never empty while the run is tracked
 	lease  time.Duration
-	until  time.Time // when the lease ends, by the clock of this machine
+	until  time.Time // when the lease expires, by the local clock
 
-	begun     time.Time               // when the handler began that has the first event; zero = there was none yet
-	cancel    context.CancelCauseFunc // of its context
-	settling  bool                    // the handler has returned, and the cluster does not know it yet
-	extending bool                    // a longer lease was asked for
-	lost      error                   // why the group has taken the events back; nil = it has not
+	begun     time.Time               // when the latest handler started; zero if none has
+	cancel    context.CancelCauseFunc // cancels the running handler's context
+	settling  bool                    // the first event's outcome is waiting to be confirmed by the cluster
+	extending bool                    // a lease extension is pending
+	lost      error                   // why the lease was lost; nil while it is held
 }
 
 // runKey identifies events that must not be handled at the same time.
 type runKey struct {
 	key   string
-	alone uint64 // position of an event that waits for no other one
+	alone uint64 // position of an event that has no ordering key
 }
 
 func keyOf(d *Delivery) runKey {
@@ -39,32 +39,32 @@ func keyOf(d *Delivery) runKey {
 
 func (r *run) key() runKey { return keyOf(r.events[0]) }
 
-// result is what the cluster has to be told about the first event of a run.
+// result is the outcome of a run's first event, waiting to be reported to the cluster.
 type result struct {
 	run     *run
 	event   *Delivery
-	outcome error     // as for resultOf, or errGiveBack
-	sent    time.Time // when it was sent first
+	outcome error     // nil, the handler's error, errExtend or errGiveBack
+	sent    time.Time // when the result was first sent
 }
 
-// errGiveBack stands for the outcome that a run goes back to the group before a handler began it, and
-// errInterrupted for the outcome of a handler that had to end.
+// errGiveBack is the outcome that releases leased events that no handler has started. errInterrupted is the outcome of
+// a handler that was canceled by shutdown.
 var (
 	errGiveBack    = &verdict{result: api.WorkRetry, idle: true}
 	errInterrupted = RetryIn(0, "")
 )
 
-// begin has handlers begin events.
+// begin starts handlers for ready events, up to the Parallel limit.
 func (w *work) begin() {
 	now := time.Now()
 	for i := 0; i < len(w.ready) && len(w.busy) < w.o.Parallel; {
 		r := w.ready[i]
-		if w.busy[r.key()] != nil { // it was taken back and handed out again, and its first handler still runs
+		if w.busy[r.key()] != nil { // the key was leased again while the handler for its lost lease is still running
 			i++
 			continue
 		}
 		w.ready = slices.Delete(w.ready, i, i+1)
-		if now.After(r.until) { // another worker may have it
+		if now.After(r.until) { // the lease has expired, so another worker may have these events
 			w.drop(r)
 			continue
 		}
@@ -85,12 +85,12 @@ func (w *work) begin() {
 	}
 }
 
-// skips reports whether an event is done without the handler.
+// skips reports whether d is an erased event that is acknowledged without calling the handler.
 func (w *work) skips(d *Delivery) bool { return d.Event.Erased && !w.o.Erased }
 
-var errErased = errors.New("its data were erased, so the event is done without a handler")
+var errErased = errors.New("its data were erased, so the event was acknowledged without calling the handler")
 
-// finish notes that a handler has returned.
+// finish processes the result of a handler.
 func (w *work) finish(h handled) {
 	r := h.run
 	d := r.events[0]
@@ -107,7 +107,7 @@ func (w *work) finish(h handled) {
 		w.notHandled(d, errErased)
 	}
 	if refused != nil && errors.Is(h.err, refused) && !errors.As(h.err, new(*verdict)) {
-		h.err = Park(h.err.Error()) // the handler would get the same refusal again
+		h.err = Park(h.err.Error()) // a redelivery would be rejected in the same way
 	}
 	switch {
 	case answered:
@@ -120,7 +120,7 @@ func (w *work) finish(h handled) {
 	default:
 		r.settling = true
 		if h.err != nil && w.handlers.Err() != nil && !errors.As(h.err, new(*verdict)) {
-			h.err = errInterrupted // which is no attempt
+			h.err = errInterrupted // a shutdown does not count as a failed attempt
 		}
 		w.tell(r, h.err)
 	}
@@ -132,7 +132,7 @@ func (w *work) notHandled(d *Delivery, err error) {
 	}
 }
 
-// next goes on after the first event of a run was settled.
+// next advances a run to its next event after the first one has been acknowledged.
 func (w *work) next(r *run) {
 	if !w.unsettled[r] {
 		return
@@ -149,7 +149,7 @@ func (w *work) next(r *run) {
 	}
 }
 
-// drop forgets a run: it is settled, or the group has it again.
+// drop stops tracking a run that is finished or whose lease has ended.
 func (w *work) drop(r *run) {
 	if w.unsettled[r] {
 		w.open -= len(r.events)
@@ -157,12 +157,12 @@ func (w *work) drop(r *run) {
 	}
 }
 
-// tell has the cluster be told the outcome of the first event of a run.
+// tell queues the outcome of a run's first event for the next settle request.
 func (w *work) tell(r *run, outcome error) {
 	w.results = append(w.results, result{run: r, event: r.events[0], outcome: outcome})
 }
 
-// giveBack has the group hand out a run again at once.
+// giveBack releases the lease on a run, so that the group can redeliver its events immediately.
 func (w *work) giveBack(r *run) {
 	r.settling = true
 	w.tell(r, errGiveBack)
@@ -177,8 +177,8 @@ func (w *work) checkEvery() time.Duration {
 	return max(every, 10*time.Millisecond)
 }
 
-// extend asks for more time for runs of whose lease a third is over. Those that no handler has begun
-// by then go back, because other workers may be free.
+// extend renews leases of which a third has elapsed. Runs that no handler has started by then are released instead,
+// because other workers may be idle.
 func (w *work) extend() {
 	now := time.Now()
 	for r := range w.unsettled {
@@ -195,11 +195,11 @@ func (w *work) extend() {
 	}
 }
 
-// maxResults is how many results one request may have.
+// maxResults is the maximum number of results in one settle request.
 const maxResults = 1000
 
-// send tells the cluster what it does not know yet. Results that come meanwhile go together in the next
-// request.
+// send starts a request that reports the queued outcomes, unless one is already in flight. Outcomes that arrive in the
+// meantime are batched into the next request.
 func (w *work) send() {
 	if w.sending || len(w.results) == 0 {
 		return
@@ -230,7 +230,7 @@ func (w *work) send() {
 	}()
 }
 
-// note takes the answer to results.
+// note processes the response to a settle request.
 func (w *work) note(s settled) {
 	w.sending = false
 	var p *Problem
@@ -248,7 +248,7 @@ func (w *work) note(s settled) {
 		}
 		w.failed(s.err)
 		return
-	default: // the same again: what counted already, the cluster knows
+	default: // retry the whole batch; the cluster recognizes results that it has already recorded
 		w.results = append(s.results, w.results...)
 		w.failed(s.err)
 		return
@@ -258,19 +258,19 @@ func (w *work) note(s settled) {
 	}
 }
 
-// noteOne takes the answer to one result; nil = it counted.
+// noteOne processes the response to one result. refusal is nil if the cluster recorded it.
 func (w *work) noteOne(r result, refusal error) {
 	if errors.Is(r.outcome, errExtend) {
 		r.run.extending = false
 		if refusal == nil {
 			r.run.until = r.sent.Add(r.run.lease)
-		} else if IsLeaseLost(refusal) || time.Now().After(r.run.until) { // else an append of the handler has settled it just now
+		} else if IsLeaseLost(refusal) || time.Now().After(r.run.until) { // otherwise the handler's own append has just acknowledged the event
 			w.lose(r.run, refusal)
 		}
 		return
 	}
-	// While the worker had the event, only it could settle it: in an earlier attempt of the same request,
-	// or in an append whose outcome was unknown.
+	// While the lease was valid, only this worker could have settled the event, either in an earlier attempt of this
+	// request or in an append with an unknown outcome.
 	isSettled := IsAlreadySettled(refusal) && r.sent.Before(r.run.until)
 	switch {
 	case r.outcome == nil && refusal == nil, isSettled:
@@ -279,7 +279,8 @@ func (w *work) noteOne(r result, refusal error) {
 	case r.outcome == nil:
 		w.notHandled(r.event, refusal)
 	case refusal == nil && w.unsettled[r.run] && len(r.run.events) > 1 && resultOf(r.event, r.outcome).In == "":
-		// The event may be parked, also after its last attempt. Then this worker still has the later ones of the key.
+		// The event may have been parked, explicitly or after its last attempt. This worker would then still hold the
+		// key's later events, so release them.
 		r.run.events = r.run.events[1:]
 		w.open--
 		w.giveBack(r.run)
@@ -288,8 +289,8 @@ func (w *work) noteOne(r result, refusal error) {
 	w.drop(r.run)
 }
 
-// noteRestored takes the refusal of results because the cluster has another log. Deliveries that are in
-// both logs still count.
+// noteRestored handles results that were rejected because the cluster's log was replaced. Leases in the prefix that
+// both logs share are still valid, so their results are resent.
 func (w *work) noteRestored(all []result, p *Problem) {
 	var again []result
 	for _, r := range all {
@@ -305,14 +306,14 @@ func (w *work) noteRestored(all []result, p *Problem) {
 	w.results = append(again, w.results...)
 }
 
-// lose notes that the group has taken a run back.
+// lose handles the loss of a run's lease, canceling its handler if one is running.
 func (w *work) lose(r *run, why error) {
 	if !w.unsettled[r] {
 		return
 	}
 	r.lost, r.extending = why, false
 	if w.busy[r.key()] == r {
-		r.cancel(why) // finish drops it
+		r.cancel(why) // finish drops the run when the handler returns
 		return
 	}
 	if at := slices.Index(w.ready, r); at >= 0 {

@@ -1,15 +1,25 @@
-// Package process runs functions that survive crashes. A function goes on at the step where it was, on any machine, also
-// after months.
+// Package process runs durable workflows, also known as sagas or process managers. A workflow (a "process" in the API)
+// is an ordinary Go function that survives crashes and deployments, and resumes on any worker even after waiting for
+// months.
 //
-// The outcome of each step is an event in the stream of the process. When something happens that the process may wait for,
-// its function runs from the beginning, and steps that have an event there return it without being done again. So all that
-// the function does outside of steps must depend only on what steps and waits have returned: not on the time, on chance, or
-// on settings that change.
+// Describe a workflow with a [Definition] and run it with [Definition.Work]. Inside the function, perform side effects
+// with [Do], register compensations with [OnFailure], and wait with [Process.Wait] or [Process.Sleep]. [Test] runs
+// workflows without a cluster.
 //
-// A step may run again if its worker crashes before the event of the step is stored. Send [Step.Key] along, so that
-// receivers recognise repetitions, or use [DoOnce]. Everything else happens once.
+// # Replay and determinism
 //
-// The nodes decide what steps and waits return, so they must be at least as new as this package. [Test] runs processes without a cluster.
+// The outcome of each step and wait is stored as an event in the stream of the workflow instance. Whenever the instance
+// wakes, a worker replays the function from the start, and completed steps return their stored results instead of
+// running again. Code outside steps runs on every replay. It must therefore be deterministic and free of side effects,
+// and must not depend on the clock, random numbers or changing configuration.
+//
+// # Delivery guarantees
+//
+// Steps run at least once: a step runs again if its worker crashes before the result is stored. Pass [Step.Key] to
+// external systems as an idempotency key, or use [DoOnce]. A step's result and the events in [Step.Also] are stored
+// exactly once.
+//
+// The nodes determine what steps and waits return, so they must run a release at least as new as this package.
 package process
 
 import (
@@ -20,44 +30,47 @@ import (
 	"cairn/event"
 )
 
-// Definition says when processes begin, and what they do.
+// Definition describes a workflow: the event that starts an instance, the events that it subscribes to, and its
+// function.
 type Definition struct {
-	// Name is the name of the group that hands out the events, and of the streams of the processes: the process of
-	// the tag order:7 has the stream NAME-7. It has no '-'.
+	// Name is the name of the workflow's consumer group and the category of its streams: the instance for the tag
+	// order:7 uses the stream NAME-7. It must not contain '-'.
 	Name string
-	// Key is the beginning of the tags whose processes these are: "order" for order:7. Each tag has one process, for
-	// good.
+	// Key is the tag prefix that correlates events with instances, such as "order" for order:7. Each tag starts at most
+	// one instance, even after that instance has finished.
 	Key string
-	// Begins is the type of the event that begins a process.
+	// Begins is the event type that starts an instance.
 	Begins string
-	// Hears are the types of the events that a process can wait for. Types that no wait names any more stay here.
+	// Hears lists the event types that the workflow subscribes to and can wait for. Keep a type in the list even after
+	// the code stops waiting for it.
 	Hears []string
-	// Run is the process. If it returns a [Failure], also a wrapped one, the steps are undone that [OnFailure] names,
-	// and the process has ended. After any other error or a panic it runs again, later each time, and at last waits for a person,
-	// who finds it with 'cairn group parked NAME'.
+	// Run is the workflow function. If it returns a [Failure], possibly wrapped, the compensations registered with
+	// [OnFailure] run and the instance ends. After any other error or a panic it is retried with increasing backoff,
+	// and is eventually parked for manual intervention. Use 'cairn group parked NAME' to find parked instances.
 	Run func(p *Process) error
 }
 
-// Failure is an error that no other attempt would change: the card is blocked. It is stored, and the function decides what
-// follows.
+// Failure is a non-retryable error, such as a blocked card. When a step returns one, it is stored as the step's outcome
+// and returned to the workflow function, which decides how to proceed.
 type Failure string
 
 func (f Failure) Error() string { return string(f) }
 
-// Process is a process while a worker has it. Only the goroutine of Run may use it.
+// Process is the handle of a running workflow instance. Only the goroutine that runs Definition.Run may use it.
 type Process struct {
-	// Begun is the event with which the process began. After [Process.Restart] its data is the state.
+	// Begun is the event that started the instance. After [Process.Restart], its data is the state passed to Restart.
 	Begun event.Event
 
 	run
 }
 
-// Now returns the time of the last step or wait, or at first that of Begun. It is the same each time the function runs, so
-// the function may depend on it. In a test it follows [Test.Advance].
+// Now returns the workflow's deterministic time: the time of the last completed step or wait, or initially that of
+// Begun. It is the same on every replay, so use it instead of time.Now. In tests it follows [Test.Advance].
 func (p *Process) Now() time.Time { return p.report.Now }
 
-// FromNowOn is for new code. It returns false where a process has been before this code was deployed, and true from there on. So a bonus
-// that is added to a monthly loop isn't paid for the months that are past. Each change has a name of its own.
+// FromNowOn gates a code change for instances that are already running. It returns false while replaying history from
+// before the change was deployed, and true from then on. For example, a bonus added to a monthly loop is not paid for
+// past months. Use a unique name for each change.
 func (p *Process) FromNowOn(name string) bool {
 	defer p.call("from now on: " + name)()
 	n := p.asked[name]
@@ -69,9 +82,9 @@ func (p *Process) FromNowOn(name string) bool {
 	return known && n >= from
 }
 
-// Restart has the function begin anew, with a state as the data of Begun, and without the steps that were done. Events that no
-// wait has returned stay. Use it after some thousand steps, because a process reads all of them each time it wakes. Restart
-// doesn't return.
+// Restart runs the workflow function again with an empty step history and with state as the data of Begun, like
+// continue-as-new in Temporal. Events that no wait has consumed carry over. Call it every few thousand steps, because
+// an instance reads its whole history each time it wakes. Restart does not return.
 func (p *Process) Restart(state any) {
 	defer p.call("a restart")()
 	b, err := json.Marshal(state)

@@ -18,37 +18,38 @@ import (
 	"cairn/event"
 )
 
-// run is one call of the function. feature/process/DESIGN.md describes what it tells the node.
+// run is the state of one execution (replay) of the workflow function. feature/process/DESIGN.md describes the protocol
+// between worker and node.
 type run struct {
 	w        *worker
 	ctx      context.Context
-	delivery *client.Delivery  // why it woke
-	report   api.ProcessReport // what all reports have
+	delivery *client.Delivery  // the delivery that woke the instance
+	report   api.ProcessReport // fields common to all reports to the node
 
 	past    []api.ProcessOutcome
-	steps   map[stepID]int  // places in past
-	left    map[uint64]bool // positions of those to which the function has not come
-	next    int             // place after the one that it came to last
-	ahead   bool            // as in the last reply
+	steps   map[stepID]int  // index in past of each stored step outcome
+	left    map[uint64]bool // log positions of stored outcomes that the replay has not reached yet
+	next    int             // index in past after the most recently replayed outcome
+	ahead   bool            // the node's last reply allows starting a step without reporting it first
 	changes map[string]uint32
 
-	counts  map[string]uint32 // steps that the function came to, by type
-	asked   map[string]uint32 // calls of FromNowOn, by name
+	counts  map[string]uint32 // number of steps reached so far, by event type
+	asked   map[string]uint32 // number of calls to FromNowOn, by name
 	undo    []undoStep
-	undoing bool             // the function has failed
-	unsure  *api.ProcessStep // a step of DoOnce that was called, and has not returned
+	undoing bool             // the workflow has failed and is running its compensations
+	unsure  *api.ProcessStep // the DoOnce step that has been called but has not returned, if any
 
-	way  []string // what the function came to, also in earlier runs of this worker; nil = the process has ended
-	came int      // how much of it in this run
+	way  []string // steps and waits reached in this and earlier replays on this worker; nil once the instance ends
+	came int      // number of entries in way that this replay has reached
 
-	// These are for any goroutine, because a function may call from several by mistake.
-	busy    atomic.Bool // a step or a wait is under way
+	// These fields are synchronized, because a workflow function may mistakenly use several goroutines.
+	busy    atomic.Bool // a step or wait is in progress
 	calls   sync.WaitGroup
 	mu      sync.Mutex
-	name    string // of the next wait; under mu
-	over    bool   // the function is left; under mu
-	broke   bool   // a panic or runtime.Goexit has ended it before that; under mu
-	outcome error  // for the group, or a cancellation; under mu
+	name    string // name for the next wait; guarded by mu
+	over    bool   // this execution has ended; guarded by mu
+	broke   bool   // the execution was ended by a panic or runtime.Goexit, not by leave; guarded by mu
+	outcome error  // handler result for the consumer group, or a cancellation; guarded by mu
 }
 
 type stepID struct {
@@ -56,15 +57,15 @@ type stepID struct {
 	n   uint32
 }
 
-// cancellation is the outcome of a function that a person has cancelled.
+// cancellation is the outcome of an execution whose workflow instance was canceled. Its value is the reason.
 type cancellation string
 
 func (c cancellation) Error() string { return string(c) }
 
-// Context ends when the worker has to stop, or another worker has the process.
+// Context returns a context that is canceled when the worker shuts down or loses its lease on the instance.
 func (p *Process) Context() context.Context { return p.ctx }
 
-// handle runs the function of the process until it ends or waits.
+// handle runs the workflow function until it finishes or is suspended at a wait.
 func (p *Process) handle() error {
 	err := p.beside(func() {
 		p.open()
@@ -78,7 +79,7 @@ func (p *Process) handle() error {
 		p.over, p.way = false, slices.Clip(p.way[:p.came])
 		err = p.beside(func() { p.end(cancelled) })
 	}
-	if did := p.unsure; did != nil && p.broke { // the person who decides about the step reads why
+	if did := p.unsure; did != nil && p.broke { // a DoOnce step panicked; report why, for the operator who must resolve it
 		p.over, did.Error = false, text(err)
 		err = p.beside(func() {
 			p.tell(api.ProcessReport{Did: did})
@@ -91,7 +92,8 @@ func (p *Process) handle() error {
 	return err
 }
 
-// beside calls f in a goroutine that leave can end, and returns the outcome. That is a panic of f, unless f was left before.
+// beside runs f in a new goroutine, which leave can terminate, and returns the execution's outcome. A panic in f
+// becomes the outcome unless leave was called first.
 func (p *Process) beside(f func()) error {
 	p.outcome = caught.ErrExited
 	ended := make(chan error)
@@ -102,7 +104,7 @@ func (p *Process) beside(f func()) error {
 		p.over, p.broke, p.outcome = true, true, err
 	}
 	p.mu.Unlock()
-	p.calls.Wait() // of other goroutines
+	p.calls.Wait() // wait for steps and waits that were started from other goroutines
 	return p.outcome
 }
 
@@ -123,7 +125,7 @@ func (p *Process) open() {
 	p.way = p.w.ways.find(wayID{p.delivery.Log, p.Begun.Position})
 }
 
-// end undoes the steps of a function that has failed, and reports its end.
+// end runs the compensations if failure is non-nil, and then reports that the workflow has finished.
 func (p *Process) end(failure error) {
 	var ends api.ProcessEnd
 	if failure != nil {
@@ -144,7 +146,8 @@ func (p *Process) end(failure error) {
 	p.finish(api.ProcessReport{Ends: &ends})
 }
 
-// finish sends a report after which the function is never run in this way again.
+// finish sends the final report of an end or a restart. On success it discards the recorded call sequence, which will
+// not be replayed again.
 func (p *Process) finish(r api.ProcessReport) {
 	defer func() {
 		p.mu.Lock()
@@ -157,7 +160,8 @@ func (p *Process) finish(r api.ProcessReport) {
 	p.leave(errors.New("the node has not ended the function"))
 }
 
-// leave ends the call of the function. The error is for the group, as a handler of [client.Client.Work] returns it. The first one counts.
+// leave aborts the workflow function with runtime.Goexit. err becomes the result of the [client.Client.Work] handler.
+// If leave is called more than once, the first error wins.
 func (p *Process) leave(err error) {
 	p.mu.Lock()
 	if !p.over {
@@ -167,12 +171,13 @@ func (p *Process) leave(err error) {
 	runtime.Goexit()
 }
 
-// park leaves the process to a person.
+// park aborts the workflow function and parks the instance for manual intervention.
 func (p *Process) park(format string, args ...any) {
 	p.leave(client.Park(fmt.Sprintf(format, args...)))
 }
 
-// call begins a step, a wait or an end, and returns what ends it. In each run the function comes to the same ones, and to one at a time.
+// call marks the start of a step, wait or other workflow operation, and returns a function that marks its end. It parks
+// the instance if operations overlap or if their order differs from an earlier replay.
 func (p *Process) call(to string) (end func()) {
 	p.mu.Lock()
 	over := p.over
@@ -180,7 +185,7 @@ func (p *Process) call(to string) (end func()) {
 		p.calls.Add(1)
 	}
 	p.mu.Unlock()
-	if over { // this is a deferred function, or another goroutine
+	if over { // called after the execution ended, from a deferred function or another goroutine
 		runtime.Goexit()
 	}
 	if !p.busy.CompareAndSwap(false, true) {
@@ -203,7 +208,7 @@ func (p *Process) call(to string) (end func()) {
 
 const advice = "Outside of steps it must not depend on the time, on chance or on settings that change: make these the result of a step"
 
-// got notes that the function gets an outcome.
+// got marks an outcome as consumed by the workflow function and advances the workflow's clock to it.
 func (p *Process) got(o *api.ProcessOutcome) *api.ProcessOutcome {
 	if o == nil {
 		p.leave(errors.New("the reply of the node has no outcome"))
@@ -222,8 +227,8 @@ const (
 	maxPause   = 2 * time.Second
 )
 
-// tell sends a report, and leaves the function if the node says so. As long as the cluster can't decide, it tries again: the effect of a step
-// would be repeated otherwise.
+// tell sends a report to the node, and aborts the workflow function if the reply demands it. It keeps retrying while
+// the cluster is unavailable, because giving up would repeat a step's side effects.
 func (p *Process) tell(r api.ProcessReport) api.ProcessReply {
 	all := &p.report
 	r.Begins, r.Hears, r.Worker, r.Position, r.Fence, r.Attempt = all.Begins, all.Hears, all.Worker, all.Position, all.Fence, all.Attempt
@@ -250,8 +255,9 @@ func (p *Process) tell(r api.ProcessReport) api.ProcessReply {
 	}
 }
 
-// send makes one attempt with a report. A step may end after the work has. What came of it is still sent, because the event is given back then,
-// and a cancellation would take the step for not done.
+// send makes one attempt to send a report. A step's result is sent even after the worker's context is canceled.
+// Otherwise the delivery would be released without it, and a later cancellation of the workflow would not compensate
+// the step.
 func (p *Process) send(r *api.ProcessReport) (api.ProcessReply, error) {
 	reply, err := p.w.report(p.ctx, p.delivery, r)
 	if err == nil || r.Did == nil || p.ctx.Err() == nil {
@@ -272,7 +278,7 @@ func (p *Process) follow(l *api.ProcessLeave) {
 	case api.LeaveUndo:
 		p.leave(cancellation(l.Reason))
 	case api.LeaveRetry:
-		in, _ := event.ParseDuration(l.In) // without one it is at once
+		in, _ := event.ParseDuration(l.In) // a missing delay means an immediate retry
 		p.leave(client.RetryIn(in, l.Reason))
 	}
 	p.leave(client.Park(l.Reason))

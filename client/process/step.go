@@ -14,36 +14,40 @@ import (
 	"cairn/event"
 )
 
-// Step is an attempt to do a step.
+// Step describes one attempt to execute a workflow step.
 type Step struct {
-	// Key is the same each time the step is done. Send it along, so that receivers recognise repetitions. The event of
-	// the step has it as its id.
+	// Key is an idempotency key that is the same for every attempt of the step. Pass it to external systems so that
+	// they can deduplicate retries. It is also the ID of the step's result event.
 	Key string
-	// Attempt is 1 if no earlier attempt has failed.
+	// Attempt is the attempt number, which is 1 unless an earlier attempt has failed.
 	Attempt int
-	// Also are events for other streams. They are appended together with the result.
+	// Also can be set by the step to events for other streams, which are appended atomically with its result.
 	Also []event.Event
 }
 
-// Do does a step, and appends what it returns as an event of the given type. If the step has an event already, Do only returns
-// its data.
+// Do executes a workflow step (an activity, in Temporal's terms) and stores its result as an event of type typ. On
+// replay it returns the stored result without calling do.
 //
-// If do returns a [Failure], Do returns it, now and when the function runs again. So it does if the step returns nil, and a guard
-// refuses an event of Also. If the events of a step are refused otherwise, the process waits for a person. After any other error
-// or a panic the step is done again, later each time; [client.RetryIn] names the pause, and [client.Park] leaves the process to a person.
+// If do returns a [Failure], Do stores and returns it, also on replay. Do likewise returns a Failure if the step's
+// result is nil and a guard rejects an event in [Step.Also]. Any other rejection of the step's events parks the
+// instance for manual intervention.
+//
+// After any other error or a panic, the step is retried with increasing backoff. Return [client.RetryIn] to choose the
+// delay, or [client.Park] to park the instance.
 func Do[T any](p *Process, typ string, do func(ctx context.Context, s *Step) (T, error)) (T, error) {
 	return decode[T](p, p.step(typ, false, untyped(do)))
 }
 
-// DoOnce is [Do] for a step that must not be done twice. It appends an event before the step. If nobody knows whether the step has
-// happened, because its worker crashed or do returned an error or panicked, the process waits for a person. [client.RetryIn] says
-// that it has not happened, and can be done again.
+// DoOnce is like [Do], but executes the step at most once, by appending a marker event before it starts. If the outcome
+// is unknown, because the worker crashed or do panicked or returned an error other than a [Failure], the instance is
+// parked for manual intervention. Return [client.RetryIn] to declare that the step had no effect and may be retried.
 func DoOnce[T any](p *Process, typ string, do func(ctx context.Context, s *Step) (T, error)) (T, error) {
 	return decode[T](p, p.step(typ, true, untyped(do)))
 }
 
-// OnFailure names a step that undoes an earlier one. If the function ends with a [Failure], these steps are done, the last one
-// first. If one of them fails for good, the process waits for a person.
+// OnFailure registers a compensation for an earlier step. If the workflow function returns a [Failure], the
+// compensations run as steps, in reverse order of registration. If one fails permanently, the instance is parked for
+// manual intervention.
 func OnFailure[T any](p *Process, typ string, do func(ctx context.Context, s *Step) (T, error)) {
 	p.undo = append(p.undo, undoStep{typ, untyped(do)})
 }
@@ -57,11 +61,11 @@ type undoStep struct {
 	do  func(context.Context, *Step) (any, error)
 }
 
-// classNames follow the message of a failure if a worker in Python or TypeScript has stored it with its class.
+// classNames matches the exception class suffix that Python and TypeScript workers add to a stored failure message.
 var classNames = regexp.MustCompile(` \[class [^\s,\[\]]+(, [^\s,\[\]]+)*\]$`)
 
-// decode returns what a step has returned. It reads the JSON also if the step was done just now, so that the function gets the
-// same each time.
+// decode returns a step's result or Failure. It decodes the stored JSON even if the step has just run, so that the
+// workflow sees the same value as on replay.
 func decode[T any](p *Process, o *api.ProcessOutcome) (result T, err error) {
 	if o.Failure != nil {
 		return result, Failure(classNames.ReplaceAllString(*o.Failure, ""))
@@ -72,7 +76,7 @@ func decode[T any](p *Process, o *api.ProcessOutcome) (result T, err error) {
 	return result, nil
 }
 
-// step returns the outcome of a step, and does the step if it has none.
+// step returns the stored outcome of a step, executing the step first if there is none.
 func (p *Process) step(typ string, once bool, do func(context.Context, *Step) (any, error)) *api.ProcessOutcome {
 	defer p.call(typ)()
 	form := api.ProcessStep{Type: typ, N: p.counts[typ], Once: once, Undoes: p.undoing}
@@ -83,7 +87,7 @@ func (p *Process) step(typ string, once bool, do func(context.Context, *Step) (a
 	if once || !p.ahead || strings.HasPrefix(typ, p.w.def.Name+".") {
 		p.tell(api.ProcessReport{Starts: &form})
 	}
-	if p.ctx.Err() != nil { // no effect may happen beside those of another worker
+	if p.ctx.Err() != nil { // the lease may be lost, so do not run side effects concurrently with another worker
 		p.leave(context.Cause(p.ctx))
 	}
 	s := &Step{Key: client.ReactionID(&p.Begun, p.w.def.Name+"/"+typ, int(form.N)), Attempt: p.delivery.Attempt}
@@ -131,7 +135,7 @@ func encodeResult(to *api.ProcessStep, made any, also []event.Event) (err error)
 
 func text(err error) *string { return new(strings.ToValidUTF8(err.Error(), "?")) }
 
-// verdict is an error of [client.RetryIn] or [client.Park].
+// verdict is implemented by the errors from [client.RetryIn] and [client.Park].
 type verdict interface {
 	error
 	Verdict() (parks bool, again time.Duration)

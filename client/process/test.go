@@ -13,22 +13,22 @@ import (
 	"cairn/feature/process/memory"
 )
 
-// Test runs the processes of a definition without a cluster. It keeps the events in memory and has a clock of its own, so that a
-// test of days takes milliseconds.
+// Test runs a workflow without a cluster. It keeps events in memory and uses a simulated clock, so that a scenario
+// spanning days runs in milliseconds.
 //
-// The worker crashes after each of the first hundred events that a process has stored, and goes on from there.
-// So a function that depends on the time or on chance outside of steps is found here.
+// It simulates a worker crash and a replay after each of the first hundred events that an instance stores. This exposes
+// workflow functions that depend on the clock or on random numbers outside steps.
 type Test struct {
-	// Crash, if set, is called with the type of each step that was done, before its event is stored. If it returns true,
-	// the worker crashes there: the event is lost, and the step is done again with the same key. Crash is called once for
-	// each step.
+	// Crash, if set, is called once per step with the step's event type, after the step has run and before its result
+	// is stored. Returning true simulates a crash at that point: the result is lost, and the step runs again with the
+	// same key.
 	Crash func(step string) bool
 
 	cluster  *memory.Cluster
 	worker   *worker
 	asked    map[crashID]bool // the steps for which Crash was called
-	restarts map[string]int   // by tag
-	errs     map[uint64]error // of the last attempt, by the position of the event
+	restarts map[string]int   // number of restarts, by instance tag
+	errs     map[uint64]error // error of the last attempt, by position of the delivered event
 }
 
 type crashID struct {
@@ -37,10 +37,10 @@ type crashID struct {
 	stepID
 }
 
-// errLost ends a run whose worker crashed before the event of a step was stored.
+// errLost simulates a worker crash before a step's result is stored.
 var errLost = errors.New(memory.Crashed)
 
-// NewTest returns a test of a definition. Its clock begins with the time of now.
+// NewTest returns a test environment for d. Its clock starts at the current time.
 func NewTest(d Definition) (*Test, error) {
 	if err := d.check(true); err != nil {
 		return nil, err
@@ -50,7 +50,7 @@ func NewTest(d Definition) (*Test, error) {
 	return t, nil
 }
 
-// Deploy has another version of the program go on with the processes, when they next wake.
+// Deploy simulates deploying a new version of the workflow. Running instances use d the next time they wake.
 func (t *Test) Deploy(d Definition) error {
 	if err := d.check(true); err != nil {
 		return err
@@ -62,9 +62,10 @@ func (t *Test) Deploy(d Definition) error {
 	return nil
 }
 
-// Append appends events, and runs the processes that they wake until all wait or have ended. Events without a stream get one.
+// Append appends events and runs the instances that they start or wake, until all are waiting or finished. Events
+// without a stream are assigned one.
 //
-// The error says which processes have a step that failed and is to be done again, or need a person.
+// The error lists the instances that are parked or are waiting to retry a failed step.
 func (t *Test) Append(events ...event.Event) error {
 	if err := t.cluster.Add(events...); err != nil {
 		return err
@@ -72,7 +73,8 @@ func (t *Test) Append(events ...event.Event) error {
 	return t.Advance(0)
 }
 
-// Advance moves the clock on. Whatever falls due meanwhile happens in its order. The error is that of [Test.Append].
+// Advance moves the simulated clock forward by d, running due timers and retries in order. It reports errors like
+// [Test.Append].
 func (t *Test) Advance(d time.Duration) error {
 	for end := t.Now().Add(d); ; {
 		next, err := t.cluster.Next(end)
@@ -91,11 +93,11 @@ func (t *Test) Advance(d time.Duration) error {
 	return errors.Join(all...)
 }
 
-// Now returns the time of the clock.
+// Now returns the simulated time.
 func (t *Test) Now() time.Time { return t.cluster.Clock }
 
-// SetRow says that a row fulfils the condition of each wait for it; with a nil state, that it fulfils none. A test has no projections, and doesn't
-// read conditions. The error is that of [Test.Append].
+// SetRow stubs a projection row. A non-nil state satisfies every wait for that row and a nil state satisfies none,
+// because Test neither runs projections nor evaluates conditions. It reports errors like [Test.Append].
 func (t *Test) SetRow(projection, key string, state any) (err error) {
 	var b []byte
 	if state != nil {
@@ -109,13 +111,13 @@ func (t *Test) SetRow(projection, key string, state any) (err error) {
 	return t.Advance(0)
 }
 
-// Retry hands events out again that wait for a person, as 'cairn group retry' does. The error is that of [Test.Append].
+// Retry redelivers all parked events, like 'cairn group retry'. It reports errors like [Test.Append].
 func (t *Test) Retry() error {
 	t.cluster.Retry()
 	return t.Advance(0)
 }
 
-// Events returns the events of a stream, such as NAME-7 for the process of order:7.
+// Events returns the events of a stream, such as NAME-7 for the instance with the tag order:7.
 func (t *Test) Events(stream string) []event.Event { return t.cluster.Events(stream) }
 
 func (t *Test) handle(d *memory.Delivery) {

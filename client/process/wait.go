@@ -9,8 +9,9 @@ import (
 	"cairn/event"
 )
 
-// Named gives the next wait or sleep a name, and returns p: p.Named("trial").Sleep(d). After a deploy the nodes then know which
-// wait is which, whatever their limits are. All rounds of a loop have the same name. It needs nodes of release 0.5.
+// Named names the next wait or sleep and returns p, as in p.Named("trial").Sleep(d). The name lets nodes match the wait
+// to its history even after a deployment changes its timeout. Use the same name in every iteration of a loop. It
+// requires server release 0.5 or later.
 func (p *Process) Named(name string) *Process {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -18,41 +19,42 @@ func (p *Process) Named(name string) *Process {
 	return p
 }
 
-// Sleep waits for a time. It counts from when the process first comes here.
+// Sleep durably suspends the workflow for d, measured from when the instance first reaches the call.
 func (p *Process) Sleep(d time.Duration) { p.wait(&api.ProcessWait{Limit: d.String()}) }
 
-// SleepUntil waits until a date. Compute it from [Process.Now], and not from the clock of this machine.
+// SleepUntil durably suspends the workflow until date. Compute the date from [Process.Now], not from the local clock.
 func (p *Process) SleepUntil(date time.Time) { p.wait(&api.ProcessWait{Limit: dateText(date)}) }
 
-// Wait returns the next event of these types. Each event since the process began is returned once, also if it came before the
-// wait.
+// Wait suspends the workflow until an event of one of the given types arrives for this instance, and returns it. Each
+// event appended since the instance started is returned once, even if it arrived before the call.
 func (p *Process) Wait(types ...string) *event.Event { return p.heard(&api.ProcessWait{For: types}) }
 
-// WaitFor is [Process.Wait], but returns nil if no such event comes in time. The time counts from when the process first comes
-// to the wait.
+// WaitFor is like [Process.Wait], but returns nil if no event arrives within d, measured from when the instance first
+// reaches the call.
 func (p *Process) WaitFor(d time.Duration, types ...string) *event.Event {
 	return p.heard(&api.ProcessWait{For: types, Limit: d.String()})
 }
 
-// WaitUntil is [Process.WaitFor] with a date. An event that comes later doesn't count, also if no worker ran meanwhile.
+// WaitUntil is like [Process.WaitFor], but takes a deadline. An event appended after the deadline does not satisfy the
+// wait, even if no worker ran in between.
 func (p *Process) WaitUntil(date time.Time, types ...string) *event.Event {
 	return p.heard(&api.ProcessWait{For: types, Limit: dateText(date)})
 }
 
-// WaitRow waits until a row of a projection fulfils a condition, such as "state.left > 0", and returns its state. The row may have changed
-// again by the next step: a guard has the last word.
+// WaitRow suspends the workflow until a projection row satisfies a CEL condition, such as "state.left > 0", and returns
+// the row's state. The row may change again before the next step, so use a guard to enforce an invariant.
 func (p *Process) WaitRow(projection, key, where string) json.RawMessage {
 	return json.RawMessage(p.wait(&api.ProcessWait{Row: &api.ProcessRow{Projection: projection, Key: key, Where: where}}).Row)
 }
 
-// WaitRowFor is [Process.WaitRow], but returns nil if the row doesn't fulfil the condition in time.
+// WaitRowFor is like [Process.WaitRow], but returns nil if the row does not satisfy the condition within d.
 func (p *Process) WaitRowFor(d time.Duration, projection, key, where string) json.RawMessage {
 	return json.RawMessage(p.wait(&api.ProcessWait{Row: &api.ProcessRow{Projection: projection, Key: key, Where: where}, Limit: d.String()}).Row)
 }
 
 func dateText(date time.Time) string { return date.UTC().Format(time.RFC3339Nano) }
 
-// heard returns the event that a wait returns, or nil.
+// heard performs the wait w and returns the received event, or nil on a timeout.
 func (p *Process) heard(w *api.ProcessWait) *event.Event {
 	o := p.wait(w)
 	if len(o.Event) == 0 {

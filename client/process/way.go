@@ -5,31 +5,34 @@ import (
 	"sync"
 )
 
-// ways remembers what functions came to when they last ran here. When one runs again, it has to come to the same, in the same
-// order: this is the same program, and steps and waits return the same again.
+// ways detects nondeterministic workflow functions. It caches the sequence of steps and waits that each instance
+// reached on this worker. A replay on the same worker must produce the same sequence, because the code and the stored
+// results are unchanged.
 type ways struct {
 	mu sync.Mutex
 	of map[wayID][]string
 }
 
-// wayID is the place of the event with which a process began. After a restore the log has another id: it may lack steps that the
-// worker has seen, and they may return something else when they are done again.
+// wayID identifies a workflow instance by the log ID and position of its starting event. The log ID matters because a
+// restored log may lack steps that the worker has seen, and they may return different results when they run again.
 type wayID struct {
 	log      string
 	position uint64
 }
 
-// mostWays is how many processes a worker remembers. Of the others, nodes know where they wait.
+// mostWays is the number of instances whose call sequence a worker caches. For the others, only the node's check of the
+// current wait detects nondeterminism.
 const mostWays = 1000
 
-// find returns the way of a process.
+// find returns the cached sequence of steps and waits of an instance.
 func (w *ways) find(process wayID) []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.Clip(w.of[process]) // another run of this process may append to it, too
+	return slices.Clip(w.of[process]) // clip, because a concurrent replay of this instance may also append to the slice
 }
 
-// keep sets the way of a process; nil = it has ended.
+// keep caches the call sequence of an instance, evicting arbitrary entries if necessary. A nil sequence removes the
+// entry.
 func (w *ways) keep(process wayID, way []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

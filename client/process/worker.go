@@ -11,11 +11,11 @@ import (
 	rules "cairn/feature/process"
 )
 
-// worker runs processes.
+// worker executes the instances of one workflow definition.
 type worker struct {
 	def    *Definition
 	report reporter
-	id     string // by which nodes tell a deploy from a function that takes another way
+	id     string // random ID that lets nodes distinguish a deployment from a nondeterministic function
 	ways   *ways
 }
 
@@ -26,10 +26,11 @@ func newWorker(d *Definition, report reporter) *worker {
 	return &worker{def: d, report: report, id: event.NewID(), ways: &ways{of: map[wayID][]string{}}}
 }
 
-// Work runs processes until ctx ends, together with all other workers of the definition, as [client.Client.Work] does.
+// Work runs a worker for this workflow until ctx is done. Instances are distributed among all workers of the
+// definition, as with [client.Client.Work].
 //
-// It begins with [Definition.Define]. If the token of c may not change the group, and that is necessary, Work returns an error with
-// the command for an admin.
+// Work first calls [Definition.Define]. If the consumer group must be changed and the client's token lacks the
+// permission, the error includes the command for an administrator to run.
 func (d Definition) Work(ctx context.Context, c *client.Client, o client.WorkOptions) error {
 	if err := d.check(true); err != nil {
 		return err
@@ -37,22 +38,22 @@ func (d Definition) Work(ctx context.Context, c *client.Client, o client.WorkOpt
 	if err := d.Define(ctx, c); err != nil {
 		return err
 	}
-	o.Erased = true // the node decides about them
+	o.Erased = true // the node decides how to handle erased events
 	return c.Work(ctx, d.Name, newWorker(&d, c.ReportProcess).handle, o)
 }
 
-// Define defines the group, or adds the types to it that it lacks, and the projection with the list of processes. Changes of the
-// group's other settings stay. Run may be nil here.
+// Define creates the workflow's consumer group and the projection that lists its instances. If the group exists, Define
+// adds any missing event types and keeps its other settings. Run may be nil for this call.
 //
-// Events from before the first definition begin nothing. So call Define before the program takes requests, if it starts
-// [Definition.Work] in a goroutine.
+// Events appended before the first definition do not start instances. If you run [Definition.Work] in a goroutine, call
+// Define before the application accepts requests.
 func (d Definition) Define(ctx context.Context, c *client.Client) error {
 	if err := d.check(false); err != nil {
 		return err
 	}
 	err := c.DefineProcesses(ctx, d.Name, *d.form())
 	if client.IsNotFound(err) {
-		return fmt.Errorf("the nodes are older than this program, and don't decide about processes yet: upgrade them first: %w", err)
+		return fmt.Errorf("the nodes are older than this client and do not support processes yet: upgrade them first: %w", err)
 	}
 	return err
 }
@@ -61,7 +62,7 @@ func (d *Definition) form() *api.ProcessDefinition {
 	return &api.ProcessDefinition{Key: d.Key, Begins: d.Begins, Hears: d.Hears}
 }
 
-// check returns an error if the definition has a fault.
+// check validates the definition. If runs is true, Run must be set.
 func (d *Definition) check(runs bool) error {
 	err := rules.Check(d.Name, d.form())
 	if runs && d.Run == nil {
@@ -73,7 +74,7 @@ func (d *Definition) check(runs bool) error {
 	return nil
 }
 
-// handle is called for each event that wakes a process, or begins one.
+// handle is the consumer group handler, called for each event that starts or wakes an instance.
 func (w *worker) handle(ctx context.Context, d *client.Delivery) error {
 	p := &Process{run: run{w: w, ctx: ctx, delivery: d}}
 	p.report = api.ProcessReport{Begins: w.def.Begins, Hears: w.def.Hears, Worker: w.id, Position: d.Event.Position, Fence: d.Fence, Attempt: uint32(d.Attempt)}
