@@ -19,21 +19,21 @@ import (
 	"cairn/internal/sleep"
 )
 
-// defaultNodes are the default address of a node, and those of 'cairn dev' and scripts/cluster.sh.
+// defaultNodes lists a node's default address, followed by the addresses used by 'cairn dev' and scripts/cluster.sh.
 var defaultNodes = []string{"http://127.0.0.1:7070", "http://127.0.0.1:7010", "http://127.0.0.1:7020", "http://127.0.0.1:7030"}
 
-// app holds what all commands share.
+// app holds the I/O streams and global flags that all commands share.
 type app struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
-	settings       string // file with those of the node's service; "" = that of the packages
+	settings       string // path of the node service's settings file; empty means the packaged default
 
-	// serves is true if a clean stop may take longer, because the command runs nodes or handles events.
+	// serves is set by commands that run nodes or handle events, which need more time for a graceful shutdown.
 	serves atomic.Bool
 
 	// The global flags.
 	flags   targetFlags
-	chosen  *target // made of flags when first needed; nil until then
+	chosen  *target // the target cluster, resolved from flags on first use; nil until then
 	pin     bool
 	timeout time.Duration
 	output  string
@@ -55,12 +55,12 @@ func (a *app) run(ctx context.Context, args []string, in io.Reader, stdout, stde
 func (a *app) newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "cairn",
-		Short: "Append, read and follow the events of a Cairn cluster",
-		Long: `cairn is the command line of Cairn, a replicated event store.
+		Short: "Append, read and subscribe to events in a Cairn cluster",
+		Long: `cairn is the command-line client for Cairn, an event store replicated with Raft.
 
-On a terminal it prints tables, in a pipe NDJSON: one JSON document per line. It exits
-with 0, 1 for an error, 2 for wrong usage, and 3 if an append was refused because of
-events in the log.
+It prints tables on a terminal and NDJSON (one JSON document per line) in a pipe. The exit
+code is 0 on success, 1 on an error, 2 on a usage error, and 3 if an append was rejected
+because it conflicts with events in the log.
 
 Some commands have a short name, which the manual uses: 'cairn erase' is 'cairn log erase'.
 Others are delete, expire, export, find, import, mirror, recover, verify, why and work.`,
@@ -77,9 +77,9 @@ Others are delete, expire, export, find, import, mirror, recover, verify, why an
 	flags := root.PersistentFlags()
 	flags.SortFlags = false
 	a.flags.add(root)
-	flags.BoolVar(&a.pin, "pin", false, "use only the given nodes, no others of the cluster")
-	durationVar(flags, &a.timeout, "timeout", 10*time.Second, "how long to keep trying")
-	flags.StringVarP(&a.output, "output", "o", "auto", "text, json, csv for tables, or auto: text on a terminal")
+	flags.BoolVar(&a.pin, "pin", false, "connect only to the given nodes, not to other cluster members")
+	durationVar(flags, &a.timeout, "timeout", 10*time.Second, "how long to keep retrying")
+	flags.StringVarP(&a.output, "output", "o", "auto", "output format: text, json, csv (tables only) or auto (text on a terminal)")
 	settings(flags, "context", "ca", "token-file", "token", "output")
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return a.checkFlags(cmd) }
 	root.PersistentPostRun = func(cmd *cobra.Command, _ []string) { a.warnOfUnused(cmd) }
@@ -88,7 +88,7 @@ Others are delete, expire, export, find, import, mirror, recover, verify, why an
 	root.SetHelpCommandGroupID("Help:")
 	root.InitDefaultHelpCmd()
 	if help, _, err := root.Find([]string{"help"}); err == nil {
-		help.PreRunE = func(_ *cobra.Command, args []string) error { // cobra shows the help of cairn for a command that it doesn't know
+		help.PreRunE = func(_ *cobra.Command, args []string) error { // reject unknown commands, for which cobra would show the root help
 			about, rest, err := root.Find(args)
 			if err == nil && len(rest) > 0 && about.HasSubCommands() {
 				err = about.Args(about, rest)
@@ -101,7 +101,7 @@ Others are delete, expire, export, find, import, mirror, recover, verify, why an
 	return root
 }
 
-// group makes cmd a command that only has subcommands. Without one it shows its help.
+// group configures cmd as a parent of subcommands. Run without a subcommand, it prints its help.
 func group(cmd *cobra.Command) {
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
@@ -117,7 +117,7 @@ func group(cmd *cobra.Command) {
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 }
 
-// otherWords are words that people try first, with the commands that do what they mean.
+// otherWords maps command names that users often guess to the commands to suggest instead.
 var otherWords = map[string][]string{
 	"add": {"append"}, "publish": {"append"}, "put": {"append"}, "write": {"append"},
 	"get": {"read"}, "query": {"read"}, "show": {"read", "state"},
@@ -178,13 +178,13 @@ func (a *app) checkFlags(cmd *cobra.Command) error {
 	return nil
 }
 
-// text reports whether to print text for people instead of JSON.
+// text reports whether to print human-readable text instead of JSON.
 func (a *app) text() bool {
 	return a.output == "text" || a.output == "auto" && isTerminal(a.stdout)
 }
 
-// warnOfVariables warns of variables whose names are close to CAIRN_NODE. Other names that begin with
-// CAIRN are those of a node, or of Kubernetes, which sets some for a service called cairn.
+// warnOfVariables warns about environment variables that look like misspellings of CAIRN_NODE. It ignores other CAIRN
+// variables, which configure a node or are set by Kubernetes for a service named cairn.
 func (a *app) warnOfVariables(environment []string) {
 	known := &cobra.Command{SuggestionsMinimumDistance: 2}
 	known.AddCommand(&cobra.Command{Use: "CAIRN_NODE", Run: func(*cobra.Command, []string) {}})
@@ -196,8 +196,8 @@ func (a *app) warnOfVariables(environment []string) {
 	}
 }
 
-// connect returns a client and what the first node that responds says about the cluster. If no node
-// accepts a connection it fails at once.
+// connect returns a client and the cluster status from the first node that responds. It retries for up to --timeout,
+// but fails immediately if no node accepts a connection.
 func (a *app) connect(ctx context.Context) (*client.Client, client.Cluster, error) {
 	t, err := a.target()
 	if err != nil {
@@ -220,10 +220,10 @@ func (a *app) connect(ctx context.Context) (*client.Client, client.Cluster, erro
 				continue
 			}
 			c.Close()
-			return nil, client.Cluster{}, p // a node responded, and would respond the same again
+			return nil, client.Cluster{}, p // a node rejected the request, so a retry would fail too
 		}
 		again := nobody.err != nil
-		if !again || !errors.Is(err, context.DeadlineExceeded) { // a timeout says less than the error before it
+		if !again || !errors.Is(err, context.DeadlineExceeded) { // keep the earlier error, which is more informative than a timeout
 			nobody.err = err
 		}
 		if !listens(err) || sleep.For(ctx, 250*time.Millisecond) != nil {
@@ -233,7 +233,7 @@ func (a *app) connect(ctx context.Context) (*client.Client, client.Cluster, erro
 			c.Close()
 			return nil, client.Cluster{}, nobody
 		}
-		if !warned && (again || time.Since(begun) > time.Second) { // one broken request is not worth a message
+		if !warned && (again || time.Since(begun) > time.Second) { // do not warn about a single failed request
 			warned = true
 			fmt.Fprintf(a.stderr, "cairn: no response yet from %s (%s); trying for up to %s\n", strings.Join(t.nodes, ", "), oneLine(lastLine(err)), a.timeout)
 		}
@@ -250,14 +250,14 @@ func listens(err error) bool {
 	})
 }
 
-// request returns the RunE of a command that needs a client for at most --timeout. f gets the command's arguments.
+// request returns a RunE function that calls f with a client and the command's arguments, limited by --timeout.
 func (a *app) request(f func(ctx context.Context, c *client.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		return a.withClient(cmd.Context(), func(ctx context.Context, c *client.Client) error { return f(ctx, c, args) })
 	}
 }
 
-// withClient runs f with a client, and at most for --timeout.
+// withClient calls f with a client and a context that expires after --timeout.
 func (a *app) withClient(all context.Context, f func(context.Context, *client.Client) error) error {
 	return a.clientFor(all, a.timeout, f)
 }
@@ -265,18 +265,18 @@ func (a *app) withClient(all context.Context, f func(context.Context, *client.Cl
 // removalTime is how long a command waits for the outcome of an erasure or a deletion.
 const removalTime = 10 * time.Minute
 
-// toRemove runs f with a client that erases or deletes something. If nodes work on it for longer than --timeout, it says so, and
-// waits for the outcome.
+// toRemove calls f, which performs an erasure or deletion. If f outlasts --timeout and the cluster has a leader,
+// toRemove prints a notice and keeps waiting for up to removalTime.
 func (a *app) toRemove(all context.Context, f func(context.Context, *client.Client) error) error {
 	return a.clientFor(all, max(removalTime, a.timeout), func(ctx context.Context, c *client.Client) error {
 		ctx, end := context.WithCancel(ctx)
 		defer end()
 		waits := time.AfterFunc(a.timeout, func() {
-			if s, err := c.Discover(ctx); err != nil || s.Leader == "" { // nobody works on it
+			if s, err := c.Discover(ctx); err != nil || s.Leader == "" { // without a reachable leader the removal cannot progress
 				end()
 				return
 			}
-			fmt.Fprintln(a.stderr, "cairn: this takes longer, and the command waits for the outcome; if you interrupt it, give it again later")
+			fmt.Fprintln(a.stderr, "cairn: still waiting for the outcome; if you interrupt this command, run it again later")
 		})
 		defer waits.Stop()
 		err := f(ctx, c)
@@ -287,7 +287,7 @@ func (a *app) toRemove(all context.Context, f func(context.Context, *client.Clie
 	})
 }
 
-// clientFor runs f with a client, and at most for a time. Without a node that responds it ends after --timeout.
+// clientFor calls f with a client and a context that expires after limit. It fails after --timeout if no node responds.
 func (a *app) clientFor(all context.Context, limit time.Duration, f func(context.Context, *client.Client) error) error {
 	begun := time.Now()
 	ctx, cancel := context.WithTimeout(all, limit)
@@ -299,9 +299,9 @@ func (a *app) clientFor(all context.Context, limit time.Duration, f func(context
 	defer c.Close()
 	err = f(ctx, c)
 	noResponse := errors.Is(err, context.DeadlineExceeded) || client.IsUnknown(err) || client.IsUnavailable(err)
-	// An attempt may end a moment before ctx does, because both have the same time.
+	// Check the elapsed time instead of ctx: an attempt with the same timeout may expire just before ctx does.
 	if noResponse && all.Err() == nil && time.Since(begun) >= a.timeout {
-		s, asked := c.Discover(all) // without a leader, a node waits for one longer than the timeout of this command
+		s, asked := c.Discover(all) // check for a missing leader: nodes wait for one longer than this command does
 		after := a.timeout
 		if time.Since(begun) >= limit {
 			after = limit

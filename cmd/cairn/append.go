@@ -19,14 +19,14 @@ import (
 
 // appendFlags are the flags of `cairn append`.
 type appendFlags struct {
-	event           event.Event // without its data and meta
+	event           event.Event // the event's fields, except for data and meta
 	data, meta      string
 	expect          uint64
 	exists, missing bool
 	key             string
 	at              string
 	settles         bool
-	answers         *client.Delivery // with settles
+	answers         *client.Delivery // the delivery that --settles acknowledges; otherwise nil
 }
 
 func (a *app) newAppend() *cobra.Command {
@@ -35,10 +35,10 @@ func (a *app) newAppend() *cobra.Command {
 		Use:   "append STREAM",
 		Short: "Append events to a stream",
 		Long: `Append one event to a stream. Without --type, read events from stdin, one JSON object
-{"type":…,"data":…,"id":…} per line, and append all of them or none.
+{"type":…,"data":…,"id":…} per line, and append them atomically.
 
-If you don't know whether an append succeeded, repeat it with the same --id or
---idempotency-key: it is not appended twice.`,
+If the outcome of an append is unknown, retry it with the same --id or --idempotency-key.
+The cluster deduplicates the retry.`,
 		Example: `  cairn append account-42 --type FundsDeposited --data '{"amount":100}' --tag customer:9
   cairn append account-42 --type FundsWithdrawn --data @withdrawal.json --expect-version 1
   cairn append photo-7 --type PhotoTaken --content-type image/png --data @photo.png
@@ -48,21 +48,21 @@ If you don't know whether an append succeeded, repeat it with the same --id or
 		RunE: func(cmd *cobra.Command, args []string) error { return a.append(cmd, args[0], &f) },
 	}
 	flags := cmd.Flags()
-	flags.StringVarP(&f.event.Type, "type", "t", "", "type of the event; without it, read events from stdin")
-	flags.StringVarP(&f.data, "data", "d", "", "data of the event: JSON, @FILE, or '-' for stdin")
+	flags.StringVarP(&f.event.Type, "type", "t", "", "event type; if omitted, read events from stdin")
+	flags.StringVarP(&f.data, "data", "d", "", "event data: JSON, @FILE, or '-' for stdin")
 	flags.StringVar(&f.event.ContentType, "content-type", "", "media type of --data if it is not JSON")
-	flags.StringVar(&f.event.ID, "id", "", "id of the event, unique in the stream (default: a new one)")
+	flags.StringVar(&f.event.ID, "id", "", "event ID, unique within the stream (default: generated)")
 	flags.StringArrayVar(&f.event.Tags, "tag", nil, "tag to find the event by; repeatable")
 	for i, text := range f.event.Attributes() {
 		flags.StringVar(text, attributeFlags()[i], "", event.Attributes[i].About)
 	}
 	flags.StringVar(&f.meta, "meta", "", "JSON object with metadata")
-	flags.Uint64Var(&f.expect, "expect-version", 0, "append only if the stream is at this version")
+	flags.Uint64Var(&f.expect, "expect-version", 0, "append only if the stream is at this version (optimistic concurrency)")
 	flags.BoolVar(&f.exists, "exists", false, "append only if the stream exists")
 	flags.BoolVar(&f.missing, "missing", false, "append only if the stream does not exist")
-	flags.StringVar(&f.key, "idempotency-key", "", "give events without an id the ids KEY/0, KEY/1, …")
-	flags.StringVar(&f.at, "at", "", "append later: 15m or 2d from now, when the day 2026-01-31 begins, or at 2026-01-31T09:30:00Z")
-	flags.BoolVar(&f.settles, "settles", false, "in a program of 'cairn work': also settle its event")
+	flags.StringVar(&f.key, "idempotency-key", "", "assign the IDs KEY/0, KEY/1, … to events that have no ID")
+	flags.StringVar(&f.at, "at", "", "schedule the append: after 15m or 2d, at the start of 2026-01-31, or at 2026-01-31T09:30:00Z")
+	flags.BoolVar(&f.settles, "settles", false, "in a 'cairn work' handler: also acknowledge the event being handled")
 	requireValues(flags, "id", "idempotency-key", "at")
 	a.schemaFlag(cmd)
 	return cmd
@@ -112,7 +112,7 @@ func (a *app) append(cmd *cobra.Command, stream string, f *appendFlags) error {
 	})
 }
 
-// options returns the preconditions of the append.
+// options returns the append conditions and other options selected by the flags.
 func (f *appendFlags) options(cmd *cobra.Command) ([]client.AppendOption, error) {
 	var list []client.AppendOption
 	if cmd.Flags().Changed("expect-version") {
@@ -125,14 +125,14 @@ func (f *appendFlags) options(cmd *cobra.Command) ([]client.AppendOption, error)
 		list = append(list, client.Missing())
 	}
 	if len(list) > 1 {
-		return nil, usagef(cmd, "give one of --expect-version, --exists and --missing")
+		return nil, usagef(cmd, "specify only one of --expect-version, --exists and --missing")
 	}
 	if f.key != "" {
 		list = append(list, client.IdempotencyKey(f.key))
 	}
 	if f.settles {
 		if f.at != "" {
-			return nil, usagef(cmd, "give --at or --settles, not both")
+			return nil, usagef(cmd, "specify --at or --settles, not both")
 		}
 		var err error
 		if f.answers, err = deliveryOf(os.Getenv); err != nil {
@@ -189,7 +189,7 @@ func checkJSON(text []byte) error {
 	reason := `a string needs quotes: '"…"'; other content needs --content-type`
 	switch {
 	case err == nil:
-		reason = "there is something after the value"
+		reason = "unexpected data after the value"
 	case text[0] == '\'':
 		reason = `this shell keeps single quotes: write "{\"amount\":100}"`
 	case strings.Contains(err.Error(), "surrogate"):
@@ -197,7 +197,7 @@ func checkJSON(text []byte) error {
 	case bytes.ContainsAny(text[:1], `{["`):
 		reason = strings.TrimPrefix(err.Error(), "jsontext: ")
 		if bytes.ContainsRune(text, ':') && !bytes.ContainsRune(text, '"') {
-			reason = `names and texts need double quotes, which shells remove: write '{"amount":100}'`
+			reason = `keys and strings need double quotes, which shells remove: write '{"amount":100}'`
 		}
 	}
 	return fmt.Errorf("is not JSON: %s (%s)", truncate(string(text), 40), reason)
@@ -206,7 +206,7 @@ func checkJSON(text []byte) error {
 // eventsFromStdin reads one event per line.
 func (a *app) eventsFromStdin(cmd *cobra.Command, stream string) ([]event.Event, error) {
 	if isTerminal(a.stdin) {
-		return nil, usagef(cmd, "give --type, or events on stdin, one JSON object per line")
+		return nil, usagef(cmd, "specify --type, or pass events on stdin, one JSON object per line")
 	}
 	for _, name := range append(attributeFlags(), "data", "content-type", "id", "tag", "meta") {
 		if cmd.Flags().Changed(name) {
@@ -218,7 +218,7 @@ func (a *app) eventsFromStdin(cmd *cobra.Command, stream string) ([]event.Event,
 		return nil, err
 	}
 	if len(events) == 0 {
-		return nil, usagef(cmd, "there is no --type, and stdin contains no events")
+		return nil, usagef(cmd, "--type is not set, and stdin contains no events")
 	}
 	return events, nil
 }

@@ -57,7 +57,7 @@ func TestRestore_AsksWhichLog(t *testing.T) {
 func TestCheck_DamagedArchive(t *testing.T) {
 	dir := t.TempDir()
 	log := archiveOfNode(t, dir)
-	if code, out, errs := offlineRun(t.Context(), "check", dir, "-o", "text"); code != 0 || !strings.Contains(out, "a restore comes up to position ") {
+	if code, out, errs := offlineRun(t.Context(), "check", dir, "-o", "text"); code != 0 || !strings.Contains(out, "a restore reaches position ") {
 		t.Fatalf("exit %d\n%s%s", code, out, errs)
 	}
 	files, err := filepath.Glob(filepath.Join(dir, log, "log", "*.seg"))
@@ -82,9 +82,9 @@ func TestCheck_DamagedArchive(t *testing.T) {
 func TestRestore_SaysHowLong(t *testing.T) {
 	for want, plan := range map[string]backup.Plan{
 		"": {Fetched: 1 << 20, Computed: 1000},
-		"this takes roughly 10 seconds, or longer on a slow line: compute the state of 2,000,000 events":                                                                 {Computed: 2e6},
-		"this takes roughly 25 minutes, or longer on a slow line: write up to 100,000,000 events anew, compute the state of 100,000,000 events":                          {Rewritten: 1e8, Computed: 1e8},
-		"this takes roughly 3 hours, or longer on a slow line: read " + bytesText(1e12) + ", compute the state of 0 events; an earlier try has copied " + bytesText(1e9): {Fetched: 1e12, Kept: 1e9},
+		"this takes roughly 10 seconds, or longer on a slow network: compute the state of 2,000,000 events":                                                                 {Computed: 2e6},
+		"this takes roughly 25 minutes, or longer on a slow network: rewrite up to 100,000,000 events, compute the state of 100,000,000 events":                          {Rewritten: 1e8, Computed: 1e8},
+		"this takes roughly 3 hours, or longer on a slow network: read " + bytesText(1e12) + ", compute the state of 0 events; an earlier attempt already copied " + bytesText(1e9): {Fetched: 1e12, Kept: 1e9},
 	} {
 		if got := planText(plan); got != want {
 			t.Errorf("%+v: got %q, want %q", plan, got, want)

@@ -22,18 +22,18 @@ func (a *app) newBackup() *cobra.Command {
 	var data string
 	cmd := &cobra.Command{
 		Use:   "backup DIRECTORY",
-		Short: "Copy the log of the cluster into a directory",
+		Short: "Back up the cluster's log to a directory",
 		Long: `Copy all events that are committed when the command starts into a directory. The cluster
-keeps running. The next backup into the same directory copies only what is new or
-damaged there: it reads and verifies every segment. It refuses a directory with another
-history, which is there if a disk was rolled back since.
+keeps running. Later backups into the same directory are incremental: they verify every
+segment and copy only what is new or corrupt. The command rejects a directory whose history
+has diverged from the cluster's, which happens if a disk was rolled back.
 
-An interrupted backup leaves the previous one intact, and the next one continues from
-there. 'cairn restore' makes a node from a backup.
+An interrupted backup leaves the previous one intact, and the next backup resumes it.
+'cairn restore' creates a node from a backup.
 
---data backs up the log of a stopped node: all events that the node had applied. Events
-that it had received but did not know to be committed are left out, as are the very last
-events after a power failure. 'cairn recover' keeps both.`,
+--data backs up all events that a stopped node had applied. This omits events that the node
+had received but did not know to be committed and, after a power failure, the most recent
+events. 'cairn recover' keeps both.`,
 		Example: `  cairn backup /backup/orders
   cairn backup /backup/orders --node 10.0.0.2:7070
   cairn backup /backup/orders --data /var/lib/cairn/node-1`,
@@ -43,7 +43,7 @@ events after a power failure. 'cairn recover' keeps both.`,
 				return usagef(cmd, "backup writes into a directory; nodes that run with -archive %s keep a copy there", args[0])
 			}
 			if archive.IsRemote(args[0]) {
-				return usagef(cmd, "backup writes into a directory of this machine: mount %s, and name that directory", printable(args[0]))
+				return usagef(cmd, "backup writes into a local directory: mount %s and specify the mount point", printable(args[0]))
 			}
 			return a.backup(cmd.Context(), args[0], data)
 		},
@@ -68,7 +68,7 @@ func (a *app) backup(ctx context.Context, dir, data string) error {
 	if err := archive.CheckMounted(dir); err != nil {
 		return err
 	}
-	defer a.keepOwner(dir) // also after a failure, which leaves files for the next backup
+	defer a.keepOwner(dir) // even a failed backup leaves files that the next one must be able to write
 	if data == "" {
 		nodes, err := a.fileNodes(ctx)
 		if err != nil {
@@ -83,7 +83,8 @@ func (a *app) backup(ctx context.Context, dir, data string) error {
 	return errors.Join(a.backupFrom(ctx, dir, []backup.Node{log}, 0), log.Close())
 }
 
-// keepOwner gives what root has written into a backup to the user who has begun that backup. Otherwise that user's next one would fail.
+// keepOwner changes the owner of backup files written by root to the user who created the backup. Otherwise that user's
+// next backup would fail.
 func (a *app) keepOwner(dir string) {
 	lock, written := backup.Paths(dir)
 	if _, err := os.Stat(lock); err != nil {
@@ -95,7 +96,7 @@ func (a *app) keepOwner(dir string) {
 	}
 	for _, path := range written {
 		if err := own(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-			fmt.Fprintf(a.stderr, "cairn: warning: the next backup may fail, unless you give %s to the owner of %s: %v\n", printable(path), printable(lock), err)
+			fmt.Fprintf(a.stderr, "cairn: warning: the next backup may fail unless you chown %s to the owner of %s: %v\n", printable(path), printable(lock), err)
 		}
 	}
 }
@@ -112,7 +113,7 @@ func (a *app) backupFrom(ctx context.Context, dir string, nodes []backup.Node, r
 	if err != nil {
 		return err
 	}
-	if retryFor > 0 { // a running cluster
+	if retryFor > 0 { // the source is a running cluster, not a stopped node
 		if err := a.storeHead(ctx, dir, s.Position); err != nil {
 			return fmt.Errorf("the backup is complete, but has no signed tree head: %w", err)
 		}
@@ -122,14 +123,14 @@ func (a *app) backupFrom(ctx context.Context, dir string, nodes []backup.Node, r
 		Copied: s.Copied, CopiedBytes: s.CopiedBytes, Seconds: math.Round(time.Since(begun).Seconds()*1000) / 1000,
 	}
 	if err := noteBackup(ctx, nodes); err != nil {
-		fmt.Fprintf(a.stderr, "the backup is complete, but no node could record that, so alerts may call it old: %v\n", err)
+		fmt.Fprintf(a.stderr, "the backup is complete, but no node could record that, so alerts may report it as stale: %v\n", err)
 	}
 	return a.printDone(done, "%s holds log %s up to position %s: %s new, %s copied in %.1f s\nrestore it with 'cairn restore %s --data DIRECTORY'\n",
 		printable(dir), printable(s.Log), thousands(s.Position), counted(done.New, "event"), bytesText(s.CopiedBytes), done.Seconds, printable(shellQuote(dir)))
 }
 
-// noteBackup tells one of the nodes that a backup is complete, for monitoring. Older nodes don't know
-// the request.
+// noteBackup reports a completed backup to one of the nodes, for monitoring. It ignores the 404 from older nodes that
+// lack the route.
 func noteBackup(ctx context.Context, nodes []backup.Node) error {
 	var errs error
 	for _, node := range nodes {

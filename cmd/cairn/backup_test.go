@@ -120,7 +120,7 @@ func TestBackup_AndRestore(t *testing.T) {
 	restored := filepath.Join(dir, "whole")
 	code, out, errs = offlineRun(t.Context(), "restore", saved, "--data", restored, "--id", "phoenix", "-o", "text")
 	if code != 0 || !strings.HasPrefix(out, restored+" is node phoenix of the new log ") || !strings.Contains(out, ", with all events up to position 31 (") ||
-		!strings.HasSuffix(out, "start it with 'cairn-node -data "+restored+"', then others, with empty directories, with -join\ngroups hand out no events, and timers wait, until 'cairn resume'\n") || strings.Contains(out, "left out") || errs != "" {
+		!strings.HasSuffix(out, "start it with 'cairn-node -data "+restored+"', then others, with empty directories, with -join\nconsumer groups and timers are paused until 'cairn resume'\n") || strings.Contains(out, "left out") || errs != "" {
 		t.Errorf("exit %d\n%s%s", code, out, errs)
 	}
 	if code, out, errs = offlineRun(t.Context(), "check", "--data", restored, "-o", "text"); code != 0 || !strings.HasPrefix(out, "node phoenix is intact: ") || !strings.Contains(out, "up to position 32") {
@@ -175,7 +175,7 @@ func TestBackup_AndRestore(t *testing.T) {
 	b[900] ^= 1
 	setHead(t, last, b)
 	code, out, errs = offlineRun(t.Context(), "restore", saved, "--data", filepath.Join(dir, "before"), "--at-position", "5", "-o", "text")
-	if code != 0 || !strings.Contains(out, "\ndamaged, but not needed for this restore: "+last+" at offset ") || errs != "" {
+	if code != 0 || !strings.Contains(out, "\ncorrupt, but not needed for this restore: "+last+" at offset ") || errs != "" {
 		t.Errorf("exit %d\n%s%s", code, out, errs)
 	}
 	if err := json.Unmarshal([]byte(f.ok(t, "", "backup", saved)), &again); err != nil || again.New != 0 || again.Copied != 1 {

@@ -30,13 +30,13 @@ func (a *app) newBench() *cobra.Command {
 	var f benchFlags
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "Measure how fast the cluster appends",
-		Long: `Append as fast as the cluster allows, with different numbers of clients and of events per
-append. Print events per second and the duration of an append.
+		Short: "Measure append throughput and latency",
+		Long: `Append as fast as the cluster allows, with different client counts and batch sizes, and
+print the throughput and latency.
 
-Each client has its own connection and waits for the response to its last append, which
-comes when a majority has it on disk. The events stay in the log, in streams named
-bench-000000 and so on: do not run this on a production log.`,
+Each client has its own connection and one append in flight. An append is acknowledged
+after a quorum has synced it to disk. The events remain in the log, in streams named
+bench-000000 and so on, so do not run this against a production cluster.`,
 		Example: `  cairn bench
   cairn bench --clients 64 --batch 1 --seconds 30
   cairn bench --spread --output json`,
@@ -46,11 +46,11 @@ bench-000000 and so on: do not run this on a production log.`,
 	flags := cmd.Flags()
 	flags.IntSliceVar(&f.clients, "clients", []int{1, 64, 256}, "numbers of clients; repeatable")
 	flags.IntSliceVar(&f.batch, "batch", []int{1, 100}, "numbers of events per append; repeatable")
-	flags.Float64Var(&f.seconds, "seconds", 5, "how long each measurement takes")
-	durationVar(flags, &f.warmup, "warmup", 500*time.Millisecond, "time before each measurement")
+	flags.Float64Var(&f.seconds, "seconds", 5, "duration of each measurement")
+	durationVar(flags, &f.warmup, "warmup", 500*time.Millisecond, "warm-up time before each measurement")
 	flags.IntVar(&f.streams, "streams", 1000, "number of streams to spread the events over")
 	flags.IntVar(&f.size, "size", 256, "bytes of data in each event")
-	flags.BoolVar(&f.ids, "ids", false, "send event ids instead of letting nodes make them")
+	flags.BoolVar(&f.ids, "ids", false, "send event IDs instead of letting the nodes generate them")
 	flags.BoolVar(&f.spread, "spread", false, "use all nodes instead of only the leader")
 	flags.BoolVar(&f.library, "go-client", false, "use the Go client instead of plain HTTP/1.1")
 	return cmd
@@ -65,7 +65,7 @@ func (f *benchFlags) check(cmd *cobra.Command) error {
 	case f.seconds <= 0 || f.warmup < 0:
 		return usagef(cmd, "--seconds must be above 0, and --warmup 0 or more")
 	case f.library && f.spread:
-		return usagef(cmd, "--spread is for plain HTTP: the Go client goes to the leader")
+		return usagef(cmd, "--spread is for plain HTTP: the Go client always sends appends to the leader")
 	case f.streams < 1 || f.streams > 1_000_000:
 		return usagef(cmd, "--streams must be from 1 to 1,000,000")
 	case f.size < 2 || f.size*slices.Max(f.batch) > 2<<20:
@@ -74,7 +74,7 @@ func (f *benchFlags) check(cmd *cobra.Command) error {
 	return nil
 }
 
-// load is one measurement to make.
+// load is the client count and batch size of one measurement.
 type load struct {
 	clients, batch int
 }
@@ -151,18 +151,18 @@ func (a *app) bench(cmd *cobra.Command, f *benchFlags) error {
 	return nil
 }
 
-// servers returns those to measure: the leader, and with --spread every member that is alive.
+// servers returns the nodes to send appends to: the leader and, with --spread, every other live member.
 func (f *benchFlags) servers(s *client.Cluster, t *target) ([]*measure.Server, error) {
 	var servers []*measure.Server
 	for _, m := range s.Members {
-		if m.HTTP == "" { // a standby, or a server whose disk was lost
+		if m.HTTP == "" { // skip a standby, or a server whose disk was lost
 			continue
 		}
 		server, err := benchServer(m.HTTP, t)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", m.ID, err)
 		}
-		server.Log = s.Log // its address may belong to another cluster here
+		server.Log = s.Log // send the log ID, because from this host the address may reach another cluster
 		switch {
 		case m.ID == s.Leader:
 			servers = slices.Insert(servers, 0, server)
@@ -176,7 +176,7 @@ func (f *benchFlags) servers(s *client.Cluster, t *target) ([]*measure.Server, e
 	return servers, nil
 }
 
-// benchRow is one measurement.
+// benchRow is the result of one measurement.
 type benchRow struct {
 	Clients         int     `json:"clients"`
 	Batch           int     `json:"batch"`
@@ -188,10 +188,10 @@ type benchRow struct {
 	Max             float64 `json:"max_ms"`
 	Errors          uint64  `json:"errors"`
 
-	err error // the last of Errors
+	err error // the most recent of the errors counted in Errors
 }
 
-// measure runs one load, by plain HTTP if library is nil.
+// measure runs one load, using plain HTTP if library is nil and the Go client otherwise.
 func (f *benchFlags) measure(ctx context.Context, servers []*measure.Server, library *client.Client, l load) benchRow {
 	begin := time.Now().Add(f.warmup)
 	end := begin.Add(time.Duration(f.seconds * float64(time.Second)))
@@ -206,7 +206,7 @@ func (f *benchFlags) measure(ctx context.Context, servers []*measure.Server, lib
 	}
 }
 
-// appender returns a function that sends one append after another for one client.
+// appender returns the function that one benchmark client calls to send each append.
 func (f *benchFlags) appender(server *measure.Server, library *client.Client, batch int) func(context.Context) error {
 	stream := rand.IntN(f.streams)
 	nextStream := func() int {

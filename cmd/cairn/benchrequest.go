@@ -15,15 +15,15 @@ import (
 	"cairn/bench/measure"
 )
 
-// benchRequest appends events by plain HTTP/1.1, over a connection of its own.
+// benchRequest appends events over a dedicated plain HTTP/1.1 connection.
 type benchRequest struct {
 	server *measure.Server
 	batch  int
-	data   []byte // of each event
-	nextID uint64 // 0 = the server makes the ids
+	data   []byte // payload of every event
+	nextID uint64 // number of the next event ID; zero lets the server generate IDs
 
-	conn        *measure.Conn // nil = there is none
-	body, bytes []byte        // of the last request; the next one uses their memory
+	conn        *measure.Conn // nil when not connected
+	body, bytes []byte        // buffers for the body and the whole request, reused across requests
 }
 
 // benchData returns the data of an event: a JSON string of size bytes.
@@ -31,7 +31,7 @@ func benchData(size int) []byte {
 	return []byte(`"` + strings.Repeat("0123456789abcdef", size/16+1)[:max(size-2, 0)] + `"`)
 }
 
-// prepare writes the append of the next events to a stream.
+// prepare encodes the next append request for a stream into r.bytes.
 func (r *benchRequest) prepare(stream int) {
 	body := r.body[:0]
 	for range r.batch {
@@ -62,7 +62,7 @@ func (r *benchRequest) send(ctx context.Context, stream int) (err error) {
 		var problem struct {
 			Detail string `json:"detail"`
 		}
-		_ = json.Unmarshal(response.Body, &problem) // a proxy may have sent something else: the status is enough then
+		_ = json.Unmarshal(response.Body, &problem) // if a proxy sent a different body, report only the status
 		err = fmt.Errorf("status %d %s", response.Status, problem.Detail)
 	}
 	if err != nil {
@@ -72,14 +72,14 @@ func (r *benchRequest) send(ctx context.Context, stream int) (err error) {
 	return err
 }
 
-// benchServer returns the server of a node.
+// benchServer returns the connection settings for a node's advertised address.
 func benchServer(node string, t *target) (*measure.Server, error) {
 	if socket, local := strings.CutPrefix(node, "unix:"); local {
 		return &measure.Server{Network: "unix", Address: socket, Host: "localhost", Token: t.token}, nil
 	}
 	u, err := url.Parse(node)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, fmt.Errorf("it serves at %q, which is no address to measure", node)
+		return nil, fmt.Errorf("it advertises %q, which is not an HTTP or HTTPS address", node)
 	}
 	if u.Scheme == "http" && len(t.nodes) > 0 && strings.HasPrefix(t.nodes[0], "https:") {
 		return nil, fmt.Errorf("it serves at %s without TLS, but --node asks for TLS", node)

@@ -12,13 +12,13 @@ func (a *app) newCert() *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "cert",
-		Short: "Make certificates for HTTPS",
-		Long: `Make a small certificate authority (CA), and node certificates signed by it. If you have
-a CA already, use its certificates instead: a node accepts any with -tls-cert and
--tls-key. For a new cluster, 'cairn cluster prepare' makes all of them.
+		Short: "Create certificates for HTTPS",
+		Long: `Create a minimal certificate authority (CA) and node certificates signed by it. If you
+already have a CA, pass its certificates to the nodes with -tls-cert and -tls-key instead.
+For a new cluster, 'cairn cluster prepare' creates all certificates.
 
-Nodes speak TLS 1.2 and 1.3. To turn it on in a running cluster, restart one node after the
-other, and give clients the https:// addresses before the last one.`,
+Nodes support TLS 1.2 and 1.3. To enable TLS in a running cluster, do a rolling restart,
+and switch clients to the https:// addresses before you restart the last node.`,
 		Example: `  cairn cert ca
   cairn cert node node-1.example 10.0.0.1`,
 	}
@@ -29,15 +29,15 @@ other, and give clients the https:// addresses before the last one.`,
 	var renew bool
 	node := &cobra.Command{
 		Use:   "node NAME…",
-		Short: "Make a certificate for a node",
-		Long: `Make a certificate for a node, for all names and addresses that clients use for it, and
-for localhost. It is valid for two years. A running node loads a renewed certificate by
-itself.`,
+		Short: "Create a node certificate",
+		Long: `Create a node certificate for localhost and for the names and addresses that clients use
+to reach the node. It is valid for two years. A running node reloads a renewed certificate
+automatically.`,
 		Example: `  cairn cert node node-1.example 10.0.0.1
   cairn cert node node-1.example 10.0.0.1 --renew`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usagef(cmd, "give the names or addresses that clients use for the node, such as node-1.example or 10.0.0.1")
+				return usagef(cmd, "specify the names or addresses that clients use for the node, such as node-1.example or 10.0.0.1")
 			}
 			return nil
 		},
@@ -52,8 +52,8 @@ itself.`,
 	node.Flags().BoolVar(&renew, "renew", false, "replace the existing certificate")
 	cmd.AddCommand(&cobra.Command{
 		Use:   "ca",
-		Short: "Make a certificate authority (CA)",
-		Long: `Make a certificate authority: ca.crt, with which clients verify the nodes, and ca.key,
+		Short: "Create a certificate authority (CA)",
+		Long: `Create a certificate authority: ca.crt, which clients use to verify nodes, and ca.key,
 which signs node certificates. It is valid for ten years.`,
 		Example: "  cairn cert ca\n  cairn cert ca --dir ~/cairn-certificates",
 		Args:    noArgs,
@@ -64,7 +64,7 @@ which signs node certificates. It is valid for ten years.`,
 
 // madeCertificate describes a new certificate.
 type madeCertificate struct {
-	Certificate string    `json:"certificate"` // a file, like the next two
+	Certificate string    `json:"certificate"` // a file path, as are Key and CA
 	Key         string    `json:"key"`
 	CA          string    `json:"ca"`
 	Names       []string  `json:"names,omitzero"`
@@ -93,7 +93,7 @@ func (a *app) certNode(dir string, names []string, renew bool) error {
 		return err
 	}
 	if renew {
-		return a.printDone(made, "made %s and %s for %s, until %s\nreplace the node's files with them: it loads them while it runs\n",
+		return a.printDone(made, "made %s and %s for %s, until %s\nreplace the node's files with them; the node reloads them without a restart\n",
 			printable(made.Certificate), printable(made.Key), strings.Join(made.Names, ", "), made.Until.Format(time.DateOnly))
 	}
 	address := strings.Replace(names[0], "*", "node-1", 1) + ":7070"

@@ -23,16 +23,16 @@ import (
 
 const (
 	authorityLife = 10 * 365 * 24 * time.Hour
-	// nodeLife is less than the 825 days that Apple's systems allow.
+	// nodeLife is the validity period of a node certificate. It is below the 825-day limit of Apple's systems.
 	nodeLife = 730 * 24 * time.Hour
-	// clockSlack is how far a client's clock may be behind the clock here.
+	// clockSlack backdates certificates, to tolerate clients whose clocks are behind.
 	clockSlack = time.Hour
 )
 
 // localNames are in each node's certificate, for clients on the same machine.
 var localNames = []string{"localhost", "127.0.0.1", "::1"}
 
-// makeAuthority makes ca.crt and ca.key in a directory that has neither.
+// makeAuthority creates ca.crt and ca.key in dir. It fails if either exists.
 func makeAuthority(dir string, now time.Time) (*madeCertificate, error) {
 	crt, key := authorityFiles(dir)
 	template := &x509.Certificate{
@@ -77,7 +77,7 @@ func makeCertificateAt(base, dir string, names []string, now time.Time, renew bo
 	if ca.Leaf.NotAfter.Before(template.NotAfter) {
 		template.NotAfter = ca.Leaf.NotAfter
 	}
-	if len(names[0]) <= 64 { // the field takes no more, and only people read it
+	if len(names[0]) <= 64 { // CommonName is limited to 64 characters and is only informational
 		template.Subject.CommonName = names[0]
 	}
 	for _, name := range names {
@@ -93,8 +93,8 @@ func makeCertificateAt(base, dir string, names []string, now time.Time, renew bo
 	return &madeCertificate{Certificate: base + ".crt", Key: base + ".key", CA: caCrt, Names: names, Until: template.NotAfter}, nil
 }
 
-// sign writes a new key and its certificate. by = nil makes it self-signed. All browsers and
-// libraries support this type of key.
+// sign writes a new key and its certificate, which is self-signed if by is nil. It uses ECDSA P-256, which all browsers
+// and libraries support.
 func sign(template *x509.Certificate, by *tls.Certificate, crtFile, keyFile string, replace bool) error {
 	for _, file := range []string{crtFile, keyFile} {
 		if _, err := os.Lstat(file); err == nil && !replace {
@@ -127,12 +127,12 @@ func sign(template *x509.Certificate, by *tls.Certificate, crtFile, keyFile stri
 	if err := replacePrivate(crtFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})); err != nil {
 		return err
 	}
-	return os.Chmod(crtFile, 0o644) // it is not secret, and clients of other users need it
+	return os.Chmod(crtFile, 0o644) // the certificate is public, and other users' clients must be able to read it
 }
 
 // hostNames validates names and addresses for a certificate and normalizes them.
 func hostNames(args []string) ([]string, error) {
-	// Names of containers often have underscores.
+	// Allow underscores, which are common in container names.
 	profile := idna.New(idna.MapForLookup(), idna.StrictDomainName(false))
 	var names []string
 	for _, arg := range args {

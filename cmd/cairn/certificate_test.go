@@ -86,7 +86,7 @@ func TestCert(t *testing.T) {
 			t.Errorf("%q again: exit %d, %s", again, code, errs)
 		}
 	}
-	if out := must(t, "cert", "node", "bücher.example", "--dir", dir, "--renew", "-o", "text"); !strings.Contains(out, "it loads them while it runs") || strings.Contains(out, "start the node") {
+	if out := must(t, "cert", "node", "bücher.example", "--dir", dir, "--renew", "-o", "text"); !strings.Contains(out, "the node reloads them without a restart") || strings.Contains(out, "start the node") {
 		t.Errorf("it was renewed, and the next step is %s", out)
 	}
 	if second := load(); second.Leaf.Equal(first.Leaf) {
@@ -126,7 +126,7 @@ func TestRun_HTTPS(t *testing.T) {
 		t.Errorf("got %s as %q", out, asked)
 	}
 	for _, tt := range []struct{ node, ca, want string }{
-		{s.URL, ca, "asks who calls; give your token with --token-file, CAIRN_TOKEN or a context"},
+		{s.URL, ca, "asks who calls; pass your token with --token-file, CAIRN_TOKEN or a context"},
 		{s.URL, "", "authority that is not trusted here; name that authority with --ca FILE"},
 		{s.URL + ",unix:" + filepath.Join(dir, "nobody"), "", "authority that is not trusted here"},
 		{strings.Replace(s.URL, "https:", "http:", 1), "", "speaks HTTPS; write https://"},

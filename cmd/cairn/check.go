@@ -24,21 +24,22 @@ func (a *app) newCheck() *cobra.Command {
 	var dir, log string
 	cmd := &cobra.Command{
 		Use:   "check [BACKUP]",
-		Short: "Check the data of a stopped node, or a backup, for damage",
-		Long: `Read all data of a stopped node and check them: all checksums, the digest of every
-event, that no event is missing up to the last savepoint, that the state is what the log
-results in, and that the newest snapshot and Raft's log are intact. Nothing is changed.
-For each problem it says what to do.
+		Short: "Check a stopped node's data, or a backup, for corruption",
+		Long: `Read and verify all data of a stopped node: every checksum and event digest, that no event
+is missing up to the last savepoint (local checkpoint), that the state matches the log, and
+that the latest snapshot and the Raft log are intact. The check changes nothing, and
+suggests a remedy for each problem.
 
-To compare the rows of projections, it builds them again in a temporary directory, which
-needs as much disk space as they do. TMPDIR sets its place.
+To verify projections, it rebuilds them in a temporary directory, which needs as much disk
+space as they do. Set TMPDIR to choose the location.
 
-With the directory of a backup, or the place of an archive, check that instead. The check
-is a restore that keeps nothing, and says up to which position and time it has come. It
-takes the log that 'cairn restore' would take. It needs temporary space for the state,
-and for the events only if a restore must write them anew.
+Given a backup directory or an archive location, it checks that instead. It runs a trial
+restore of the log that 'cairn restore' would select, and reports the position and time
+reached. This needs temporary space for the state, and for the events only if a restore
+would have to rewrite them.
 
-It exits with 0 if all is well, 1 if there is damage, 2 if the check was not possible.`,
+The exit code is 0 if the data is intact, 1 if it is corrupt, and 2 if the check could
+not run.`,
 		Example: `  cairn check
   cairn check --data /var/lib/cairn/node-1
   cairn check --data /var/lib/cairn/node-1 -o json
@@ -49,7 +50,7 @@ It exits with 0 if all is well, 1 if there is damage, 2 if the check was not pos
 				return usagef(cmd, "check takes the directory of one backup, or a node's data directory with --data")
 			}
 			if len(args) == 0 && log != "" {
-				return usagef(cmd, "--log chooses among the logs of an archive, whose place is missing")
+				return usagef(cmd, "--log selects a log in an archive, but no archive location was given")
 			}
 			return nil
 		},
@@ -109,14 +110,14 @@ func (a *app) printFindings(findings []offline.Finding) error {
 	return t.flush()
 }
 
-// rehearse checks a log at a place, in a temporary directory.
+// rehearse runs a trial restore, in a temporary directory, of a log in the backup or archive at place.
 func (a *app) rehearse(ctx context.Context, o *backup.RestoreOptions, place, log string) (*backup.Checked, error) {
 	if err := o.Find(ctx, place, log); err != nil {
 		return nil, a.printLogs(err)
 	}
 	temp, err := os.MkdirTemp("", "cairn-check-")
 	if err != nil {
-		return nil, fmt.Errorf("the check needs a temporary directory, whose place TMPDIR sets: %w", err)
+		return nil, fmt.Errorf("the check needs a temporary directory; set TMPDIR to choose its location: %w", err)
 	}
 	defer os.RemoveAll(temp)
 	bar := newProgress(a.stderr)
@@ -128,14 +129,14 @@ func (a *app) rehearse(ctx context.Context, o *backup.RestoreOptions, place, log
 	return backup.Check(ctx, *o)
 }
 
-// checkNotes says how far a restore comes, and what was not checked.
+// checkNotes describes the position that a restore would reach and lists the logs that were not checked.
 func checkNotes(c *backup.Checked) string {
-	notes := "a restore fails\n"
+	notes := "a restore would fail\n"
 	if c.Restorable > 0 {
-		notes = fmt.Sprintf("a restore comes up to position %s (%s)\n", thousands(c.Restorable), c.RestorableTime)
+		notes = fmt.Sprintf("a restore reaches position %s (%s)\n", thousands(c.Restorable), c.RestorableTime)
 	}
 	if c.StateUnused != "" && len(c.Findings) == 0 {
-		notes += fmt.Sprintf("it computes the state, because %s\n", printable(c.StateUnused))
+		notes += fmt.Sprintf("a restore rebuilds the state, because %s\n", printable(c.StateUnused))
 	}
 	for _, place := range c.Others {
 		notes += fmt.Sprintf("not checked: the other log %s\n", printable(place))
@@ -162,7 +163,7 @@ func (a *app) checkBackup(ctx context.Context, dir, log string) error {
 	}
 	do := fmt.Sprintf("'cairn backup %s' repairs the backup", printable(shellQuote(dir)))
 	if _, archived := o.FromFS.(*archive.Dir); archived {
-		// After a rollback of disks the archive alone has the lost events: nothing may be deleted.
+		// Never advise deleting files: after a disk rollback, the archive holds the only copy of the lost events.
 		do = "nodes with -archive store missing files again within ten minutes"
 		if files := c.Files(); len(files) > 0 {
 			do = "and 'cairn cluster status' does not report another history, move these files elsewhere: nodes with -archive store them again within ten minutes"

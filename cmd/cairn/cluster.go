@@ -17,8 +17,8 @@ import (
 func (a *app) newCluster() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
-		Short: "Show and change the members of the cluster",
-		Long:  "Prepare a cluster, show it, change its size, finish an upgrade, move leadership or remove a member.",
+		Short: "Inspect the cluster and manage its members",
+		Long:  "Prepare, inspect or resize a cluster, finalize an upgrade, transfer leadership or remove a member.",
 		Example: `  cairn cluster status
   cairn cluster size 5
   cairn cluster upgrade
@@ -29,9 +29,9 @@ func (a *app) newCluster() *cobra.Command {
 	cmd.AddCommand(a.newPrepare(), a.newUpgrade(), &cobra.Command{
 		Use:   "status",
 		Short: "Show the members and their progress",
-		Long: `Show the members, the leader, and up to which position each member has applied the log,
-as seen by the node that responds. Also show how many failures the cluster can survive
-now, until when an upgrade can be undone, and certificates that have less than 14 days left.`,
+		Long: `Show the members, the leader and each member's applied position, as seen by the node that
+responds. Also show how many failures the cluster can currently tolerate, until when an
+upgrade can be rolled back, and certificates that expire within 14 days.`,
 		Example: `  cairn cluster status
   cairn cluster status --node 127.0.0.1:7020 --output json`,
 		Args: noArgs,
@@ -39,10 +39,10 @@ now, until when an upgrade can be undone, and certificates that have less than 1
 	}, &cobra.Command{
 		Use:   "size N",
 		Short: "Set the number of voters",
-		Long: `Set how many nodes vote. Further nodes are non-voters: they have all data, and one of
-them replaces a voter that is dead, unless it runs with -standby. Three voters survive
-the failure of one, five the failure of two. An even number survives no more failures
-than one less.`,
+		Long: `Set the number of Raft voters. Additional nodes are non-voters: they replicate all data,
+and one of them is promoted to replace a dead voter, unless it runs with -standby. Three
+voters tolerate one failure, and five tolerate two. An even number tolerates no more
+failures than the odd number below it.`,
 		Example: `  cairn cluster size 5`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			size, err := strconv.Atoi(strings.Join(args, " "))
@@ -53,11 +53,11 @@ than one less.`,
 		},
 	}, &cobra.Command{
 		Use:   "transfer [NODE]",
-		Short: "Move leadership to another member",
-		Long:  "Move leadership to a member; without NODE, to the most suitable one.",
+		Short: "Transfer leadership to another member",
+		Long:  "Transfer Raft leadership to NODE or, if NODE is omitted, to the most suitable member.",
 		Example: `  cairn cluster transfer
   cairn cluster transfer node-2`,
-		Args: func(cmd *cobra.Command, args []string) error { // "" is none: a variable may be empty
+		Args: func(cmd *cobra.Command, args []string) error { // an empty argument, as from an unset shell variable, counts as omitted
 			if len(args) > 1 {
 				return usagef(cmd, "transfer takes the id of one member, not %d", len(args))
 			}
@@ -71,11 +71,11 @@ than one less.`,
 func (a *app) newRemove() *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove NODE",
-		Short: "Remove a member from the cluster for good",
-		Long: `Remove a member from the cluster for good. Its data directory can't rejoin: to use the
-machine again, start it with an empty one. A node that lost its disk and came back is
-listed twice. Its id then means first the dead server, then the live one. You can also
-give the id of a server, which 'cairn cluster status -o json' shows.`,
+		Short: "Permanently remove a member from the cluster",
+		Long: `Permanently remove a member from the cluster. It cannot rejoin with its data directory: to
+reuse the machine, start the node with an empty one. A node that lost its disk and rejoined
+is listed twice. Its ID selects the dead server first, and then the live one. You can also
+specify a server ID, which 'cairn cluster status -o json' shows.`,
 		Example: `  cairn cluster remove node-3
   cairn cluster remove node-3~5f3a01bc`,
 		Args: exactArgs(1, "the id of one member; 'cairn cluster status' lists them"),
@@ -87,10 +87,10 @@ func (a *app) newUpgrade() *cobra.Command {
 	hold := false
 	cmd := &cobra.Command{
 		Use:   "upgrade",
-		Short: "Finish an upgrade now, or hold it back",
-		Long: `Finish an upgrade: activate the newest cluster version that all nodes support. Until
-then every node can go back to its old program. The cluster does this by itself an hour
-after the upgrade of its last node (cairn-node -upgrade-after), but not after --hold.`,
+		Short: "Finalize or postpone a cluster upgrade",
+		Long: `Finalize an upgrade by activating the latest cluster version that all nodes support. Until
+then, any node can be rolled back to its previous release. Unless you use --hold, the cluster
+does this automatically an hour after its last node is upgraded (cairn-node -upgrade-after).`,
 		Example: `  cairn cluster upgrade --hold    # before or while nodes are upgraded
   cairn cluster upgrade`,
 		Args: noArgs,
@@ -113,7 +113,7 @@ func (a *app) clusterUpgrade(ctx context.Context, c *client.Client, hold bool) e
 		return err
 	}
 	number := ""
-	if s.ClusterVersion > 0 { // older nodes don't report it
+	if s.ClusterVersion > 0 { // older nodes do not report the cluster version
 		number = fmt.Sprintf(" %d", s.ClusterVersion)
 	}
 	return a.printDone(struct {
@@ -122,15 +122,15 @@ func (a *app) clusterUpgrade(ctx context.Context, c *client.Client, hold bool) e
 	}{s.ClusterVersion, hold}, "cluster version%s %s\n", number, text)
 }
 
-// pausedWork says that groups and timers wait after a restore or a recovery; "" = they don't.
+// pausedWork returns a notice if consumer groups and timers are paused after a restore or recovery, and "" otherwise.
 func pausedWork(s *client.Cluster) string {
 	if !s.Held {
 		return ""
 	}
-	return "groups hand out no events, and timers wait, until 'cairn resume', because the cluster was restored or recovered\n"
+	return "consumer groups and timers are paused until 'cairn resume', because the cluster was restored or recovered\n"
 }
 
-// upgradeText describes an unfinished upgrade, "" if there is none.
+// upgradeText describes a pending upgrade. It returns "" if there is none.
 func upgradeText(s *client.Cluster) string {
 	u := s.Upgrade
 	if u == nil {
@@ -149,8 +149,8 @@ func upgradeText(s *client.Cluster) string {
 	return text + "\n"
 }
 
-// secretText describes a change of the cluster's secret, and traffic that is not encrypted; "" if
-// there is neither.
+// secretText describes a rotation of the cluster secret in progress and any unencrypted traffic between nodes. It
+// returns "" if there is neither.
 func secretText(s *client.Cluster) string {
 	u := s.Secret
 	if u == nil {
@@ -171,7 +171,7 @@ func secretText(s *client.Cluster) string {
 	return text
 }
 
-// clockText lists wrong clocks, "" if there are none.
+// clockText describes clock skew among members, and event times ahead of the clocks. It returns "" if there is neither.
 func clockText(s *client.Cluster) string {
 	text := ""
 	length := func(seconds float64) time.Duration {
@@ -191,7 +191,7 @@ func clockText(s *client.Cluster) string {
 	return text
 }
 
-// diskText lists disks that are filling up, "" if there are none.
+// diskText lists the members that are low on disk space. It returns "" if there are none.
 func diskText(s *client.Cluster) string {
 	text := ""
 	for _, m := range s.Members {
@@ -205,10 +205,11 @@ func diskText(s *client.Cluster) string {
 	return text
 }
 
-// certificateNotice is how long before its end the status names a certificate. The alert CairnCertificateExpires uses the same time.
+// certificateNotice is how long before expiry the status warns about a certificate. The alert CairnCertificateExpires
+// uses the same threshold.
 const certificateNotice = 14 * 24 * time.Hour
 
-// certificateText lists certificates that have expired or soon will, "" if there are none.
+// certificateText lists certificates that have expired or soon will. It returns "" if there are none.
 func certificateText(s *client.Cluster) string {
 	text, now := "", cmp.Or(s.Time, time.Now())
 	for _, m := range s.Members {
@@ -226,7 +227,7 @@ func certificateText(s *client.Cluster) string {
 	return text
 }
 
-// silentText says why members don't respond; "" = all do, or the reason is not known.
+// silentText lists the errors of unresponsive members. It returns "" if all members respond or no cause is known.
 func silentText(s *client.Cluster) string {
 	text := ""
 	for _, m := range s.Members {
@@ -237,22 +238,22 @@ func silentText(s *client.Cluster) string {
 	return text
 }
 
-// standbyText names standbys that are away or still vote, "" if there are none.
+// standbyText lists standbys that are unreachable or are still voters. It returns "" if there are none.
 func standbyText(s *client.Cluster) string {
 	text := ""
 	for _, m := range s.Members {
 		switch name := printable(nameOf(s, m)); {
 		case !m.Standby:
 		case m.Role != "non-voter":
-			text += fmt.Sprintf("%s runs with -standby: it gives up its vote as soon as two other voters are alive; to keep it, start it without\n", name)
+			text += fmt.Sprintf("%s runs with -standby: it gives up its vote as soon as two other voters are alive; to keep it a voter, restart it without the flag\n", name)
 		case !m.Alive:
-			text += fmt.Sprintf("the standby %s is away, and gets no new events\n", name)
+			text += fmt.Sprintf("the standby %s is unreachable and receives no new events\n", name)
 		}
 	}
 	return text
 }
 
-// archiveText says up to when the archive can be restored, and which nodes can't reach it.
+// archiveText describes the archive's latest restorable time and lists the nodes that cannot write to it.
 func archiveText(s *client.Cluster) string {
 	switch {
 	case s.Archive == nil && s.Size == 0: // there is nothing to archive
@@ -269,7 +270,7 @@ func archiveText(s *client.Cluster) string {
 	}
 	for _, m := range s.Members {
 		if m.ArchiveError != "" {
-			text += fmt.Sprintf("%s can't store it: %s\n", printable(nameOf(s, m)), printable(m.ArchiveError))
+			text += fmt.Sprintf("%s cannot write to the archive: %s\n", printable(nameOf(s, m)), printable(m.ArchiveError))
 		}
 	}
 	return text
@@ -303,7 +304,7 @@ func (a *app) clusterStatus(ctx context.Context) error {
 	return t.flush()
 }
 
-// nameOf returns the id of a member, or of its server if the node is listed twice.
+// nameOf returns a member's node ID, or its server ID if the node is listed twice.
 func nameOf(s *client.Cluster, m client.Member) string {
 	for _, other := range s.Members {
 		if other.ID == m.ID && other.Server != m.Server {
@@ -313,9 +314,9 @@ func nameOf(s *client.Cluster, m client.Member) string {
 	return m.ID
 }
 
-// healthText says how many failures the cluster survives, and what is missing.
+// healthText describes how many failures the cluster can tolerate and which voters are dead or missing.
 func healthText(s *client.Cluster) string {
-	voters, alive, able := 0, 0, 0 // able = alive, with free disk space
+	voters, alive, able := 0, 0, 0 // able counts voters that are alive and have free disk space
 	var dead []string
 	for _, m := range s.Members {
 		if m.Role == "non-voter" {
@@ -343,7 +344,7 @@ func healthText(s *client.Cluster) string {
 	}
 	text += ": "
 	switch survives := able - voters/2 - 1; {
-	case s.Reason != "" && (survives < 0 || s.Leader != ""): // the latter: a restored node waits for the others
+	case s.Reason != "" && (survives < 0 || s.Leader != ""): // a reason despite a leader means that a restored node is waiting for the others
 		return text + printable(s.Reason)
 	case survives < 0:
 		text += "too few to write"
@@ -392,11 +393,11 @@ func (a *app) clusterRemove(ctx context.Context, c *client.Client, args []string
 	return a.printDone(map[string]string{"removed": args[0], "server": server}, "removed %s; its data directory can be deleted\n", printable(server))
 }
 
-// explainChange explains an error of a request that changes the cluster, or one member. If no member is named, "not
-// found" is about the route: the node that responded, or the leader, runs an older program.
+// explainChange adds context to the error of a cluster or membership change. If member is empty, a 404 means that the
+// route is missing because the responding node or the leader runs an older release.
 func explainChange(what, member string, err error) error {
 	if client.IsNotFound(err) && member == "" {
-		err = errors.New("the nodes run an older program that does not support this: upgrade them first")
+		err = errors.New("the nodes run an older release that does not support this: upgrade them first")
 	} else if client.IsNotFound(err) {
 		err = fmt.Errorf("there is no member %q; 'cairn cluster status' lists them", member)
 	}

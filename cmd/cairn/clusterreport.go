@@ -24,28 +24,28 @@ import (
 	"cairn/internal/redact"
 )
 
-// reportPatience is how long a node may take to respond, beyond the time of its profile.
+// reportPatience is how long a node may take to respond, in addition to the duration of the CPU profile.
 const reportPatience = 5 * time.Second
 
-// reportPrivacy says what others can learn from a report.
-const reportPrivacy = `It has no secrets, no tokens, no data of events and no log lines. It has addresses, paths
-of files, and the names of nodes, projections, groups and tokens.
+// reportPrivacy describes which information a report discloses.
+const reportPrivacy = `The report contains no secrets, tokens, event data or log lines. It does contain addresses,
+file paths, and the names of nodes, projections, consumer groups and tokens.
 `
 
-// reportPart is a file that a report has of each node.
+// reportPart describes a file that the report collects from each node.
 type reportPart struct{ name, path, about string }
 
-// reportParts returns the files of a node. The first one is its status.
+// reportParts returns the files to collect from each node. The status must come first.
 func reportParts(seconds int) []reportPart {
 	parts := []reportPart{
 		{"status.json", "/v1/cluster", "the cluster as this node sees it"},
-		{"settings.json", "/debug/settings", "the settings that it was given"},
+		{"settings.json", "/debug/settings", "its configured settings"},
 		{"metrics.txt", "/metrics", "its metrics"},
-		{"stacks.txt", "/debug/pprof/stacks", "what its goroutines are doing"},
-		{"heap.pprof", "/debug/pprof/heap", "which functions use its memory, for 'go tool pprof'"},
+		{"stacks.txt", "/debug/pprof/stacks", "its goroutine stacks"},
+		{"heap.pprof", "/debug/pprof/heap", "its heap profile, for 'go tool pprof'"},
 	}
 	if seconds > 0 {
-		parts = append(parts, reportPart{"cpu.pprof", fmt.Sprintf("/debug/pprof/profile?seconds=%d", seconds), "which functions use its processors, likewise"})
+		parts = append(parts, reportPart{"cpu.pprof", fmt.Sprintf("/debug/pprof/profile?seconds=%d", seconds), "its CPU profile, for 'go tool pprof'"})
 	}
 	return parts
 }
@@ -54,13 +54,13 @@ func (a *app) newClusterReport() *cobra.Command {
 	var seconds int
 	cmd := &cobra.Command{
 		Use:   "report [FILE]",
-		Short: "Collect the state of all nodes for a bug report",
+		Short: "Collect diagnostics from all nodes for a bug report",
 		Long: `Write a zip file with the status, settings, metrics, stacks and profiles of all nodes. Run
-it while the problem is there. It needs an admin's token, and overwrites no file. Nodes that
-don't respond within five seconds after the profile are named, and left out.
+it while the problem is occurring. It requires an admin token and never overwrites a file.
+Nodes that do not respond within five seconds after the CPU profile are listed as missing.
 
 ` + reportPrivacy + `
-Behind a proxy, give the nodes' own addresses with --node and --pin.`,
+Behind a proxy, specify the nodes' direct addresses with --node and --pin.`,
 		Example: `  cairn cluster report
   cairn cluster report slow-appends.zip --seconds 30`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -74,21 +74,21 @@ Behind a proxy, give the nodes' own addresses with --node and --pin.`,
 			return a.clusterReport(cmd.Context(), file, seconds)
 		},
 	}
-	cmd.Flags().IntVar(&seconds, "seconds", 5, "how long nodes record a profile of their processor time; 0 = none")
+	cmd.Flags().IntVar(&seconds, "seconds", 5, "duration of the CPU profile; 0 disables it")
 	return cmd
 }
 
-// reported is the result of the command.
+// reported is the JSON output of 'cairn cluster report'.
 type reported struct {
 	File    string   `json:"file"`
-	Files   []string `json:"files"`   // in it
-	Missing []string `json:"missing"` // what is not, and why
+	Files   []string `json:"files"`   // names of the files in the zip archive
+	Missing []string `json:"missing"` // parts that could not be collected, each with the reason
 }
 
-// nodeReport is what one node has given.
+// nodeReport holds the diagnostics collected from one node.
 type nodeReport struct {
 	name, address string
-	files         map[string][]byte // by the name of the part
+	files         map[string][]byte // contents, keyed by reportPart.name
 	missing       []string
 }
 
@@ -145,7 +145,7 @@ func (a *app) reportNodes(s *client.Cluster) (nodes []*nodeReport) {
 	return nodes
 }
 
-// collect asks a node for all parts at once, so that a frozen one costs the time of one request.
+// collect requests all parts from a node concurrently, so that a hung node costs only one timeout.
 func (n *nodeReport) collect(ctx context.Context, c *client.Client, log string, parts []reportPart, limit time.Duration) {
 	lacks := func(what string, err error) {
 		n.missing = append(n.missing, redact.URLs(fmt.Sprintf("%s%s: %s", cmp.Or(n.name, n.address), what, oneLine(err.Error()))))
@@ -187,11 +187,11 @@ func (n *nodeReport) collect(ctx context.Context, c *client.Client, log string, 
 		n.name = cmp.Or(n.name, r.from)
 		switch {
 		case client.IsNotFound(r.err):
-			lacks(", "+parts[i].name, errors.New("the node runs an older program, which doesn't have it"))
+			lacks(", "+parts[i].name, errors.New("the node runs an older release, which does not provide it"))
 		case r.err != nil:
 			lacks(", "+parts[i].name, r.err)
 		case r.from != "" && nodeid.Of(r.from) != nodeid.Of(n.name):
-			lacks(", "+parts[i].name, fmt.Errorf("%s responded at its address; give the nodes' own addresses with --node and --pin", r.from))
+			lacks(", "+parts[i].name, fmt.Errorf("%s responded at its address; specify the nodes' direct addresses with --node and --pin", r.from))
 		default:
 			n.files[parts[i].name] = r.body
 		}
@@ -199,7 +199,8 @@ func (n *nodeReport) collect(ctx context.Context, c *client.Client, log string, 
 	n.name = cmp.Or(n.name, redact.URLs(n.address))
 }
 
-// reportStatus encodes a status without what a store has said, which may repeat credentials.
+// reportStatus encodes a cluster status with the archive errors redacted, because an object store's error may echo
+// credentials.
 func reportStatus(s client.Cluster) ([]byte, error) {
 	s.Members = slices.Clone(s.Members)
 	for i := range s.Members {
@@ -210,7 +211,7 @@ func reportStatus(s client.Cluster) ([]byte, error) {
 	return json.MarshalIndent(s, "", "  ")
 }
 
-// describeReport says what a report has, and what it lacks.
+// describeReport lists the contents of a report and the parts that are missing.
 func describeReport(parts []reportPart, nodes []*nodeReport, missing []string) string {
 	var names []string
 	for _, n := range nodes {
@@ -229,7 +230,7 @@ func describeReport(parts []reportPart, nodes []*nodeReport, missing []string) s
 	return text
 }
 
-// writeReport writes files as a zip file, and returns their names. URLs in texts lose their credentials.
+// writeReport writes files as a zip archive and returns their names. It redacts credentials from URLs in text files.
 func writeReport(out io.Writer, files map[string][]byte) (names []string, err error) {
 	w := zip.NewWriter(out)
 	names = slices.Sorted(maps.Keys(files))

@@ -7,10 +7,10 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// shortName is the annotation of a command below a topic. Its value is the name by which the command also works alone.
+// shortName is the annotation key of a subcommand that also has a top-level alias. The value is the alias.
 const shortName = "short name"
 
-// addCommands adds all commands. The help lists about twenty, and the others stand below what they belong to.
+// addCommands adds all commands to root. The root help lists about twenty, and the rest appear as their subcommands.
 func (a *app) addCommands(root *cobra.Command) {
 	stream := &cobra.Command{Use: "stream", Short: "List, explain and delete streams", Example: `  cairn stream list
   cairn stream why account-42`}
@@ -26,7 +26,7 @@ func (a *app) addCommands(root *cobra.Command) {
 		commands []*cobra.Command
 	}{
 		{"Write and read events:", []*cobra.Command{a.newAppend(), a.newRead(), a.newTail(), a.newState(), a.newSQL(), stream, log}},
-		{"Define rules and share work:", []*cobra.Command{projection, a.newSchema(), groups, a.newProcess(), a.newTimer(), a.newMCP()}},
+		{"Define rules and process events:", []*cobra.Command{projection, a.newSchema(), groups, a.newProcess(), a.newTimer(), a.newMCP()}},
 		{"Run a cluster:", []*cobra.Command{a.newDev(), a.newUI(), cluster, node, a.newToken(), a.newBackup(), a.newRestore()}},
 		{"Help:", []*cobra.Command{a.newMan()}},
 	} {
@@ -47,10 +47,10 @@ func (a *app) addCommands(root *cobra.Command) {
 	))
 }
 
-// usesBelow has the commands that are called otherwise below their topic.
+// usesBelow maps a top-level command name to its subcommand name where the two differ.
 var usesBelow = map[string]string{"streams": "list"}
 
-// below adds commands to a topic. It also adds each to the root, where it works by its short name, and returns these.
+// below adds each command both to topic and, as a top-level alias, to the root. It returns the aliases.
 func below(topic *cobra.Command, commands ...func() *cobra.Command) (short []*cobra.Command) {
 	for _, newCommand := range commands {
 		nested, alone := newCommand(), newCommand()
@@ -65,7 +65,7 @@ func below(topic *cobra.Command, commands ...func() *cobra.Command) (short []*co
 	return short
 }
 
-// hideInHelp leaves commands out of the root's help alone. Completion, manual pages and "did you mean" still know them.
+// hideInHelp hides commands from the root help only. They remain in completions, man pages and suggestions.
 func hideInHelp(root *cobra.Command, commands []*cobra.Command) {
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {

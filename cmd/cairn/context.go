@@ -16,14 +16,14 @@ import (
 func (a *app) newContext() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "context",
-		Short: "Save clusters under names, and choose the one to talk to",
-		Long: `A context is a named cluster: its nodes, its CA certificate and your token. Contexts are
-stored in your configuration directory, in a file that only you can read.
+		Short: "Save and select connection settings for clusters",
+		Long: `A context is a named set of connection settings: a cluster's nodes, its CA certificate and
+your token. Contexts are stored in your configuration directory, readable only by you.
 
-Without --node and CAIRN_NODE, commands go to the context in use. --context NAME selects
+Unless --node or CAIRN_NODE is set, commands use the current context. --context NAME selects
 another one for a single command and takes precedence over the environment.
 
-The token of a context is never sent to a node that you name yourself.`,
+A context's token is never sent to a node that you specify explicitly.`,
 		Example: `  cairn context add prod --node https://node-1.example:7070 --ca ca.crt --token-file token
   cairn context use prod
   cairn cluster status --context test`,
@@ -32,35 +32,35 @@ The token of a context is never sent to a node that you name yourself.`,
 	var none bool
 	use := &cobra.Command{
 		Use:     "use NAME",
-		Short:   "Select the context for all following commands",
+		Short:   "Set the current context",
 		Example: "  cairn context use prod\n  cairn context use --none",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if none && len(args) == 0 {
 				return nil
 			}
 			if none {
-				return usagef(cmd, "give a name or --none, not both")
+				return usagef(cmd, "specify a name or --none, not both")
 			}
 			return exactArgs(1, "the name of a context")(cmd, args)
 		},
 		RunE: func(_ *cobra.Command, args []string) error { return a.useContext(strings.Join(args, "")) },
 	}
 	use.ValidArgsFunction = completeContext
-	use.Flags().BoolVar(&none, "none", false, "use no context; commands go to a cluster on this machine")
+	use.Flags().BoolVar(&none, "none", false, "clear the current context; commands then connect to a local cluster")
 	remove := &cobra.Command{
-		Use: "remove NAME", Short: "Delete a context, with its token", Example: "  cairn context remove test",
+		Use: "remove NAME", Short: "Delete a context and its saved token", Example: "  cairn context remove test",
 		Args: exactArgs(1, "the name of a context"), ValidArgsFunction: completeContext,
 		RunE: func(_ *cobra.Command, args []string) error { return a.removeContext(args[0]) },
 	}
 	cmd.AddCommand(
 		&cobra.Command{
 			Use:   "add NAME",
-			Short: "Save a cluster under a name, or change a saved one",
-			Long: `Save --node, --ca, --token-file and --pin under a name. If the context exists, values that
-are not given stay unchanged. --pin=false takes the pin away, also for a single command.
+			Short: "Create or update a context",
+			Long: `Save --node, --ca, --token-file and --pin under a name. If the context exists, omitted
+values are unchanged. --pin=false disables pinning, here or for any single command.
 
-A token is copied, so you can delete its file. The file of a JWT is read each time instead,
-because a JWT is replaced before it expires.`,
+The token is copied, so you can delete its file. A JWT is instead read from its file on
+every use, because JWTs are rotated before they expire.`,
 			Example: `  cairn context add prod --node https://node-1.example:7070,https://node-2.example:7070 --ca ca.crt
   cairn context add prod --token-file token`,
 			Args:        exactArgs(1, "the name of a context"),
@@ -75,7 +75,7 @@ because a JWT is replaced before it expires.`,
 	return cmd
 }
 
-// completeContext completes names of contexts in a shell.
+// completeContext provides shell completion for context names.
 func completeContext(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	known, err := readContexts()
 	if err != nil || len(args) > 0 {
@@ -97,7 +97,7 @@ func (a *app) addContext(cmd *cobra.Command, name string) error {
 		saved.Nodes = slices.Clone(a.flags.nodes)
 		for i, node := range saved.Nodes {
 			if path, local := strings.CutPrefix(node, "unix:"); local && !strings.HasPrefix(path, "/") {
-				if path, err = filepath.Abs(path); err != nil { // it will be used from other directories
+				if path, err = filepath.Abs(path); err != nil { // the context must work from any working directory
 					return err
 				}
 				saved.Nodes[i] = "unix:" + path
@@ -105,7 +105,7 @@ func (a *app) addContext(cmd *cobra.Command, name string) error {
 		}
 	}
 	if len(saved.Nodes) == 0 {
-		return usagef(cmd, "give the address of a node with --node")
+		return usagef(cmd, "specify the address of a node with --node")
 	}
 	ca, err := readAuthority("--ca", a.flags.ca)
 	if err != nil {
@@ -129,14 +129,14 @@ func (a *app) addContext(cmd *cobra.Command, name string) error {
 	if a.flags.pinGiven {
 		saved.Pin = a.pin
 	}
-	// The client validates the values. It sends no request yet.
+	// Creating a client validates the settings without sending a request.
 	c, err := a.client(&target{nodes: saved.Nodes, ca: ca, token: saved.Token}, client.Config{})
 	if err != nil {
 		return err
 	}
 	c.Close()
 	err = changeContexts(func(known *contexts) error {
-		if token == "" { // another command may have renewed it meanwhile
+		if token == "" { // keep the stored token, which another command may just have renewed
 			now := known.Contexts[name]
 			saved.Token, saved.TokenFile, saved.Login = now.Token, now.TokenFile, now.Login
 		}

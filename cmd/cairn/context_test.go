@@ -102,7 +102,7 @@ func TestContext(t *testing.T) {
 		"context use prod":                       `there is no context "prod"; there are test`,
 		"context remove prod":                    `there is no context "prod"`,
 		"streams --context prod":                 `there is no context "prod"`,
-		"context add new":                        "give the address of a node with --node",
+		"context add new":                        "specify the address of a node with --node",
 		"context add new --node ftp://x":         "is not an address such as",
 		"context add a,b --node c:1":             "is not a name for a context",
 		"streams --token a --token-file /nobody": "not both",

@@ -17,22 +17,22 @@ import (
 
 // contexts is the user's file of named clusters. It contains tokens.
 type contexts struct {
-	Current  string                  `json:"current,omitzero"` // the one in use; "" = none
+	Current  string                  `json:"current,omitzero"` // name of the current context, if any
 	Contexts map[string]savedContext `json:"contexts"`
 }
 
-// savedContext is a saved cluster.
+// savedContext holds the connection settings and credentials for one cluster.
 type savedContext struct {
 	Nodes []string    `json:"nodes"`
-	CA    string      `json:"ca,omitzero"` // the certificates themselves, not the name of a file
+	CA    string      `json:"ca,omitzero"` // PEM certificates, not a file name
 	Token string      `json:"token,omitzero"`
-	Pin   bool        `json:"pin,omitzero"`   // only Nodes are used
-	Login *savedLogin `json:"login,omitzero"` // Token comes from 'cairn login'
-	// TokenFile is read instead of Token. It has a JWT, which its owner replaces before it expires.
+	Pin   bool        `json:"pin,omitzero"`   // connect only to Nodes, not to other members
+	Login *savedLogin `json:"login,omitzero"` // set if Token comes from 'cairn login'
+	// TokenFile, if set, is read instead of Token. It contains a JWT that is rotated externally before it expires.
 	TokenFile string `json:"token_file,omitzero"`
 }
 
-// contextsFile returns the path of that file, such as ~/.config/cairn/contexts.json.
+// contextsFile returns the path of the contexts file, such as ~/.config/cairn/contexts.json.
 func contextsFile() (string, error) {
 	dir, err := os.UserConfigDir()
 	if err != nil {
@@ -74,8 +74,8 @@ func (c *contexts) find(name string) (savedContext, error) {
 
 func (c *contexts) names() []string { return slices.Sorted(maps.Keys(c.Contexts)) }
 
-// changeContexts changes the file while no other command does. So none undoes what another has written, such as a refresh token that
-// works only once.
+// changeContexts updates the contexts file under a file lock, so that concurrent commands cannot overwrite each other's
+// changes, such as a single-use refresh token.
 func changeContexts(change func(*contexts) error) (err error) {
 	file, err := contextsFile()
 	if err != nil {
@@ -84,7 +84,7 @@ func changeContexts(change func(*contexts) error) (err error) {
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err
 	}
-	// Lock would create the file for everybody to read.
+	// Create the lock file first, because Lock would make it world-readable.
 	if f, err := os.OpenFile(file+".lock", os.O_CREATE|os.O_EXCL, 0o600); err == nil {
 		if err := f.Close(); err != nil {
 			return err
@@ -109,7 +109,7 @@ func changeContexts(change func(*contexts) error) (err error) {
 	return known.write()
 }
 
-// lockTime is how long a command waits for another one, which may be asking a provider.
+// lockTime is how long to wait for the file lock, whose holder may be contacting an identity provider.
 const lockTime = 20 * time.Second
 
 // write replaces the file atomically. Only its user can read it.
@@ -124,7 +124,7 @@ func (c *contexts) write() error {
 // writeConfig atomically writes v as JSON to a file that only its user can read.
 func writeConfig(file string, v any) error {
 	if linked, err := filepath.EvalSymlinks(file); err == nil {
-		file = linked // follow the link, so that it stays
+		file = linked // replace the symlink's target, not the symlink itself
 	}
 	b, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"cairn/internal/conversation"
 )
 
-// conversationText returns what was said in an event, or its content if it is not of a conversation.
+// conversationText returns the message text of an AI agent conversation event, or the data and tags of any other event.
 func conversationText(e *event.Event) string {
 	if text, ok := conversation.Text(e); ok {
 		return text
@@ -13,7 +13,7 @@ func conversationText(e *event.Event) string {
 	return content(e)
 }
 
-// writeConversation writes an event of a conversation as what was said, and any other one as write does.
+// writeConversation is like write, but shows AI agent conversation events in tables as their message text.
 func (w *eventWriter) writeConversation(e event.Event) {
 	if w.json {
 		w.write(e)

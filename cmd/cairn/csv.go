@@ -7,13 +7,13 @@ import (
 	"cairn/cmd/cairn/importer/sheet"
 )
 
-// tabular are the commands that also write their table as CSV.
+// tabular lists the commands that support --output csv.
 var tabular = []string{
 	"cairn sql", "cairn streams", "cairn stream list", "cairn projection rows", "cairn projection list", "cairn group list", "cairn group parked", "cairn schema list",
 	"cairn timer list", "cairn token list", "cairn context list", "cairn cluster context list",
 }
 
-// asCSV has a table write CSV. Its titles are in the first line, also if there are no rows.
+// asCSV switches the table to CSV and writes the header line, which appears even if there are no rows.
 func (t *table) asCSV() {
 	t.csv = csv.NewWriter(t.w)
 	titles := make([]string, len(t.titles))
@@ -23,7 +23,7 @@ func (t *table) asCSV() {
 	t.err = t.csv.Write(titles)
 }
 
-// rowCSV is row for CSV.
+// rowCSV writes one CSV record, escaping strings that a spreadsheet would treat as formulas.
 func (t *table) rowCSV(values []any) {
 	record := make([]string, len(values))
 	for i, v := range values {

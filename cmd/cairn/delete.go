@@ -24,22 +24,23 @@ func (a *app) newDelete() *cobra.Command {
 	var f deleteFlags
 	cmd := &cobra.Command{
 		Use:   "delete STREAM",
-		Short: "Delete a stream, or its first versions, for good",
-		Long: `Delete a stream, or with --before its first versions. From then on no node returns the
-events. Only a restore can bring them back, as long as a backup has their data.
+		Short: "Permanently delete a stream or its earliest events",
+		Long: `Delete a stream or, with --before, its earliest events. From then on no node returns them.
+Only a restore can recover them, and only while a backup still contains their data.
 
-Afterwards the stream is as if it were new, but its versions go on. Rows of the stream
-end with it. Totals keep what they have counted, also when they are built again.
+A deleted stream behaves like a new one, except that its version numbers continue. Rows
+keyed by the stream are removed. Totals across streams keep the contribution of the deleted
+events, even after a rebuild.
 
-To remove what events say about a person, and keep the events, use 'cairn erase'.
+To remove personal data but keep the events, use 'cairn erase'.
 
-Ids stay used, so a late retry of an append writes nothing. Projections that are defined or
-changed later never get the events. A program that reads on from a deleted version gets the
-error 410 deleted, and should read the stream again from its beginning.
+Event IDs remain in use, so a late retry of an append writes nothing. Projections that are
+defined or changed later never see the events. A client that resumes reading from a deleted
+version gets the error 410 deleted, and should reread the stream from the start.
 
-The data leaves the disks later, except for the fields that totals read. If a projection
-reads event.data as a whole, all of it stays while that projection exists. 'cairn expire'
-names such projections.`,
+The data is removed from disk later, except for the fields that totals read. If a projection
+reads event.data as a whole, all of it is retained while that projection exists.
+'cairn expire' lists such projections.`,
 		Example: `  cairn delete session-7 --dry-run
   cairn delete session-7 --yes --by Nora
   cairn delete thread-3 --before 41`,
@@ -54,7 +55,7 @@ names such projections.`,
 	}
 	flags := cmd.Flags()
 	flags.Uint64Var(&f.before, "before", 0, "delete only the versions before this one")
-	flags.StringVar(&f.by, "by", "", "who ordered it, stored in the log; the web UI shows it beside the name of the token")
+	flags.StringVar(&f.by, "by", "", "requester, stored permanently in the log; the web UI shows it next to the token name")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would be deleted")
 	flags.BoolVar(&f.yes, "yes", false, "don't ask for confirmation")
 	return cmd
@@ -62,24 +63,24 @@ names such projections.`,
 
 func (a *app) delete(ctx context.Context, f *deleteFlags) error {
 	o := client.DeleteOptions{Before: f.before, By: f.by}
-	plan, agreed, err := agreeTo(ctx, a, f.removalFlags, "delete these for good?", func(ctx context.Context, c *client.Client) (client.DeletionPlan, error) {
+	plan, agreed, err := agreeTo(ctx, a, f.removalFlags, "permanently delete these events?", func(ctx context.Context, c *client.Client) (client.DeletionPlan, error) {
 		return c.PlanDeletion(ctx, f.stream, o)
 	}, printDeletion)
 	if !agreed {
 		return err
 	}
 	if !f.yes && plan.Events > 0 {
-		o.Version = plan.Version // nobody has agreed to more
+		o.Version = plan.Version // fail if events were appended after the plan that the user confirmed
 	}
 	return a.toRemove(ctx, func(ctx context.Context, c *client.Client) error {
 		d, err := c.Delete(ctx, f.stream, o)
 		if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeConditionFailed {
-			return fmt.Errorf("stream %s has got events meanwhile, and is at version %s: nothing was deleted; look again", printable(f.stream), thousands(p.Actual))
+			return fmt.Errorf("stream %s has received new events and is now at version %s: nothing was deleted; review it and try again", printable(f.stream), thousands(p.Actual))
 		}
 		if err != nil {
 			return err
 		}
-		now := "the stream has no event any more"
+		now := "the stream is now empty"
 		if d.First > 0 {
 			now = "the stream begins with version " + thousands(d.First)
 		}
@@ -87,7 +88,7 @@ func (a *app) delete(ctx context.Context, f *deleteFlags) error {
 	})
 }
 
-// printDeletion says what a deletion would do, and reports whether there is anything left to delete.
+// printDeletion prints a deletion plan and reports whether there is anything left to delete.
 func printDeletion(w io.Writer, p *client.DeletionPlan) bool {
 	if p.Events == 0 {
 		fmt.Fprintf(w, "there is nothing left to delete: these events of stream %s are deleted already\n", printable(p.Stream))
@@ -95,25 +96,25 @@ func printDeletion(w io.Writer, p *client.DeletionPlan) bool {
 	}
 	fmt.Fprintf(w, "%s of stream %s, with %s of data\n", counted(p.Events, "event"), printable(p.Stream), bytesText(p.Bytes))
 	if len(p.Ending) > 0 {
-		fmt.Fprintf(w, "projections in which the row of the stream ends: %s\n", printable(strings.Join(p.Ending, ", ")))
+		fmt.Fprintf(w, "projections that lose the stream's row: %s\n", printable(strings.Join(p.Ending, ", ")))
 	}
 	if len(p.Keeping) > 0 {
-		fmt.Fprintf(w, "projections that keep what they have counted: %s\n", printable(strings.Join(p.Keeping, ", ")))
+		fmt.Fprintf(w, "projections that keep their totals: %s\n", printable(strings.Join(p.Keeping, ", ")))
 	}
 	if len(p.Groups) > 0 {
-		fmt.Fprintf(w, "groups that still have some of them to do: %s\n", printable(strings.Join(p.Groups, ", ")))
-		fmt.Fprintln(w, "  no worker gets these events any more; to avoid that, let them finish first: see 'cairn group show'")
+		fmt.Fprintf(w, "consumer groups that have not processed all of these events: %s\n", printable(strings.Join(p.Groups, ", ")))
+		fmt.Fprintln(w, "  these events will not be delivered; to avoid that, let the groups finish first: see 'cairn group show'")
 	}
 	printNeeding(w, p.Processes)
 	return true
 }
 
-// printNeeding names the processes that need what a deletion or an erasure would remove.
+// printNeeding lists the unfinished workflows that depend on data that a deletion or erasure would remove.
 func printNeeding(w io.Writer, all *client.NeedingProcesses) {
 	if all == nil {
 		return
 	}
-	fmt.Fprintf(w, "%s not ended, and may not go on afterwards; to avoid that, let them end first, or see 'cairn process cancel' and 'cairn process end'\n",
+	fmt.Fprintf(w, "%s not ended, and may be unable to continue afterwards; to avoid that, let them finish first, or see 'cairn process cancel' and 'cairn process end'\n",
 		plural(all.Count, "process that needs this has", "processes that need this have"))
 	for _, p := range all.First {
 		var loses []string
@@ -121,12 +122,12 @@ func printNeeding(w io.Writer, all *client.NeedingProcesses) {
 			loses = append(loses, "events")
 		}
 		if p.Timer {
-			loses = append(loses, "the timer of its wait, whose time is then never up")
+			loses = append(loses, "the timer of its wait, which then never times out")
 		}
 		fmt.Fprintf(w, "  %s %s loses %s\n", printable(p.Name), printable(p.Process), strings.Join(loses, ", and "))
 	}
 	if more := all.Count - len(all.First); more > 0 && len(all.First) > 0 {
 		fmt.Fprintf(w, "  and %s more\n", thousands(more))
 	}
-	fmt.Fprintln(w, "  a process whose whole stream is deleted has ended, and nothing is undone; 'cairn process list' shows the others that can't go on")
+	fmt.Fprintln(w, "  deleting a process's whole stream ends it without compensation; 'cairn process list' shows other processes that cannot continue")
 }

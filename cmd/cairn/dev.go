@@ -19,28 +19,28 @@ func (a *app) newDev() *cobra.Command {
 	var single bool
 	cmd := &cobra.Command{
 		Use:   "dev [--single [-- PROGRAM [ARGUMENT…]]]",
-		Short: "Start a cluster on this machine, to try it out or for tests",
-		Long: `Start a cluster of three nodes on this machine. Ctrl-C stops it and deletes its data,
-unless you name a directory with --data: then the next start continues with it.
+		Short: "Start a local cluster for development or tests",
+		Long: `Start a three-node cluster on this machine. Ctrl-C stops it and deletes its data. To keep
+the data for the next start, specify a directory with --data.
 
-The nodes serve clients on ports 7010, 7020 and 7030 of 127.0.0.1. All other commands
-find them there.
+The nodes listen on ports 7010, 7020 and 7030 of 127.0.0.1, where all other commands look
+for them by default.
 
-With --single there is one node, on a free port. Its address is the only line on standard
-output. For tests, name the program that runs them: it finds the address in CAIRN_NODE,
-and the node ends with it. The exit code is that of the program.`,
+--single starts one node on a free port and prints its address as the only line on stdout.
+For tests, specify the test command as PROGRAM. It receives the address in CAIRN_NODE. When
+it exits, the node stops and cairn exits with the same code.`,
 		Example: `  cairn dev
   cairn dev --data ./data
   cairn dev --single -- go test ./...`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && (!single || cmd.ArgsLenAtDash() != 0) {
-				return usagef(cmd, "a program stands after --single --")
+				return usagef(cmd, "to run a program, put it after --single --")
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			a.serves.Store(true)
-			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP) // the terminal was closed
+			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP) // also stop when the terminal is closed
 			defer stop()
 			kept := dir != ""
 			dir, err := devDirectory(dir)
@@ -59,13 +59,13 @@ and the node ends with it. The exit code is that of the program.`,
 			return a.dev(ctx, dir, kept)
 		},
 	}
-	cmd.Flags().StringVar(&dir, "data", "", "keep the data in this directory (default: a new one, deleted at the end)")
-	cmd.Flags().BoolVar(&single, "single", false, "one node, on a free port: for tests")
+	cmd.Flags().StringVar(&dir, "data", "", "keep the data in this directory (default: a temporary one, deleted on exit)")
+	cmd.Flags().BoolVar(&single, "single", false, "start one node on a free port, for tests")
 	requireValues(cmd.Flags(), "data")
 	return cmd
 }
 
-// devDirectory returns the absolute path of a directory, which it makes, or of a new temporary one.
+// devDirectory creates dir and returns its absolute path. If dir is empty, it creates a temporary directory.
 func devDirectory(dir string) (string, error) {
 	if dir == "" {
 		return os.MkdirTemp("", "cairn-dev-")

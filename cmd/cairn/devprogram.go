@@ -11,13 +11,13 @@ import (
 	"cairn/server"
 )
 
-// devProgram runs a program beside a node of its own. The node outlives the program: after Ctrl-C, which
-// the terminal sends to both, tests may still read and append.
+// devProgram runs a program against a dedicated single node. The node stops only after the program exits, so that tests
+// can still read and append after Ctrl-C, which the terminal sends to both.
 func (a *app) devProgram(ctx context.Context, dir string, args []string) error {
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGHUP) // which may come to this process alone
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGHUP) // forward these, because they may be sent to this process only
 	defer signal.Stop(signals)
 	var ended error
 	err := server.DevSingle(ctx, version, dir, a.stderr, func(url string) {
@@ -28,7 +28,7 @@ func (a *app) devProgram(ctx context.Context, dir string, args []string) error {
 		ended = runSignalled(cmd, signals)
 	})
 	if exit, ok := errors.AsType[*exec.ExitError](ended); ok {
-		ended = &reportedError{nodeError(max(1, exit.ExitCode()))} // -1 after a signal
+		ended = &reportedError{nodeError(max(1, exit.ExitCode()))} // ExitCode is -1 if a signal killed the program
 	}
 	return errors.Join(ended, err)
 }
@@ -45,7 +45,7 @@ func runSignalled(cmd *exec.Cmd, signals <-chan os.Signal) error {
 		case err := <-done:
 			return err
 		case s := <-signals:
-			_ = cmd.Process.Signal(s) // an error says that it has ended
+			_ = cmd.Process.Signal(s) // an error means that the program has already exited
 		}
 	}
 }

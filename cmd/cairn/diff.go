@@ -17,13 +17,13 @@ func (a *app) newDiff() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "diff STREAM|ROW",
 		Short: "Compare a state at two points in time",
-		Long: `Show which members of a state differ between two points in time, with their old and new
+		Long: `Show which fields of a state differ between two points in time, with their old and new
 values. The state is that of a stream (the merged data of its events) or, with
---projection, of a row.
+--projection, of a row. Fields are identified by JSON pointers (RFC 6901).
 
---from and --to take a day, a time, a version of the stream such as v3, or a position of
-the log such as p812. --from a day means its beginning, --to a day its end. The default of --from is the time before the first event, that of --to
-is now. Members are named by JSON pointers (RFC 6901).`,
+--from and --to take a date, a time, a stream version such as v3, or a log position such
+as p812. A date means the start of the day for --from and the end of the day for --to.
+By default, --from is before the first event and --to is now.`,
 		Example: `  cairn diff account-42 --from 2026-01-01
   cairn diff account-42 --from v3 --to v7
   cairn diff account-42 --projection account --from p812 --output json`,
@@ -54,7 +54,7 @@ is now. Members are named by JSON pointers (RFC 6901).`,
 	return cmd
 }
 
-// parseAsOf reads a time, 'v' with a version, or 'p' with a position. "" is now.
+// parseAsOf parses a time, a version prefixed with 'v', or a position prefixed with 'p'. An empty string means now.
 func parseAsOf(cmd *cobra.Command, flag, s string, edge day.Edge) (client.StateOptions, error) {
 	var o client.StateOptions
 	if s == "" {
@@ -73,18 +73,19 @@ func parseAsOf(cmd *cobra.Command, flag, s string, edge day.Edge) (client.StateO
 	}
 	var err error
 	if o.AtTime, err = parseAsOfTime(cmd, flag, s, edge); err != nil {
-		return o, usagef(cmd, "--%s: %q is no day such as 2026-01-31, time such as 2026-01-31T09:30:00Z, version such as v3 or position such as p812", flag, s)
+		return o, usagef(cmd, "--%s: %q is not a date such as 2026-01-31, time such as 2026-01-31T09:30:00Z, version such as v3 or position such as p812", flag, s)
 	}
 	return o, nil
 }
 
-// difference is the difference between two states.
+// difference holds two states and the changes between them.
 type difference struct {
 	from, to stateAt
 	changes  []change
 }
 
-// compare reads a state at two points in time. Before the first event there is no state.
+// compare reads the state of s at two points in time and returns the changes. If fromNothing is set, the earlier state
+// is empty.
 func compare(ctx context.Context, c *client.Client, s *subject, from, to client.StateOptions, fromNothing bool) (difference, error) {
 	var d difference
 	var err error
@@ -101,13 +102,14 @@ func compare(ctx context.Context, c *client.Client, s *subject, from, to client.
 	}
 	d.changes, err = changes(d.from.state, d.to.state)
 	if d.from.state == nil && err == nil {
-		// List each member as new, instead of the whole state.
+		// List each field as added, instead of reporting the whole state as one change.
 		d.changes, err = changes([]byte(`{}`), d.to.state)
 	}
 	return d, err
 }
 
-// readAt reads s. If all events up to a version are erased, there is no state, which is no error.
+// readAt reads the state of s as of o. If all events up to the requested version are erased, it returns an empty state
+// and no error.
 func (s *subject) readAt(ctx context.Context, c *client.Client, o client.StateOptions) (stateAt, error) {
 	st, err := s.read(ctx, c, o)
 	if o.AtVersion == 0 || !client.IsNotFound(err) {
@@ -116,7 +118,7 @@ func (s *subject) readAt(ctx context.Context, c *client.Client, o client.StateOp
 	if version, headErr := c.Head(ctx, s.key); headErr != nil || version < o.AtVersion {
 		return st, err
 	}
-	// The version may have come after the first read.
+	// Read again, because the version may have been appended after the first read.
 	if st, err = s.read(ctx, c, o); client.IsNotFound(err) {
 		return stateAt{}, nil
 	}
@@ -140,7 +142,7 @@ func (a *app) printDiff(s *subject, d difference) error {
 	for _, c := range d.changes {
 		old := string(c.Old)
 		if !a.full {
-			old = truncate(old, 48) // the table cuts the last column
+			old = truncate(old, 48) // the table itself truncates only the last column
 		}
 		t.row(cell{cmp.Or(c.Path, "(all)"), cyan}, cell{old, red}, cell{string(c.New), green})
 	}

@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// mostDrillSteps bounds the memory of a drill.
+	// mostDrillSteps limits the number of operations in a drill (fault-injection test), to bound its memory use.
 	mostDrillSteps = 150_000
-	// drillPatience is how long a drill waits at its end for a cluster that does not respond.
+	// drillPatience is how long the final verification waits for an unresponsive cluster.
 	drillPatience = time.Minute
 	// drillMargin is how long a drill runs before and after its command.
 	drillMargin = 3 * time.Second
@@ -29,7 +29,7 @@ const (
 	exitDrillBroken, exitDrillUnclear = 3, 4
 )
 
-// drillFlags are those of 'cairn cluster drill'.
+// drillFlags are the flags of 'cairn cluster drill'.
 type drillFlags struct {
 	length  time.Duration
 	rate    int
@@ -41,32 +41,32 @@ func (a *app) newDrill() *cobra.Command {
 	var f drillFlags
 	cmd := &cobra.Command{
 		Use:   "drill [-- COMMAND…]",
-		Short: "Check what clients see while you break the cluster",
-		Long: `Check a running cluster, also production, while you kill, pause or disconnect its nodes.
-The drill appends, retries, competes, reads and follows at a low rate, and shows what
-clients feel. At the end it says whether anything was lost, doubled, out of order or
-stale, and writes a page with the delays. Ctrl-C ends it early, with a verdict.
+		Short: "Verify consistency while you inject faults",
+		Long: `Test a running cluster, even in production, while you kill, pause or disconnect its nodes.
+The drill runs appends, retries, conflicting appends, reads and subscriptions at a low rate
+and shows the effect on clients. It then reports any lost, duplicated, reordered or stale
+events, and writes an HTML latency report. Ctrl-C stops it early, still with a verdict.
 
-It uses only new streams of the category cairndrill, and deletes them unless a promise
-was broken. Their headers stay in the log. Programs, groups and projections that take
-all events get these, too.
+It uses only new streams in the category cairndrill, and deletes them unless a guarantee
+was violated. Their event headers remain in the log. Subscribers, consumer groups and
+projections that match all events also receive these events.
 
-With an admin's token it makes a narrow one for itself, and revokes that at the end.
+Given an admin token, it creates a restricted token for itself and revokes it at the end.
 Any other token needs --append, --read and --delete for 'cairndrill-*'.
 
-It uses the addresses that you name, and those that the nodes advertise if they respond.
-With --pin everything goes through your addresses, such as that of a proxy.
+It uses the addresses that you specify and any reachable addresses that the nodes
+advertise. With --pin it uses only your addresses, such as that of a proxy.
 
-With a COMMAND it runs until that has ended, and --time is only the limit.
+With a COMMAND, the drill runs until the command exits, and --time is an upper limit.
 
-It exits with 0 if all promises held, 3 if one was broken, and 4 if too little happened
-to say. 1 means that it could not run.`,
+The exit code is 0 if all guarantees held, 3 if one was violated, 4 if the result is
+inconclusive, and 1 if the drill could not run.`,
 		Example: `  cairn cluster drill --time 5m
   cairn cluster drill --context production --pin --report drill.html
   cairn cluster drill -- ssh db2 sudo systemctl restart cairn-node`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.command = args; len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
-				return usagef(cmd, "put -- before the command that breaks things")
+				return usagef(cmd, "put -- before the command that injects faults")
 			}
 			if len(args) > 0 && !cmd.Flags().Changed("time") {
 				f.length = min(time.Hour, mostDrillSteps/time.Duration(max(f.rate, 1))*time.Second)
@@ -80,15 +80,15 @@ to say. 1 means that it could not run.`,
 			return a.drill(cmd.Context(), f)
 		},
 	}
-	durationVar(cmd.Flags(), &f.length, "time", time.Minute, "how long it runs")
-	cmd.Flags().IntVar(&f.rate, "rate", 20, "steps a second, beside ten appends that measure the delay")
+	durationVar(cmd.Flags(), &f.length, "time", time.Minute, "duration of the drill")
+	cmd.Flags().IntVar(&f.rate, "rate", 20, "operations per second, in addition to ten appends that measure latency")
 	cmd.Flags().StringVar(&f.report, "report", "", "HTML file to write (default cairn-drill-DATE-TIME.html)")
 	return cmd
 }
 
 func (a *app) drill(ctx context.Context, f drillFlags) error {
-	a.serves.Store(true) // after Ctrl-C it still reads back, checks and cleans up
-	// So it does if the terminal is closed, or if Ctrl-C has ended the program that reads its output.
+	a.serves.Store(true) // after Ctrl-C the drill needs time to read back, verify and clean up
+	// The drill must also finish if the terminal is closed, or if Ctrl-C has killed the reader of its output pipe.
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
 	defer stop()
 	brokenPipes := make(chan os.Signal, 1)
@@ -114,7 +114,7 @@ func (a *app) drill(ctx context.Context, f drillFlags) error {
 		return err
 	}
 	defer report.Close()
-	fmt.Fprintf(a.stderr, "The drill writes about %d small events a second to new streams %s*, and deletes them at the end.\nIt works through %s.\n",
+	fmt.Fprintf(a.stderr, "The drill writes about %d small events a second to new streams %s*, and deletes them at the end.\nIt connects to %s.\n",
 		10+f.rate, d.Prefix(), printable(strings.Join(o.Addresses, ", ")))
 
 	r, err := a.runDrill(ctx, d, f)
@@ -143,7 +143,8 @@ func (a *app) drill(ctx context.Context, f drillFlags) error {
 	return nil
 }
 
-// createReport creates the file before the drill, so that no drill runs in vain. Without a name it replaces no file.
+// createReport creates the report file before the drill starts, so that a bad path fails early. With the default name
+// it never overwrites a file.
 func createReport(name string) (*os.File, error) {
 	if name != "" {
 		return os.Create(name)
@@ -151,7 +152,7 @@ func createReport(name string) (*os.File, error) {
 	return os.OpenFile(time.Now().Format("cairn-drill-20060102-150405.html"), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
 }
 
-// runDrill runs the drill for its time, or beside its command.
+// runDrill runs the drill for --time or, if there is a fault-injection command, concurrently with that command.
 func (a *app) runDrill(ctx context.Context, d *drill.Drill, f drillFlags) (*drill.Result, error) {
 	limited, cancel := context.WithTimeout(ctx, f.length)
 	defer cancel()
@@ -178,26 +179,27 @@ func (a *app) runDrill(ctx context.Context, d *drill.Drill, f drillFlags) (*dril
 	return r, err
 }
 
-// breakThings runs the command. If ctx ends first, the command gets some time to repair what it has broken.
+// breakThings runs the fault-injection command. If ctx is done first, the command gets SIGTERM and 30 seconds to revert
+// its faults.
 func (a *app) breakThings(ctx context.Context, args []string) error {
 	if err := sleep.For(ctx, drillMargin); err != nil {
-		return errors.New("the drill ended before it began")
+		return errors.New("the drill ended before the command started")
 	}
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, a.stderr, a.stderr // stdout has only the verdict
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, a.stderr, a.stderr // stdout is reserved for the verdict
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, 30*time.Second
 	err := cmd.Run()
 	if ctx.Err() != nil {
 		return errors.New("the drill ended first")
 	}
-	_ = sleep.For(ctx, drillMargin) // it may end earlier
+	_ = sleep.For(ctx, drillMargin) // cancellation only shortens the margin
 	return err
 }
 
-// cleanUpDrill deletes the streams, unless they show what went wrong.
+// cleanUpDrill deletes the drill's streams, unless they are evidence of a violated guarantee.
 func cleanUpDrill(ctx context.Context, d *drill.Drill, r *drill.Result) {
 	if r.Verdict == drill.Broken {
-		r.Notes = append(r.Notes, fmt.Sprintf("The streams stay, so that you can look at them: cairn streams --prefix %s", d.Prefix()))
+		r.Notes = append(r.Notes, fmt.Sprintf("The streams were kept for inspection: cairn streams --prefix %s", d.Prefix()))
 	} else if left, err := d.CleanUp(ctx); err != nil {
 		r.Notes = append(r.Notes, fmt.Sprintf("%s are not deleted (%s). 'cairn expire %s --after 1d' would delete them.", counted(left, "stream"), oneLine(explain(err)), drill.Category))
 	}

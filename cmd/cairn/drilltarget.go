@@ -14,7 +14,7 @@ import (
 	"cairn/jepsen-lite/drill"
 )
 
-// drillOptions finds the addresses and the token of a drill. release revokes a token that was made for it.
+// drillOptions resolves the addresses and token for a drill. If it creates a token, release revokes it.
 func (a *app) drillOptions(ctx context.Context, f drillFlags) (o drill.Options, release func(), err error) {
 	c, status, err := a.connect(ctx)
 	if err != nil {
@@ -27,9 +27,9 @@ func (a *app) drillOptions(ctx context.Context, f drillFlags) (o drill.Options, 
 	}
 	if o.Addresses = a.drillAddresses(ctx, o.Client, status); len(o.Addresses) == 0 {
 		c.Close()
-		return o, nil, errors.New("the drill needs an address with http:// or https:// that responds")
+		return o, nil, errors.New("the drill needs a reachable http:// or https:// address")
 	}
-	if !t.chosen { // the other default addresses may be those of another cluster
+	if !t.chosen { // the other default addresses may belong to another cluster
 		o.Client.Nodes = o.Addresses
 	}
 	token, err := drillToken(ctx, c, f.length)
@@ -38,16 +38,16 @@ func (a *app) drillOptions(ctx context.Context, f drillFlags) (o drill.Options, 
 		return o, func() {}, err
 	}
 	o.Client.Token = token.Secret
-	fmt.Fprintf(a.stderr, "The drill has made the token %s, which allows only its streams.\n", token.Name)
+	fmt.Fprintf(a.stderr, "The drill created the token %s, which is restricted to its own streams.\n", token.Name)
 	return o, func() {
 		defer c.Close()
 		if err := c.RevokeToken(context.WithoutCancel(ctx), token.Name); err != nil {
-			fmt.Fprintf(a.stderr, "cairn: the token %s is not revoked, and expires by itself: %s\n", token.Name, oneLine(explain(err)))
+			fmt.Fprintf(a.stderr, "cairn: the token %s could not be revoked, but will expire: %s\n", token.Name, oneLine(explain(err)))
 		}
 	}, nil
 }
 
-// drillAddresses returns the addresses that the user has named, and those of members that respond.
+// drillAddresses returns the addresses that the user specified, plus those of reachable members.
 func (a *app) drillAddresses(ctx context.Context, config client.Config, status client.Cluster) (all []string) {
 	add := func(address string, named bool) {
 		if address == "" || strings.HasPrefix(address, "unix:") {
@@ -56,7 +56,7 @@ func (a *app) drillAddresses(ctx context.Context, config client.Config, status c
 		if address = strings.TrimRight(address, "/"); !strings.Contains(address, "://") {
 			address = "http://" + address
 		}
-		// As for all clients, a token for https:// is never sent without TLS.
+		// As in the client library, a token configured for https:// addresses is never sent without TLS.
 		plain := strings.HasPrefix(address, "http://") && !slices.ContainsFunc(config.Nodes, func(n string) bool { return !strings.HasPrefix(n, "https://") })
 		if !slices.Contains(all, address) && (named || !plain && responds(ctx, config, address, status.Log)) {
 			all = append(all, address)
@@ -75,7 +75,7 @@ func (a *app) drillAddresses(ctx context.Context, config client.Config, status c
 	return all
 }
 
-// responds reports whether a node of a log responds at an address.
+// responds reports whether a node with the given log ID responds at address.
 func responds(ctx context.Context, config client.Config, address, log string) bool {
 	config.Nodes, config.Fixed = []string{address}, true
 	c, err := client.New(config)
@@ -87,7 +87,8 @@ func responds(ctx context.Context, config client.Config, address, log string) bo
 	return err == nil && s.Log == log
 }
 
-// drillToken makes a token that allows only the streams of drills, if the caller is an admin. Otherwise it returns none.
+// drillToken creates a token restricted to drill streams if the caller is an admin. Otherwise it returns a zero token,
+// with an error if the caller lacks permissions for those streams.
 func drillToken(ctx context.Context, c *client.Client, length time.Duration) (client.Token, error) {
 	who, err := c.WhoAmI(ctx)
 	if err != nil || !who.Required {
@@ -102,7 +103,7 @@ func drillToken(ctx context.Context, c *client.Client, length time.Duration) (cl
 			})
 		}
 		if !allows(who.Append) || !allows(who.Read) || !allows(who.Delete) {
-			err = fmt.Errorf("your token lacks a right for the drill; an admin can make one: cairn token create drill --append '%[1]s' --read '%[1]s' --delete '%[1]s'", streams[0])
+			err = fmt.Errorf("your token lacks a permission for the drill; an admin can create a suitable one: cairn token create drill --append '%[1]s' --read '%[1]s' --delete '%[1]s'", streams[0])
 		}
 		return client.Token{}, err
 	}

@@ -18,13 +18,13 @@ func (a *app) newDump() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dump FILE",
 		Short: "Show the contents of a segment file",
-		Long: `Show the parts of one file of a node's log in order: its header, the frames (each from
-one entry of Raft's log), their records and the footer. The file may be damaged, and the
-node may be running. Parts that can't be read are reported, and the next intact frame
-follows. The token of an event is shown as #17 if it is defined in an earlier file, at
-position 17. Erased data are shown until the node has overwritten them.
+		Long: `Show the parts of a log segment in order: the header, the frames (each from one Raft log
+entry), their records and the footer. The file may be corrupt, and the node may be running.
+Unreadable parts are reported, and the output resumes at the next intact frame. An event's
+token is shown as #17 if it was defined at position 17, in an earlier segment. Erased data
+is shown until the node has overwritten it.
 
-It exits with 1 if something is damaged.`,
+The exit code is 1 if any part is corrupt.`,
 		Example: `  cairn dump data/logs/main/gen-000001/log/00000000000000000001.seg
   cairn dump 00000000000000048213.seg --from 50000 | head
   cairn dump 00000000000000048213.seg -o json | jq 'select(.part=="frame")'`,
@@ -46,7 +46,7 @@ func (a *app) dump(path string, from uint64) error {
 		err = ferr
 	}
 	if err == nil && damaged {
-		err = errors.New("the file is damaged; 'cairn check' says what to do")
+		err = errors.New("the file is corrupt; 'cairn check' suggests a remedy")
 	}
 	return err
 }
@@ -88,7 +88,7 @@ func (a *app) dumpText(w *bufio.Writer) func(*offline.Part) error {
 	}
 }
 
-// dumpRecord returns a record as one line: keys of the event, its optional fields, then its data.
+// dumpRecord formats a record as one line: the event's identifying fields, its optional fields, then its data.
 func dumpRecord(p *offline.Part, paint func(look, s string) string) string {
 	e := p.Event
 	s := fmt.Sprintf("%d %s version %d %s id %s", e.Position, paint(cyan, printable(e.Stream)), e.Version, paint(bold, printable(e.Type)), printable(e.ID))

@@ -23,7 +23,7 @@ import (
 type eraseFlags struct {
 	client.ErasureRequest
 	removalFlags
-	status, certificate string // id of an erasure
+	status, certificate string // erasure IDs passed to --status and --certificate
 	list                bool
 }
 
@@ -31,29 +31,29 @@ func (a *app) newErase() *cobra.Command {
 	var f eraseFlags
 	cmd := &cobra.Command{
 		Use:   "erase [POSITION…]",
-		Short: "Erase the data of events for good",
-		Long: `Erase data and metadata of events: those at the given positions, those of streams, and
-those with a tag. Each of these adds events: --stream does not narrow --tag. --row finds a
-person whom only data name, if a projection has the value as its key. It finds
-only the events with that value, so add --whole-streams to erase the rest of their streams.
-That leaves out shared streams: those with events of another row, or with another tag of
-the same kind. The command names the streams and tags under which data stay.
+		Short: "Permanently erase event payloads (GDPR erasure)",
+		Long: `Erase the data and metadata of events, selected by position, stream or tag. Selectors are
+combined as a union: --stream does not narrow --tag. If a person is identified only inside
+event data, use --row with a projection that is keyed by that value. It selects only the
+events with that value, so add --whole-streams to erase the rest of their streams. This
+skips shared streams, which contain events of another row or another tag of the same kind.
+The command lists the streams and tags under which data remains.
 
-From then on no node returns the data. Projections are rebuilt as if the events had never
-been, so sums change; --dry-run shows an example. In the end all files are overwritten.
-Position, type, id, tags and stream name stay, so that all proofs remain valid. The
-command warns of names that may identify a person.
+From then on no node returns the data. Projections are rebuilt without the events, so
+totals change; --dry-run shows an example. The nodes then overwrite the data in their files.
+Position, type, ID, tags and stream name remain, so all proofs stay valid. The command
+warns about names that may identify a person.
 
-An erasure can't be undone. Its reason stays in the log for good, so it should name
-nobody. Events appended later are not erased: if the stream continues, erase again.
+An erasure cannot be undone. The --reason text is stored permanently, so do not include
+personal data in it. Events appended later are not erased: run the command again for them.
 
---status shows the progress of each node. --certificate writes a statement for your
-files. It also lists what no node can know of, such as older backups and exports.
+--status shows the progress of each node. --certificate writes a statement of erasure for
+your records. It also lists what the erasure does not cover, such as old backups and exports.
 
-The length of the data stays, and a digest that reveals nothing. The source and id of a
-CloudEvent leave a fingerprint, so someone who guesses both can check the guess. If a row
-needs an erased event, it stops. To avoid that, write state.?total.orValue(0) instead of
-state.total. The cache of 'cairn sql' is cleaned at its next question.`,
+The length of the data remains, as does a salted digest that does not reveal it. The source
+and ID of a CloudEvent leave a fingerprint, so anyone who guesses both can confirm the guess.
+A row that depends on an erased event stops. To avoid that, write state.?total.orValue(0)
+instead of state.total. The 'cairn sql' cache is purged at its next query.`,
 		Example: `  cairn erase --tag customer:9 --dry-run
   cairn erase --tag customer:9 --stream customer-9 --reason 'request 2026-17'
   cairn erase --projection email --row ann@example.org --whole-streams --reason 'request 2026-17'
@@ -66,10 +66,10 @@ state.total. The cache of 'cairn sql' is cleaned at its next question.`,
 	flags.StringArrayVar(&f.Streams, "stream", nil, "erase the events of this stream; repeatable")
 	flags.StringArrayVar(&f.Tags, "tag", nil, "erase the events with this tag; repeatable")
 	flags.StringVar(&f.Projection, "projection", "", "with --row: erase the events of a row of this projection")
-	flags.StringVar(&f.Row, "row", "", "key of the row, such as an address that only data name")
+	flags.StringVar(&f.Row, "row", "", "row key, such as an email address that appears only in event data")
 	flags.BoolVar(&f.WholeStreams, "whole-streams", false, "also erase the other events of these events' streams, unless a stream is shared")
-	flags.StringVar(&f.Reason, "reason", "", "reason, stored in the log")
-	flags.StringVar(&f.By, "by", "", "who ordered it, stored in the log (default: your user name)")
+	flags.StringVar(&f.Reason, "reason", "", "reason, stored permanently in the log; do not include personal data")
+	flags.StringVar(&f.By, "by", "", "requester, stored permanently in the log (default: your user name)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would be erased")
 	flags.BoolVar(&f.yes, "yes", false, "don't ask for confirmation")
 	flags.BoolVar(&f.list, "list", false, "list all erasures")
@@ -87,12 +87,12 @@ func (a *app) erase(cmd *cobra.Command, f *eraseFlags, args []string) error {
 	}
 	for i, at := range at {
 		if i > 0 && at.log != f.Log {
-			return usagef(cmd, "give positions of one log at a time")
+			return usagef(cmd, "specify positions of one log at a time")
 		}
 		f.Positions, f.Log = append(f.Positions, at.position), at.log
 	}
 	if (f.Row == "") != (f.Projection == "") {
-		return usagef(cmd, "--projection and --row belong together")
+		return usagef(cmd, "--projection and --row must be used together")
 	}
 	chosen := 0
 	for _, is := range []bool{len(args)+len(f.Streams)+len(f.Tags) > 0 || f.Row != "", f.status != "", f.certificate != "", f.list} {
@@ -101,7 +101,7 @@ func (a *app) erase(cmd *cobra.Command, f *eraseFlags, args []string) error {
 		}
 	}
 	if chosen != 1 {
-		return usagef(cmd, "say what to erase with positions, --stream, --tag or --row, or give one of --status, --certificate and --list")
+		return usagef(cmd, "select events with positions, --stream, --tag or --row, or use one of --status, --certificate and --list")
 	}
 	ctx := cmd.Context()
 	switch {
@@ -112,13 +112,13 @@ func (a *app) erase(cmd *cobra.Command, f *eraseFlags, args []string) error {
 	case f.certificate != "":
 		return a.withClient(ctx, func(ctx context.Context, c *client.Client) error { return a.certificate(ctx, c, f.certificate) })
 	case f.Reason == "" && !f.dryRun:
-		return usagef(cmd, "give a reason with --reason; it stays in the log for good")
+		return usagef(cmd, "--reason is required; it is stored permanently in the log")
 	}
 	return a.eraseEvents(ctx, f)
 }
 
 func (a *app) eraseEvents(ctx context.Context, f *eraseFlags) error {
-	plan, agreed, err := agreeTo(ctx, a, f.removalFlags, "erase these for good?", func(ctx context.Context, c *client.Client) (client.ErasurePlan, error) {
+	plan, agreed, err := agreeTo(ctx, a, f.removalFlags, "permanently erase these events?", func(ctx context.Context, c *client.Client) (client.ErasurePlan, error) {
 		p, err := c.PlanErasure(ctx, f.ErasureRequest)
 		return p, explainErasure(err)
 	}, func(w io.Writer, p *client.ErasurePlan) bool {
@@ -140,7 +140,7 @@ func (a *app) eraseEvents(ctx context.Context, f *eraseFlags) error {
 	if !agreed {
 		return err
 	}
-	if f.Log == "" && len(f.Positions) > 0 { // if there is another log by now, nothing may be erased
+	if f.Log == "" && len(f.Positions) > 0 { // pin the plan's log ID, so that nothing is erased if the log has been replaced since
 		f.Log = plan.Log
 	}
 	if f.By == "" {
@@ -159,8 +159,7 @@ func (a *app) eraseEvents(ctx context.Context, f *eraseFlags) error {
 	})
 }
 
-// explainErasure explains that a position belongs to another log. The general advice for that is for
-// readers.
+// explainErasure rewords the error for a position from another log, because the default advice applies only to reads.
 func explainErasure(err error) error {
 	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeLogChanged {
 		return fmt.Errorf("%s; nothing was erased", detail(p))
@@ -168,7 +167,7 @@ func explainErasure(err error) error {
 	return err
 }
 
-// printPlan says what an erasure would do, and reports whether there is anything left to erase. whole is
+// printPlan prints an erasure plan and reports whether there is anything left to erase. whole is the value of
 // --whole-streams.
 func printPlan(w io.Writer, p *client.ErasurePlan, whole bool) bool {
 	switch {
@@ -189,15 +188,15 @@ func printPlan(w io.Writer, p *client.ErasurePlan, whole bool) bool {
 		fmt.Fprintf(w, "%s erased already\n", plural(p.Erased, "event is", "events are"))
 	}
 	if len(p.Whole) > 0 {
-		fmt.Fprintf(w, "all events of these streams are among them: %s\n", printable(strings.Join(p.Whole, ", ")))
+		fmt.Fprintf(w, "this includes all events of these streams: %s\n", printable(strings.Join(p.Whole, ", ")))
 	}
 	fmt.Fprint(w, leftText(p, whole))
 	if len(p.Projections) > 0 {
 		fmt.Fprintf(w, "projections that are rebuilt without them: %s\n", printable(strings.Join(p.Projections, ", ")))
-		fmt.Fprintln(w, "their rows will be as if these events had never been: sums and other values change")
+		fmt.Fprintln(w, "their rows will no longer reflect these events: sums and other values change")
 	}
 	if len(p.Groups) > 0 {
-		fmt.Fprintf(w, "groups that still have some of them to do: %s\n", printable(strings.Join(p.Groups, ", ")))
+		fmt.Fprintf(w, "consumer groups that have not processed all of these events: %s\n", printable(strings.Join(p.Groups, ", ")))
 		fmt.Fprintln(w, "  their workers will get these events without data; to avoid that, let them finish first: see 'cairn group show'")
 	}
 	if row := p.Changed; row != nil {
@@ -210,7 +209,8 @@ func printPlan(w io.Writer, p *client.ErasurePlan, whole bool) bool {
 	return true
 }
 
-// leftText says what an erasure leaves, and how to erase that, too. whole is --whole-streams.
+// leftText describes related data that an erasure does not cover, and how to erase it too. whole is the value of
+// --whole-streams.
 func leftText(p *client.ErasurePlan, whole bool) (text string) {
 	add := func(names []string, what, advice string) {
 		if len(names) > 0 {
@@ -219,14 +219,14 @@ func leftText(p *client.ErasurePlan, whole bool) (text string) {
 	}
 	advice := "--whole-streams or --stream erases them, too"
 	if whole {
-		advice = "they seem to be shared with others; 'cairn read' shows them, and --stream erases them all the same"
+		advice = "they appear to be shared with other people; 'cairn read' shows them, and --stream erases them anyway"
 	}
 	add(p.Mixed, "these streams also have other events or timers, which stay", advice)
 	add(p.Related, "these streams have other events with the same correlation id, and stay as they are",
-		"they may repeat what is erased, as agents do; 'cairn read' shows them, and --stream erases them, too")
-	add(p.Tagged, "other events with these tags stay", "if a tag stands for the same person, --tag erases them, too")
+		"they may repeat the erased data, as AI agents often do; 'cairn read' shows them, and --stream erases them, too")
+	add(p.Tagged, "other events with these tags stay", "if a tag identifies the same person, --tag erases them, too")
 	if p.MoreLeft {
-		text += "more may stay: the search for it was cut short\n"
+		text += "more related data may remain: the search was cut short\n"
 	}
 	return text
 }
@@ -267,7 +267,7 @@ func (a *app) erasureStatus(ctx context.Context, c *client.Client, id string) er
 	return err
 }
 
-// writeNodes writes the progress of each node.
+// writeNodes writes each node's progress on an erasure.
 func writeNodes(w io.Writer, e *client.Erasure) {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, n := range e.Nodes {
@@ -277,10 +277,11 @@ func writeNodes(w io.Writer, e *client.Erasure) {
 			writeEarlier(t, n.Archive)
 		}
 	}
-	_ = t.Flush() // an error is ignored as with Fprintln
+	_ = t.Flush() // write errors are ignored, as they are for Fprintln
 }
 
-// writeEarlier writes the progress in the archives of logs that this one continues.
+// writeEarlier writes an erasure's progress in the archives of ancestor logs, from which this log was restored or
+// recovered.
 func writeEarlier(w io.Writer, a *client.ErasureArchive) {
 	for _, e := range a.EarlierLogs() {
 		step := archiveStep(&client.ErasureArchive{Gone: e.Gone, KeptUntil: e.KeptUntil, Reason: e.Reason})
@@ -321,7 +322,7 @@ func erasureStep(n *client.ErasureNode) string {
 	return "has not applied the erasure yet"
 }
 
-// certificate writes the statement about an erasure, including what no node can know of.
+// certificate writes the statement of erasure, including the list of copies that the erasure does not cover.
 func (a *app) certificate(ctx context.Context, c *client.Client, id string) error {
 	e, err := c.Erasure(ctx, id)
 	if err != nil {
@@ -341,7 +342,7 @@ func (a *app) certificate(ctx context.Context, c *client.Client, id string) erro
 	}
 	w := a.stdout
 	fmt.Fprintf(w, "STATEMENT OF ERASURE\n\nlog        %s\nerasure    %s\ndecided at position %d of the log, in stream $erasures\n", printable(s.Log), printable(e.ID), e.Position)
-	fmt.Fprintf(w, "time       %s\nreason     %s\nby         %s\n", e.Time.UTC().Format(time.RFC3339), printable(e.Reason), printable(cmp.Or(e.By, "not said")))
+	fmt.Fprintf(w, "time       %s\nreason     %s\nby         %s\n", e.Time.UTC().Format(time.RFC3339), printable(e.Reason), printable(cmp.Or(e.By, "not specified")))
 	if e.Caller != "" {
 		fmt.Fprintf(w, "caller     %s, according to the token\n", printable(e.Caller))
 	}
@@ -357,13 +358,13 @@ func (a *app) certificate(ctx context.Context, c *client.Client, id string) erro
 	for _, what := range notCovered {
 		fmt.Fprintln(w, "- "+what)
 	}
-	// The signed note is verified byte by byte, so it is not passed through printable. It has only
-	// printable text.
-	_, err = fmt.Fprintf(w, "\nSigned by the node that was asked, with a key of GET /v1/keys\n\n%s", e.Statement)
+	// The signed note is verified byte for byte, so it must not be escaped with printable. It contains only printable
+	// text.
+	_, err = fmt.Fprintf(w, "\nSigned by the responding node, with a key listed by GET /v1/keys\n\n%s", e.Statement)
 	return err
 }
 
-// selectionText says how the events were selected, "" if only by their positions.
+// selectionText describes how an erasure's events were selected. It returns "" if no tag or stream was used.
 func selectionText(e *client.Erasure) string {
 	var by []string
 	for _, tag := range append([]string{e.Tag}, e.Tags...) {
@@ -382,7 +383,7 @@ func selectionText(e *client.Erasure) string {
 	return ", selected by " + strings.Join(by, " and ")
 }
 
-// notCovered lists where copies may be that no node knows of, and what an erasure leaves.
+// notCovered lists the copies that are outside the nodes' control and the fields that an erasure retains.
 var notCovered = []string{
 	"backups that were not updated since, and copies of backups and data directories",
 	"archives in places that these nodes don't use, and clusters that were made of this log's backups",
@@ -392,7 +393,7 @@ var notCovered = []string{
 	"what stays in the log by design: position, time, stream, type, id, tags, the length of the data, and a salted digest that does not reveal them",
 }
 
-// readErasures reads events of the stream $erasures, as 'cairn read' writes them.
+// readErasures reads events of the $erasures stream from a file in the output format of 'cairn read'.
 func (a *app) readErasures(file string) ([]event.Event, error) {
 	b, err := a.readFile(file)
 	if err != nil {

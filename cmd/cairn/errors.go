@@ -28,7 +28,7 @@ const (
 
 // usageError is an error in the command line.
 type usageError struct {
-	path string // of the command
+	path string // full command name, such as "cairn cluster status"
 	msg  string
 }
 
@@ -38,11 +38,11 @@ func usagef(cmd *cobra.Command, format string, args ...any) error {
 	return &usageError{path: cmd.CommandPath(), msg: fmt.Sprintf(format, args...)}
 }
 
-// unreachableError says that no node responds.
+// unreachableError reports that no node responded.
 type unreachableError struct {
 	nodes   []string
-	chosen  bool   // the user has named the nodes
-	context string // the context with these nodes; "" = none
+	chosen  bool   // true if the user specified the nodes, false for the defaults
+	context string // name of the context that supplied the nodes, if any
 	err     error
 }
 
@@ -50,13 +50,13 @@ func (e *unreachableError) Error() string {
 	if errors.Is(e.err, context.Canceled) {
 		return "interrupted"
 	}
-	var each interface{ Unwrap() []error } // the errors of the nodes
+	var each interface{ Unwrap() []error } // holds one error per node
 	if errors.As(e.err, &each) {
 		if i := slices.IndexFunc(each.Unwrap(), client.IsUntrusted); i >= 0 {
 			return each.Unwrap()[i].Error()
 		}
 	}
-	if p, ok := errors.AsType[*client.Problem](e.err); ok && p.Code != "" { // the address is right
+	if p, ok := errors.AsType[*client.Problem](e.err); ok && p.Code != "" { // a Cairn node responded, so the address is correct
 		return fmt.Sprintf("node %s can't serve requests: %s", p.Node, detail(p))
 	}
 	if e.context != "" {
@@ -70,17 +70,18 @@ func (e *unreachableError) Error() string {
 
 func (e *unreachableError) Unwrap() error { return e.err }
 
-// timeoutError says that --timeout has passed.
+// timeoutError reports that a command timed out.
 type timeoutError struct {
 	after      time.Duration
-	leaderless bool // the reason is that the cluster has no leader
+	leaderless bool // true if the cluster had no leader when the command timed out
 	err        error
 }
 
-// mostMustRun says what to do about a cluster without a leader.
+// mostMustRun is the advice printed when the cluster has no leader.
 const mostMustRun = "more than half of its voters must run: see 'cairn cluster status', or 'cairn recover' if their disks are lost"
 
-// restoredLog is how a node begins to say that it has a leader, but waits for other nodes after a restore.
+// restoredLog is the prefix of the problem detail that a node returns when it has a leader but is waiting for other
+// nodes after a restore.
 const restoredLog = "this restored log"
 
 func (e *timeoutError) Error() string {
@@ -92,11 +93,11 @@ func (e *timeoutError) Error() string {
 
 func (e *timeoutError) Unwrap() error { return e.err }
 
-// partialError ends a long command before it is done.
+// partialError reports that a long-running command failed after completing part of its work.
 type partialError struct {
-	done string // progress so far
+	done string // description of the completed work
 	err  error
-	next string // how to continue
+	next string // instructions for resuming
 }
 
 func (e *partialError) Error() string {
@@ -115,17 +116,17 @@ func (e *partialError) Error() string {
 
 func (e *partialError) Unwrap() error { return e.err }
 
-// reportedError sets the exit code. Its message was printed already.
+// reportedError wraps an error that has already been printed and only determines the exit code.
 type reportedError struct{ error }
 
 func (e *reportedError) Unwrap() error { return e.error }
 
-// nodeError is an exit code of its own: that of a node or a program that a command has run, or the verdict of a drill.
+// nodeError is an explicit exit code, taken from a node or child process or from the verdict of a drill.
 type nodeError int
 
-func (e nodeError) Error() string { return fmt.Sprintf("the node ended with exit code %d", int(e)) }
+func (e nodeError) Error() string { return fmt.Sprintf("the node exited with code %d", int(e)) }
 
-// report prints in one line what err means and what to do, and returns the exit code.
+// report prints a one-line explanation of err and returns the exit code.
 func report(err error, stderr io.Writer) int {
 	if err == nil {
 		return 0
@@ -145,13 +146,13 @@ func report(err error, stderr io.Writer) int {
 	return exitError
 }
 
-// is reports whether an error is, or wraps, one of a type.
+// is reports whether err is, or wraps, an error of type E.
 func is[E error](err error) bool {
 	_, ok := errors.AsType[E](err)
 	return ok
 }
 
-// explain returns the text of an error for people.
+// explain returns a human-readable message for err, with the next step if one is known.
 func explain(err error) string {
 	var unknown *client.UnknownError
 	var unavailable *client.UnavailableError
@@ -177,7 +178,7 @@ func explain(err error) string {
 		return explainProblem(err, p)
 	case errors.Is(err, eventlog.ErrFormat):
 		return err.Error() + "; use that version"
-	case errors.Is(err, syscall.ENOSPC) && !is[*mirror.LastingError](err): // stdout, for example
+	case errors.Is(err, syscall.ENOSPC) && !is[*mirror.LastingError](err): // for example, stdout is redirected to a full disk
 		return err.Error() + "; free some space, and start again"
 	}
 	return err.Error()
@@ -224,21 +225,21 @@ func explainUnavailable(e *client.UnavailableError) string {
 }
 
 func explainProblem(err error, p *client.Problem) string {
-	// What callers have put before the problem, such as a line number.
+	// Keep the context that callers wrapped around the problem, such as a line number.
 	before := strings.TrimSuffix(err.Error(), p.Error())
 	what := detail(p)
 	if p.Status == http.StatusUnauthorized {
-		what += "; give your token with --token-file, CAIRN_TOKEN or a context ('cairn context add'), or sign in with 'cairn login'"
+		what += "; pass your token with --token-file, CAIRN_TOKEN or a context ('cairn context add'), or sign in with 'cairn login'"
 	}
 	switch p.Code {
 	case client.CodeForbidden:
 		if right, of, named := strings.Cut(p.Right, " "); named {
-			what += fmt.Sprintf("; 'cairn token create' makes one that has it, with --%s '%s'", right, of)
+			what += fmt.Sprintf("; create a token with this permission using 'cairn token create' with --%s '%s'", right, of)
 		} else if right == "backup" || right == "admin" {
-			what += fmt.Sprintf("; 'cairn token create' makes one that has it, with --%s", right)
+			what += fmt.Sprintf("; create a token with this permission using 'cairn token create' with --%s", right)
 		}
 	case client.CodeConditionFailed:
-		what = "conflict: " + what + "; read the stream again and decide anew"
+		what = "conflict: " + what + "; reread the stream before you retry"
 	case client.CodeIDReused:
 		what = "conflict: " + what + "; choose another id for a new event"
 	case client.CodeGuardFailed:
@@ -260,7 +261,7 @@ func explainProblem(err error, p *client.Problem) string {
 
 func detail(p *client.Problem) string { return cmp.Or(p.Detail, p.Error()) }
 
-// lastLine returns the last line of an error, which is about the last attempt.
+// lastLine returns the last line of an error, which describes the final attempt.
 func lastLine(err error) string {
 	if err == nil {
 		return ""
@@ -272,12 +273,12 @@ func lastLine(err error) string {
 	return lines[len(lines)-1]
 }
 
-// notCheckedError says that a check was not possible. It says nothing about the data.
+// notCheckedError reports that a check could not run. It implies nothing about the integrity of the data.
 type notCheckedError struct{ error }
 
 func (e *notCheckedError) Unwrap() error { return e.error }
 
-// isForbidden reports whether a token lacks a right.
+// isForbidden reports whether err means that the token lacks a permission.
 func isForbidden(err error) bool {
 	p, ok := errors.AsType[*client.Problem](err)
 	return ok && p.Code == client.CodeForbidden

@@ -15,7 +15,7 @@ import (
 // eventWriter writes events as a table or as NDJSON.
 type eventWriter struct {
 	*table
-	oneStream bool // leave out the stream: it is the same for all events
+	oneStream bool // omit the STREAM column, because all events are from one stream
 }
 
 // newEventWriter returns a writer to stdout. The last column of the table has the given title.
@@ -35,7 +35,7 @@ func (w *eventWriter) write(e event.Event) {
 	}
 }
 
-// eventRow writes an event to the table, with what the last column shows.
+// eventRow adds an event to the table, with last as the value of the last column.
 func (w *eventWriter) eventRow(e *event.Event, last any) {
 	position := cell{e.Position, dim}
 	values := []any{e.Version, position}
@@ -64,7 +64,7 @@ func content(e *event.Event) string {
 // filterFlags are the flags that select events among all streams.
 type filterFlags struct {
 	types, tags  []string
-	filter       event.Filter // without its query and times
+	filter       event.Filter // the filter, except for its query and time range
 	since, until string
 }
 
@@ -73,7 +73,7 @@ func (f *filterFlags) register(cmd *cobra.Command, withTimes bool) {
 	flags.StringArrayVar(&f.types, "type", nil, "only events of one of these types; repeatable")
 	flags.StringArrayVar(&f.tags, "tag", nil, "only events with all these tags; repeatable")
 	flags.StringVar(&f.filter.Category, "category", "", "only streams of this category, the part before the first '-'")
-	flags.StringVar(&f.filter.StreamPrefix, "prefix", "", "only streams whose names begin with this")
+	flags.StringVar(&f.filter.StreamPrefix, "prefix", "", "only streams whose names have this prefix")
 	for i, text := range f.filter.Attributes() {
 		flags.StringVar(text, attributeFlags()[i], "", event.Attributes[i].Search)
 	}
@@ -114,8 +114,8 @@ func explainStream(err error) error {
 	return err
 }
 
-// streamOrAll returns the stream that a command is about, "" for all streams. The events of one stream are
-// chosen by type and tag, and those of all by any filter.
+// streamOrAll returns the stream named in args, or "" for all streams. It rejects filters other than type and tag if a
+// single stream is named.
 func streamOrAll(cmd *cobra.Command, args []string, all bool, filter *event.Filter) (string, error) {
 	others := *filter
 	others.Query = event.Query{}
@@ -123,9 +123,9 @@ func streamOrAll(cmd *cobra.Command, args []string, all bool, filter *event.Filt
 	case len(args) > 1:
 		return "", usagef(cmd, "%s takes one stream, not %d", cmd.Name(), len(args))
 	case len(args) == 1 && all:
-		return "", usagef(cmd, "name a stream or give --all, not both")
+		return "", usagef(cmd, "specify a stream or --all, not both")
 	case len(args) == 1 && !others.IsZero():
-		return "", usagef(cmd, "the events of one stream can only be chosen by --type and --tag")
+		return "", usagef(cmd, "a single stream can be filtered only by --type and --tag")
 	case len(args) == 0:
 		return "", nil
 	}

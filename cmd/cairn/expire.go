@@ -22,18 +22,19 @@ func (a *app) newExpire() *cobra.Command {
 	var f expireFlags
 	cmd := &cobra.Command{
 		Use:   "expire [CATEGORY]",
-		Short: "Delete streams some time after their last event",
-		Long: `Delete each stream of a category some time after its last event, as 'cairn delete' does.
-The category of session-7 is session. The rule holds until --never ends it.
+		Short: "Delete inactive streams after a retention period",
+		Long: `Set a retention rule that deletes each stream of a category, as 'cairn delete' does, a given
+time after its last event. The category of session-7 is session. --never removes the rule.
 
-A stream waits until groups are done with its events, for timers that will append to it, and
-until the processes have ended that need it. After a restore, rules wait for 'cairn resume'.
+A stream does not expire until consumer groups have processed its events, timers that append
+to it have fired, and processes that depend on it have finished. After a restore, expiry is
+paused until 'cairn resume'.
 
-Cairn doesn't trust a clock that jumps. For example, if all nodes were off for a week, they
-run for another day before they delete by the new time.
+Expiry guards against clock jumps. For example, if all nodes were down for a week, they run
+for another day before they delete streams based on the new time.
 
-Without a category the command lists the rules, what streams wait for, and which
-projections keep the data of deleted events.`,
+Without a category, the command lists the rules, what is delaying expiry, and which
+projections retain the data of deleted events.`,
 		Example: `  cairn expire session --after 30d --dry-run
   cairn expire session --after 30d
   cairn expire
@@ -46,7 +47,7 @@ projections keep the data of deleted events.`,
 			case len(args) == 0:
 				return a.withClient(cmd.Context(), a.listExpiry)
 			case f.never == (f.after != ""):
-				return usagef(cmd, "say when the streams end with --after, such as --after 30d, or end the rule with --never")
+				return usagef(cmd, "set the retention period with --after, such as --after 30d, or remove the rule with --never")
 			case f.never && f.dryRun:
 				return usagef(cmd, "--never deletes nothing, so it takes no --dry-run")
 			}
@@ -58,16 +59,16 @@ projections keep the data of deleted events.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.after, "after", "", "how long after its last event a stream ends, such as 12h or 30d")
-	flags.BoolVar(&f.never, "never", false, "end the rule: the streams stay")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "only show how many streams would end at once")
+	flags.StringVar(&f.after, "after", "", "retention period after a stream's last event, such as 12h or 30d")
+	flags.BoolVar(&f.never, "never", false, "remove the rule and keep the streams")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "only show how many streams would expire immediately")
 	flags.BoolVar(&f.yes, "yes", false, "don't ask for confirmation")
 	requireValues(flags, "after")
 	return cmd
 }
 
 func (a *app) expire(ctx context.Context, f *expireFlags) error {
-	question := "delete these for good, and others when their time is over?"
+	question := "permanently delete these streams, and others as they expire?"
 	_, agreed, err := agreeTo(ctx, a, f.removalFlags, question, func(ctx context.Context, c *client.Client) (client.ExpiryRule, error) {
 		return c.PlanExpiry(ctx, f.category, f.after)
 	}, printExpiring)
@@ -79,7 +80,7 @@ func (a *app) expire(ctx context.Context, f *expireFlags) error {
 		if err != nil {
 			return err
 		}
-		return a.printDone(r, "each stream of category %s ends %s after its last event\n", printable(r.Category), printable(r.After))
+		return a.printDone(r, "each stream of category %s expires %s after its last event\n", printable(r.Category), printable(r.After))
 	})
 }
 
@@ -88,17 +89,17 @@ func (a *app) endExpiry(ctx context.Context, category string) error {
 		if err := c.EndExpiry(ctx, category); err != nil {
 			return err
 		}
-		return a.printDone(map[string]string{"ended": category}, "the streams of category %s stay\n", printable(category))
+		return a.printDone(map[string]string{"ended": category}, "the streams of category %s no longer expire\n", printable(category))
 	})
 }
 
-// printExpiring says how many streams a rule ends now, and reports whether there are any.
+// printExpiring prints how many streams a rule would expire now, and reports whether there are any.
 func printExpiring(w io.Writer, r *client.ExpiryRule) bool {
 	if r.Streams == 0 && !r.More {
 		fmt.Fprintf(w, "no stream of category %s is that old\n", printable(r.Category))
 		return false
 	}
-	fmt.Fprintf(w, "%s of category %s had no event for %s, and would end at once\n", expiringText(r), printable(r.Category), printable(r.After))
+	fmt.Fprintf(w, "%s of category %s had no event for %s, and would expire immediately\n", expiringText(r), printable(r.Category), printable(r.After))
 	if waits := waitingText(r); waits != "" {
 		fmt.Fprintf(w, "of these, some wait: %s\n", waits)
 	}
@@ -113,7 +114,7 @@ func expiringText(r *client.ExpiryRule) string {
 	return text
 }
 
-// waitingText says what streams that are due wait for, "" if none does.
+// waitingText describes what is delaying the deletion of expired streams. It returns "" if nothing is.
 func waitingText(r *client.ExpiryRule) string {
 	var all []string
 	for _, w := range r.Waiting {
@@ -143,10 +144,10 @@ func (a *app) listExpiry(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	if len(all.Rules) == 0 {
-		fmt.Fprintln(a.stdout, "no rule ends streams; to set one: cairn expire CATEGORY --after 30d")
+		fmt.Fprintln(a.stdout, "there are no expiry rules; to set one: cairn expire CATEGORY --after 30d")
 	}
 	if all.Held {
-		fmt.Fprintln(a.stdout, "the log was restored: no stream ends until 'cairn resume'")
+		fmt.Fprintln(a.stdout, "the log was restored: no stream expires until 'cairn resume'")
 	}
 	for _, s := range all.Space {
 		fmt.Fprintf(a.stdout, "projection %s holds the data of %s, because it reads nearly all of it, or is being built\n", printable(s.Projection), counted(s.Deletions, "deletion"))

@@ -9,7 +9,7 @@ import (
 
 func TestExpire(t *testing.T) {
 	f := newTestNode(t)
-	if out := f.ok(t, "", "expire", "-o", "text"); !strings.Contains(out, "no rule ends streams") {
+	if out := f.ok(t, "", "expire", "-o", "text"); !strings.Contains(out, "there are no expiry rules") {
 		t.Errorf("without a rule: %s", out)
 	}
 	for _, stream := range []string{"session-1", "session-2", "order-1"} {
@@ -19,7 +19,7 @@ func TestExpire(t *testing.T) {
 		f.Add(event.Event{Stream: "session-3", Type: "Said"})
 	}
 	f.ok(t, "", "group", "put", "mailer", "--category", "session", "--start", "beginning")
-	const due = "2 streams of category session had no event for 1m, and would end at once\nof these, some wait: 2 for group mailer\n"
+	const due = "2 streams of category session had no event for 1m, and would expire immediately\nof these, some wait: 2 for group mailer\n"
 	if out := f.ok(t, "", "expire", "session", "--after", "60s", "--dry-run", "-o", "text"); out != due {
 		t.Errorf("a dry run: %s", out)
 	}

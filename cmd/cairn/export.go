@@ -27,21 +27,21 @@ func (a *app) newExport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export [STREAM]",
 		Short: "Write events to stdout as NDJSON, for 'cairn import'",
-		Long: `Write the events of a stream, or of all streams, to stdout in the order of the log:
-NDJSON, one event per line, as 'cairn import' reads it. The events keep their ids, but
-get new positions, versions and times where they are imported. "origin" is the place in
-this log: an import into the same log does not append the event again.
+		Long: `Write the events of one stream, or of all streams, to stdout in log order, as the NDJSON
+that 'cairn import' reads. Imported events keep their IDs but get new positions, versions
+and times. "origin" records the position in this log, so that an import into the same log
+skips the event.
 
-Events are written as stored, with the numbers of their schemas, or with
-"before_schemas" if they are older than the first schema. Register the schemas at the
-destination first. Internal streams, whose names begin with '$', are left out.
+Events are written as stored, with their schema version, or with "before_schemas" if they
+predate the first schema. Register the schemas at the destination first. System streams,
+whose names begin with '$', are omitted.
 
---follow continues with new events as they are appended, until Ctrl-C. So an import can
-follow this cluster until its clients move to the other one.
+--follow keeps writing new events until Ctrl-C. Pipe it into an import to keep another
+cluster up to date until your clients switch over.
 
---new-ids gives the events other ids, because a log never takes the id of a deleted event
-again. So a stream from a restored node can be imported where it was deleted. Each export
-of one log gives the same ids. "causation_id" stays as it is.
+--new-ids replaces the event IDs, because a log never accepts the ID of a deleted event
+again. Use it to import a stream from a restored node into the log that deleted it. Every
+export of the same log produces the same IDs. "causation_id" is not changed.
 
 --data reads a stopped node, like 'cairn backup --data'.`,
 		Example: `  cairn export > all.ndjson
@@ -55,7 +55,7 @@ of one log gives the same ids. "causation_id" stays as it is.
 				return err
 			}
 			if stream != "" && prefix != "" {
-				return usagef(cmd, "name a stream or give --prefix, not both")
+				return usagef(cmd, "specify a stream or --prefix, not both")
 			}
 			filter := event.Filter{StreamPrefix: prefix}
 			if data != "" && follow {
@@ -67,10 +67,10 @@ of one log gives the same ids. "causation_id" stays as it is.
 			return a.export(cmd.Context(), stream, filter, after, follow, newIDs)
 		},
 	}
-	cmd.Flags().StringVar(&prefix, "prefix", "", "only streams whose names begin with this")
+	cmd.Flags().StringVar(&prefix, "prefix", "", "only streams whose names have this prefix")
 	cmd.Flags().Var(&after, "after", "start after this position: 812, or 812@LOG with the id of its log")
 	cmd.Flags().BoolVar(&follow, "follow", false, "continue with new events as they are appended")
-	cmd.Flags().BoolVar(&newIDs, "new-ids", false, "give the events other ids, for a log that has deleted them")
+	cmd.Flags().BoolVar(&newIDs, "new-ids", false, "replace the event IDs, to import into a log that has deleted these events")
 	stoppedFlag(cmd, &data)
 	return cmd
 }
@@ -82,7 +82,7 @@ func (a *app) export(ctx context.Context, stream string, filter event.Filter, af
 	}
 	defer c.Close()
 	stored := client.ReadOptions{Raw: true} // export events as they were appended
-	listed, err := c.Types(ctx)             // works without the right to read '$types'
+	listed, err := c.Types(ctx)             // unlike reading '$types', this needs no permission for that stream
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,8 @@ func (a *app) export(ctx context.Context, stream string, filter event.Filter, af
 	return x.write(c.AllEvents(ctx, filter, stored))
 }
 
-// follow writes events as they arrive: older ones in large blocks, and new ones at once.
+// follow subscribes to events and writes them. Output is buffered while catching up, and flushed after each event once
+// live.
 func (x *exporter) follow(ctx context.Context, c *client.Client, o client.FollowOptions) error {
 	var flushErr error
 	o.CaughtUp = func(uint64) { x.live, flushErr = true, x.w.Flush() }
@@ -115,7 +116,7 @@ func (x *exporter) follow(ctx context.Context, c *client.Client, o client.Follow
 	err := x.write(func(yield func(event.Event, error) bool) {
 		for e, err := range c.Follow(ctx, o) {
 			if ctx.Err() != nil && errors.Is(err, context.Canceled) {
-				return // Ctrl-C is the normal way to end it
+				return // Ctrl-C is the normal way to stop --follow
 			}
 			if !yield(e, errors.Join(flushErr, err)) {
 				return
@@ -185,18 +186,18 @@ func (a *app) exportStopped(ctx context.Context, dir, stream string, filter even
 	return err
 }
 
-// exporter writes events as lines.
+// exporter writes events to stdout as NDJSON.
 type exporter struct {
 	a     *app
-	log   string          // id of the log with the events
+	log   string          // ID of the source log
 	after uint64          // start after this position
-	types map[string]bool // types with schemas; their events without a schema are older than the first one
-	head  uint64          // approximate last position; 0 = unknown
+	types map[string]bool // event types that have a schema; their unversioned events predate the first schema
+	head  uint64          // approximate last position, for the progress bar; zero if unknown
 	bar   *progress
-	w     *bufio.Writer // stdout
-	live  bool          // a reader waits for each event
+	w     *bufio.Writer // buffers stdout
+	live  bool          // the subscription has caught up, so flush after each event
 
-	newIDs bool // events get other ids
+	newIDs bool // replace event IDs using otherID
 }
 
 func newExporter(a *app, log string, after uint64, types map[string]bool) *exporter {
@@ -205,8 +206,8 @@ func newExporter(a *app, log string, after uint64, types map[string]bool) *expor
 	return x
 }
 
-// otherID returns the id that --new-ids gives an event. It depends on the log, so a stream that was deleted again gets other ids from the
-// next restore.
+// otherID returns the replacement ID for --new-ids. It depends on the log ID, so if a reimported stream is deleted
+// again, the next restore yields fresh IDs.
 func (x *exporter) otherID(id string) string {
 	if id == "" {
 		return ""
@@ -215,7 +216,7 @@ func (x *exporter) otherID(id string) string {
 	return importer.OtherIDPrefix + hex.EncodeToString(sum[:16])
 }
 
-// write writes a line for each event that is not internal.
+// write writes one line per event, skipping system events.
 func (x *exporter) write(events iter.Seq2[event.Event, error]) error {
 	defer x.bar.clear()
 	var buf []byte

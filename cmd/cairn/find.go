@@ -19,19 +19,19 @@ func (a *app) newFind() *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
 		Use:   "find TEXT",
-		Short: "Find events by what their data say",
-		Long: `Find the events that have a text in a value of their data or meta, the newest first. Large
-and small letters are the same. The store's own streams are searched only with --prefix '$'.
+		Short: "Search event data for text",
+		Long: `Find events that contain TEXT in a value of their data or metadata, newest first. The search
+is case-insensitive. System streams are searched only with --prefix '$'.
 
-A node reads the whole log for that, while appends go on. Ctrl-C stops it; a filter makes
-it faster.`,
+A node scans the whole log, without blocking appends. Use a filter to speed up the search,
+or Ctrl-C to stop it.`,
 		Example: `  cairn find 'Tromsø'
   cairn find ann@example.org --category order --since 2026-12-01
   cairn find 'certificate has expired' --limit 1`,
-		Args: exactArgs(1, "one text, in quotes if it has spaces"),
+		Args: exactArgs(1, "one search string, in quotes if it contains spaces"),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.find(cmd, args[0], &filters, limit) },
 	}
-	cmd.Flags().IntVarP(&limit, "limit", "n", 0, "at most this many; 0 = all")
+	cmd.Flags().IntVarP(&limit, "limit", "n", 0, "maximum number of results; 0 means no limit")
 	a.fullFlag(cmd)
 	filters.register(cmd, true)
 	return cmd
@@ -46,7 +46,7 @@ func (a *app) find(cmd *cobra.Command, text string, filters *filterFlags, limit 
 		return err
 	}
 	if filter.Query.IsZero() && !strings.HasPrefix(filter.StreamPrefix, "$") && !strings.HasPrefix(filter.Category, "$") {
-		filter.Query.Items = []event.QueryItem{{}} // all events but those of the store's own streams
+		filter.Query.Items = []event.QueryItem{{}} // an empty query item matches all events except system events
 	}
 	ctx := cmd.Context()
 	c, _, err := a.connect(ctx)
@@ -57,7 +57,7 @@ func (a *app) find(cmd *cobra.Command, text string, filters *filterFlags, limit 
 	w, bar := a.newEventWriter(false, "DATA"), newProgress(a.stderr)
 	defer bar.clear()
 	return addAll(w.table, searched(ctx, c, filter, text, limit, func(p offline.Progress) {
-		_ = w.flush() // what was found is of use already; an error shows again at the end
+		_ = w.flush() // show the matches so far; the final flush reports any write error
 		bar.stage(p)
 	}), func(e event.Event) {
 		bar.clear()
@@ -65,8 +65,7 @@ func (a *app) find(cmd *cobra.Command, text string, filters *filterFlags, limit 
 	})
 }
 
-// searched returns the events that have a text in their data, the newest first. After each page without an end it reports how
-// far it has come.
+// searched yields the events whose data contains text, newest first. It reports progress after every page but the last.
 func searched(ctx context.Context, c *client.Client, filter event.Filter, text string, limit int, report func(offline.Progress)) iter.Seq2[event.Event, error] {
 	return func(yield func(event.Event, error) bool) {
 		found := 0
@@ -89,7 +88,7 @@ func searched(ctx context.Context, c *client.Client, filter event.Filter, text s
 	}
 }
 
-// searchedTo returns the position up to which a search has come, from the URL of its next page.
+// searchedTo extracts the position that a search has reached from the URL of its next page.
 func searchedTo(next string) uint64 {
 	u, err := url.Parse(next)
 	if err != nil {

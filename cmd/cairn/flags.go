@@ -14,8 +14,8 @@ import (
 // mustHaveValue is the annotation that requireValues sets.
 const mustHaveValue = "place"
 
-// requireValues marks flags that choose what a command works on. Such a flag must not be empty: an empty
-// value is probably a shell variable that was not set, and the default could be another node.
+// requireValues marks flags that select what a command operates on. They must not be empty, because an empty value is
+// probably an unset shell variable, and the default could select the wrong target.
 func requireValues(flags *pflag.FlagSet, names ...string) {
 	for _, name := range names {
 		if err := flags.SetAnnotation(name, mustHaveValue, nil); err != nil {
@@ -24,14 +24,14 @@ func requireValues(flags *pflag.FlagSet, names ...string) {
 	}
 }
 
-// repeatable is how the help of a flag ends that adds a value each time it is given.
+// repeatable is the help suffix that marks a flag as accepting multiple values.
 const repeatable = "; repeatable"
 
 // lastCounts is the annotation that settings sets.
 const lastCounts = "setting"
 
-// settings marks texts that say how a command works, not what it works on. If such a flag is given again,
-// the last one counts. So a script can change what an alias has set.
+// settings marks string flags that control how a command runs, rather than what it operates on. If such a flag is
+// repeated, the last value wins, so a script can override a shell alias.
 func settings(flags *pflag.FlagSet, names ...string) {
 	for _, name := range names {
 		if err := flags.SetAnnotation(name, lastCounts, nil); err != nil {
@@ -40,8 +40,8 @@ func settings(flags *pflag.FlagSet, names ...string) {
 	}
 }
 
-// refuseSecond has the flags of a command and its subcommands refuse a second value that would silently
-// replace the first one. Flags that are repeatable, switches, numbers, times and settings don't do so.
+// refuseSecond makes the flags of cmd and its subcommands reject a second value, which would silently replace the
+// first. Repeatable flags, settings and the types in amounts are exempt.
 func refuseSecond(cmd *cobra.Command) {
 	for _, flags := range []*pflag.FlagSet{cmd.PersistentFlags(), cmd.Flags()} {
 		flags.VisitAll(func(f *pflag.Flag) {
@@ -57,10 +57,11 @@ func refuseSecond(cmd *cobra.Command) {
 	}
 }
 
-// amounts are the types of values that say how, how many or how long. A uint64 is a position or a version.
+// amounts lists the flag types for which the last value wins. It omits uint64, which is used for positions and
+// versions.
 var amounts = []string{"bool", "int", "uint32", "float64", "duration"}
 
-// single is the value of a flag that names one thing.
+// single wraps a flag value and rejects a second, different value.
 type single struct {
 	pflag.Value
 	text  string
@@ -84,7 +85,7 @@ func isEmpty(f *pflag.Flag) bool {
 	return f.Value.String() == ""
 }
 
-// stoppedFlag registers the flag for the data directory of a stopped node, which replaces the
+// stoppedFlag registers --data, which makes a command read a stopped node's data directory instead of a running
 // cluster.
 func stoppedFlag(cmd *cobra.Command, dir *string) {
 	cmd.Flags().StringVar(dir, "data", "", "read a stopped node's data directory instead of a running cluster")
@@ -101,7 +102,7 @@ func exactArgs(n int, what string) cobra.PositionalArgs {
 	}
 }
 
-// rangeArgs is the same for a command with a varying number of arguments, or that says how many it got.
+// rangeArgs requires between least and most non-empty arguments. Its error includes the actual count.
 func rangeArgs(least, most int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < least || len(args) > most || slices.Contains(args, "") {
@@ -134,7 +135,7 @@ func dataFlag(cmd *cobra.Command, dir *string) {
 	requireValues(cmd.Flags(), "data")
 }
 
-// attributeFlags are the names of the flags for event.Attributes.
+// attributeFlags returns the flag names for event.Attributes.
 func attributeFlags() (names []string) {
 	for _, a := range event.Attributes {
 		names = append(names, strings.ReplaceAll(a.Name, "_", "-"))
@@ -157,10 +158,10 @@ func oneStream(cmd *cobra.Command, args []string) error {
 }
 
 func rawFlag(cmd *cobra.Command, raw *bool) {
-	cmd.Flags().BoolVar(raw, "raw", false, "events as stored, not converted to the newest schema")
+	cmd.Flags().BoolVar(raw, "raw", false, "return events as stored, without upcasting to the latest schema")
 }
 
-// fullFlag registers the flag for newTable.
+// fullFlag registers --full, which stops tables from truncating long lines.
 func (a *app) fullFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&a.full, "full", false, "do not cut off long lines")
+	cmd.Flags().BoolVar(&a.full, "full", false, "do not truncate long lines")
 }

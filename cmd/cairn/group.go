@@ -15,10 +15,10 @@ import (
 func (a *app) newGroup() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "group",
-		Short: "Define groups, which hand events out to workers, and look after them",
-		Long: `Manage groups. A group hands each event that it selects to one worker, in order, until a
-worker is done with it. Workers are programs that use client.Work, 'cairn work' and
-'cairn group push'.`,
+		Short: "Manage consumer groups, which deliver events to workers",
+		Long: `Manage consumer groups. A group delivers each matching event to one worker, in order per
+key, and redelivers it until it is acknowledged or parked (dead-lettered). A worker is an
+application that uses client.Work, or the command 'cairn work' or 'cairn group push'.`,
 		Example: `  cairn group put mailer --type OrderPlaced
   cairn work mailer -- ./send.sh
   cairn group show mailer`,
@@ -31,14 +31,14 @@ worker is done with it. Workers are programs that use client.Work, 'cairn work' 
 
 var oneGroup = exactArgs(1, "the name of one group; 'cairn group list' lists them")
 
-// onGroup returns what a command does that calls f with the group that its argument names.
+// onGroup returns a RunE function that calls f with the consumer group named by the first argument.
 func (a *app) onGroup(f func(context.Context, *client.Client, string) error) func(*cobra.Command, []string) error {
 	return a.request(func(ctx context.Context, c *client.Client, args []string) error {
 		return explainGroup(args[0], f(ctx, c, args[0]))
 	})
 }
 
-// explainGroup explains an error about a group.
+// explainGroup replaces a not-found error with advice on listing and defining consumer groups.
 func explainGroup(name string, err error) error {
 	if client.IsNotFound(err) {
 		return fmt.Errorf("there is no group %q; 'cairn group list' lists them, and 'cairn group put' defines one", name)
@@ -49,9 +49,9 @@ func explainGroup(name string, err error) error {
 func (a *app) newGroupList() *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List all groups and how many events wait",
-		Long: `List all groups with the numbers of events that workers have, that wait to be handed out,
-and that are parked, and the time of the oldest event that is not done.`,
+		Short: "List consumer groups and their backlogs",
+		Long: `List all consumer groups with their counts of in-flight, waiting and parked events, and the
+time of the oldest unacknowledged event.`,
 		Example: `  cairn group list
   cairn group list --output json | jq -r 'select(.parked > 0) | .name'`,
 		Args: noArgs,
@@ -92,7 +92,7 @@ func stateOfGroup(g *client.Group) string {
 	return "active"
 }
 
-// countedTo is how far a node counts the events of a group.
+// countedTo is the limit at which a node stops counting a consumer group's events.
 const countedTo = 10_000
 
 func atMost(n int) amount {
@@ -112,9 +112,9 @@ func oldestOf(g *client.Group) string {
 func (a *app) newGroupShow() *cobra.Command {
 	return &cobra.Command{
 		Use:   "show NAME",
-		Short: "Show the definition and the state of a group",
-		Long: `Show how a group is defined, how far it is, and how many of its events are not done. Events
-that a worker gave back are listed with the time until which they wait.`,
+		Short: "Show a consumer group's definition and state",
+		Long: `Show a consumer group's definition, position and number of unacknowledged events. Events
+that are waiting for a retry are listed with their retry time.`,
 		Example: `  cairn group show mailer
   cairn group show mailer --output json | jq .waiting`,
 		Args: oneGroup,
@@ -129,15 +129,15 @@ that a worker gave back are listed with the time until which they wait.`,
 	}
 }
 
-// shownDelays is how many delayed events people see.
+// shownDelays is the maximum number of delayed events listed in text output.
 const shownDelays = 10
 
-// delaysText lists for people the events that wait until a time.
+// delaysText lists the events whose redelivery is delayed.
 func delaysText(g *client.Group) string {
 	if g.Delayed == 0 {
 		return ""
 	}
-	s := fmt.Sprintf("%s until a time, after a failure or because a worker said so; 'cairn group retry %s --all' ends the pause:\n", plural(g.Delayed, "event waits", "events wait"), printable(g.Name))
+	s := fmt.Sprintf("%s for a retry, after a failure or at a worker's request; 'cairn group retry %s --all' retries now:\n", plural(g.Delayed, "event waits", "events wait"), printable(g.Name))
 	for i := range g.Delays {
 		if i == shownDelays {
 			return s + fmt.Sprintf("  and %s\n", plural(g.Delayed-i, "another one", "others"))
@@ -152,39 +152,39 @@ func delaysText(g *client.Group) string {
 	return s
 }
 
-// groupText describes a group for people.
+// groupText returns a human-readable description of a consumer group.
 func groupText(g *client.Group) string {
 	s := fmt.Sprintf("%s is %s: ", printable(g.Name), stateOfGroup(g))
 	if g.Held {
-		s = fmt.Sprintf("%s hands nothing out, because the cluster was restored or recovered: 'cairn resume' ends that; ", printable(g.Name))
+		s = fmt.Sprintf("%s delivers nothing until 'cairn resume', because the cluster was restored or recovered; ", printable(g.Name))
 	}
-	s += fmt.Sprintf("%s under way, %s waiting, %s parked", atMost(g.UnderWay), atMost(g.Waiting), atMost(g.Parked))
+	s += fmt.Sprintf("%s in flight, %s waiting, %s parked", atMost(g.UnderWay), atMost(g.Waiting), atMost(g.Parked))
 	if !g.Oldest.IsZero() {
 		s += ", the oldest from " + oldestOf(g)
 	}
-	s += fmt.Sprintf("\nevents after position %d that match %s; handed out up to %d\n", g.After, printable(string(g.Match)), g.Cursor)
+	s += fmt.Sprintf("\nevents after position %d that match %s; delivered up to %d\n", g.After, printable(string(g.Match)), g.Cursor)
 	return s + optionsText(&g.GroupDefinition)
 }
 
 func (a *app) newGroupPause() *cobra.Command {
 	return a.newGroupSwitch(&cobra.Command{
 		Use:     "pause NAME",
-		Short:   "Stop a group from handing out events",
-		Long:    "Stop a group from handing out events. Workers can still settle those that they have.",
+		Short:   "Pause a consumer group",
+		Long:    "Stop a consumer group from delivering events. Workers can still acknowledge, retry or park\nevents that are in flight.",
 		Example: `  cairn group pause mailer`,
-	}, (*client.Client).PauseGroup, "paused", "is paused; 'cairn group resume' ends that")
+	}, (*client.Client).PauseGroup, "paused", "is paused until 'cairn group resume'")
 }
 
 func (a *app) newGroupResume() *cobra.Command {
 	return a.newGroupSwitch(&cobra.Command{
 		Use:     "resume NAME",
-		Short:   "End the pause of a group",
-		Long:    "End the pause of a group. After a restore, 'cairn resume' lets all groups go on.",
+		Short:   "Resume a paused consumer group",
+		Long:    "Resume a paused consumer group. After a restore, use 'cairn resume' to resume all groups.",
 		Example: `  cairn group resume mailer`,
-	}, (*client.Client).ResumeGroup, "resumed", "hands out events again")
+	}, (*client.Client).ResumeGroup, "resumed", "delivers events again")
 }
 
-// newGroupSwitch completes a command that pauses or resumes a group.
+// newGroupSwitch sets Args and RunE on a command that pauses or resumes a consumer group.
 func (a *app) newGroupSwitch(cmd *cobra.Command, do func(*client.Client, context.Context, string) error, done, text string) *cobra.Command {
 	cmd.Args = oneGroup
 	cmd.RunE = a.onGroup(func(ctx context.Context, c *client.Client, name string) error {
@@ -199,10 +199,10 @@ func (a *app) newGroupSwitch(cmd *cobra.Command, do func(*client.Client, context
 func (a *app) newGroupDelete() *cobra.Command {
 	return &cobra.Command{
 		Use:   "delete NAME",
-		Short: "Delete a group",
-		Long: `Delete a group. Its workers end. The events stay, and so does the record of what workers
-did with them. The command prints how to define the group again, so that it goes on with
-the first event that was not done. Later ones come again, also those that were done.`,
+		Short: "Delete a consumer group",
+		Long: `Delete a consumer group. Its workers stop. The events and the record of their processing
+remain in the log. The output includes a command that recreates the group at the first
+unacknowledged event. All later events are then redelivered, even acknowledged ones.`,
 		Example: `  cairn group delete mailer`,
 		Args:    oneGroup,
 		RunE: a.onGroup(func(ctx context.Context, c *client.Client, name string) error {
@@ -214,7 +214,7 @@ the first event that was not done. Later ones come again, also those that were d
 				return err
 			}
 			back := undoDeleteGroup(&g)
-			return a.printDone(map[string]string{"deleted": name, "undo": back}, "deleted group %s; to take that back, type:\n  %s\n", printable(name), back)
+			return a.printDone(map[string]string{"deleted": name, "undo": back}, "deleted group %s; to undo this, run:\n  %s\n", printable(name), back)
 		}),
 	}
 }
@@ -230,13 +230,13 @@ func (a *app) newGroupSeek() *cobra.Command {
 	var f seekFlags
 	cmd := &cobra.Command{
 		Use:   "seek NAME",
-		Short: "Have a group begin anew at another position or time",
-		Long: `Have a group hand out events anew, from a position or time on. Events from there on that
-were done come again, and parked events are forgotten. The command waits until no worker
-has events of the group.
+		Short: "Move a consumer group to another position or time",
+		Long: `Restart a consumer group's deliveries from a position or time. Acknowledged events after
+that point are redelivered, and the list of parked events is cleared. The command waits
+until the group has no events in flight.
 
-Processes that have begun go on: nodes wake those whose events the group has passed. An
-event that was to begin a process and is passed begins none.`,
+Running processes continue: the nodes wake those whose events the group skipped. A skipped
+event that would have started a process does not start one.`,
 		Example: `  cairn group seek mailer --after 812
   cairn group seek mailer --from-time 2026-01-31T09:30:00Z
   cairn group seek mailer --from-start`,
@@ -253,7 +253,7 @@ event that was to begin a process and is passed begins none.`,
 
 func (a *app) groupSeek(cmd *cobra.Command, args []string, f *seekFlags) error {
 	if countChanged(cmd, "after", "from-time", "from-start") != 1 {
-		return usagef(cmd, "give one of --after, --from-time and --from-start")
+		return usagef(cmd, "specify exactly one of --after, --from-time and --from-start")
 	}
 	var from time.Time
 	if f.time != "" {
@@ -263,7 +263,7 @@ func (a *app) groupSeek(cmd *cobra.Command, args []string, f *seekFlags) error {
 		}
 		from = at
 	}
-	c, _, err := a.connect(cmd.Context()) // workers may need longer than --timeout
+	c, _, err := a.connect(cmd.Context()) // no overall deadline, because workers may need longer than --timeout
 	if err != nil {
 		return err
 	}
@@ -278,5 +278,5 @@ func (a *app) groupSeek(cmd *cobra.Command, args []string, f *seekFlags) error {
 	if err != nil {
 		return explainGroup(name, err)
 	}
-	return a.printDone(map[string]string{"moved": name}, "%s hands out the events %s\n", printable(name), where)
+	return a.printDone(map[string]string{"moved": name}, "%s delivers the events %s\n", printable(name), where)
 }

@@ -14,18 +14,18 @@ import (
 func (a *app) newGroupParked() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "parked NAME",
-		Short: "List the events that no worker could handle, and why",
-		Long: `List the events of a group that wait for a person, with the last reason. HOLDS says
-whether later events of the same key wait for the event. Decide with 'cairn group retry'
-or 'cairn group drop'.`,
+		Short: "List parked (dead-lettered) events and their reasons",
+		Long: `List a consumer group's parked (dead-lettered) events, each with its last failure reason.
+HOLDS shows whether the event blocks later events with the same key. Resolve parked events
+with 'cairn group retry' or 'cairn group drop'.`,
 		Example: `  cairn group parked mailer
   cairn group parked mailer --output json | jq -r .reason`,
 		Args: oneGroup,
 	}
 	a.fullFlag(cmd)
 	cmd.RunE = a.onGroup(func(ctx context.Context, c *client.Client, name string) error {
-		if g, err := c.Group(ctx, name); err == nil && g.Delayed > 0 { // a token may only allow the list
-			fmt.Fprintf(a.stderr, "cairn: %s until a time: 'cairn group show %s' lists them\n", plural(g.Delayed, "other event waits", "other events wait"), printable(name))
+		if g, err := c.Group(ctx, name); err == nil && g.Delayed > 0 { // ignore errors: the token may only be allowed to list parked events
+			fmt.Fprintf(a.stderr, "cairn: %s for a retry: 'cairn group show %s' lists them\n", plural(g.Delayed, "other event waits", "other events wait"), printable(name))
 		}
 		t := a.newTable("POSITION", "STREAM", "TYPE", "ATTEMPTS", "SINCE", "HOLDS", "REASON")
 		return addAll(t, c.Parked(ctx, name), func(p client.ParkedEvent) {
@@ -39,27 +39,27 @@ or 'cairn group drop'.`,
 func (a *app) newGroupRetry() *cobra.Command {
 	return a.newDecideParked(&cobra.Command{
 		Use:   "retry NAME [POSITION…]",
-		Short: "Have events handed out again that are parked, or wait after a failure",
-		Long: `Have events handed out again at once that are parked, or wait until a time because a worker
-gave them back: those at the positions, or all with --all. A parked event for which later
-ones of its key have not waited comes outside of their order.`,
+		Short: "Redeliver parked or delayed events",
+		Long: `Immediately redeliver events that are parked or waiting for a retry. Specify their positions,
+or --all. A parked event that did not block later events with its key is delivered out of
+order.`,
 		Example: `  cairn group retry mailer 812 815
   cairn group retry mailer --all`,
-	}, "handed out again", (*client.Client).RetryParked)
+	}, "queued for redelivery", (*client.Client).RetryParked)
 }
 
 func (a *app) newGroupDrop() *cobra.Command {
 	return a.newDecideParked(&cobra.Command{
 		Use:   "drop NAME [POSITION…]",
-		Short: "Give parked events up",
-		Long: `Settle parked events as if a worker had handled them: those at the positions, or all with
---all. The events stay in the log.`,
+		Short: "Drop parked events without processing them",
+		Long: `Acknowledge parked events as if a worker had handled them. Specify their positions, or --all.
+The events remain in the log.`,
 		Example: `  cairn group drop mailer 812
   cairn group drop mailer --all`,
-	}, "given up", (*client.Client).DropParked)
+	}, "dropped", (*client.Client).DropParked)
 }
 
-// newDecideParked completes a command that decides about parked events.
+// newDecideParked sets Args, RunE and --all on a command that retries or drops parked events.
 func (a *app) newDecideParked(cmd *cobra.Command, done string, decide func(*client.Client, context.Context, string, ...uint64) (int, error)) *cobra.Command {
 	all := false
 	cmd.Args = rangeArgs(1, 1000, "the name of a group and up to 999 positions")
@@ -69,14 +69,14 @@ func (a *app) newDecideParked(cmd *cobra.Command, done string, decide func(*clie
 			return usagef(cmd, "%v", err)
 		}
 		if all == (len(places) > 0) {
-			return usagef(cmd, "give positions, or --all")
+			return usagef(cmd, "specify either positions or --all")
 		}
 		return a.onGroup(func(ctx context.Context, c *client.Client, name string) error {
 			cluster, err := c.Cluster(ctx)
 			if err != nil {
 				return err
 			}
-			var positions []uint64 // none = all
+			var positions []uint64 // empty means all events
 			for _, at := range places {
 				if err := at.within(&cluster); err != nil {
 					return err
@@ -90,6 +90,6 @@ func (a *app) newDecideParked(cmd *cobra.Command, done string, decide func(*clie
 			return a.printDone(map[string]int{"events": n}, "%s %s\n", plural(n, "event is", "events are"), done)
 		})(cmd, args)
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "all these events")
+	cmd.Flags().BoolVar(&all, "all", false, "apply to all such events in the group")
 	return cmd
 }

@@ -14,8 +14,8 @@ import (
 	"cairn/client/api"
 )
 
-// pauseEnded returns a function that reports whether a person has ended the pause of an event that was given back
-// until a time. It is true only if the group has shown the event as waiting before.
+// pauseEnded returns a function that reports whether an operator has cancelled the retry delay of an event. The
+// function returns true only if an earlier call saw the event as delayed.
 func (a *app) pauseEnded(group string) func(context.Context, uint64) bool {
 	var mu sync.Mutex
 	seen := uint64(0)
@@ -40,27 +40,27 @@ func (a *app) newGroupPush() *cobra.Command {
 	secretFile := ""
 	cmd := &cobra.Command{
 		Use:   "push GROUP URL",
-		Short: "Post the events of a group to another system",
-		Long: `Post each event of a group to a URL as a CloudEvent, signed as Standard Webhooks has it
-(https://www.standardwebhooks.com). It is a worker of the group like any other: run it as
-often as you like. Events of the same key are posted one after the other.
+		Short: "Deliver a consumer group's events to a webhook",
+		Long: `Post each event of a consumer group to a URL as a CloudEvent, signed according to Standard
+Webhooks (https://www.standardwebhooks.com). The command is an ordinary worker, so you can
+run any number of instances. Events with the same key are posted sequentially.
 
-The answer of the receiver says what becomes of the event:
+The response status determines the outcome:
 
-  2xx             it is done
-  408, 425, 429,  all events wait, as long as Retry-After says or longer each time. So they
-  502 to 504,     do while nobody can be reached. That is not counted as an attempt
-  507, 520 to 530
-  413, 422        it is parked: the receiver refuses the event itself
-  410             the command ends: the receiver wants no more events
-  another, none   it is posted again, later each time, and parked after the last attempt of
-  within 20 s     the group. If different events fail in a row, all wait as above
+  2xx              The event is acknowledged.
+  408, 425, 429,   All deliveries pause, for Retry-After or with increasing backoff. The same
+  502 to 504,      happens while the receiver is unreachable. This does not count as an
+  507, 520 to 530  attempt.
+  413, 422         The event is parked, because the receiver rejects the event itself.
+  410              The command exits, because the receiver wants no more events.
+  other, or none   The event is retried with backoff, and parked after the group's last
+  within 20 s      attempt. If different events fail in a row, all deliveries pause.
 
-'cairn group retry GROUP --all' ends such a pause. 'cairn group show' says how long it lasts.
+'cairn group show' shows how long a pause lasts, and 'cairn group retry GROUP --all' ends it.
 
-The same event always has the same webhook-id, by which a receiver can tell that it got the
-event before. A command that slept may post an event again after later ones of its key. Its
-header Cairn-Fence is then lower than theirs.`,
+An event always has the same webhook-id, so the receiver can deduplicate it. A worker that
+was suspended may repost an event after later events with the same key. Its Cairn-Fence
+header (fencing token) is then lower than theirs.`,
 		Example: `  cairn group put mailer --type OrderPlaced
   echo "whsec_$(head -c 32 /dev/urandom | base64)" > mailer.secret
   cairn group push mailer https://example.com/hooks --webhook-secret-file mailer.secret`,
@@ -68,7 +68,7 @@ header Cairn-Fence is then lower than theirs.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			to, err := url.Parse(args[1])
 			if err != nil || to.Host == "" || to.Scheme != "https" && to.Scheme != "http" {
-				return usagef(cmd, "%q is no URL such as https://example.com/hooks", args[1])
+				return usagef(cmd, "%q is not a URL such as https://example.com/hooks", args[1])
 			}
 			secrets := os.Getenv("CAIRN_WEBHOOK_SECRET")
 			if secretFile != "" {
@@ -101,7 +101,7 @@ header Cairn-Fence is then lower than theirs.`,
 		},
 	}
 	f.register(cmd)
-	cmd.Flags().StringVar(&secretFile, "webhook-secret-file", "", "file with the secret that signs, whsec_…; with several, all sign\n(env CAIRN_WEBHOOK_SECRET has the secret itself)")
+	cmd.Flags().StringVar(&secretFile, "webhook-secret-file", "", "file with one or more signing secrets (whsec_…), each of which adds a signature\n(or set CAIRN_WEBHOOK_SECRET to the secret)")
 	requireValues(cmd.Flags(), "webhook-secret-file")
 	a.schemaFlag(cmd)
 	return cmd

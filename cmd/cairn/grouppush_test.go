@@ -113,7 +113,7 @@ func TestGroupPush(t *testing.T) {
 	if code, _, errs := n.run(t, "", "group", "push", "mailer", s.URL); code != exitUsage || !strings.Contains(errs, "410 Gone") {
 		t.Errorf("exit %d, %s", code, errs)
 	}
-	if show := n.ok(t, "", "group", "show", "mailer", "-o", "text"); !strings.Contains(show, "0 under way, 1 waiting") {
+	if show := n.ok(t, "", "group", "show", "mailer", "-o", "text"); !strings.Contains(show, "0 in flight, 1 waiting") {
 		t.Errorf("got %s", show)
 	}
 }
@@ -170,7 +170,7 @@ func TestGroupPush_LongPause(t *testing.T) {
 	ended := false
 	done := n.isDone(t)
 	_, errs := n.work(t, func() bool {
-		if show := n.ok(t, "", "group", "show", "mailer", "-o", "text"); !ended && strings.Contains(show, "waits until a time") {
+		if show := n.ok(t, "", "group", "show", "mailer", "-o", "text"); !ended && strings.Contains(show, "waits for a retry") {
 			ended = true
 			n.ok(t, "", "group", "retry", "mailer", "--all")
 		}

@@ -33,18 +33,17 @@ func (a *app) newGroupPut() *cobra.Command {
 	var f putFlags
 	cmd := &cobra.Command{
 		Use:   "put [NAME]",
-		Short: "Define or change a group",
-		Long: `Define a group, by flags or by a file: YAML or JSON, one or more documents, each with a
-"name". Events match if all of --type, --tag, --category, --prefix, --stream and --within do.
-If that changes, it counts for the events that the group has not handed out yet. The key
-never changes: define another group with --start instead.
+		Short: "Create or update a consumer group",
+		Long: `Define a consumer group with flags or from a YAML or JSON file of one or more documents,
+each with a "name". An event must match all of --type, --tag, --category, --prefix, --stream
+and --within. A changed filter applies to events that the group has not delivered yet.
 
-If the group is there, what you don't name stays as it is. Which events match is one
-setting: name all of it, or nothing.
+If the group exists, omitted settings are unchanged. The filter counts as one setting:
+specify all of it or none of it.
 
-The key says whose events are handed out in order, one after the other: those of a stream,
-those with the same correlation id (correlation_id), or those with the same tag that begins
-with customer: (tag:customer).`,
+Events with the same ordering key are delivered one at a time, in order. The key is the
+stream, the correlation ID (correlation_id), or a tag with a given prefix (tag:customer for
+tags that begin with customer:). It cannot be changed: define a new group with --start.`,
 		Example: `  cairn group put mailer --type OrderPlaced --type OrderShipped
   cairn group put billing --category order --key tag:customer --start beginning --lease 5m
   cairn group put -f mailer.yaml`,
@@ -56,29 +55,30 @@ with customer: (tag:customer).`,
 	flags.StringArrayVar(&f.match.Types, "type", nil, "only events of one of these types; repeatable")
 	flags.StringArrayVar(&f.match.Tags, "tag", nil, "only events with all these tags; repeatable")
 	flags.StringVar(&f.match.Category, "category", "", "only streams of this category, the part before the first '-'")
-	flags.StringVar(&f.match.StreamPrefix, "prefix", "", "only streams whose names begin with this")
+	flags.StringVar(&f.match.StreamPrefix, "prefix", "", "only streams whose names have this prefix")
 	flags.StringArrayVar(&f.match.Streams, "stream", nil, "only these streams; repeatable")
-	flags.StringArrayVar(&f.match.Within, "within", nil, "only streams that one of these patterns covers, such as 'order-*'; repeatable")
-	flags.StringVar(&f.def.Key, "key", "", "whose order counts: stream, correlation_id or tag:NAME (default stream)")
+	flags.StringArrayVar(&f.match.Within, "within", nil, "only streams that match one of these patterns, such as 'order-*'; repeatable")
+	flags.StringVar(&f.def.Key, "key", "", "ordering key: stream, correlation_id or tag:NAME (default stream)")
 	flags.StringVar(&f.def.Start, "start", "", "where a new group begins: beginning, now, or after a position (default now)")
-	flags.StringVar(&f.def.Lease, "lease", "", "how long a worker has for an event unless it asks for more (default 30s)")
-	flags.Uint32Var(&f.def.Attempts, "attempts", 0, "how often an event is handed out before it is parked (default 20)")
-	flags.StringVar(&f.def.OnFailure, "on-failure", "", "whether later events of its key then wait or go on: hold or skip (default hold)")
+	flags.StringVar(&f.def.Lease, "lease", "", "time a worker has to handle an event unless it extends the lease (default 30s)")
+	flags.Uint32Var(&f.def.Attempts, "attempts", 0, "number of delivery attempts before an event is parked (default 20)")
+	flags.StringVar(&f.def.OnFailure, "on-failure", "", "whether a parked event blocks later events with its key: hold or skip (default hold)")
 	requireValues(flags, "file", "type", "tag", "category", "prefix", "stream", "within", "key", "start", "lease", "on-failure")
 	settings(flags, "lease", "on-failure")
 	return cmd
 }
 
-// optionsText describes the options of a group for people.
+// optionsText returns a human-readable description of a consumer group's options.
 func optionsText(d *client.GroupDefinition) string {
-	return fmt.Sprintf("in the order of each %s; lease %s; after %s parked, and later events of its key %s\n", printable(d.Key), d.Lease,
-		counted(uint64(d.Attempts), "attempt"), map[string]string{"hold": "wait", "skip": "go on"}[d.OnFailure])
+	return fmt.Sprintf("ordered by %s; lease %s; an event is parked after %s, and later events with its key %s\n", printable(d.Key), d.Lease,
+		counted(uint64(d.Attempts), "attempt"), map[string]string{"hold": "wait", "skip": "continue"}[d.OnFailure])
 }
 
-// undoDeleteGroup returns the command that defines a deleted group again. It begins with the first event that was not done.
+// undoDeleteGroup returns the command line that recreates a deleted consumer group, starting at its first
+// unacknowledged event.
 func undoDeleteGroup(g *client.Group) string {
 	var f putFlags
-	if err := json.Unmarshal(g.Match, &f.match); err != nil { // a newer node knows more to match
+	if err := json.Unmarshal(g.Match, &f.match); err != nil { // a newer node may return a filter that this release cannot decode
 		return "cairn group put " + g.Name + " …: it matched " + printable(string(g.Match))
 	}
 	after := g.Cursor
@@ -107,7 +107,7 @@ func undoDeleteGroup(g *client.Group) string {
 	return strings.Join(command, " ")
 }
 
-// shellQuote returns a text as a shell takes it for one word.
+// shellQuote quotes s, if necessary, so that a shell treats it as one word.
 func shellQuote(s string) string {
 	plain := func(r rune) bool {
 		return r < 0x80 && (unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("-_.:/@", r))
@@ -118,7 +118,7 @@ func shellQuote(s string) string {
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
-// defineGroup defines a group, or changes what d names.
+// defineGroup creates a consumer group or, if it exists, updates the fields that are set in d.
 func defineGroup(ctx context.Context, c *client.Client, name string, d client.GroupDefinition) (client.Group, error) {
 	now, err := c.Group(ctx, name)
 	if client.IsNotFound(err) {
@@ -127,7 +127,7 @@ func defineGroup(ctx context.Context, c *client.Client, name string, d client.Gr
 	if err != nil {
 		return now, err
 	}
-	if d.Replaces = &now.Defined; d.Match == nil { // older nodes would take it for all events
+	if d.Replaces = &now.Defined; d.Match == nil { // older nodes would treat a missing filter as matching all events
 		d.Match = now.Match
 	}
 	d.Key, d.Lease, d.OnFailure = cmp.Or(d.Key, now.Key), cmp.Or(d.Lease, now.Lease), cmp.Or(d.OnFailure, now.OnFailure)
@@ -135,7 +135,8 @@ func defineGroup(ctx context.Context, c *client.Client, name string, d client.Gr
 	return c.DefineGroup(ctx, name, d)
 }
 
-// groupDocument is the definition of a group in a file. In JSON and YAML, a position is a number.
+// groupDocument is a consumer group definition in a file. Start is raw JSON because it can be a number (a position) or
+// a string.
 type groupDocument struct {
 	Name  string         `json:"name"`
 	Start jsontext.Value `json:"start"`
@@ -147,7 +148,7 @@ func (a *app) groupPut(cmd *cobra.Command, args []string, f *putFlags) error {
 	var all []groupDocument
 	switch {
 	case len(f.files) > 0 && (len(args) > 0 || byFlags):
-		return usagef(cmd, "a file has the definition, with the name: give no NAME and no other flags")
+		return usagef(cmd, "--file supplies the whole definition, including the name: omit NAME and the other flags")
 	case len(f.files)+len(args) == 0:
 		return usagef(cmd, "name a group, or a file with --file")
 	case len(args) > 0:

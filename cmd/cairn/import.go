@@ -15,50 +15,48 @@ func (a *app) newImport() *cobra.Command {
 	var f importer.Options
 	cmd := &cobra.Command{
 		Use:   "import [FILE...]",
-		Short: "Append the events of a file: NDJSON, JSON or a table",
-		Long: `Append the events of a file or of stdin in order, each as a separate append. Usually
-each line is an event, {"stream":…,"type":…,"data":…,"id":…}. The events can also be in
-an array, or be the rows of a table with a header, CSV or .xlsx: the columns stream, type
-and id set those fields, all other columns are the data.
+		Short: "Import events from NDJSON, JSON, CSV or Excel files",
+		Long: `Append the events in a file or stdin in order, each as a separate append. The usual format
+is one event per line: {"stream":…,"type":…,"data":…,"id":…}. The input can also be a JSON
+array, or a CSV or .xlsx table with a header. In a table, the columns stream, type and id set
+those fields, and all other columns become the data.
 
---map makes events of other tables and JSON objects: fields in braces, such as {Order No}
-or {customer.name}, become their stream, type, id, time, tags and data. Without 'data'
-and 'data.NAME' all fields are the data.
+--map builds events from arbitrary tables and JSON objects. Fields in braces, such as
+{Order No} or {customer.name}, fill in the stream, type, ID, time, tags and data. Unless you
+map 'data' or 'data.NAME', all fields become the data.
 
-Titles above the header and totals below the rows are left out. The separator, decimal
-commas and the order of dates are those with which the lines of the file agree. Where a
-value can mean two things, the import stops and names the flag that decides. Try a file
-with --dry-run first: it says how it reads the file, shows the first events, and counts
-which are new, which the log has, and which it would refuse.
+Titles above the header and totals below the rows are skipped. The separator, decimal mark
+and date order are detected from the file. If a value is ambiguous, the import stops and
+names the flag that resolves it. Run with --dry-run first: it shows the detected format and
+the first events, and counts the events that are new, already in the log, or would be rejected.
 
-An import that was interrupted, or whose file has grown, can be repeated: events are not
-appended again if they have an id, come from 'cairn export' of this log, or were made by
---map of the same row of a file. With an id of the row's own, such as its number, the log
-refuses a row that has changed instead of taking it for a new one.
+You can rerun an import after an interruption or after the file has grown. Events are
+deduplicated if they have an ID, come from 'cairn export' of this log, or were built by --map
+from the same row of a file. If the ID is a natural key, such as an order number, the log
+rejects a changed row instead of treating it as new.
 
-Without such an id, two equal rows of one file become two events, and a changed row is a
-new event. So for what can happen again, such as an old price, make ids with a date. Lines
-from a pipe need an id. Empty cells are left out. A spreadsheet's formulas need results: if
-they have none, open the file in Excel and save it.
+Without such an ID, two identical rows in one file become two events, and a changed row is a
+new event. For values that can recur, such as an earlier price, include a date in the ID.
+Piped input requires IDs. Empty cells are omitted. Spreadsheet formulas must have cached
+results: if they do not, open the file in Excel and save it.
 
-The next export may spell the same rows in another way. So rows without an id are also
-compared with the events that earlier imports have put into their streams, if the token
-may read these. A row is skipped if it makes the same event. If it also has columns that
---map leaves out, the event must have a date for that. Other rows that are like an earlier
-event are appended with a warning. --alike skip or --alike append decides for all of them.
-But a row with other texts is never skipped, even if its date and numbers are the same.
+A later export may format the same rows differently. Rows without an ID are therefore also
+compared with previously imported events in their streams, if the token can read them. A row
+is skipped if it produces the same event; if --map omits some of its columns, the event must
+also contain a date. Other rows that resemble an earlier event are appended with a warning.
+--alike skip or --alike append applies one choice to all of them. A row with different text
+values is never skipped, even if its date and numbers match.
 
-Appended events stay. A tag lets 'cairn erase --tag' take back the data of an import. Use
-the same tag each time. --erased-anew then appends the rows again, with new ids.
+An import cannot be rolled back. If you tag its events, 'cairn erase --tag' can erase their
+data. Use the same tag on every run. --erased-anew then appends the rows again, with new IDs.
 
---data makes the data directory of a new node instead, whose log begins with the file. The
-events keep its times, {"time":…} or --map 'time={Date}', so that the past can be asked
-about. They must be sorted by time. Several files become one history, in the order of
-their times; at equal times the first file leads. --print makes such files of tables, each
-with flags of its own.
+--data instead creates the data directory of a new node whose log starts with these events.
+They keep their original times, from {"time":…} or --map 'time={Date}', so point-in-time
+queries work. Each file must be sorted by time. Multiple files are merged by time, and ties go
+to the earlier file. Use --print to convert tables that need different flags into such files.
 
 The import stops at the first line that fails. With --continue-on-error it reports such
-lines and continues. It exits with 1 if any line failed.`,
+lines and continues. The exit code is 1 if any line failed.`,
 		Example: `  cairn import events.ndjson
   zcat events.ndjson.gz | cairn import
   cairn import orders.csv --type OrderPlaced --map 'stream=order-{Order No}' \
@@ -86,39 +84,39 @@ lines and continues. It exits with 1 if any line failed.`,
 	flags.StringVar(&f.Stream, "stream", "", "stream for events without one")
 	tableFlags(cmd, &f.Table)
 	flags.StringVar(&f.Encoding, "encoding", "", "encoding of the file if it is not Unicode, such as windows-1252")
-	flags.StringVar(&f.Data, "data", "", "make the data directory of a new node, whose log begins with the file")
-	flags.StringVar(&f.NodeID, "id", "", "with --data: name of the new node (default: a new one)")
-	flags.BoolVar(&f.DryRun, "dry-run", false, "only check the file, print its first events, and count which ones the log has")
-	flags.BoolVar(&f.Print, "print", false, "write the events as lines for 'cairn import' instead of appending them")
-	flags.BoolVar(&f.ErasedAnew, "erased-anew", false, "append events again whose data were erased, with new ids")
-	flags.StringVar(&f.Alike, "alike", "", "what to do with rows that may be those of an earlier import: skip or append")
+	flags.StringVar(&f.Data, "data", "", "create the data directory of a new node whose log starts with these events")
+	flags.StringVar(&f.NodeID, "id", "", "with --data: name of the new node (default: generated)")
+	flags.BoolVar(&f.DryRun, "dry-run", false, "only validate the file, print its first events, and count those already in the log")
+	flags.BoolVar(&f.Print, "print", false, "print the events as NDJSON for 'cairn import' instead of appending them")
+	flags.BoolVar(&f.ErasedAnew, "erased-anew", false, "reimport events whose data was erased, with new IDs")
+	flags.StringVar(&f.Alike, "alike", "", "how to handle rows that may duplicate an earlier import: skip or append")
 	flags.IntVar(&f.From, "from-line", 1, "start at this line")
-	flags.IntVar(&f.Window, "window", 0, "before cluster version 3: send so many events at once.\nOnly the order within each stream is kept")
+	flags.IntVar(&f.Window, "window", 0, "before cluster version 3: number of events to send concurrently;\norder is preserved only within each stream")
 	settings(flags, "encoding", "decimal", "date-order", "zone")
 	return cmd
 }
 
-// tableFlags adds the flags that say how to read a table.
+// tableFlags registers the flags that control how tables are parsed.
 func tableFlags(cmd *cobra.Command, f *importer.TableOptions) {
 	f.Values = new(sheet.Values)
 	flags := cmd.Flags()
 	flags.StringVar(&f.Type, "type", "", "type of all events, for tables and with --map")
-	flags.StringArrayVar(&f.Maps, "map", nil, "make stream, type, id, time, tag, data or data.NAME of fields, such as 'stream=order-{Order No}'; repeatable")
+	flags.StringArrayVar(&f.Maps, "map", nil, "build stream, type, id, time, tag, data or data.NAME from fields, such as 'stream=order-{Order No}'; repeatable")
 	flags.StringArrayVar(&f.Numbers, "number", nil, "column of the table that contains numbers, not strings; repeatable")
 	flags.StringArrayVar(&f.Dates, "date", nil, "column of the table that contains dates; repeatable")
-	flags.StringArrayVar(&f.FillDown, "fill-down", nil, "column whose empty cells have the value above, as merged cells do; repeatable")
-	flags.StringVar(&f.SeparatorName, "separator", "", "what separates the cells of a text, such as ';' or tab")
-	flags.BoolVar(&f.PlainQuotes, "plain-quotes", false, "quotation marks are a part of the texts, and don't enclose them")
-	flags.BoolVar(&f.KeepApostrophes, "keep-apostrophes", false, "an apostrophe before =, +, - or @ is a part of the text, and no guard against formulas")
-	flags.BoolVar(&f.QuotedEmpty, "quoted-empty", false, `a cell that is written as "" is an empty text, as databases write it`)
-	flags.StringArrayVar(&f.Empty, "empty", nil, "text that stands for no value, such as - or NULL; repeatable")
+	flags.StringArrayVar(&f.FillDown, "fill-down", nil, "column whose empty cells inherit the value above, like merged cells; repeatable")
+	flags.StringVar(&f.SeparatorName, "separator", "", "CSV field separator, such as ';' or tab")
+	flags.BoolVar(&f.PlainQuotes, "plain-quotes", false, "treat quotation marks as literal characters, not as field delimiters")
+	flags.BoolVar(&f.KeepApostrophes, "keep-apostrophes", false, "keep an apostrophe before =, +, - or @ instead of treating it as a formula escape")
+	flags.BoolVar(&f.QuotedEmpty, "quoted-empty", false, `treat a quoted empty cell ("") as an empty string, as in database exports`)
+	flags.StringArrayVar(&f.Empty, "empty", nil, "text that represents a missing value, such as - or NULL; repeatable")
 	flags.StringVar(&f.DecimalMark, "decimal", "", "decimal mark of numbers such as 1.234: '.' or ','")
 	flags.StringVar(&f.Values.Order, "date-order", "", "order of dates such as 01/02/2024 or 01.02.24: dmy, mdy or ymd")
-	flags.StringVar(&f.ZoneName, "zone", "", "time zone of times that don't say theirs, such as Europe/Berlin")
-	flags.IntVar(&f.Header, "header", 0, "line of the table's header, if it is not found")
-	flags.StringVar(&f.Sheet, "sheet", "", "sheet of the spreadsheet, if it has several")
-	flags.BoolVar(&f.StoredResults, "stored-results", false, "the program that wrote the spreadsheet has calculated its formulas")
-	flags.IntVar(&f.Last, "to-line", 0, "end at this line")
+	flags.StringVar(&f.ZoneName, "zone", "", "time zone for times without an offset, such as Europe/Berlin")
+	flags.IntVar(&f.Header, "header", 0, "line number of the table's header, if it is not detected")
+	flags.StringVar(&f.Sheet, "sheet", "", "worksheet to read, if the spreadsheet has several")
+	flags.BoolVar(&f.StoredResults, "stored-results", false, "trust the formula results stored in the spreadsheet")
+	flags.IntVar(&f.Last, "to-line", 0, "stop after this line")
 }
 
 func (a *app) runImport(cmd *cobra.Command, names []string, o *importer.Options) error {
@@ -145,7 +143,7 @@ func (a *app) runImport(cmd *cobra.Command, names []string, o *importer.Options)
 	return err
 }
 
-// importProgress is progress for package importer.
+// importProgress adapts progress to the interface that package importer expects.
 type importProgress struct{ bar *progress }
 
 func (p importProgress) Printf(format string, args ...any) { p.bar.printf(format, args...) }

@@ -17,8 +17,8 @@ import (
 	"cairn/cmd/cairn/textfile"
 )
 
-// stdin is the standard input of a command. A blocked Read ends with the command's context. Nothing
-// is read before the first Read, because the input may be meant for another program.
+// stdin wraps standard input so that a blocked Read returns when the command's context is cancelled. It consumes
+// nothing before the first Read, because the input may be meant for another program.
 type stdin struct {
 	ctx  context.Context
 	from io.Reader
@@ -31,7 +31,7 @@ func (s *stdin) Read(b []byte) (int, error) {
 	s.once.Do(func() {
 		out, in := io.Pipe()
 		s.pipe = out
-		go func() { // ends after its current read, or with the process
+		go func() { // after cancellation, exits when its pending read returns or the process exits
 			_, err := io.Copy(in, s.from)
 			in.CloseWithError(err)
 		}()
@@ -40,7 +40,7 @@ func (s *stdin) Read(b []byte) (int, error) {
 	return s.pipe.Read(b)
 }
 
-// nameOfFile returns how messages call a file.
+// nameOfFile returns the name to use for a file in messages.
 func nameOfFile(name string) string {
 	if name == "-" {
 		return "stdin"
@@ -69,24 +69,24 @@ func (a *app) readFile(name string) ([]byte, error) {
 	return b, nil
 }
 
-// syntaxFault says what is wrong with JSON.
+// syntaxFault returns a readable description of a JSON syntax error.
 func syntaxFault(err *jsontext.SyntacticError) error { return textfile.SyntaxFault(err) }
 
 func checkUTF8(text []byte) error {
 	if utf8.Valid(text) {
 		return nil
 	}
-	return errors.New("it is not UTF-8; if a spreadsheet or an older program wrote it, convert it first: iconv -f WINDOWS-1252 -t UTF-8")
+	return errors.New("it is not UTF-8; if a spreadsheet or a legacy application wrote it, convert it first: iconv -f WINDOWS-1252 -t UTF-8")
 }
 
 // confirm asks the user whether to continue.
 func (a *app) confirm(question string) error {
 	if !isTerminal(a.stdin) {
-		return errors.New("nothing was changed: there is no terminal to ask on; give --yes to continue")
+		return errors.New("nothing was changed: confirmation requires a terminal; use --yes to continue")
 	}
 	fmt.Fprint(a.stderr, question+" [yes/no] ")
 	answer, err := bufio.NewReader(a.stdin).ReadString('\n')
-	if errors.Is(err, io.EOF) { // Ctrl-D
+	if errors.Is(err, io.EOF) { // the user pressed Ctrl-D
 		err = nil
 	}
 	if strings.TrimSpace(answer) != "yes" {
@@ -95,11 +95,11 @@ func (a *app) confirm(question string) error {
 	return nil
 }
 
-// removalFlags are the flags of commands that remove data for good.
+// removalFlags are the flags shared by commands that permanently remove data.
 type removalFlags struct{ dryRun, yes bool }
 
-// agreeTo shows what a command would remove, and asks whether it should. agreed is false if it should not, and after --dry-run. show
-// reports whether there is anything to remove.
+// agreeTo fetches and prints a removal plan and asks for confirmation. agreed is false if the user declines or
+// --dry-run is set. show prints the plan and reports whether there is anything to remove.
 func agreeTo[P any](ctx context.Context, a *app, f removalFlags, question string, get func(context.Context, *client.Client) (P, error), show func(io.Writer, *P) bool) (plan P, agreed bool, err error) {
 	err = a.toRemove(ctx, func(ctx context.Context, c *client.Client) (err error) {
 		plan, err = get(ctx, c)

@@ -13,7 +13,7 @@ import (
 // change is a member or element in which two JSON values differ.
 type change struct {
 	Path string         `json:"path"`         // JSON pointer (RFC 6901); "" = the whole value
-	Old  jsontext.Value `json:"old,omitzero"` // nil = there is none
+	Old  jsontext.Value `json:"old,omitzero"` // nil if the member or element was added
 	New  jsontext.Value `json:"new,omitzero"`
 }
 

@@ -16,18 +16,18 @@ import (
 	"cairn/proof"
 )
 
-// knownLogs is a file with what earlier runs of verify have learnt about logs. It can be copied to
-// another machine to verify there.
+// knownLogs is the file of keys and tree heads saved by earlier runs of 'cairn verify'. It can be copied to another
+// machine to verify there.
 type knownLogs struct {
 	path string
-	Logs map[string]knownLog `json:"logs"` // by id
+	Logs map[string]knownLog `json:"logs"` // keyed by log ID
 }
 
-// knownLog is what the file says about one log.
+// knownLog holds the trusted keys and the last verified tree head of one log.
 type knownLog struct {
-	Keys []client.NodeKey `json:"keys"`          // of the nodes, which sign its heads
-	Head string           `json:"head,omitzero"` // the newest verified head, signed
-	Seen string           `json:"seen,omitzero"` // when that was
+	Keys []client.NodeKey `json:"keys"`          // public keys of the nodes that sign the tree heads
+	Head string           `json:"head,omitzero"` // latest verified signed tree head
+	Seen string           `json:"seen,omitzero"` // time at which Head was verified
 }
 
 func knownFlag(cmd *cobra.Command, path *string) {
@@ -36,7 +36,7 @@ func knownFlag(cmd *cobra.Command, path *string) {
 	settings(cmd.Flags(), "known")
 }
 
-// openKnown reads the file. It may be missing.
+// openKnown reads the file of known keys and heads. A missing file is treated as empty.
 func openKnown(path string) (*knownLogs, error) {
 	if path == "" {
 		dir, err := os.UserConfigDir()

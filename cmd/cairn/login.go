@@ -20,7 +20,7 @@ import (
 	"cairn/feature/signin"
 )
 
-// loginTime is how long a person may take at the provider.
+// loginTime is how long the user has to sign in at the identity provider.
 const loginTime = 15 * time.Minute
 
 type loginFlags struct {
@@ -33,11 +33,11 @@ func (a *app) newLogin() *cobra.Command {
 	var f loginFlags
 	cmd := &cobra.Command{
 		Use:   "login",
-		Short: "Sign in with your company's provider",
-		Long: `Sign in with a provider of OpenID Connect that the cluster knows. A browser opens for that.
-The context keeps the session in place of its token, and commands renew it by themselves.
+		Short: "Sign in through an OpenID Connect provider",
+		Long: `Open a browser to sign in with an OpenID Connect provider configured in the cluster. The
+session replaces the context's token, and commands refresh it automatically.
 
-On a machine without a browser use --device, and type the code in on any other one.`,
+On a machine without a browser, use --device and enter the code on another machine.`,
 		Example: `  cairn context add prod --node https://node-1.example:7070 --ca ca.crt
   cairn login --context prod
   cairn login --device`,
@@ -45,10 +45,10 @@ On a machine without a browser use --device, and type the code in on any other o
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.login(cmd, &f) },
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.provider, "provider", "", "the provider, if the cluster has several")
-	flags.BoolVar(&f.device, "device", false, "print a code to type in on another machine")
-	flags.BoolVar(&f.noBrowser, "no-browser", false, "only print the address to open on this machine")
-	flags.Uint16Var(&f.port, "port", 0, "the port of the redirect address, if the provider wants a fixed one (default any)")
+	flags.StringVar(&f.provider, "provider", "", "identity provider, if the cluster has several")
+	flags.BoolVar(&f.device, "device", false, "use the device flow: print a code to enter on another machine")
+	flags.BoolVar(&f.noBrowser, "no-browser", false, "print the sign-in URL instead of opening a browser")
+	flags.Uint16Var(&f.port, "port", 0, "port of the redirect URL, if the provider requires a fixed one (default any)")
 	requireValues(flags, "provider")
 	return cmd
 }
@@ -56,8 +56,8 @@ On a machine without a browser use --device, and type the code in on any other o
 func (a *app) newLogout() *cobra.Command {
 	return &cobra.Command{
 		Use:     "logout",
-		Short:   "Forget the session of a context",
-		Long:    "Remove what 'cairn login' has saved in the context. You stay signed in at the provider.",
+		Short:   "Remove a context's saved session",
+		Long:    "Remove the session that 'cairn login' saved in the context. You remain signed in at the provider.",
 		Example: `  cairn logout --context prod`,
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -68,7 +68,7 @@ func (a *app) newLogout() *cobra.Command {
 			err = changeContexts(func(known *contexts) error {
 				saved := known.Contexts[t.context]
 				if saved.Login == nil {
-					return fmt.Errorf("nobody is signed in to the context %s", t.context)
+					return fmt.Errorf("you are not signed in to the context %s", t.context)
 				}
 				saved.Token, saved.Login = "", nil
 				known.Contexts[t.context] = saved
@@ -83,7 +83,7 @@ func (a *app) newLogout() *cobra.Command {
 	}
 }
 
-// loginTarget returns the target without its token. It must be a context.
+// loginTarget returns the target cluster with its token cleared. It fails unless the target comes from a context.
 func (a *app) loginTarget(cmd *cobra.Command) (*target, error) {
 	a.flags.signsIn = true
 	t, err := a.target()
@@ -125,7 +125,7 @@ func (a *app) login(cmd *cobra.Command, f *loginFlags) error {
 		return err
 	})
 	if refusal, ok := errors.AsType[*client.Problem](err); ok && refusal.Code == client.CodeUnauthenticated {
-		return fmt.Errorf("the cluster does not let you in: %s", refusal.Detail)
+		return fmt.Errorf("the cluster rejected the sign-in: %s", refusal.Detail)
 	}
 	if err != nil {
 		return err
@@ -143,24 +143,24 @@ func (a *app) login(cmd *cobra.Command, f *loginFlags) error {
 		fmt.Fprintf(a.stderr, "cairn: the provider gave no refresh token, so you have to sign in again after %s\n", expiry(&who.Token))
 	}
 	a.warnOfTokenVariable()
-	return a.printDone(&who, "signed in to %s as %s, rights: %s\n", t.context, printable(who.Name), printable(rightsText(&who.Rights)))
+	return a.printDone(&who, "signed in to %s as %s, permissions: %s\n", t.context, printable(who.Name), printable(rightsText(&who.Rights)))
 }
 
-// warnOfTokenVariable says that CAIRN_TOKEN comes before the context in use, if it is set.
+// warnOfTokenVariable warns if CAIRN_TOKEN is set, because it takes precedence over the current context.
 func (a *app) warnOfTokenVariable() {
 	if strings.TrimSpace(os.Getenv("CAIRN_TOKEN")) != "" {
-		fmt.Fprintln(a.stderr, "cairn: commands may still use the token in CAIRN_TOKEN; type 'unset CAIRN_TOKEN' to end that")
+		fmt.Fprintln(a.stderr, "cairn: commands may still use the token in CAIRN_TOKEN; run 'unset CAIRN_TOKEN' to prevent that")
 	}
 }
 
-// askOnce runs f with a client that has not looked at the cluster, because that needs a token.
+// askOnce calls f with a client that skips cluster discovery, because discovery requires a token.
 func (a *app) askOnce(ctx context.Context, t *target, f func(context.Context, *client.Client) error) error {
 	c, err := a.client(t, client.Config{RetryFor: a.timeout})
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(ctx, a.timeout) // the client itself waits for as long as a user is paused
+	ctx, cancel := context.WithTimeout(ctx, a.timeout) // without a deadline, the client would retry for as long as the user is paused
 	defer cancel()
 	return f(ctx, c)
 }
@@ -174,12 +174,12 @@ func chooseProvider(cmd *cobra.Command, all []api.SignInProvider, name string) (
 		names = append(names, printable(p.Name))
 	}
 	if len(all) == 0 {
-		return api.SignInProvider{}, errors.New("this cluster has no provider for people; an administrator adds one with 'cairn token provider set'")
+		return api.SignInProvider{}, errors.New("this cluster has no provider for interactive sign-in; an administrator adds one with 'cairn token provider set'")
 	}
 	return api.SignInProvider{}, usagef(cmd, "choose a provider with --provider: %s", strings.Join(names, ", "))
 }
 
-// askProvider has the person sign in, and returns the session.
+// askProvider runs the browser or device sign-in flow and returns the session.
 func (a *app) askProvider(ctx context.Context, flow signin.Flow, f *loginFlags) (s api.Session, err error) {
 	ctx, cancel := context.WithTimeout(ctx, loginTime)
 	defer cancel()
@@ -194,7 +194,7 @@ func (a *app) askProvider(ctx context.Context, flow signin.Flow, f *loginFlags) 
 		})
 	}
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		err = fmt.Errorf("nobody has signed in within %s", loginTime)
+		err = fmt.Errorf("the sign-in was not completed within %s", loginTime)
 	}
 	return s, err
 }
@@ -206,7 +206,7 @@ func (a *app) askInBrowser(ctx context.Context, flow signin.Flow, f *loginFlags)
 	}
 	state, redirect, came := rand.Text(), "http://"+l.Addr().String()+"/callback", make(chan url.Values, 1)
 	server := &http.Server{Handler: callback(state, came), ReadHeaderTimeout: 10 * time.Second}
-	go func() { _ = server.Serve(l) }() // it ends with Close
+	go func() { _ = server.Serve(l) }() // Serve returns when the server is closed
 	defer server.Close()
 	address, verifier, err := flow.Address(redirect, state)
 	if err != nil {
@@ -234,9 +234,10 @@ func (a *app) askInBrowser(ctx context.Context, flow signin.Flow, f *loginFlags)
 	}
 }
 
-// callback passes on what the provider sends the browser back with. Other programs on this machine don't know the state.
+// callback handles the provider's redirect and sends its query parameters to came. It rejects requests without the
+// random state, which other local programs cannot know.
 func callback(state string, came chan<- url.Values) http.HandlerFunc {
-	const done = "You can close this tab. 'cairn login' says in the terminal whether you are signed in.\n"
+	const done = "You can close this tab. 'cairn login' shows the result in the terminal.\n"
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("state") != state {
 			http.Error(w, "this is not the sign-in that 'cairn login' waits for", http.StatusBadRequest)
@@ -244,7 +245,7 @@ func callback(state string, came chan<- url.Values) http.HandlerFunc {
 		}
 		w.Header().Set("Content-Length", strconv.Itoa(len(done)))
 		fmt.Fprint(w, done)
-		_ = http.NewResponseController(w).Flush() // before the server is closed; an error means that the browser has left
+		_ = http.NewResponseController(w).Flush() // flush before the server is closed; an error means that the browser disconnected
 		select {
 		case came <- r.URL.Query():
 		default:
@@ -252,7 +253,8 @@ func callback(state string, came chan<- url.Values) http.HandlerFunc {
 	}
 }
 
-// lastingName returns a text that stays the same as long as a caller and its rights do. That is the token, unless it is a JWT.
+// lastingName returns an identifier that is stable while the caller and its permissions are unchanged: the token itself
+// or, for a JWT, the user's number.
 func lastingName(ctx context.Context, c *client.Client, token string) (string, error) {
 	if !signin.IsJWT(token) {
 		return token, nil

@@ -17,32 +17,32 @@ import (
 type savedLogin struct {
 	Provider api.SignInProvider `json:"provider"`
 	Refresh  string             `json:"refresh_token,omitzero"`
-	Renew    time.Time          `json:"renew"` // by this machine's clock
+	Renew    time.Time          `json:"renew"` // when to renew the token, on this machine's clock
 }
 
-// keep makes a session that of the context.
+// keep stores a session's tokens and renewal time in the context.
 func (c *savedContext) keep(p api.SignInProvider, s api.Session) {
 	c.Token, c.TokenFile = s.Token, ""
 	c.Login = &savedLogin{Provider: p, Refresh: s.Refresh, Renew: time.Now().Add(time.Duration(s.RenewAfter) * time.Second)}
 }
 
-// renewPause is how long a command goes on with its old token, after the provider did not answer.
+// renewPause is how long a command keeps using its old token before retrying an unresponsive provider.
 const renewPause = 30 * time.Second
 
-var errSignedOut = errors.New("you have signed out meanwhile")
+var errSignedOut = errors.New("you have since signed out")
 
-// login keeps the token of a context current. Any number of goroutines may use it.
+// login renews a context's token when it is due. It is safe for concurrent use.
 type login struct {
 	context  string
 	warnings io.Writer
 
 	mu     sync.Mutex
 	saved  savedContext
-	paused time.Time // until then the provider is not asked again
+	paused time.Time // no renewal is attempted before this time
 }
 
-// token returns the token, which it renews if it is time. If that fails, it warns and returns the old one, because only a
-// node can tell whether that has expired.
+// token returns the current token, renewing it first if it is due. If the provider fails, token warns and returns the
+// old one, because only a node can determine whether it has expired.
 func (l *login) token() (string, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -50,23 +50,23 @@ func (l *login) token() (string, error) {
 		return l.saved.Token, nil
 	}
 	var asked error
-	var spent bool // the refresh token in the file may have ended
+	var spent bool // the refresh token in the file may have been consumed
 	err := changeContexts(func(known *contexts) error {
-		saved := known.Contexts[l.context] // another command may have renewed it
+		saved := known.Contexts[l.context] // reread the context, because another command may have renewed the token
 		if saved.Login == nil || saved.Login.Provider.Issuer != l.saved.Login.Provider.Issuer {
 			return errSignedOut
 		}
 		if isDue(&saved) {
-			if err := known.write(); err != nil { // the refresh token is spent only if the next one can be saved
+			if err := known.write(); err != nil { // check that a new refresh token can be saved before consuming the old one
 				return err
 			}
-			// Nothing may interrupt this, because the old refresh token may end with it.
+			// The renewal must not be cancelled, because it may invalidate the old refresh token.
 			spent = true
 			var s api.Session
 			if s, asked = signin.Flow(saved.Login.Provider).Renew(context.Background(), saved.Login.Refresh); asked == nil {
 				saved.keep(saved.Login.Provider, s)
 			} else if isRefused(asked) {
-				saved.Login.Refresh = "" // it may be spent, and providers take a second use for theft
+				saved.Login.Refresh = "" // it may have been consumed, and providers treat reuse as theft
 			}
 		}
 		known.Contexts[l.context], l.saved = saved, saved

@@ -1,9 +1,9 @@
-// Command cairn is the command line of Cairn. It appends, reads and follows events, imports and
-// exports them as NDJSON, administers a cluster and measures it, all over HTTP. It also works on the
-// files of stopped nodes, and can run one node or three.
+// Command cairn is the command-line client for Cairn. Over HTTP, it appends, reads, subscribes to, imports and exports
+// events, and administers and benchmarks a cluster. It can also check and repair the files of a stopped node, and run a
+// node or a local three-node cluster.
 //
-// On a terminal it prints tables, otherwise NDJSON. It exits with 0, 1 for an error, 2 for wrong
-// usage, 3 for an append that was refused because of events in the log.
+// It prints tables on a terminal and NDJSON otherwise. The exit code is 0 on success, 1 on an error, 2 on a usage
+// error, and 3 if an append was rejected because it conflicts with events in the log.
 package main
 
 import (
@@ -19,7 +19,7 @@ import (
 	"cairn/snapshot"
 )
 
-// version is that of the sources, unless the build sets one with the commit.
+// version is the release number in the source, unless the build overrides it with one that includes the commit.
 var version = sources.Number
 
 func main() {
@@ -36,10 +36,10 @@ func main() {
 // shutdownGrace is how long an interrupted command may take to report its progress.
 const shutdownGrace = 2 * time.Second
 
-// waitFor returns the error with which a command ended. After a signal the command has a short time to
-// end: it may be blocked in something that ignores the context, such as a pipe that nobody reads. A
-// second signal ends the process at once. Files stay consistent if a write breaks off anywhere. Only
-// nodes and workers are waited for without limit, because their own stop is bounded.
+// waitFor waits for the command and returns its error. After a signal it waits only for shutdownGrace, because the
+// command may be blocked in a call that ignores the context, such as a write to a full pipe. A second signal kills the
+// process immediately. This is safe because files stay consistent wherever a write is interrupted. For nodes and
+// workers it waits without a limit, because they bound their own shutdown.
 func (a *app) waitFor(ctx context.Context, stop func(), ended <-chan error) error {
 	select {
 	case err := <-ended:

@@ -13,12 +13,12 @@ func (a *app) newMCP() *cobra.Command {
 	o := agents.Options{Version: version}
 	cmd := &cobra.Command{
 		Use:   "mcp",
-		Short: "Let agents of language models use the log",
-		Long: `Offer tools to agents on standard input and output, by the Model Context Protocol (MCP).
-The program that runs the agents starts this command; docs/agents.md has its settings.
+		Short: "Run an MCP server for AI agents",
+		Long: `Serve tools to AI agents over stdin and stdout, using the Model Context Protocol (MCP).
+The agent host starts this command; see docs/agents.md for its configuration.
 
-Agents can read what the token allows. With --append they can also append to streams, and
-take work of groups, which stays theirs while the program runs.`,
+Agents can read whatever the token allows. With --append they can also append to streams and
+lease events from consumer groups. Leases are renewed while the server runs.`,
 		Example: `  cairn mcp
   cairn mcp --append 'task-*' --append note`,
 		Args: noArgs,
@@ -44,7 +44,7 @@ take work of groups, which stays theirs while the program runs.`,
 	return cmd
 }
 
-// output is the standard output, which the command leaves open.
+// output wraps stdout with a Close method that leaves it open.
 type output struct{ io.Writer }
 
 func (output) Close() error { return nil }

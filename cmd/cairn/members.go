@@ -10,8 +10,7 @@ import (
 	"cairn/internal/parallel"
 )
 
-// memberTimeout is how long a member may take to respond at its address before a backup does
-// without it.
+// memberTimeout is how long a backup waits for a member to respond before skipping it.
 const memberTimeout = 2 * time.Second
 
 // memberClient returns a client that uses only one address.
@@ -19,8 +18,8 @@ func (a *app) memberClient(t *target, address string, retryFor time.Duration) (*
 	return client.New(client.Config{Nodes: []string{address}, Fixed: true, RetryFor: retryFor, CA: t.ca, Token: t.token})
 }
 
-// checkLog returns an error if the node of a client has another log. The address that a member
-// advertises may belong to another cluster here, for example behind a tunnel.
+// checkLog returns an error if c's node has a different log ID. From this host, a member's advertised address may reach
+// another cluster, for example through a tunnel.
 func checkLog(ctx context.Context, c *client.Client, log string) error {
 	s, err := c.Cluster(ctx)
 	if err == nil && s.Log != log {
@@ -29,7 +28,8 @@ func checkLog(ctx context.Context, c *client.Client, log string) error {
 	return err
 }
 
-// reachable returns the addresses of the live members that respond there. The leader is last, because it is the busiest.
+// reachable returns the advertised addresses of the live members that respond. The leader is last, because it is the
+// busiest.
 func (a *app) reachable(ctx context.Context, t *target, cluster *client.Cluster) (addresses []string) {
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()

@@ -16,47 +16,47 @@ func (a *app) newMirror() *cobra.Command {
 	var once bool
 	cmd := &cobra.Command{
 		Use:   "mirror DATABASE PROJECTION...",
-		Short: "Keep the rows of projections in tables of Postgres or SQLite",
-		Long: `Keep a table for each projection: key, and a column for each field of its rows. DATABASE is
-postgres://USER@HOST/DATABASE, or a file that ends with .sqlite, .sqlite3 or .db.
+		Short: "Mirror projections to Postgres or SQLite tables",
+		Long: `Maintain one table per projection, with a key column and a column for each row field.
+DATABASE is postgres://USER@HOST/DATABASE, or a file ending in .sqlite, .sqlite3 or .db.
 
-The tables follow the log until Ctrl-C. Each always has the rows as of one position, whatever
-is killed. Tables, columns and types that you made before are kept, as are indexes, views and
-rights. The password for Postgres can be in PGPASSWORD or in ~/.pgpass.
+The tables are updated until Ctrl-C. Each is always consistent as of one log position, even
+after a crash. Existing tables, columns, types, indexes, views and grants are preserved. The
+Postgres password can be set in PGPASSWORD or ~/.pgpass.
 
-A fault stops one table alone. The state of each table is in the table cairn_tables, and with
---output json each change of it is a line. With --once the exit code is 1 if a table has
-stopped, rows have stopped, or a column has lost values.
+A failure stops only the affected table. The table cairn_tables records the state of each,
+and --output json prints a line for every state change. With --once, the exit code is 1 if a
+table or any of its rows has stopped, or if a column has lost values.
 
-  complete    the table has all that the projection has
+  complete    the table contains all data of the projection
   incomplete  rows have stopped, or a new definition or schema has emptied a column
-  waiting     there is an error that may pass; it is tried again every 30 seconds
-  stopped     somebody must change something, and the column reason says what
+  waiting     a possibly transient error occurred; it is retried every 30 seconds
+  stopped     manual intervention is required; see the reason column
 
-Columns get these types in Postgres: text, numeric, boolean, timestamptz for times in UTC
-(with six of nine digits), date, and jsonb for the rest. SQLite rounds numbers to about 16
-digits, unless they are whole or you declare their column as TEXT. If a field gets values
-of another kind, its column gets a wider type. Fields whose names differ only in case share
-a column. Fields beyond the first 100, and those with names such as rowid, share the column
-more. A table that you make yourself needs a unique column key.
+Postgres columns have the type text, numeric, boolean, timestamptz (UTC times, to the
+microsecond), date, or jsonb for all other values. SQLite rounds non-integers to about 16
+digits unless you declare the column as TEXT. If a field's type changes, its column is
+widened. Fields whose names differ only in case share a column. Fields beyond the first 100,
+and those with reserved names such as rowid, share the column "more". A table that you create
+yourself needs a unique column named "key".
 
-A second mirror of a table waits for the first. Behind a pooler such as PgBouncer, set
-search_path with ALTER ROLE. After a new definition, an erasure or a restore, all rows are
-compared, and until then readers see the old ones. Erased data leaves the tables and the
-SQLite file, but not the database's backups, nor free space in Postgres. The token needs
---projection for each table.`,
+A second mirror of the same table waits until the first exits. Behind a connection pooler
+such as PgBouncer, set search_path with ALTER ROLE. After a new definition, an erasure or a
+restore, all rows are resynchronized, and readers see the old rows until that finishes. Erased
+data is removed from the tables and the SQLite file, but not from database backups or free
+space in Postgres. The token needs --projection for each table.`,
 		Example: `  cairn mirror shop.sqlite orders customers
   cairn mirror postgres://shop@db.example.org/shop orders
-  cairn mirror --once shop.sqlite orders    # and end when the table has everything`,
+  cairn mirror --once shop.sqlite orders    # exit when the table has caught up`,
 		RunE: func(cmd *cobra.Command, args []string) error { return a.mirror(cmd, args, once) },
 	}
-	cmd.Flags().BoolVar(&once, "once", false, "end when the tables have all changes")
+	cmd.Flags().BoolVar(&once, "once", false, "exit when the tables have caught up")
 	return cmd
 }
 
 func (a *app) mirror(cmd *cobra.Command, args []string, once bool) error {
 	if len(args) < 2 || slices.Contains(args, "") {
-		return usagef(cmd, "give a database and at least one projection")
+		return usagef(cmd, "specify a database and at least one projection")
 	}
 	if err := mirror.CheckTables(args[1:]); err != nil {
 		return usagef(cmd, "%s", err)
@@ -81,18 +81,18 @@ func (a *app) mirror(cmd *cobra.Command, args []string, once bool) error {
 	var mirrors []*mirror.Mirror
 	for _, projection := range args[1:] {
 		m := &mirror.Mirror{Client: c, Database: db, Projection: projection, Logf: logf, Explain: explainProjection}
-		if a.output == "json" { // not by itself: without a change there is nothing to read
+		if a.output == "json" { // only on request, not for every pipe, because only state changes produce output
 			m.Changed = func(s mirror.Status) {
 				printing.Lock()
 				defer printing.Unlock()
-				_ = a.printJSON(s) // the tables go on, whoever reads
+				_ = a.printJSON(s) // keep mirroring even if stdout cannot be written
 			}
 		}
 		mirrors = append(mirrors, m)
 	}
 	err = mirror.RunAll(ctx, mirrors, once)
 	if cmd.Context().Err() != nil && errors.Is(err, context.Canceled) {
-		return nil // Ctrl-C is the normal way to end it
+		return nil // Ctrl-C is the normal way to stop mirroring
 	}
 	return err
 }

@@ -13,11 +13,11 @@ import (
 	"cairn/internal/day"
 )
 
-// localTime is that of this machine. Tests change it.
+// localTime is this machine's time zone. Tests override it.
 var localTime = time.Local
 
-// parseMoment reads the time that a flag has, by the rule of package day. If that depends on the local time, stderr
-// names the moment.
+// parseMoment parses a flag's date or time with day.Parse. If the result depends on the local time zone, it prints the
+// resolved time to stderr.
 func parseMoment(cmd *cobra.Command, flag, text string, edge day.Edge) (time.Time, error) {
 	at, isDate, isLocal, err := day.Parse(text, edge, localTime)
 	if err != nil {
@@ -33,7 +33,8 @@ func parseMoment(cmd *cobra.Command, flag, text string, edge day.Edge) (time.Tim
 	return at, nil
 }
 
-// parseAsOfTime is parseMoment for a state that has all events up to a time, and so those of a whole day.
+// parseAsOfTime is like parseMoment, but returns an inclusive upper bound. For a date, that is one nanosecond before
+// midnight.
 func parseAsOfTime(cmd *cobra.Command, flag, text string, edge day.Edge) (time.Time, error) {
 	at, err := parseMoment(cmd, flag, text, edge)
 	if _, isDay := time.Parse(time.DateOnly, text); isDay == nil {
@@ -42,19 +43,19 @@ func parseAsOfTime(cmd *cobra.Command, flag, text string, edge day.Edge) (time.T
 	return at, err
 }
 
-// later is a time that a flag names: after a duration, or at a moment.
+// later is a future time given by a flag, either as a delay or as an absolute time.
 type later struct {
-	in time.Duration // 0 = at holds
-	at time.Time     // zero = the flag is empty
+	in time.Duration // delay from now; if zero, at applies
+	at time.Time     // absolute time; zero if the flag is empty or gives a delay
 }
 
-// time returns the moment. A duration begins now by the clocks of the cluster; that of this machine may be wrong.
+// time returns the absolute time. It adds a delay to the cluster's clock, because the local clock may be wrong.
 func (l later) time(ctx context.Context, c *client.Client) (time.Time, error) {
 	if l.in == 0 {
 		return l.at, nil
 	}
 	s, err := c.Cluster(ctx)
-	if err == nil && s.Time.IsZero() { // an older node doesn't tell it
+	if err == nil && s.Time.IsZero() { // older nodes do not report their time
 		s.Time = time.Now()
 	}
 	return s.Time.Add(l.in), err
@@ -74,7 +75,7 @@ func parseLater(cmd *cobra.Command, flag, text string, edge day.Edge) (l later, 
 	return l, err
 }
 
-// durationFlag is a flag for a duration, also in days.
+// durationFlag is a duration flag that also accepts days, such as 2d.
 type durationFlag time.Duration
 
 func durationVar(flags *pflag.FlagSet, to *time.Duration, name string, otherwise time.Duration, usage string) {

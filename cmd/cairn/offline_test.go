@@ -111,7 +111,7 @@ func TestOffline_CheckRebuildDump(t *testing.T) {
 		t.Errorf("exit %d\n%s", code, errs)
 	}
 	code, out, errs = offlineRun(t.Context(), "dump", segment)
-	if code != 1 || !strings.Contains(out, `"damage":"`) || !strings.Contains(out, `"part":"footer"`) || errs != "cairn: the file is damaged; 'cairn check' says what to do\n" {
+	if code != 1 || !strings.Contains(out, `"damage":"`) || !strings.Contains(out, `"part":"footer"`) || errs != "cairn: the file is corrupt; 'cairn check' suggests a remedy\n" {
 		t.Errorf("exit %d\n%s%s", code, out, errs)
 	}
 }

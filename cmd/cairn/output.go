@@ -14,7 +14,7 @@ import (
 	"cairn/cmd/cairn/words"
 )
 
-// printJSON prints v as one line.
+// printJSON prints v as one line of JSON.
 func (a *app) printJSON(v any) error { return writeJSON(a.stdout, v) }
 
 // print prints the result of a command: as JSON, or as the given text.
@@ -26,17 +26,17 @@ func (a *app) print(result any, format string, args ...any) error {
 	return err
 }
 
-// printDone prints the result of a change. The change has happened even if nobody can read that, so a
-// failed write is no error: a script would repeat the change.
+// printDone prints the result of a completed change. It only warns if the write fails, because a failing exit code
+// could make a script repeat the change.
 func (a *app) printDone(result any, format string, args ...any) error {
-	signal.Ignore(syscall.SIGPIPE) // it would end the process with an error
+	signal.Ignore(syscall.SIGPIPE) // SIGPIPE would terminate the process with a failure status
 	if err := a.print(result, format, args...); err != nil {
-		fmt.Fprintf(a.stderr, "cairn: it is done, but the output could not be written (%v): %s\n", err, oneLine(fmt.Sprintf(format, args...)))
+		fmt.Fprintf(a.stderr, "cairn: the command succeeded, but the output could not be written (%v): %s\n", err, oneLine(fmt.Sprintf(format, args...)))
 	}
 	return nil
 }
 
-// writeJSON writes v as one line. Values from the server keep their form.
+// writeJSON writes v as one line of JSON. Raw values from the server keep their original string escapes.
 func writeJSON(w io.Writer, v any) error {
 	b, err := json.Marshal(v, json.Deterministic(true), jsontext.PreserveRawStrings(true))
 	if err != nil {
@@ -46,7 +46,7 @@ func writeJSON(w io.Writer, v any) error {
 	return err
 }
 
-// printText prints what was done, for people only. Programs use the exit code.
+// printText prints a confirmation in text mode only. Scripts rely on the exit code instead.
 func (a *app) printText(format string, args ...any) error {
 	if !a.text() {
 		return nil
@@ -71,11 +71,11 @@ func orDash(n uint64) amount {
 
 // quote appends s as a JSON string.
 func quote(dst []byte, s string) []byte {
-	dst, _ = jsontext.AppendQuote(dst, s) // the error only says that invalid UTF-8 was replaced
+	dst, _ = jsontext.AppendQuote(dst, s) // the only possible error reports that invalid UTF-8 was replaced
 	return dst
 }
 
-// printableLines is printable for a text of several lines.
+// printableLines escapes unprintable characters in s but preserves line breaks.
 func printableLines(s string) string {
 	lines := strings.Split(s, "\n")
 	for i := range lines {
@@ -84,7 +84,7 @@ func printableLines(s string) string {
 	return strings.Join(lines, "\n")
 }
 
-// bytesText writes a number of bytes in the unit that fits: "312 B", "4.0 MiB".
+// bytesText formats a byte count with a suitable unit, such as "312 B" or "4.0 MiB".
 func bytesText(n int64) string {
 	units := []string{"KiB", "MiB", "GiB", "TiB"}
 	if n < 1<<10 {

@@ -2,6 +2,6 @@
 
 package main
 
-// Other systems have no such file owners.
+// actAsOwner and ownerOf do nothing on systems without Unix file ownership.
 func actAsOwner(string) error           { return nil }
 func ownerOf(string) func(string) error { return nil }

@@ -26,7 +26,7 @@ func owner(path string) (uid, gid int, err error) {
 // written here, even after a crash.
 func actAsOwner(dir string) error {
 	uid, gid, err := owner(dir)
-	if os.Geteuid() != 0 || err != nil || uid == 0 { // opening a missing directory reports the error
+	if os.Geteuid() != 0 || err != nil || uid == 0 { // a missing directory is reported later, when it is opened
 		return nil
 	}
 	if err := errors.Join(syscall.Setgroups([]int{gid}), syscall.Setgid(gid), syscall.Setuid(uid)); err != nil {
@@ -35,9 +35,9 @@ func actAsOwner(dir string) error {
 	return nil
 }
 
-// ownerOf returns a function that gives files made by root to the owner of a directory. If
-// that does not exist, it is the owner of the file next to it in which the service stores its log's id,
-// or else of the parent.
+// ownerOf returns a function that recursively chowns a path to the owner of dir, or nil if the process is not root or
+// no change is needed. If dir does not exist, it uses the owner of the service's adjacent .log-id file, or else of the
+// parent directory.
 func ownerOf(dir string) func(path string) error {
 	uid, gid, err := owner(dir)
 	for _, beside := range []string{dir + ".log-id", filepath.Dir(dir)} {

@@ -8,8 +8,8 @@ import (
 	"cairn/event"
 )
 
-// logPosition is a position, with the id of its log; "" = the cluster's log. As a flag it is written as in
-// the HTTP API: POSITION@LOG or POSITION.
+// logPosition is a position with an optional log ID, which defaults to the cluster's current log. As a flag it has the
+// syntax of the HTTP API: POSITION@LOG or POSITION.
 type logPosition struct {
 	position uint64
 	log      string
@@ -20,7 +20,7 @@ func parsePosition(s string) (logPosition, error) {
 	return logPosition{position, log}, err
 }
 
-// parsePositions reads positions from 1 on.
+// parsePositions parses a list of positions, each of which must be at least 1.
 func parsePositions(args []string) (all []logPosition, err error) {
 	for _, arg := range args {
 		at, err := parsePosition(arg)
@@ -32,7 +32,8 @@ func parsePositions(args []string) (all []logPosition, err error) {
 	return all, nil
 }
 
-// within returns an error if a cluster's log has another event at the position, or none.
+// within returns an error if p refers to another log and lies outside the history that the cluster's log shares with
+// it.
 func (p logPosition) within(c *client.Cluster) error {
 	if p.log == "" || p.log == c.Log {
 		return nil

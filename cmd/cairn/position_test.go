@@ -18,10 +18,10 @@ func TestPlaces(t *testing.T) {
 	old := n.Machine.LogID()
 	n.Restore("01a29996-0000-7000-8000-000000000000", 4)
 	n.append(event.Event{Stream: "order-d", Type: "OrderPlaced", ID: "d"})
-	if out := n.ok(t, "", "cluster", "status", "-o", "text"); !strings.Contains(out, "\ngroups hand out no events, and timers wait, until 'cairn resume'") {
+	if out := n.ok(t, "", "cluster", "status", "-o", "text"); !strings.Contains(out, "\nconsumer groups and timers are paused until 'cairn resume'") {
 		t.Errorf("the status doesn't say that groups wait:\n%s", out)
 	}
-	if _, errs := n.work(t, func() bool { return len(n.Requests("/lease")) > 0 }, "work", "mailer", "--", "true"); !strings.HasPrefix(errs, "groups hand out no events") {
+	if _, errs := n.work(t, func() bool { return len(n.Requests("/lease")) > 0 }, "work", "mailer", "--", "true"); !strings.HasPrefix(errs, "consumer groups and timers are paused") {
 		t.Errorf("the worker doesn't say why it waits: %s", errs)
 	}
 	n.ok(t, "", "resume")

@@ -22,17 +22,17 @@ func (a *app) newPrepare() *cobra.Command {
 	var f prepareFlags
 	cmd := &cobra.Command{
 		Use:   "prepare MACHINE…",
-		Short: "Write the files for the machines of a new cluster",
-		Long: `Write a folder for each machine, with the cluster's secret, a certificate, the settings,
-and a script that installs them. Also save a context, and print what to type next. The
-nodes start with HTTPS, tokens and the archive. This command contacts no machine.
+		Short: "Generate the installation files for a new cluster",
+		Long: `Write a folder for each machine, containing the cluster secret, a certificate, the settings
+and an install script. Also save a context and print the commands to run next. The nodes
+start with HTTPS, token authentication and the archive. This command contacts no machine.
 
-A MACHINE is a name or an address by which clients and the other machines reach it. With
+A MACHINE is the name or address by which clients and the other machines reach it. With
 db1=10.0.0.1 the node listens on that address, and only clients use the name.
 
-The folder 'prod' remembers the cluster. Run the command again beside it to add a machine.
-It overwrites nothing, except certificates with --renew. Keep the folder secret, because
-whoever can read it can do everything with the cluster.`,
+The folder 'prod' stores the cluster's configuration. To add a machine, run the command again
+from the same directory. It overwrites nothing, except certificates with --renew. Keep the
+folder secret: anyone who can read it has full control of the cluster.`,
 		Example: `  cairn cluster prepare db1 db2 db3 --archive /mnt/archive
   cairn cluster prepare db1 db2 db3 --proxy cairn.example --archive s3://backups/cairn \
     --env AWS_REGION=eu-west-1 --env AWS_ACCESS_KEY_ID --env AWS_SECRET_ACCESS_KEY
@@ -49,7 +49,7 @@ whoever can read it can do everything with the cluster.`,
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.StringVar(&f.archive, "archive", "", "where the nodes back up the log: s3://BUCKET/PREFIX, or a directory that is mounted on all")
+	flags.StringVar(&f.archive, "archive", "", "where the nodes archive the log: s3://BUCKET/PREFIX, or a directory mounted on every machine")
 	flags.StringVar(&f.proxy, "proxy", "", "NAME[:PORT] of a proxy in front of the nodes (default port 443), which all clients then use")
 	flags.StringArrayVar(&f.env, "env", nil, "NAME=VALUE for the settings of each node; NAME alone takes the value from your environment; repeatable")
 	flags.StringVar(&f.name, "name", "prod", "name of the folder and of the context")
@@ -59,13 +59,13 @@ whoever can read it can do everything with the cluster.`,
 	return cmd
 }
 
-// prepared is the result of the command.
+// prepared is the JSON output of 'cairn cluster prepare'.
 type prepared struct {
 	Context string   `json:"context"`
-	Written []string `json:"written"` // folders, like the next two
+	Written []string `json:"written"` // folder paths, as are Renewed and Kept
 	Renewed []string `json:"renewed"`
 	Kept    []string `json:"kept"`
-	Next    []string `json:"next"` // commands to type
+	Next    []string `json:"next"` // commands for the user to run next
 }
 
 func (a *app) prepare(cmd *cobra.Command, asked *plan, f *prepareFlags) error {
@@ -93,7 +93,7 @@ func (a *app) prepare(cmd *cobra.Command, asked *plan, f *prepareFlags) error {
 		return err
 	}
 	saved, there := known.Contexts[f.name]
-	ours := dir.hasAuthority(saved.CA) || !founding && p.isAt(saved.Nodes) // the latter with an authority of one's own
+	ours := dir.hasAuthority(saved.CA) || !founding && p.isAt(saved.Nodes) // matching by address covers users who supply their own CA
 	if there && !ours {
 		return usagef(cmd, "the context %s belongs to a cluster that is not in the folder %s here: go to the directory that has its folder, or choose another --name", f.name, dir)
 	}
@@ -122,7 +122,8 @@ func (a *app) prepare(cmd *cobra.Command, asked *plan, f *prepareFlags) error {
 	return a.printDone(done, "%s", printableLines(text))
 }
 
-// saveContext saves the cluster's context if there is none. One that lists the nodes gets the given machines, too.
+// saveContext creates the cluster's context if it does not exist. Unless the cluster is behind a proxy, it also adds
+// the given machines to an existing context.
 func (dir clusterFolder) saveContext(known *contexts, p *plan, machines []machine) error {
 	saved, there := known.Contexts[string(dir)]
 	if !there {
@@ -149,7 +150,7 @@ func (dir clusterFolder) saveContext(known *contexts, p *plan, machines []machin
 	return known.write()
 }
 
-// describe returns what was done and what to do next, for people. It notes the commands in Next.
+// describe returns a human-readable summary with the next steps, and records their commands in d.Next.
 func (d *prepared) describe(dir clusterFolder, p *plan, machines []machine, hasToken bool) string {
 	var b strings.Builder
 	list := func(what string, folders []string) {
@@ -186,13 +187,13 @@ func (d *prepared) describe(dir clusterFolder, p *plan, machines []machine, hasT
 	}
 	step("install each folder on its machine", slices.Concat(copies, installs)...)
 	if proxy := dir.path(proxyFolder); slices.Contains(d.Written, proxy) || slices.Contains(d.Renewed, proxy) {
-		fmt.Fprintf(&b, "\ngive the files in %s to the proxy at %s, as docs/deploy.md says\n", proxy, p.proxyURL())
+		fmt.Fprintf(&b, "\ninstall the files in %s on the proxy at %s, as described in docs/deploy.md\n", proxy, p.proxyURL())
 	}
 	if hasToken {
-		step("then look at the cluster", "cairn cluster status --context "+d.Context)
+		step("then check the cluster", "cairn cluster status --context "+d.Context)
 		return b.String()
 	}
-	step("then make your token, and append",
+	step("then create your token and append an event",
 		"cairn context use "+d.Context,
 		fmt.Sprintf("cairn token create admin --admin --secret-file %s | cairn context add %s --token-file -", dir.path("secret"), d.Context),
 		`cairn append account-42 --type FundsDeposited --data '{"amount":100}'`)
@@ -202,7 +203,7 @@ func (d *prepared) describe(dir clusterFolder, p *plan, machines []machine, hasT
 // packageFile returns the name of the Debian package in the working directory. If there is not exactly one, it returns a placeholder.
 func packageFile() string {
 	found := ""
-	if all, _ := filepath.Glob("cairn_*.deb"); len(all) == 1 { // the pattern is valid
+	if all, _ := filepath.Glob("cairn_*.deb"); len(all) == 1 { // Glob fails only on a malformed pattern
 		found = shellWord(all[0])
 	}
 	return cmp.Or(found, "cairn_VERSION_amd64.deb")

@@ -167,7 +167,7 @@ func TestPrepare_Refuses(t *testing.T) {
 		"10.0.0.2":                      "the same machine",
 		"db1 --name other":              "the context other belongs to",
 		"db1 --name config":             "has other files",
-		"db2 --name lost":               "take it from your copy",
+		"db2 --name lost":               "restore it from your copy",
 		"--name new":                    "no prepared cluster",
 		"db1 --name new --renew":        "no prepared cluster",
 		"db1 --name ../new":             "--name",

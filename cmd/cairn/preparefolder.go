@@ -20,31 +20,31 @@ import (
 	"cairn/cluster/wire"
 )
 
-// clusterFolder is the folder of a prepared cluster. Only its owner can read it.
+// clusterFolder is the directory that 'cairn cluster prepare' writes. Only its owner can read it.
 //
 //	cluster.json    the plan
-//	secret          the cluster's secret
-//	ca.crt, ca.key  the authority; its key goes to no machine
+//	secret          the cluster secret
+//	ca.crt, ca.key  the CA; its key is never copied to a machine
 //	db1/            install.sh, node.env, secret, ca.crt, node.crt, node.key
 //	proxy/          ca.crt, cairn.crt, cairn.key, and both in cairn.pem
 //
-// The plan is written after the secret and the authority, and the folder of a machine appears by one rename. So a
-// command that was interrupted can be typed again.
+// The plan is written after the secret and the CA, and each machine's folder is created by an atomic rename, so an
+// interrupted command is safe to rerun.
 type clusterFolder string
 
 const planFile, proxyFolder = "cluster.json", "proxy"
 
-// sharedFiles are the names in a cluster's folder that are not those of machines.
+// sharedFiles lists the entries of a cluster folder that are not machine folders.
 var sharedFiles = []string{planFile, "secret", "ca.crt", "ca.key", proxyFolder}
 
-// installScript installs the folder of a machine, once it has its values.
+// installScript is the template for a machine's install.sh. writeMachine fills in its variables.
 //
 //go:embed prepareinstall.sh
 var installScript string
 
 func (dir clusterFolder) path(name string) string { return filepath.Join(string(dir), name) }
 
-// readPlan returns nil if no cluster was prepared here.
+// readPlan reads cluster.json. It returns nil if no cluster was prepared here.
 func (dir clusterFolder) readPlan() (*plan, error) {
 	b, err := os.ReadFile(dir.path(planFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -63,13 +63,14 @@ func (dir clusterFolder) readPlan() (*plan, error) {
 	return p, nil
 }
 
-// hasAuthority reports whether the folder's authority is among some certificates.
+// hasAuthority reports whether the PEM bundle certificates contains the folder's CA certificate.
 func (dir clusterFolder) hasAuthority(certificates string) bool {
 	ca, err := os.ReadFile(dir.path("ca.crt"))
 	return err == nil && strings.Contains(certificates, string(ca))
 }
 
-// writeShared writes the plan. Only a new cluster gets a secret and an authority: the nodes would refuse later ones.
+// writeShared writes the plan. It generates a secret and a CA only for a new cluster, because existing nodes would
+// reject replacements.
 func (dir clusterFolder) writeShared(p *plan, founding bool) error {
 	if founding {
 		if err := dir.create(); err != nil {
@@ -78,7 +79,7 @@ func (dir clusterFolder) writeShared(p *plan, founding bool) error {
 	}
 	for _, name := range []string{"secret", "ca.crt", "ca.key"} {
 		if _, err := os.Stat(dir.path(name)); err != nil {
-			return fmt.Errorf("%w; take it from your copy of the folder, because the nodes and clients know no other", err)
+			return fmt.Errorf("%w; restore it from your copy of the folder, because the nodes and clients would reject a new one", err)
 		}
 	}
 	if _, err := wire.ReadSecret(dir.path("secret")); err != nil {
@@ -87,7 +88,7 @@ func (dir clusterFolder) writeShared(p *plan, founding bool) error {
 	return writeConfig(dir.path(planFile), p)
 }
 
-// create makes the folder, and those of its secret and authority that are not there yet.
+// create creates the folder, the secret and the CA, skipping any that already exist.
 func (dir clusterFolder) create() error {
 	entries, err := os.ReadDir(string(dir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -110,7 +111,7 @@ func (dir clusterFolder) create() error {
 		return nil
 	}
 	secret := make([]byte, 32)
-	_, _ = rand.Read(secret) // never fails, by its contract
+	_, _ = rand.Read(secret) // crypto/rand.Read is documented never to fail
 	return replacePrivate(dir.path("secret"), []byte(base64.StdEncoding.EncodeToString(secret)+"\n"))
 }
 
@@ -123,14 +124,15 @@ func (dir clusterFolder) writeMachine(p *plan, m machine, renew bool, done *prep
 	if strings.HasPrefix(archive, "s3://") {
 		archive = ""
 	}
-	// None of these values has a quote.
+	// These values are validated to contain no quotes, so they need no escaping.
 	values := fmt.Sprintf("\nid='%s' host='%s' others='%s' archive='%s'\n", m.id(), m.host(), strings.Join(p.others(m), " "), archive)
 	files := map[string]string{"secret": string(secret), "node.env": p.settings(m), "install.sh": strings.Replace(installScript, noValues, values, 1)}
-	// A proxy may pass connections through, or ask each node for the shared name.
+	// The certificate includes the proxy's name, because a proxy may pass TLS through or verify each node against that
+	// name.
 	return dir.writeFolder(m.id(), "node", []string{m.Name, m.Address, p.proxyHost()}, files, renew, done)
 }
 
-// noValues is the line of installScript that the values of a machine replace.
+// noValues is the placeholder line in installScript that is replaced with a machine's values.
 const noValues = "\nid='' host='' others='' archive=''\n"
 
 func (dir clusterFolder) writeProxy(p *plan, renew bool, done *prepared) error {
@@ -146,11 +148,11 @@ func (dir clusterFolder) writeProxy(p *plan, renew bool, done *prepared) error {
 	if err := errors.Join(err, keyErr); err != nil {
 		return err
 	}
-	return replacePrivate(base+".pem", append(crt, key...)) // HAProxy takes both in one file
+	return replacePrivate(base+".pem", append(crt, key...)) // HAProxy expects the certificate and key in one file
 }
 
-// writeFolder makes a folder with some files, ca.crt, and a certificate for some hosts in base.crt and base.key. If the
-// folder exists, it changes nothing, or only renews the certificate.
+// writeFolder creates a subfolder containing files, ca.crt, and a certificate for hosts in base.crt and base.key. An
+// existing folder is left unchanged, except that renew replaces its certificate.
 func (dir clusterFolder) writeFolder(name, base string, hosts []string, files map[string]string, renew bool, done *prepared) (err error) {
 	folder := dir.path(name)
 	names, err := hostNames(slices.DeleteFunc(hosts, func(host string) bool { return host == "" }))
@@ -176,7 +178,7 @@ func (dir clusterFolder) writeFolder(name, base string, hosts []string, files ma
 		return err
 	}
 	files["ca.crt"] = string(ca)
-	temp, err := os.MkdirTemp(string(dir), "."+name+"-*") // with mode 0700
+	temp, err := os.MkdirTemp(string(dir), "."+name+"-*") // MkdirTemp uses mode 0700
 	if err != nil {
 		return err
 	}
@@ -193,22 +195,23 @@ func (dir clusterFolder) writeFolder(name, base string, hosts []string, files ma
 	return os.Rename(temp, folder)
 }
 
-// hasSigned returns an error if another authority has signed a certificate. Its clients would not trust one of ours.
+// hasSigned returns an error if the certificate in file was signed by another CA, because clients would not trust a
+// replacement signed by this folder's CA.
 func (dir clusterFolder) hasSigned(file string) error {
 	ca, err := tls.LoadX509KeyPair(authorityFiles(string(dir)))
 	if err != nil {
-		return fmt.Errorf("%s is not renewed, because the folder's authority can't be used: %w", file, err)
+		return fmt.Errorf("%s is not renewed, because the folder's CA can't be used: %w", file, err)
 	}
 	text, err := os.ReadFile(file)
 	block, _ := pem.Decode(text)
-	if block == nil { // a missing one is made anew
+	if block == nil { // a missing certificate is simply regenerated
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
 		return err
 	}
 	if c, err := x509.ParseCertificate(block.Bytes); err == nil && c.CheckSignatureFrom(ca.Leaf) != nil {
-		return fmt.Errorf("%s is from another authority: get a new one there, and put it into the folder", file)
+		return fmt.Errorf("%s is from another authority: get a new certificate from that CA and put it into the folder", file)
 	}
 	return nil
 }

@@ -3,7 +3,7 @@
 #
 #   sudo sh FOLDER/install.sh [PACKAGE.deb]
 #
-# If the node is installed already, it only gets the folder's certificate, and isn't restarted.
+# If the node is already installed, only its certificate is replaced, without a restart.
 set -eu
 id='' host='' others='' archive=''
 folder=$(dirname "$0")
@@ -16,8 +16,8 @@ fail() {
 # address NAME prints the IPv4 address that a name has on this machine.
 address() { getent ahostsv4 "$1" | awk 'NR == 1 { print $1 }'; }
 
-# listen prints what the node listens on. Debian gives a machine's own name the address 127.0.1.1, which others can't
-# reach. Then it is the address from which this machine reaches the others.
+# listen prints the node's listen address. Debian gives a machine's own name the address 127.0.1.1, which others can't
+# reach. In that case it prints the source address of the route to the other nodes.
 listen() {
   case $(address "$host") in
     "$host") echo "$host" && return ;;
@@ -34,7 +34,7 @@ certificate() {
   install -m 640 -g cairn "$folder/node.key" "$folder/node.crt" /etc/cairn
 }
 
-# The service may write only where its unit says so. The directory isn't made here, because its disk may be missing.
+# The service may write only to paths that its unit allows. The directory is not created, because its disk may be unmounted.
 allow_archive() {
   [ -d "$archive" ] || fail "the archive $archive is not there: mount it, and run this again"
   [ "$(stat -L -c %d "$archive")" != "$(stat -c %d /)" ] ||
@@ -49,7 +49,7 @@ allow_archive() {
 
 [ "$(id -u)" = 0 ] || fail "run this with sudo"
 
-# Nothing of another node is overwritten. The authority tells whether files are of this cluster.
+# Never overwrite another node's files. The CA certificate shows whether they belong to this cluster.
 installed=
 if grep -qs '^ *CAIRN_' /etc/cairn/node.env; then
   if ! grep -qxF "CAIRN_ID=$id" /etc/cairn/node.env || ! cmp -s "$folder/ca.crt" /etc/cairn/ca.crt; then
@@ -79,7 +79,7 @@ own=$(listen)
 install -m 644 "$folder/ca.crt" /etc/cairn
 [ -e /etc/cairn/secret ] || install -m 640 -g cairn "$folder/secret" /etc/cairn
 certificate
-# The settings come last and at once, so that this can be run again after a failure.
+# The settings are installed last and atomically, so that the script can be rerun after a failure.
 (umask 077 && sed -E "s/^(CAIRN_(HTTP|RAFT|GOSSIP))=$host:/\1=$own:/" "$folder/node.env" >/etc/cairn/node.env.new)
 mv /etc/cairn/node.env.new /etc/cairn/node.env
 systemctl enable --now cairn-node || fail "the node did not start: 'systemctl status cairn-node' says why"

@@ -18,22 +18,22 @@ import (
 	"cairn/server"
 )
 
-// The ports of a prepared node, which are the default ones.
+// Prepared nodes use the default ports.
 const httpPort, raftPort, gossipPort = "7070", "7071", "7072"
 
-// plan is what the folder of a prepared cluster remembers, so that a later machine gets the same settings.
+// plan is the saved configuration of a prepared cluster, so that machines added later get the same settings.
 type plan struct {
 	Machines []machine         `json:"machines"`
-	Expect   int               `json:"expect"` // how many machines form the cluster; the others join it
+	Expect   int               `json:"expect"` // number of machines that bootstrap the cluster; the others join it
 	Archive  string            `json:"archive,omitzero"`
 	Proxy    string            `json:"proxy,omitzero"` // host and port
-	Env      map[string]string `json:"env,omitempty"`  // more settings
+	Env      map[string]string `json:"env,omitempty"`  // additional environment variables for every node
 }
 
-// machine is a machine of a plan.
+// machine is one host of a prepared cluster.
 type machine struct {
-	Name    string `json:"name"`             // what clients use; may be an address
-	Address string `json:"address,omitzero"` // where it listens, and what other nodes use; "" = the name
+	Name    string `json:"name"`             // host name or IP address that clients use
+	Address string `json:"address,omitzero"` // address that the node listens on and its peers use; defaults to Name
 	Standby bool   `json:"standby,omitzero"`
 }
 
@@ -51,11 +51,11 @@ func (m machine) url() string { return "https://" + net.JoinHostPort(m.Name, htt
 
 var (
 	variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
-	// plainWord needs no quotes, neither for a shell nor for systemd.
+	// plainWord matches values that need no quoting in a shell or in systemd.
 	plainWord = regexp.MustCompile(`^[A-Za-z0-9/._,:=@+-]+$`)
 )
 
-// newPlan checks the arguments of the command, and returns what they ask for.
+// newPlan validates the command's arguments and returns the plan that they describe.
 func newPlan(args []string, f *prepareFlags) (p *plan, err error) {
 	if !nodeid.Valid(f.name) {
 		return nil, fmt.Errorf("--name: %q is not %s", f.name, nodeid.Form)
@@ -104,7 +104,7 @@ func parseMachine(arg string) (m machine, err error) {
 		}
 	}
 	if slices.Contains(sharedFiles, m.id()) {
-		return m, fmt.Errorf("a machine can't be called %s, because the cluster's folder uses that name: give its full name or its address", m.Name)
+		return m, fmt.Errorf("a machine can't be called %s, because the cluster's folder uses that name: use its full name or its address", m.Name)
 	}
 	return m, nil
 }
@@ -113,7 +113,7 @@ func parseMachine(arg string) (m machine, err error) {
 func parseProxy(arg string) (string, error) {
 	arg = strings.TrimSuffix(strings.TrimPrefix(arg, "https://"), "/")
 	if strings.Contains(arg, "/") {
-		return "", fmt.Errorf("%q is not like events.example or events.example:8443; the proxy must speak HTTPS", arg)
+		return "", fmt.Errorf("%q is not of the form events.example or events.example:8443; the proxy must speak HTTPS", arg)
 	}
 	host, port, err := net.SplitHostPort(arg)
 	if err != nil {
@@ -138,7 +138,8 @@ func oneHost(arg string) (string, error) {
 	return names[0], nil
 }
 
-// addSetting adds NAME=VALUE, or NAME with its value in the environment. Its errors don't show values, which may be keys.
+// addSetting adds NAME=VALUE, or NAME with its value from the environment. Errors omit the value, which may be a
+// credential.
 func (p *plan) addSetting(setting string) error {
 	name, value, given := strings.Cut(setting, "=")
 	if !given {
@@ -149,7 +150,7 @@ func (p *plan) addSetting(setting string) error {
 	own := (&plan{Machines: make([]machine, 2), Archive: "any"}).settings(machine{Name: "any", Standby: true})
 	switch {
 	case !variableName.MatchString(name):
-		return errors.New("give NAME=VALUE or NAME, such as AWS_REGION=eu-west-1")
+		return errors.New("expected NAME=VALUE or NAME, such as AWS_REGION=eu-west-1")
 	case !known:
 		return fmt.Errorf("a node has no setting %s; 'cairn serve --help' lists them", name)
 	case strings.Contains(own, "\n"+name+"="):
@@ -183,7 +184,7 @@ func (p *plan) add(m machine) error {
 	return nil
 }
 
-// found makes p the plan of a new cluster, in which all its machines vote.
+// found initializes p as the plan of a new cluster in which every machine is a voter.
 func (p *plan) found() error {
 	if p.Expect = len(p.Machines); p.Expect > cluster.MaxExpect {
 		return fmt.Errorf("at most %d machines form a cluster; add the others with a second command", cluster.MaxExpect)
@@ -191,10 +192,11 @@ func (p *plan) found() error {
 	return nil
 }
 
-// extend adds the machines of a later command. All else that it asks for must be so already, because all nodes need the same settings.
+// extend adds the machines in asked to p. Any other settings in asked must match p, because all nodes need the same
+// settings.
 func (p *plan) extend(asked *plan) error {
 	differs := func(what string) error {
-		return fmt.Errorf("the cluster was prepared with another %s, and nothing is overwritten: leave it out; "+
+		return fmt.Errorf("the cluster was prepared with another %s, which is never overwritten: omit it; "+
 			"if no machine is installed yet, you can delete the folder and the context, and begin again", what)
 	}
 	if asked.Archive != "" && asked.Archive != p.Archive {
@@ -225,7 +227,7 @@ func (p *plan) extend(asked *plan) error {
 
 // proxyHost returns the name of the proxy, "" if there is none.
 func (p *plan) proxyHost() string {
-	host, _, _ := net.SplitHostPort(p.Proxy) // parseProxy has checked it
+	host, _, _ := net.SplitHostPort(p.Proxy) // parseProxy has already validated p.Proxy
 	return host
 }
 
@@ -237,12 +239,12 @@ func (p *plan) proxyURL() string {
 	return "https://" + strings.TrimSuffix(p.Proxy, ":443")
 }
 
-// isAt reports whether one of some URLs is that of the proxy or of a machine.
+// isAt reports whether urls contains the URL of the proxy or of any machine.
 func (p *plan) isAt(urls []string) bool {
 	return slices.Contains(urls, p.proxyURL()) || slices.ContainsFunc(p.Machines, func(m machine) bool { return slices.Contains(urls, m.url()) })
 }
 
-// others returns the hosts of all machines but one.
+// others returns the hosts of all machines except m.
 func (p *plan) others(m machine) (hosts []string) {
 	for _, other := range p.Machines {
 		if other != m {
@@ -268,7 +270,7 @@ func (p *plan) settings(m machine) string {
 	set("CAIRN_HTTP", net.JoinHostPort(m.host(), httpPort))
 	set("CAIRN_RAFT", net.JoinHostPort(m.host(), raftPort))
 	set("CAIRN_GOSSIP", net.JoinHostPort(m.host(), gossipPort))
-	if m.Standby { // no proxy should lead to it
+	if m.Standby { // a standby is not behind the proxy, so it advertises its own URL
 		set("CAIRN_ADVERTISE_HTTP", m.url())
 		set("CAIRN_STANDBY", "true")
 	} else {

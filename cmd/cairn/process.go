@@ -19,10 +19,10 @@ import (
 func (a *app) newProcess() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "process",
-		Short: "Look after processes, which are functions that survive crashes",
-		Long: `See what processes did and wait for, and wake, cancel, end or retry one. Processes are
-functions of programs that use package process of the Go client, or 'process' of the
-clients for TypeScript and Python.`,
+		Short: "Manage durable workflows (processes)",
+		Long: `List durable workflows (processes), and wake, cancel, end or retry them. A process is an
+application function that resumes after a crash, like a saga or process manager. Write one
+with package process of the Go client, or 'process' in the TypeScript and Python clients.`,
 		Example: `  cairn process list fulfil
   cairn process retry fulfil order:71`,
 	}
@@ -35,16 +35,17 @@ func (a *app) newProcessDefine() *cobra.Command {
 	var d process.Definition
 	cmd := &cobra.Command{
 		Use:   "define NAME",
-		Short: "Define the group of processes and their list, or add types to it",
-		Long: `Define the group that wakes processes, and the projection that lists them. If the group is
-there, add the types that it lacks. Workers with a token that may do so need no command.`,
+		Short: "Define a process's consumer group and projection, or add event types",
+		Long: `Define the consumer group that drives a process's instances and the projection that lists
+them. If the group exists, add any missing event types. Workers do this automatically if
+their token permits it.`,
 		Example: `  cairn process define fulfil --key order --begins OrderPlaced --hears PaymentReceived`,
-		Args:    exactArgs(1, "the name of the processes"),
+		Args:    exactArgs(1, "the name of a process definition"),
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&d.Key, "key", "", "the beginning of their tags: order for order:71")
-	flags.StringVar(&d.Begins, "begins", "", "type of the event that begins a process")
-	flags.StringArrayVar(&d.Hears, "hears", nil, "type that a process can wait for; repeatable")
+	flags.StringVar(&d.Key, "key", "", "tag prefix that identifies an instance: order for order:71")
+	flags.StringVar(&d.Begins, "begins", "", "event type that starts a process")
+	flags.StringArrayVar(&d.Hears, "hears", nil, "event type that a process can wait for; repeatable")
 	requireValues(flags, "key", "begins", "hears")
 	cmd.RunE = a.request(func(ctx context.Context, c *client.Client, args []string) error {
 		d.Name = args[0]
@@ -56,32 +57,32 @@ there, add the types that it lacks. Workers with a token that may do so need no 
 	return cmd
 }
 
-// processes are those of one definition.
+// processes gives access to the instances of one workflow definition.
 type processes struct {
 	*client.Client
 	name   string
-	key    string                        // what their tags begin with, with the ':'
-	parked map[string]client.ParkedEvent // by tag: the first event that waits for a person
+	key    string                        // prefix of the instance tags, including the ':'
+	parked map[string]client.ParkedEvent // first parked event of each instance, by tag
 	delays map[string]client.DelayedEvent
-	events map[string][]uint64 // positions of all of both, by tag
+	events map[string][]uint64 // positions of all parked and delayed events, by tag
 
-	cancelled map[string]*api.ProcessCancellation // by tag; only lists have them
+	cancelled map[string]*api.ProcessCancellation // cancellations by tag; loaded only for listings
 }
 
-// processForm is a process as JSON. The members of its state are described in feature/process/DESIGN.md.
+// processForm is the JSON output for a workflow instance. feature/process/DESIGN.md describes the state fields.
 type processForm struct {
-	Name    string `json:"name"`             // of its definition
-	Process string `json:"process,omitzero"` // its tag; "" = the parked event belongs to none
+	Name    string `json:"name"`             // name of the workflow definition
+	Process string `json:"process,omitzero"` // instance tag; empty for a parked event without an instance
 	Stream  string `json:"stream,omitzero"`
 	*processState
 	Parked  *client.ParkedEvent  `json:"parked,omitzero"`
 	Delayed *client.DelayedEvent `json:"delayed,omitzero"`
 
-	// Only lists have these.
+	// The remaining fields are set only in listings.
 	Cancelled *api.ProcessCancellation `json:"cancelled,omitzero"`
-	NoGroup   bool                     `json:"no_group,omitzero"`   // its group was deleted, or hands out no processes any more
-	Overdue   bool                     `json:"overdue,omitzero"`    // the time of its wait is past
-	LostTimer bool                     `json:"lost_timer,omitzero"` // the timer of its wait was erased
+	NoGroup   bool                     `json:"no_group,omitzero"`   // the consumer group was deleted or no longer drives workflows
+	Overdue   bool                     `json:"overdue,omitzero"`    // the deadline of the current wait has passed
+	LostTimer bool                     `json:"lost_timer,omitzero"` // the timer of the current wait was erased
 }
 
 type processState struct {
@@ -102,7 +103,7 @@ type waitOf struct {
 	Row *api.ProcessRow `json:"row,omitzero"`
 }
 
-// timer returns the id of the timer of a wait with a limit.
+// timer returns the ID of the timer that enforces the wait's deadline.
 func (w *waitOf) timer() string { return w.ID + "/0" }
 
 type stepOf struct {
@@ -110,17 +111,17 @@ type stepOf struct {
 	Step string `json:"step"`
 }
 
-// processesOf reads what a group of processes has to do.
+// processesOf checks that the named workflow definition exists and loads its parked and delayed events.
 func processesOf(ctx context.Context, c *client.Client, name string) (*processes, error) {
 	g, err := c.Group(ctx, name)
 	if client.IsNotFound(err) {
-		return nil, fmt.Errorf("there are no processes %s: their first worker defines them, or 'cairn process define'", printable(name))
+		return nil, fmt.Errorf("there are no processes %s: start a worker or run 'cairn process define' to define them", printable(name))
 	}
 	if err != nil {
 		return nil, err
 	}
 	if !isOfProcesses(&g) {
-		return nil, fmt.Errorf("group %s hands out no processes", name)
+		return nil, fmt.Errorf("group %s is not a process group", name)
 	}
 	if _, err := c.Projection(ctx, name); client.IsNotFound(err) {
 		return nil, errNoList(name)
@@ -132,7 +133,7 @@ func errNoList(name string) error {
 	return fmt.Errorf("there is no projection %s, which lists these processes: 'cairn process define' defines it", name)
 }
 
-// isOfProcesses reports whether a group hands out processes.
+// isOfProcesses reports whether a consumer group drives workflows.
 func isOfProcesses(g *client.Group) bool {
 	var match struct {
 		Types []string `json:"types"`
@@ -140,7 +141,7 @@ func isOfProcesses(g *client.Group) bool {
 	return json.Unmarshal(g.Match, &match) == nil && rules.GroupOf(g.Name, g.Key, match.Types) != nil
 }
 
-// readProcesses reads which events of a group of processes wait for a person, or after a failure.
+// readProcesses loads the parked and delayed events of a workflow's consumer group.
 func readProcesses(ctx context.Context, c *client.Client, g *client.Group) (*processes, error) {
 	name := g.Name
 	p := &processes{Client: c, name: name, key: strings.TrimPrefix(g.Key, "tag:") + ":", parked: map[string]client.ParkedEvent{}, delays: map[string]client.DelayedEvent{}, events: map[string][]uint64{}}
@@ -148,7 +149,7 @@ func readProcesses(ctx context.Context, c *client.Client, g *client.Group) (*pro
 		if err != nil {
 			return nil, err
 		}
-		p.delays[d.Key] = d // others of its key wait for it
+		p.delays[d.Key] = d // one entry per key is enough, because a delayed event blocks later ones
 		p.events[d.Key] = append(p.events[d.Key], d.Position)
 	}
 	for e, err := range c.Parked(ctx, name) {
@@ -165,7 +166,7 @@ func readProcesses(ctx context.Context, c *client.Client, g *client.Group) (*pro
 
 func (p *processes) stream(tag string) string { return p.name + "-" + strings.TrimPrefix(tag, p.key) }
 
-// form returns a process with its row; nil = it has none.
+// form builds the output for an instance from its projection row, which is nil if it has none.
 func (p *processes) form(tag string, row *client.Row) (*processForm, error) {
 	f := &processForm{Name: p.name, Process: tag, Stream: p.stream(tag), Cancelled: p.cancelled[tag]}
 	if e, parked := p.parked[tag]; parked {
@@ -179,12 +180,12 @@ func (p *processes) form(tag string, row *client.Row) (*processForm, error) {
 	}
 	f.processState = &processState{}
 	if err := json.Unmarshal(row.State, f.processState); err != nil || f.Since.IsZero() && row.Failed == nil {
-		return nil, fmt.Errorf("projection %s is not the list of these processes: delete it, and type 'cairn process define'", p.name)
+		return nil, fmt.Errorf("projection %s is not the list of these processes: delete it, and run 'cairn process define'", p.name)
 	}
 	return f, nil
 }
 
-// find returns a process that has not ended, or whose first event waits for a person.
+// find returns the instance with the given tag if it has not ended or its first event is parked.
 func (p *processes) find(ctx context.Context, tag string) (*processForm, error) {
 	if !strings.HasPrefix(tag, p.key) {
 		return nil, fmt.Errorf("processes of %s have tags such as %s71, not %s", p.name, p.key, printable(tag))
@@ -198,11 +199,11 @@ func (p *processes) find(ctx context.Context, tag string) (*processForm, error) 
 	case len(p.events[tag]) > 0 || p.cancelled[tag] != nil:
 		return p.form(tag, nil)
 	}
-	if last, err := lastOfStream(ctx, p.Client, p.stream(tag)); err != nil || last != nil && last.Type != p.name+".Ended" { // its data were erased
+	if last, err := lastOfStream(ctx, p.Client, p.stream(tag)); err != nil || last != nil && last.Type != p.name+".Ended" { // an unfinished instance has no row if its data was erased
 		f, _ := p.form(tag, nil)
 		return f, err
 	}
-	return nil, fmt.Errorf("%s has no process that has not ended; 'cairn read %s' shows what it did", printable(tag), shellQuote(p.stream(tag)))
+	return nil, fmt.Errorf("%s has no active process; 'cairn read %s' shows its history", printable(tag), shellQuote(p.stream(tag)))
 }
 
 // lastOfStream returns the last event of a stream, or nil.

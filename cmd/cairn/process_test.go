@@ -30,7 +30,7 @@ func TestProcess(t *testing.T) {
 			t.Errorf("%q: exit %d, %s", args, code, errs)
 		}
 	}
-	fails("there are no processes fulfil: their first worker defines them", "list", "fulfil")
+	fails("there are no processes fulfil: start a worker or run 'cairn process define'", "list", "fulfil")
 	fails("Begins is missing", "define", "fulfil", "--key", "order")
 	ok("cairn process list fulfil", "define", "fulfil", "--key", "order", "--begins", "OrderPlaced", "--hears", "Paid")
 
@@ -90,13 +90,13 @@ func TestProcess(t *testing.T) {
 	fails("order:7 has nothing to be tried again: waits for Paid", "retry", "fulfil", "order:7")
 	add("Paid", "order:7")
 	soon("order:7  ")
-	soon("needs a person: nobody knows whether Booked has happened: no answer. Find out, and type cairn process retry fulfil order:7 with its --result, or with --not-done")
+	soon("needs intervention: nobody knows whether Booked has happened: no answer. Find out, and type cairn process retry fulfil order:7 with its --result, or with --not-done")
 	fails("give its --result, or --not-done", "retry", "fulfil", "order:7")
 	fails("must be JSON", "retry", "fulfil", "order:7", "--result", "14A")
 	fails("doesn't sleep", "wake", "fulfil", "order:7")
 	ok("order:7 goes on", "retry", "fulfil", "order:7", "--not-done")
 	eventually.True(t, "the step is done again", func() bool { return booked.Load() == 2 })
-	soon("needs a person")
+	soon("needs intervention")
 	ok("order:7 goes on", "retry", "fulfil", "order:7", "--result", `"15B"`)
 	soon("Booked      waits for Paid\n")
 	ok("runs up to its wait again", "wake", "fulfil", "order:7")
@@ -121,7 +121,7 @@ func TestProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually.True(t, "all wait after a failure", func() bool {
-		return strings.Count(n.ok(t, "", "process", "list", "fulfil", "-o", "text"), "tried again at") == len(placed)
+		return strings.Count(n.ok(t, "", "process", "list", "fulfil", "-o", "text"), "next retry at") == len(placed)
 	})
 	busy.Store(false)
 	for i := range placed {
@@ -132,7 +132,7 @@ func TestProcess(t *testing.T) {
 	// What could not begin is listed, too.
 	add("OrderPlaced", "order:9", "order:10")
 	add("OrderPlaced", "customer:1")
-	soon("needs a person: the event has the tags order:9 and order:10")
+	soon("needs intervention: the event has the tags order:9 and order:10")
 	ok("-", "list", "fulfil", "--parked")
 	ok("order:9 has not begun", "end", "fulfil", "order:9")
 	add("OrderPlaced", "order:9")

@@ -11,18 +11,18 @@ import (
 	"cairn/client/api"
 )
 
-// onProcess completes a command that tells one process something. Its flags fill in command.
+// onProcess sets Args and RunE so that cmd sends command to one workflow instance. The flags of cmd fill in command.
 func (a *app) onProcess(cmd *cobra.Command, command *api.ProcessCommand) *cobra.Command {
-	cmd.Args = exactArgs(2, "the name of the processes and the tag of one, such as fulfil order:71; 'cairn process list' lists them")
+	cmd.Args = exactArgs(2, "a process name and an instance tag, such as fulfil order:71; 'cairn process list' lists them")
 	cmd.RunE = a.request(func(ctx context.Context, c *client.Client, args []string) error {
 		command.Process = args[1]
 		answer, err := c.TellProcess(ctx, args[0], cmd.Name(), *command)
-		if client.IsNotFound(err) { // the route, or the group, which this explains
+		if client.IsNotFound(err) { // the node predates the route, or the group is missing; tellEarlier handles both
 			answer.Process = command.Process
 			answer.Done, err = tellEarlier(ctx, c, args[0], cmd.Name(), command)
 		}
 		if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeConditionFailed {
-			return errors.New(oneLine(p.Detail)) // it is no conflict of an append, which has an exit code and advice of its own
+			return errors.New(oneLine(p.Detail)) // drop the problem type to avoid the exit code and advice for append conflicts
 		}
 		if err != nil {
 			return err
@@ -39,10 +39,10 @@ func (a *app) onProcess(cmd *cobra.Command, command *api.ProcessCommand) *cobra.
 func (a *app) newProcessWake() *cobra.Command {
 	return a.onProcess(&cobra.Command{
 		Use:   "wake NAME PROCESS",
-		Short: "Wake a process: the time of its wait is up",
-		Long: `Wake a process that sleeps. If it waits until a time, that time is up. If it waits for an
-event without a limit, the function runs up to this wait again: a new version of the
-program may do something else.`,
+		Short: "Wake a waiting process as if its deadline had passed",
+		Long: `Wake a waiting process. If the wait has a deadline, it times out now. If the process waits
+for an event without a deadline, its function is replayed up to that wait, which lets a new
+version of the application take a different path.`,
 		Example: `  cairn process wake fulfil order:71`,
 	}, &api.ProcessCommand{})
 }
@@ -51,22 +51,22 @@ func (a *app) newProcessCancel() *cobra.Command {
 	var command api.ProcessCommand
 	cmd := a.onProcess(&cobra.Command{
 		Use:   "cancel NAME PROCESS",
-		Short: "Have a process fail, so that its steps are undone",
-		Long: `Have a process fail for a reason, so that its steps are undone. No new step starts. A step
-that a worker has begun comes to its end, and is undone, too. If that was the last one, the
-process ends as usual. Workers from before release 0.4 take no notice of a cancellation.
+		Short: "Cancel a process and compensate its completed steps",
+		Long: `Fail a process with the given reason, so that its steps are compensated (undone). No new
+step starts. A step in progress finishes and is also compensated, but if it was the last
+step, the process completes normally. Workers older than release 0.4 ignore cancellations.
 
-A process that needs a person stays so, and nothing is undone until 'cairn process retry'.
-'cairn process end' ends it at once, and undoes nothing.`,
+A parked process stays parked, and compensation does not start until 'cairn process retry'.
+'cairn process end' terminates it immediately, without compensation.`,
 		Example: `  cairn process cancel fulfil order:71 --reason 'the customer has called'`,
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			if command.Reason == "" {
-				return usagef(cmd, "give a reason with --reason; the process fails with it")
+				return usagef(cmd, "--reason is required; it becomes the process's failure message")
 			}
 			return nil
 		},
 	}, &command)
-	cmd.Flags().StringVar(&command.Reason, "reason", "", "why; the process fails with this text")
+	cmd.Flags().StringVar(&command.Reason, "reason", "", "reason, used as the process's failure message")
 	return cmd
 }
 
@@ -74,12 +74,12 @@ func (a *app) newProcessEnd() *cobra.Command {
 	var command api.ProcessCommand
 	cmd := a.onProcess(&cobra.Command{
 		Use:   "end NAME PROCESS",
-		Short: "End a process for good, and undo nothing",
-		Long: `End a process for good, wherever it is. The steps that it did are not undone. A step that
-a worker is doing comes to its end, and its result is not stored.`,
+		Short: "Terminate a process without compensation",
+		Long: `Permanently terminate a process in any state. Its completed steps are not compensated. A step
+in progress runs to completion, but its result is not stored.`,
 		Example: `  cairn process end fulfil order:71 --reason 'the customer has called'`,
 	}, &command)
-	cmd.Flags().StringVar(&command.Reason, "reason", "", "why, for those who read its stream")
+	cmd.Flags().StringVar(&command.Reason, "reason", "", "reason, recorded in the process's stream")
 	return cmd
 }
 
@@ -88,15 +88,15 @@ func (a *app) newProcessRetry() *cobra.Command {
 	result := ""
 	cmd := a.onProcess(&cobra.Command{
 		Use:   "retry NAME PROCESS",
-		Short: "Have a process go on that needs a person, or waits after a failure",
-		Long: `Have a process go on at once that needs a person, or waits after a failure. If nobody knows
-whether a step has happened that can't be repeated, find out, and say so: with its result
-(--result), or with --not-done, so that it is done again. A --result
-leaves out the events that the step adds to other streams.
+		Short: "Resume a process that is parked or waiting for a retry",
+		Long: `Immediately resume a process that is parked or waiting for a retry. If the outcome of a
+non-repeatable step is unknown, first find out whether it ran. If it did, pass its result with
+--result; the events that the step would append to other streams are then omitted. If it did
+not, pass --not-done to run it again.
 
-A step that may be repeated needs neither, for example if its event was refused and you have
-corrected the program. If a deploy has added a step that looks like a mistake, --not-done
-has it done, and a --result leaves it out.`,
+A repeatable step needs neither flag, for example if its event was rejected and you have
+since fixed the application. If a deployment added a step that was flagged as a likely
+mistake, --not-done runs the step and --result skips it.`,
 		Example: `  cairn process retry fulfil order:71
   cairn process retry book flight:7 --result '"14A"'
   cairn process retry book flight:7 --not-done`,
@@ -105,14 +105,14 @@ has it done, and a --result leaves it out.`,
 			case result == "":
 				command.Result = nil
 			case command.NotDone:
-				return errors.New("a step was done with a --result, or it is --not-done")
+				return errors.New("specify --result or --not-done, not both")
 			case !command.Result.IsValid():
-				return fmt.Errorf("--result must be JSON, such as '\"14A\"' for a text, not %s", printable(result))
+				return fmt.Errorf("--result must be JSON, such as '\"14A\"' for a string, not %s", printable(result))
 			}
 			return nil
 		},
 	}, &command)
-	cmd.Flags().StringVar(&result, "result", "", "the step has happened, with this result as JSON")
-	cmd.Flags().BoolVar(&command.NotDone, "not-done", false, "the step has not happened")
+	cmd.Flags().StringVar(&result, "result", "", "record that the step ran, with this JSON result")
+	cmd.Flags().BoolVar(&command.NotDone, "not-done", false, "record that the step did not run, so that it is retried")
 	return cmd
 }

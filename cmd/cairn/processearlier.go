@@ -15,7 +15,8 @@ import (
 	"cairn/feature/process"
 )
 
-// tellEarlier does a command by appends, because nodes up to release 0.4 have no routes for it. It returns what follows by their rules.
+// tellEarlier performs a workflow command by appending events directly, because nodes up to release 0.4 have no routes
+// for these commands. It returns a description of the effect on such nodes.
 func tellEarlier(ctx context.Context, c *client.Client, name, to string, command *api.ProcessCommand) (string, error) {
 	p, err := processesOf(ctx, c, name)
 	if err != nil {
@@ -36,7 +37,8 @@ func tellEarlier(ctx context.Context, c *client.Client, name, to string, command
 	return p.decide(ctx, f, string(command.Result), command.NotDone)
 }
 
-// append appends an event to the stream of a process. It has the tags of the others, so that an erasure by tag finds it.
+// append appends an event to an instance's stream. It copies the tags of the previous event, so that an erasure by tag
+// also finds the new one.
 func (p *processes) append(ctx context.Context, f *processForm, e event.Event) error {
 	last, err := lastOfStream(ctx, p.Client, f.Stream)
 	if err != nil {
@@ -49,7 +51,7 @@ func (p *processes) append(ctx context.Context, f *processForm, e event.Event) e
 	return err
 }
 
-// tagsOfProcess returns the tags that an event of a process has in common with the others.
+// tagsOfProcess returns the tags of e without the internal markers, leaving those shared by all events of the instance.
 func tagsOfProcess(e *event.Event) []string {
 	return slices.DeleteFunc(slices.Clone(e.Tags), func(tag string) bool { return tag == process.RowTag || tag == process.ToldTag })
 }
@@ -59,9 +61,9 @@ func (p *processes) wake(ctx context.Context, f *processForm) (string, error) {
 	done := "runs up to its wait again"
 	switch {
 	case f.Parked != nil:
-		return "", fmt.Errorf("%s needs a person, and doesn't sleep: %s; see 'cairn process retry --help'", printable(f.Process), printable(f.Parked.Reason))
+		return "", fmt.Errorf("%s requires manual intervention and cannot be woken: %s; see 'cairn process retry --help'", printable(f.Process), printable(f.Parked.Reason))
 	case f.processState == nil || f.Waiting == nil:
-		return "", fmt.Errorf("%s doesn't sleep: %s", printable(f.Process), f.now().value)
+		return "", fmt.Errorf("%s is not waiting: %s", printable(f.Process), f.now().value)
 	case f.Waiting.Until != nil:
 		woken.ID, done = f.Waiting.ID, "goes on, as if the time of its wait were up"
 	}
@@ -80,7 +82,7 @@ func (p *processes) cancel(ctx context.Context, f *processForm, reason string) (
 		return "", err
 	}
 	if last != nil && slices.Contains(last.Tags, f.Process) {
-		woken.Tags = tagsOfProcess(last) // so that an erasure by any of them finds the reason
+		woken.Tags = tagsOfProcess(last) // an erasure by any of the instance's tags must also erase the reason
 	}
 	_, err = p.Append(ctx, p.name, []event.Event{woken})
 	retry := fmt.Sprintf("cairn process retry %s %s", p.name, printable(shellQuote(f.Process)))
@@ -109,7 +111,7 @@ func (p *processes) end(ctx context.Context, f *processForm, reason string) (str
 	}
 	if f.processState != nil && f.Waiting != nil && f.Waiting.Until != nil {
 		if _, err := p.CancelTimer(ctx, f.Waiting.timer()); err != nil && !client.IsNotFound(err) {
-			return "", fmt.Errorf("%s has ended, but its timer goes on, which does no harm: %w", printable(f.Process), err)
+			return "", fmt.Errorf("%s has ended, but its timer could not be cancelled, which is harmless: %w", printable(f.Process), err)
 		}
 	}
 	if parked := p.events[f.Process]; len(parked) > 0 {
@@ -120,7 +122,7 @@ func (p *processes) end(ctx context.Context, f *processForm, reason string) (str
 	return "has ended", nil
 }
 
-// retry has a process go on at once that failed, or waits for a person.
+// retry immediately redelivers an instance's parked and delayed events.
 func (p *processes) retry(ctx context.Context, f *processForm) error {
 	positions := p.events[f.Process]
 	if len(positions) == 0 {
@@ -130,7 +132,7 @@ func (p *processes) retry(ctx context.Context, f *processForm) error {
 	return err
 }
 
-// isRepeatable reports whether the step that a process has begun may be done again with the same key.
+// isRepeatable reports whether the step in progress can safely run again with the same idempotency key.
 func (p *processes) isRepeatable(ctx context.Context, f *processForm) (bool, error) {
 	for e, err := range p.AllOfStream(ctx, f.Stream, client.ReadOptions{Descending: true}) {
 		if err != nil {
@@ -147,7 +149,7 @@ func (p *processes) isRepeatable(ctx context.Context, f *processForm) (bool, err
 	return false, nil
 }
 
-// decide has a process go on, and says what became of its step.
+// decide records the operator's verdict on a step whose outcome is unknown, if there is one, and resumes the instance.
 func (p *processes) decide(ctx context.Context, f *processForm, result string, notDone bool) (string, error) {
 	var unsure *stepOf
 	if f.processState != nil && f.Parked != nil {
@@ -155,12 +157,12 @@ func (p *processes) decide(ctx context.Context, f *processForm, result string, n
 	}
 	switch decided := result != "" || notDone; {
 	case len(p.events[f.Process]) == 0:
-		return "", fmt.Errorf("%s has nothing to be tried again: %s", printable(f.Process), f.now().value)
+		return "", fmt.Errorf("%s has nothing to retry: %s", printable(f.Process), f.now().value)
 	case decided && unsure == nil:
-		return "", fmt.Errorf("%s has no step of which nobody knows whether it has happened", printable(f.Process))
+		return "", fmt.Errorf("%s has no step with an unknown outcome; omit --result and --not-done", printable(f.Process))
 	case !decided && unsure != nil:
 		if repeatable, err := p.isRepeatable(ctx, f); err != nil || !repeatable {
-			return "", cmp.Or(err, fmt.Errorf("nobody knows whether %s has happened: find out, and give its --result, or --not-done", printable(unsure.Step)))
+			return "", cmp.Or(err, fmt.Errorf("the outcome of step %s is unknown: find out whether it ran, then pass its --result or --not-done", printable(unsure.Step)))
 		}
 	}
 	var err error

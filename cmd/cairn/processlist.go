@@ -24,24 +24,24 @@ func (a *app) newProcessList() *cobra.Command {
 	onlyParked := false
 	cmd := &cobra.Command{
 		Use:   "list [NAME]",
-		Short: "List the processes that have not ended, and what they wait for",
-		Long: `List the processes that have not ended: since when each is so, its last steps, and what it
-waits for. Those that are parked come first, with the reason. One that is cancelled says so
-until it has ended. 'cairn read' shows all that one did, also after its end:
-cairn read fulfil-71 for the process of order:71.
+		Short: "List active processes and what they are waiting for",
+		Long: `List the processes that have not ended, with the time of their last state change, their latest
+steps and what they are waiting for. Parked processes come first, with the reason. A cancelled
+process is marked as such until it ends. 'cairn read' shows the full history of a process, even
+after it has ended: for the fulfil process of order:71, run 'cairn read fulfil-71'.
 
-Without a name, list the processes of all definitions that need a person.`,
+Without a name, list the processes that require manual intervention, across all definitions.`,
 		Example: `  cairn process list
   cairn process list fulfil
   cairn process list fulfil --parked
   cairn process list fulfil --output json | jq -r 'select(.waiting.until < "2026-02") | .process'`,
-		Args: rangeArgs(0, 1, "the name of the processes, or none"),
+		Args: rangeArgs(0, 1, "at most one process name"),
 	}
-	cmd.Flags().BoolVar(&onlyParked, "parked", false, "only processes that need a person")
+	cmd.Flags().BoolVar(&onlyParked, "parked", false, "only processes that require manual intervention")
 	a.fullFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
-		c, _, err := a.connect(ctx) // there may be very many
+		c, _, err := a.connect(ctx) // no overall deadline, because the list may be very long
 		if err != nil {
 			return err
 		}
@@ -65,7 +65,7 @@ Without a name, list the processes of all definitions that need a person.`,
 	return cmd
 }
 
-// named returns the processes of one definition, also if their group is gone.
+// named returns the instances of one workflow definition, even if its consumer group was deleted.
 func (l *processLister) named(ctx context.Context, name string) (iter.Seq2[*processForm, error], error) {
 	p, err := processesOf(ctx, l.client, name)
 	if err == nil {
@@ -77,13 +77,13 @@ func (l *processLister) named(ctx context.Context, name string) (iter.Seq2[*proc
 	return nil, err
 }
 
-// processLister lists processes, with what their rows don't say.
+// processLister lists workflow instances, combining their projection rows with consumer group and timer state.
 type processLister struct {
 	client    *client.Client
-	onlyStuck bool            // only processes that need a person
-	now       time.Time       // by the cluster's clock
-	erasure   time.Time       // of the newest one; zero = there is none, or the token may not know
-	timers    map[string]bool // ids of those that wait and have their events; nil = they were not read yet
+	onlyStuck bool            // list only instances that require manual intervention
+	now       time.Time       // current time on the cluster's clock
+	erasure   time.Time       // time of the latest erasure; zero if there is none or the token cannot read it
+	timers    map[string]bool // pending timers by ID, false if their events were erased; nil until loaded
 }
 
 func newProcessLister(ctx context.Context, c *client.Client) (*processLister, error) {
@@ -91,7 +91,7 @@ func newProcessLister(ctx context.Context, c *client.Client) (*processLister, er
 	if err != nil {
 		return nil, err
 	}
-	l := &processLister{client: c, now: cmp.Or(s.Time, time.Now())} // an older node doesn't tell its time
+	l := &processLister{client: c, now: cmp.Or(s.Time, time.Now())} // older nodes do not report their time
 	e, err := lastOfStream(ctx, c, event.StreamErasures)
 	if e != nil {
 		l.erasure = time.Unix(0, e.Time)
@@ -106,7 +106,8 @@ func unlessForbidden(err error) error {
 	return err
 }
 
-// needingPerson iterates over the processes of all definitions, with a group or without one.
+// needingPerson yields the instances of all definitions, including those without a consumer group. The caller sets
+// onlyStuck to restrict them to those that require manual intervention.
 func (l *processLister) needingPerson(ctx context.Context) iter.Seq2[*processForm, error] {
 	return func(yield func(*processForm, error) bool) {
 		var faults []error
@@ -125,8 +126,8 @@ func (l *processLister) needingPerson(ctx context.Context) iter.Seq2[*processFor
 	}
 }
 
-// everywhere iterates over the processes of all definitions whose groups are wanted. An error about one definition comes at the end,
-// so that it hides no other process.
+// everywhere yields the instances of every definition whose consumer group satisfies wanted. Errors are yielded last,
+// so that one failing definition does not hide the others.
 func (l *processLister) everywhere(ctx context.Context, wanted func(*client.Group) bool) iter.Seq2[*processForm, error] {
 	return func(yield func(*processForm, error) bool) {
 		var faults []error
@@ -158,14 +159,14 @@ func (l *processLister) everywhere(ctx context.Context, wanted func(*client.Grou
 	}
 }
 
-// all iterates over the processes of a definition that have not ended. Those that are parked come first.
+// all yields the unfinished instances of a definition, parked ones first.
 func (l *processLister) all(ctx context.Context, p *processes) iter.Seq2[*processForm, error] {
 	return func(yield func(*processForm, error) bool) {
 		if err := p.readCancellations(ctx); err != nil {
 			yield(nil, err)
 			return
 		}
-		rowless := map[string]bool{} // tags that are listed at the end, unless they were before
+		rowless := map[string]bool{} // tags of instances not listed yet, which may have no projection row
 		for tag := range p.delays {
 			rowless[tag] = true
 		}
@@ -174,7 +175,7 @@ func (l *processLister) all(ctx context.Context, p *processes) iter.Seq2[*proces
 		}
 		for _, tag := range slices.Sorted(maps.Keys(p.parked)) {
 			f, err := &processForm{Name: p.name, Parked: new(p.parked[tag])}, error(nil)
-			if tag != "" { // otherwise the event belongs to no process
+			if tag != "" { // a parked event without a tag belongs to no instance
 				f, err = p.find(ctx, tag)
 			}
 			if !yield(f, err) {
@@ -182,13 +183,13 @@ func (l *processLister) all(ctx context.Context, p *processes) iter.Seq2[*proces
 			}
 			delete(rowless, tag)
 		}
-		if l.onlyStuck && l.erasure.IsZero() { // no timer is lost
+		if l.onlyStuck && l.erasure.IsZero() { // without an erasure, no instance can have lost its timer
 			return
 		}
 		forRows := !l.onlyStuck && p.mayWaitForRows(ctx)
 		for row, err := range p.Rows(ctx, p.name, client.RowsOptions{}) {
 			switch {
-			case client.IsNotFound(err) && l.onlyStuck: // processes run without their list
+			case client.IsNotFound(err) && l.onlyStuck: // workflows can run without the projection that lists them
 				return
 			case client.IsNotFound(err):
 				yield(nil, errNoList(p.name))
@@ -216,13 +217,13 @@ func (l *processLister) all(ctx context.Context, p *processes) iter.Seq2[*proces
 		if l.onlyStuck {
 			return
 		}
-		delete(rowless, "") // the event belongs to no process
+		delete(rowless, "") // a delayed event without a tag belongs to no instance
 		for _, tag := range slices.Sorted(maps.Keys(rowless)) {
 			last, err := lastOfStream(ctx, p.Client, p.stream(tag))
 			if last != nil && last.Type == p.name+".Ended" {
 				continue
 			}
-			f, _ := p.form(tag, nil) // it has not done its first step, so it has no row yet
+			f, _ := p.form(tag, nil) // an instance has no row before its first step
 			if !yield(f, err) {
 				return
 			}
@@ -230,7 +231,8 @@ func (l *processLister) all(ctx context.Context, p *processes) iter.Seq2[*proces
 	}
 }
 
-// readCancellations reads which processes are cancelled. Older nodes don't say, and nor do they to a token that may not read the processes.
+// readCancellations loads the cancelled instances. It loads none if the node predates the route or the token lacks
+// permission.
 func (p *processes) readCancellations(ctx context.Context) error {
 	all, err := p.ProcessCancellations(ctx, p.name)
 	if client.IsNotFound(err) {
@@ -243,7 +245,8 @@ func (p *processes) readCancellations(ctx context.Context) error {
 	return unlessForbidden(err)
 }
 
-// addTime adds whether the time of a wait is past, and whether it will never be up.
+// addTime sets f.Overdue if the wait's deadline has passed, and f.LostTimer if its timer was erased and will never
+// fire.
 func (l *processLister) addTime(ctx context.Context, f *processForm) (err error) {
 	if until := f.Waiting.Until; until != nil {
 		f.Overdue = until.Before(l.now)
@@ -254,16 +257,18 @@ func (l *processLister) addTime(ctx context.Context, f *processForm) (err error)
 	return unlessForbidden(err)
 }
 
-// mayWaitForRows returns false if none of the processes has ever waited for a row. That saves a request for each one that sleeps.
+// mayWaitForRows returns false if no instance has ever waited on a projection row, which saves one request per waiting
+// instance.
 func (p *processes) mayWaitForRows(ctx context.Context) bool {
 	q := event.Query{Items: []event.QueryItem{{Types: []string{p.name + ".Waiting"}, Tags: []string{process.RowTag}}}}
 	for range p.AllOfQuery(ctx, q, client.ReadOptions{Limit: 1}) {
-		return true // also after an error: a token may be allowed to read only their streams
+		return true // also on an error, because the token may be restricted to the instances' streams
 	}
 	return false
 }
 
-// addRow adds the row that a process waits for, if there is one. Only its last event says so.
+// addRow sets the projection row that an instance is waiting on, if any. It is recorded only in the instance's last
+// event.
 func (p *processes) addRow(ctx context.Context, f *processForm) error {
 	last, err := lastOfStream(ctx, p.Client, f.Stream)
 	var meta struct {
@@ -275,13 +280,14 @@ func (p *processes) addRow(ctx context.Context, f *processForm) error {
 	return unlessForbidden(err)
 }
 
-// isErased reports whether a timer was erased before it fired. It reads the list of timers once, so that it has to ask for few.
+// isErased reports whether a timer was erased before it fired. It caches the list of pending timers to avoid one
+// request per timer.
 func (l *processLister) isErased(ctx context.Context, id string) (bool, error) {
 	if l.timers == nil {
 		l.timers = map[string]bool{}
 		for t, err := range l.client.Timers(ctx) {
 			if err != nil {
-				l.erasure = time.Time{} // a token that may not list them sees no erased timer either
+				l.erasure = time.Time{} // stop checking: a token that cannot list timers cannot see erased ones either
 				return false, err
 			}
 			l.timers[t.ID] = len(t.Events) > 0
@@ -297,17 +303,17 @@ func (l *processLister) isErased(ctx context.Context, id string) (bool, error) {
 	return t.State == api.TimerErased, err
 }
 
-// shownSteps is how many of the last steps people see.
+// shownSteps is the number of recent steps shown in the table.
 const shownSteps = 3
 
 func namedProcessTitles() []string {
 	return []string{"NAME", "PROCESS", "SINCE", "STEPS", "LAST STEPS", "NOW"}
 }
 
-// addNamedProcess adds a process to a table of several definitions.
+// addNamedProcess adds a table row for an instance, starting with the name of its definition.
 func (t *table) addNamedProcess(f *processForm) { t.add(f, append([]any{f.Name}, f.cells()...)...) }
 
-// cells returns what a table shows of a process, but for the name of its definition.
+// cells returns the table cells for an instance, except for the name of its definition.
 func (f *processForm) cells() []any {
 	since, steps, did := "-", 0, "-"
 	if s := f.processState; s != nil {
@@ -319,7 +325,7 @@ func (f *processForm) cells() []any {
 	return []any{cell{cmp.Or(f.Process, "-"), cyan}, cell{since, dim}, steps, did, f.now()}
 }
 
-// now says what a process does, and whether it is cancelled.
+// now returns the table cell that describes an instance's current status, including any cancellation.
 func (f *processForm) now() cell {
 	if f.Cancelled == nil {
 		return f.doing()
@@ -336,13 +342,13 @@ func (f *processForm) doing() cell {
 	s := f.processState
 	switch {
 	case f.NoGroup:
-		return cell{"needs a person: no group hands out its events. Start a worker, or type 'cairn process define'", red}
+		return cell{"needs intervention: no group delivers its events. Start a worker, or run 'cairn process define'", red}
 	case f.Parked != nil:
-		return cell{"needs a person: " + oneLine(cmp.Or(f.Parked.Reason, "-")), red}
+		return cell{"needs intervention: " + oneLine(cmp.Or(f.Parked.Reason, "-")), red}
 	case f.Delayed != nil:
-		return cell{fmt.Sprintf("tried again at %s: %s", f.Delayed.Until.UTC().Format(time.RFC3339), oneLine(cmp.Or(f.Delayed.Reason, "-"))), yellow}
+		return cell{fmt.Sprintf("next retry at %s: %s", f.Delayed.Until.UTC().Format(time.RFC3339), oneLine(cmp.Or(f.Delayed.Reason, "-"))), yellow}
 	case s == nil || s.Waiting == nil:
-		return cell{"under way", green}
+		return cell{"running", green}
 	}
 	text := "waits"
 	if row := s.Waiting.Row; row != nil {
@@ -355,7 +361,7 @@ func (f *processForm) doing() cell {
 	}
 	switch {
 	case f.LostTimer:
-		return cell{"needs a person: it " + text + ", and its timer was erased. 'cairn process wake' says that the time is up", red}
+		return cell{"needs intervention: it " + text + ", and its timer was erased. 'cairn process wake' ends the wait", red}
 	case f.Overdue:
 		return cell{text + ", which is past", yellow}
 	}

@@ -164,7 +164,7 @@ func TestProcessCancel(t *testing.T) {
 	n.broken.Store(true)
 	n.place(8)
 	n.add("order-8", "Paid", "order:8")
-	n.soon("process list fulfil", "order:8", "needs a person", "no van")
+	n.soon("process list fulfil", "order:8", "needs intervention", "no van")
 	said := n.says("process cancel fulfil order:8 --reason late")
 	n.expect(said, "nothing is undone yet, because it needs a person", "no van")
 	n.expect(said, "cairn process retry fulfil order:8")
@@ -186,8 +186,8 @@ func TestProcessList_Everywhere(t *testing.T) {
 	n.place(8)
 	n.add("order-8", "Paid", "order:8")
 	n.add("ticket-1", "Asked", "ticket:1")
-	n.soon("process list", "fulfil", "order:8", "Reserved", "needs a person", "no van")
-	n.soon("process list", "refund", "ticket:1", "needs a person", "no money")
+	n.soon("process list", "fulfil", "order:8", "Reserved", "needs intervention", "no van")
+	n.soon("process list", "refund", "ticket:1", "needs intervention", "no money")
 	n.expectNo(n.says("process list"), "order:7")
 	n.expect(n.ok(t, "", "process", "list"), `"name":"refund"`, `"process":"ticket:1"`)
 
@@ -209,7 +209,7 @@ func TestProcessRetry_Repeatable(t *testing.T) {
 		return err
 	}})
 	n.add("order-7", "OrderPlaced", "order:7")
-	n.soon("process list fulfil", "order:7", "needs a person: Charged was done")
+	n.soon("process list fulfil", "order:7", "needs intervention: Charged was done")
 	n.expect(n.ok(t, "", "process", "list", "fulfil"), `"step":"Charged"`)
 	n.expect(n.says("process retry fulfil order:7"), "order:7 goes on")
 	n.soon("read fulfil-7", "fulfil.Ended")
@@ -247,10 +247,10 @@ func TestResume_Processes(t *testing.T) {
 	for _, line := range []string{"resume --dry-run", "resume"} {
 		n.expect(n.says("cluster status"), "until 'cairn resume'")
 		said := n.says(line)
-		n.expect(said, "fulfil", "order:7", "Charged", "under way")
+		n.expect(said, "fulfil", "order:7", "Charged", "running")
 		n.expect(said, "fulfil", "order:8", "Charged", "which is past")
-		n.expect(said, "their time is past: 2; others that have not ended: 1")
-		n.expect(said, "(DoOnce) are done again")
+		n.expect(said, "running or overdue: 2; others that have not ended: 1")
+		n.expect(said, "(DoOnce) also run again")
 		n.expectNo(said, "order:9")
 	}
 	n.expectNo(n.says("cluster status"), "resume")
@@ -270,19 +270,19 @@ func TestRemovals_Processes(t *testing.T) {
 
 	n.expect(n.says("delete order-1 --dry-run"), "fulfil order:1 loses events")
 	n.expect(n.says("delete order-1 --yes"), "1 process that needs this has not ended")
-	n.soon("process list", "order:1", "needs a person", "was deleted")
+	n.soon("process list", "order:1", "needs intervention", "was deleted")
 
 	n.expect(n.says("erase --tag order:2 --dry-run"), "fulfil order:2 loses events, and the timer of its wait")
 	n.says("erase --tag order:2 --reason asked --yes") // its row goes, too
-	n.soon("process list fulfil", "order:2", "needs a person", "were erased")
+	n.soon("process list fulfil", "order:2", "needs intervention", "were erased")
 
 	n.expect(n.says("erase --stream order-3 --reason asked --yes"), "fulfil order:3 loses events\n")
-	n.soon("process list fulfil", "order:3", "needs a person", "were erased")
+	n.soon("process list fulfil", "order:3", "needs intervention", "were erased")
 
 	// The timers of waits append to this stream.
 	n.expectNo(n.says("process list"), "order:4")
 	n.expect(n.says("erase --stream fulfil --reason asked --yes"), "fulfil order:4 loses the timer of its wait")
-	n.soon("process list", "order:4", "needs a person: it waits for Paid until", "its timer was erased")
+	n.soon("process list", "order:4", "needs intervention: it waits for Paid until", "its timer was erased")
 	n.says("process wake fulfil order:4")
 	n.soon("read fulfil-4", "fulfil.Ended", "not paid")
 }

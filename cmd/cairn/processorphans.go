@@ -10,8 +10,8 @@ import (
 	"cairn/feature/process"
 )
 
-// withoutGroup iterates over the processes whose group was deleted, or hands out no processes any more. Only their list tells of them.
-// name is that of their definition; "" = any.
+// withoutGroup yields the workflow instances whose consumer group was deleted or no longer drives workflows. Only their
+// projection still records them. name selects one definition, or all if it is empty.
 func (l *processLister) withoutGroup(ctx context.Context, name string) iter.Seq2[*processForm, error] {
 	return func(yield func(*processForm, error) bool) {
 		names, err := listsWithoutGroup(ctx, l.client, name)
@@ -33,7 +33,7 @@ func (l *processLister) withoutGroup(ctx context.Context, name string) iter.Seq2
 	}
 }
 
-// listsWithoutGroup returns the names of the lists of processes that no group hands out.
+// listsWithoutGroup returns the names of the workflow projections that have no matching consumer group.
 func listsWithoutGroup(ctx context.Context, c *client.Client, only string) (names []string, err error) {
 	all, err := c.Projections(ctx)
 	if err != nil {
@@ -53,7 +53,8 @@ func listsWithoutGroup(ctx context.Context, c *client.Client, only string) (name
 	return names, nil
 }
 
-// orphan returns the process of a row. The group knew what its tag begins with, so that is taken from its last event.
+// orphan builds the output for an instance that has no consumer group. The tag prefix was stored in the group, so
+// orphan infers it from the instance's last event.
 func orphan(ctx context.Context, c *client.Client, name string, row *client.Row) (*processForm, error) {
 	p, id := &processes{name: name}, strings.TrimPrefix(row.Key, name+"-")
 	last, err := lastOfStream(ctx, c, row.Key)

@@ -54,7 +54,7 @@ func TestProcessTell_WhileRetrying(t *testing.T) {
 	n.expect(n.says("process cancel fulfil order:7 --reason late"), "it fails, and its steps are undone")
 	n.expect(n.says("process end fulfil order:8"), "order:8 has ended")
 	n.soon("read fulfil-7", "Refunded")
-	n.soon("group show fulfil", "0 under way, 0 waiting, 0 parked")
+	n.soon("group show fulfil", "0 in flight, 0 waiting, 0 parked")
 	if n.expectNo(n.says("read fulfil-8"), "Refunded"); tried.Load() != 2 {
 		t.Errorf("the step was tried %d times", tried.Load())
 	}
@@ -93,7 +93,7 @@ func TestProcess_RowsFollowTheLog(t *testing.T) {
 	}
 	n.add("stock-9", "Come")
 	n.soon("read fulfil-6", "fulfil.Ended", "left")
-	n.soon("process list", "order:9", "needs a person", "can't be evaluated", "lfet")
+	n.soon("process list", "order:9", "needs intervention", "can't be evaluated", "lfet")
 	stop()
 	n.add("stock-7", "Come")
 	n.add("stock-7", "Gone")
@@ -158,11 +158,11 @@ func TestProcess_GroupChanges(t *testing.T) {
 	n.expectNo(n.says("read fulfil"), "order:9")
 
 	n.says("group put fulfil --type OrderPlaced --type fulfil.Woken")
-	n.soon("process list", "order:9", "needs a person", "waits for Paid, which somebody has taken out of group fulfil")
+	n.soon("process list", "order:9", "needs intervention", "waits for Paid, which somebody has taken out of group fulfil")
 	stop()
 	n.says("group delete fulfil")
 	for _, line := range []string{"process list", "process list fulfil"} {
-		n.expect(n.says(line), "order:9", "needs a person: no group hands out its events")
+		n.expect(n.says(line), "order:9", "needs intervention: no group delivers its events")
 	}
 }
 
@@ -183,7 +183,7 @@ func TestProcessList_Cancelled(t *testing.T) {
 	list := n.says("process list fulfil")
 	n.expect(list, "order:6", "waits for Paid")
 	n.expect(list, "order:7", "cancelled (late7), and a worker has yet to undo its steps")
-	n.expect(list, "order:8", "cancelled (late8), and needs a person", "no van")
+	n.expect(list, "order:8", "cancelled (late8), and needs intervention", "no van")
 	n.expect(list, "order:9", "cancelled (late9)")
 	n.expect(n.ok(t, "", "process", "list", "fulfil"), `"cancelled":{"process":"order:7","state":"sleeping","reason":"late7"`)
 }

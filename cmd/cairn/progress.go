@@ -14,26 +14,26 @@ import (
 	"cairn/feature/offline"
 )
 
-// progress shows the progress of long work in one line of a terminal: how much is done, how fast,
-// and the time left. Elsewhere it shows nothing, unless lines is set.
+// progress shows the amount done, the rate and the time remaining on one terminal line. If the output is not a
+// terminal, it shows nothing unless lines is set.
 type progress struct {
 	w     io.Writer
 	shown bool // w is a terminal
-	width int  // of the terminal; 0 = unknown
-	// lines is the time between two lines of report if w is no terminal; 0 = there are none.
+	width int  // terminal width in columns; zero if unknown
+	// lines is the interval between progress lines when w is not a terminal. Zero disables them.
 	lines time.Duration
 
 	mu    sync.Mutex
-	begun progressState // under mu, like all fields below; the progress when the stage began
+	begun progressState // progress at the start of the stage; guarded by mu, like the fields below
 	since time.Time     // when the stage began
-	next  time.Time     // do not draw before
-	line  string        // what is drawn
+	next  time.Time     // earliest time of the next redraw
+	line  string        // the line currently on screen
 }
 
-// progressState is a state of progress.
+// progressState is one progress report.
 type progressState struct {
 	offline.Progress
-	fraction float64 // done, from 0 to 1, if Total is not set; 0 = unknown
+	fraction float64 // fraction completed, from 0 to 1, used if Total is not set; zero if unknown
 }
 
 func (w *progressState) fractionDone() float64 {
@@ -58,7 +58,7 @@ func (p *progress) headOf(ctx context.Context, c *client.Client) uint64 {
 	return page.Position
 }
 
-// fractionOf returns done as a part of n, 0 if n is unknown.
+// fractionOf returns done/n, or 0 if n is zero (unknown).
 func fractionOf(done, n uint64) float64 {
 	if n == 0 {
 		return 0
@@ -130,7 +130,7 @@ func progressLine(w, begun *progressState, took time.Duration) string {
 	return s
 }
 
-// show draws a text.
+// show replaces the progress line with a fixed text.
 func (p *progress) show(line string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -158,7 +158,7 @@ func (p *progress) clear() {
 
 func (p *progress) drawLocked(line string) {
 	if p.width > 1 {
-		line = truncate(line, p.width-1) // a second row would not be overwritten
+		line = truncate(line, p.width-1) // a wrapped line could not be overwritten by the next redraw
 	}
 	if p.shown && (line != "" || p.line != "") {
 		fmt.Fprint(p.w, "\r\x1b[K"+line)

@@ -16,20 +16,20 @@ import (
 func (a *app) newProjection() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "projection",
-		Short: "Define projections and read their rows",
-		Long: `Define projections and read their rows.
+		Short: "Define projections (read models) and read their rows",
+		Long: `Define projections (read models) and read their rows.
 
-A projection computes rows from events, each a JSON object. One event can change several
-rows, such as those of an order's lines. Rules can end a row, so that a list of open
-orders has only the open ones. A projection can have guards: rules that refuse an append
-which would break them. See docs/projections.md.
+A projection computes rows, each a JSON object, from events. One event can update several
+rows, such as one per order line. A rule can remove a row, so that a list of open orders
+contains only open ones. A projection can also have guards: invariants that are enforced at
+append time by rejecting events that would violate them. See docs/projections.md.
 
-Expressions have CEL's operators, has() and cel.bind(), and these functions:
+Expressions support CEL's operators, has() and cel.bind(), and these functions:
 
   any value  type dyn string int double bool size
   numbers    math.abs math.round math.floor math.ceil math.trunc math.sign math.greatest
              math.least
-  texts      contains startsWith endsWith matches indexOf lastIndexOf charAt substring
+  strings    contains startsWith endsWith matches indexOf lastIndexOf charAt substring
              replace split trim lowerAscii upperAscii reverse format
   lists      all exists exists_one map filter transformList transformMap sum sort sortBy
              distinct slice reverse join first last
@@ -37,10 +37,10 @@ Expressions have CEL's operators, has() and cel.bind(), and these functions:
              getDayOfYear getHours getMinutes getSeconds getMilliseconds
   optionals  hasValue value orValue or optMap optFlatMap optional.of optional.none
 
-math.round rounds a half away from zero. matches takes a literal pattern of RE2. format is
+math.round rounds half away from zero. matches takes a literal RE2 pattern. format is
 used as '%s owes %.2f'.format([state.name, state.balance]). first, last, state.?name and
 list[?0] are optionals. getMonth and getDayOf… count from 0. A time zone is an offset, as in
-event.time.getHours('+02:00'). In YAML, quote texts that look like numbers: '007'.`,
+event.time.getHours('+02:00'). In YAML, quote strings that look like numbers: '007'.`,
 		Example: `  cairn projection apply -f account.yaml
   cairn projection status account
   cairn projection rows account --prefix account-4`,
@@ -93,7 +93,7 @@ func (a *app) warnOf(name string, warnings []string) {
 	}
 }
 
-// warnOfProjection prints the warnings of both generations of a projection.
+// warnOfProjection prints the warnings of a projection's current and next generation (build).
 func (a *app) warnOfProjection(p *client.Projection) {
 	a.warnOf(p.Name, p.Warnings)
 	if p.Next != nil {
@@ -101,7 +101,7 @@ func (a *app) warnOfProjection(p *client.Projection) {
 	}
 }
 
-// stateText returns the state of a generation with its progress.
+// stateText describes the state and build progress of a projection generation.
 func stateText(p *client.Projection) string {
 	switch {
 	case p.State == client.StateLive:
@@ -129,10 +129,10 @@ func failedCell(n uint64) cell {
 func (a *app) newProjectionStatus() *cobra.Command {
 	return &cobra.Command{
 		Use:   "status NAME",
-		Short: "Show the progress, the failed rows and the definition of a projection",
-		Long: `Show a projection on the node that responds: since which position it is live or guards
-appends, how far it is folded, which rows stopped and why, its definition, and the
-generation that will replace it, if any.`,
+		Short: "Show a projection's progress, failed rows and definition",
+		Long: `Show a projection as seen by the node that responds: the position at which it went live or
+began guarding appends, the last position applied, the rows that stopped and why, its
+definition, and any new generation (build) that will replace it.`,
 		Example: `  cairn projection status account
   cairn projection status account --output json | jq .definition`,
 		Args: oneProjection,
@@ -152,7 +152,7 @@ generation that will replace it, if any.`,
 
 var oneProjection = exactArgs(1, "the name of one projection; 'cairn projection list' lists them")
 
-// explainProjection explains an error about a projection.
+// explainProjection adds advice to the error for a projection that is missing or still being built.
 func explainProjection(name string, err error) error {
 	var p *client.Problem
 	if client.IsNotFound(err) {
@@ -195,9 +195,9 @@ func (a *app) showProjection(p *client.Projection) error {
 	return err
 }
 
-// failedText says how much a projection could not fold.
+// failedText describes how many rows have stopped and how many events have no computable row key.
 func failedText(n client.RowCounts) string {
-	stopped := counted(n.Failed-n.Unkeyed, "row") + " stopped, each at an event that could not be folded"
+	stopped := counted(n.Failed-n.Unkeyed, "row") + " stopped, each at an event that could not be applied"
 	lost := plural(n.Unkeyed, "event has", "events have") + " no known row"
 	switch n.Unkeyed {
 	case 0:
@@ -208,7 +208,7 @@ func failedText(n client.RowCounts) string {
 	return stopped + ", and " + lost
 }
 
-// showBlocked says why the newest generation of a projection does not go live.
+// showBlocked prints why the latest generation of a projection cannot go live, if it is blocked or was withdrawn.
 func (a *app) showBlocked(p *client.Projection) {
 	if p.Next != nil {
 		p = p.Next
@@ -218,8 +218,8 @@ func (a *app) showBlocked(p *client.Projection) {
 			"change the definition so that the event has a key, or null if it belongs to no row\n", p.Generation, b.Position, printable(b.Reason))
 	}
 	if w := p.Withdrawn; w != nil {
-		fmt.Fprintf(a.stdout, "the definition at position %d of $projections is not in force: the event at position %d may belong to any row, so its guards would refuse every append.\n"+
-			"an erasure or a schema could not wait for it. Change it so that the event has a key, or null, and apply it; or apply the present one again to keep that\n", w.Generation, w.BlockedBy)
+		fmt.Fprintf(a.stdout, "the definition at position %d of $projections is not active: the event at position %d may belong to any row, so its guards would refuse every append.\n"+
+			"it was withdrawn to unblock an erasure or a schema change. Change it so that the event has a key, or null, and apply it; or reapply the current definition to keep that one\n", w.Generation, w.BlockedBy)
 	}
 }
 
@@ -234,7 +234,7 @@ func generationText(p *client.Projection) string {
 	} else if p.Guarding {
 		s += ", not guarding appends yet"
 	}
-	return s + fmt.Sprintf("; folded to %d of %d", p.Position, p.Head)
+	return s + fmt.Sprintf("; applied up to %d of %d", p.Position, p.Head)
 }
 
 func (a *app) newProjectionDelete() *cobra.Command {
@@ -247,7 +247,7 @@ at any time, but its new rows don't include deleted events.`,
 		Args:    oneProjection,
 		RunE: a.request(func(ctx context.Context, c *client.Client, args []string) error {
 			undo := ""
-			if p, err := c.Projection(ctx, args[0]); err == nil { // whoever may only delete it learns the rest from the page
+			if p, err := c.Projection(ctx, args[0]); err == nil { // skip the undo hint if the token may delete the projection but not read it
 				undo = undoDeleteProjection(&p)
 			}
 			if err := c.DeleteProjection(ctx, args[0]); err != nil {
@@ -270,12 +270,12 @@ func (a *app) newProjectionRows() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rows NAME",
 		Short: "Read the rows of a projection, now or at an earlier time",
-		Long: `Read the rows of a projection in the order of their keys, all as of the same position:
-now, or as of the given time or position.
+		Long: `Read the rows of a projection in key order, as a consistent snapshot: now, or as of the given
+time or position.
 
-A date is a day in your local time. Past rows are computed with today's definition, and
-those of streams that were deleted since are missing. Rows that have ended are not listed,
-but 'cairn why' still shows their history.`,
+Dates are in your local time zone. Historical rows are computed with the current definition,
+and omit streams that have since been deleted. Removed rows are not listed, but 'cairn why'
+still shows their history.`,
 		Example: `  cairn projection rows account
   cairn projection rows account --prefix account-4 --limit 10
   cairn projection rows account --where 'state.balance < 0'
@@ -284,10 +284,10 @@ but 'cairn why' still shows their history.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return a.projectionRows(cmd, args[0], &f) },
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.prefix, "prefix", "", "only rows whose keys begin with this")
+	flags.StringVar(&f.prefix, "prefix", "", "only rows whose keys have this prefix")
 	flags.StringVar(&f.after, "after", "", "start after this key")
 	flags.StringVar(&f.where, "where", "", "only rows for which this expression over key and state is true")
-	flags.IntVarP(&f.limit, "limit", "n", 0, "at most this many; 0 = all")
+	flags.IntVarP(&f.limit, "limit", "n", 0, "maximum number of results; 0 means no limit")
 	f.moment.register(cmd, false)
 	a.fullFlag(cmd)
 	return cmd
@@ -332,7 +332,7 @@ func (t *table) addRow(row *client.Row) {
 	t.add(formOf(row), cell{row.Key, cyan}, row.Events, cell{row.Position, dim}, state)
 }
 
-// rowForm is a row as JSON. A list has no Replayed and Final.
+// rowForm is the JSON output for a projection row. Replayed and Final are omitted in listings.
 type rowForm struct {
 	Key        string             `json:"key"`
 	State      jsontext.Value     `json:"state"`
@@ -340,7 +340,7 @@ type rowForm struct {
 	Position   uint64             `json:"position"`
 	Failed     *client.RowFailure `json:"failed,omitzero"`
 	AsOf       uint64             `json:"as_of"`
-	Generation uint64             `json:"generation,omitzero"` // 0 = the definition was only tried
+	Generation uint64             `json:"generation,omitzero"` // zero for rows from 'cairn projection try'
 	Replayed   *uint64            `json:"replayed,omitzero"`
 	Final      *bool              `json:"final,omitzero"`
 }

@@ -171,9 +171,9 @@ func TestProjection_TryRefused(t *testing.T) {
 
 func TestFailedText(t *testing.T) {
 	for n, want := range map[client.RowCounts]string{
-		{Failed: 2}:             "2 rows stopped, each at an event that could not be folded",
+		{Failed: 2}:             "2 rows stopped, each at an event that could not be applied",
 		{Failed: 2, Unkeyed: 2}: "2 events have no known row",
-		{Failed: 3, Unkeyed: 1}: "2 rows stopped, each at an event that could not be folded, and 1 event has no known row",
+		{Failed: 3, Unkeyed: 1}: "2 rows stopped, each at an event that could not be applied, and 1 event has no known row",
 	} {
 		if got := failedText(n); got != want {
 			t.Errorf("%+v: %s, want %s", n, got, want)
@@ -191,8 +191,8 @@ func TestProjection_Show(t *testing.T) {
 		"projection list -o text": "PROJECTION  STATE  GUARDS  SINCE  POSITION  HEAD  FAILED  GENERATION  NEXT\n" +
 			"account     live   yes        13        16    16       1          12\n" +
 			"next        live   no         15        16    16       0          14  building 100 %\n",
-		"projection status account -o text": "account, generation 12: live since position 13, guarding appends since then; folded to 16 of 16\n\n" +
-			indented(t, canonical) + "\n\n1 row stopped, each at an event that could not be folded:\nROW        POSITION  REASON\naccount-9         9  REASON\n",
+		"projection status account -o text": "account, generation 12: live since position 13, guarding appends since then; applied up to 16 of 16\n\n" +
+			indented(t, canonical) + "\n\n1 row stopped, each at an event that could not be applied:\nROW        POSITION  REASON\naccount-9         9  REASON\n",
 		"projection status account": `{"name":"account","generation":12,"state":"live","guarding":true,"since":13,"position":16,"head":16,"progress":1,` +
 			`"rows":{"failed":1},"failures":[{"key":"account-9","position":9,"reason":"REASON"}],"engine":3,"definition":` + canonical + "}\n",
 	} {
@@ -204,7 +204,7 @@ func TestProjection_Show(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 	slowProjection(f)
-	if got := f.ok(t, "", "projection", "status", "slow", "-otext"); !strings.HasPrefix(got, "slow, generation 2: building 43 %, not guarding appends yet; folded to 9 of 12\n") {
+	if got := f.ok(t, "", "projection", "status", "slow", "-otext"); !strings.HasPrefix(got, "slow, generation 2: building 43 %, not guarding appends yet; applied up to 9 of 12\n") {
 		t.Errorf("got %s", got)
 	}
 	if got := f.ok(t, "", "projection", "delete", "account", "-o", "text"); !strings.HasPrefix(got, "deleted account with its rows; its guards no longer apply\n") {
@@ -445,10 +445,10 @@ func TestProjection_Usage(t *testing.T) {
 		"state a b":                           `state takes one stream, or one row with --projection, not 2; see 'cairn state --help'`,
 		"state ..":                            `stream: must not be '.' or '..'; see 'cairn state --help'`,
 		"state a --at-version 0":              `--at-version must be 1 or more; see 'cairn state --help'`,
-		"state a --at-version 1 --at now":     `give one time, version or position, not 2; see 'cairn state --help'`,
+		"state a --at-version 1 --at now":     `specify one time, version or position, not 2; see 'cairn state --help'`,
 		"state a --at now":                    `--at: "now" is neither a date such as 2026-01-31 nor a time such as 2026-01-31T09:30:00Z (RFC 3339); see 'cairn state --help'`,
-		"diff a --from v0":                    `--from: "v0" is no day such as 2026-01-31, time such as 2026-01-31T09:30:00Z, version such as v3 or position such as p812; see 'cairn diff --help'`,
-		"diff a --to x":                       `--to: "x" is no day such as 2026-01-31, time such as 2026-01-31T09:30:00Z, version such as v3 or position such as p812; see 'cairn diff --help'`,
+		"diff a --from v0":                    `--from: "v0" is not a date such as 2026-01-31, time such as 2026-01-31T09:30:00Z, version such as v3 or position such as p812; see 'cairn diff --help'`,
+		"diff a --to x":                       `--to: "x" is not a date such as 2026-01-31, time such as 2026-01-31T09:30:00Z, version such as v3 or position such as p812; see 'cairn diff --help'`,
 		"why a b":                             `why takes one stream, or one row with --projection, not 2; see 'cairn why --help'`,
 		"projection apply -f /does/not/exist": ``,
 	} {

@@ -29,15 +29,15 @@ func (a *app) newProjectionApply() *cobra.Command {
 	var f applyFlags
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
-		Short: "Define or change projections",
-		Long: `Define the projections of a file: YAML or JSON, one or more documents, each with a
-"name". Unchanged definitions stay as they are. A changed definition is built as a new
-generation; the old one stays live until the new one is ready.
+		Short: "Create or update projections",
+		Long: `Define projections from a YAML or JSON file of one or more documents, each with a "name".
+Unchanged definitions are left alone. A changed definition is built as a new generation, and
+the old generation stays live until the new one is ready.
 
-New and changed definitions are tried with existing events. Failures are shown. If all
-events fail, the definition is refused, unless you give --force.
+New and changed definitions are tested against existing events, and failures are shown. If
+every event fails, the definition is rejected unless you use --force.
 
-The command waits until all are live. Ctrl-C ends the waiting, not the building.`,
+The command waits until all projections are live. Ctrl-C stops waiting; the build continues.`,
 		Example: `  cairn projection apply -f account.yaml
   cairn projection apply -f account.yaml -f cart.json --no-wait
   cat *.yaml | cairn projection apply -f -`,
@@ -46,7 +46,7 @@ The command waits until all are live. Ctrl-C ends the waiting, not the building.
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&f.files, "file", "f", nil, "file with definitions, '-' is stdin; repeatable")
-	flags.BoolVar(&f.noWait, "no-wait", false, "don't wait until they are live")
+	flags.BoolVar(&f.noWait, "no-wait", false, "don't wait until the projections are live")
 	flags.BoolVar(&f.force, "force", false, "accept a definition that fails for every existing event")
 	return cmd
 }
@@ -55,7 +55,7 @@ func (a *app) projectionApply(cmd *cobra.Command, f *applyFlags) error {
 	if len(f.files) == 0 {
 		return usagef(cmd, "name a file with --file")
 	}
-	// All are read before any is sent.
+	// Parse all files first, so that a syntax error leaves every projection unchanged.
 	var all []definition
 	for _, file := range f.files {
 		list, err := a.readDefinitions(file)
@@ -115,11 +115,12 @@ func newestOf(ctx context.Context, c *client.Client, name string) client.Project
 	return p
 }
 
-// printTrial prints the existing events that a definition can't fold, and how many it lacks.
+// printTrial prints the events that a definition failed to apply in its trial run, and the number of deleted events
+// that its rows will not include.
 func (a *app) printTrial(d *definition) {
 	t := &d.trial
 	for _, example := range t.Examples {
-		fmt.Fprintf(a.stderr, "%s: can't fold events such as this example: %s\n", printable(d.name), printable(example))
+		fmt.Fprintf(a.stderr, "%s: can't apply events such as this example: %s\n", printable(d.name), printable(example))
 	}
 	if t.Deleted > 0 {
 		fmt.Fprintf(a.stderr, "%s: its rows don't include %s\n", printable(d.name), counted(t.Deleted, "deleted event"))
@@ -157,9 +158,9 @@ func (a *app) printApplied(d *definition) error {
 		"%s %s: generation %d, %s\n", printable(d.name), what, d.defined.Generation, d.defined.State)
 }
 
-// definition is one document of a file.
+// definition is one named document from a definitions file, with the result of applying it.
 type definition struct {
-	source  string // name of the file, and number of the document
+	source  string // file name and document number, for error messages
 	name    string
 	json    []byte
 	defined client.Defined
@@ -206,8 +207,8 @@ func (a *app) readDocuments(file string) ([][]byte, error) {
 	return documents, nil
 }
 
-// splitDocuments returns the documents of a text. If it begins with '{' it is JSON, one value after the
-// other. Everything else is YAML.
+// splitDocuments splits b into JSON documents. Input that begins with '{' is parsed as a sequence of JSON values, and
+// anything else as YAML.
 func splitDocuments(b []byte) ([][]byte, error) {
 	if first := bytes.TrimLeft(b, " \t\r\n"); len(first) > 0 && first[0] == '{' {
 		return splitJSON(b)

@@ -21,12 +21,12 @@ func (a *app) newProjectionTry() *cobra.Command {
 	var f tryFlags
 	cmd := &cobra.Command{
 		Use:   "try -f FILE",
-		Short: "Show the rows that a definition would have",
-		Long: `Fold existing events by a definition and show the rows, the events that it can't fold,
-and those that its guards would refuse. Nothing is stored. It begins with the oldest
-events and goes as far as it comes in the time given.
+		Short: "Preview the rows that a definition would produce",
+		Long: `Apply existing events to a definition without storing anything. Show the resulting rows, the
+events that fail, and the events that its guards would reject. The trial starts at the oldest
+event and runs for at most the time given by --for.
 
-If 'cairn projection apply' would refuse the definition, the exit code is 1.`,
+The exit code is 1 if 'cairn projection apply' would reject the definition.`,
 		Example: `  cairn projection try -f account.yaml
   cairn projection try -f account.yaml --for 5s --prefix account-4
   cairn projection try -f account.yaml --after 48000`,
@@ -35,10 +35,10 @@ If 'cairn projection apply' would refuse the definition, the exit code is 1.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVarP(&f.file, "file", "f", "", "file with one definition, '-' is stdin")
-	flags.Var(&f.after, "after", "begin after this position; rows then lack earlier events")
-	durationVar(flags, &f.For, "for", 500*time.Millisecond, "how long to fold, up to 10s")
-	flags.StringVar(&f.Prefix, "prefix", "", "only rows whose keys begin with this")
-	flags.IntVarP(&f.Limit, "limit", "n", 20, "at most this many rows, up to 1000")
+	flags.Var(&f.after, "after", "start after this position; rows then omit earlier events")
+	durationVar(flags, &f.For, "for", 500*time.Millisecond, "time limit for the trial, up to 10s")
+	flags.StringVar(&f.Prefix, "prefix", "", "only rows whose keys have this prefix")
+	flags.IntVarP(&f.Limit, "limit", "n", 20, "maximum number of rows, up to 1000")
 	a.fullFlag(cmd)
 	return cmd
 }
@@ -96,7 +96,7 @@ func (a *app) printTriedRows(d *definition, rows []client.Row, tried *client.Att
 	return nil
 }
 
-// printAttempt prints how far a definition was tried, and what went wrong.
+// printAttempt prints the failures of a trial run and, if it stopped early, the position that it reached.
 func (a *app) printAttempt(d *definition, tried *client.Attempt) {
 	if tried.More {
 		fmt.Fprintln(a.stderr, "there are more rows: see --limit and --prefix")

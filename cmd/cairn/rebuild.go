@@ -15,11 +15,11 @@ func (a *app) newRebuild() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rebuild",
 		Short: "Rebuild a stopped node's state from its log",
-		Long: `Rebuild everything that a stopped node has derived from its log: the index, the known
-ids and the Merkle tree. The log must be intact; 'cairn check' verifies that.
+		Long: `Rebuild everything that a stopped node derives from its log: the index, the set of used event
+IDs and the Merkle tree. The log must be intact, which 'cairn check' verifies.
 
-The new state is built beside the old one and replaces it when it is complete. Until
-then, and after a crash, the old one stays. There must be disk space for both.`,
+The new state replaces the old one only when it is complete, so a crash leaves the old state
+in place. The disk must have space for both.`,
 		Example: `  cairn rebuild
   cairn rebuild --data /var/lib/cairn/node-1`,
 		Args: noArgs,

@@ -16,12 +16,12 @@ import (
 func (a *app) newReceipt() *cobra.Command {
 	return &cobra.Command{
 		Use:   "receipt POSITION",
-		Short: "Get a file that proves an event without a server",
-		Long: `Write the receipt of an event: its record, a signed head of the log's Merkle tree, and
-the hashes between them, as text (C2SP tlog-proof). 'cairn verify --receipt FILE' checks
-it without a server, as do other libraries for transparency logs.
+		Short: "Get an inclusion proof for an event, verifiable offline",
+		Long: `Write a receipt for an event in the C2SP tlog-proof format: the event's record, a signed head
+of the log's Merkle tree, and an inclusion proof. 'cairn verify --receipt FILE' verifies it
+offline, as can other transparency log libraries.
 
-The receipt contains the event's data: everyone who has the file can read them.`,
+The receipt contains the event's data, which anyone who has the file can read.`,
 		Example: `  cairn receipt 812 > order-17.tlog-proof
   cairn verify --receipt order-17.tlog-proof`,
 		Args: exactArgs(1, "a position"),
@@ -46,7 +46,7 @@ func (a *app) receipt(ctx context.Context, c *client.Client, at logPosition) err
 	return err
 }
 
-// checkReceiptLog returns an error if a receipt is of a log that has another event at the position.
+// checkReceiptLog returns an error unless the receipt's log shares the requested position with the log named in at.
 func checkReceiptLog(ctx context.Context, c *client.Client, receipt []byte, at logPosition) error {
 	if at.log == "" {
 		return nil
@@ -59,7 +59,7 @@ func checkReceiptLog(ctx context.Context, c *client.Client, receipt []byte, at l
 	if err != nil {
 		return err
 	}
-	if cluster.Log != head.Log { // the node that made the receipt has another log than the one that responded now
+	if cluster.Log != head.Log { // the receipt and the cluster status came from nodes with different logs
 		return fmt.Errorf("this is log %s, not %s", head.Log, at.log)
 	}
 	return at.within(&cluster)
@@ -78,7 +78,7 @@ type receiptVerdict struct {
 	Log      string          `json:"log"`
 	Position uint64          `json:"position"`
 	Sound    bool            `json:"sound"`
-	Size     uint64          `json:"size"` // of the head that covers the event
+	Size     uint64          `json:"size"` // tree size of the signed head that includes the event
 	Signers  []string        `json:"signers"`
 	Event    json.RawMessage `json:"event"`
 }
@@ -115,11 +115,11 @@ func (a *app) verifyReceipt(file, knownFile string, keys []client.NodeKey) error
 	}
 	head, err := r.Check(verifiers(keys))
 	if err != nil {
-		return fmt.Errorf("the receipt proves nothing: %w", err)
+		return fmt.Errorf("the receipt is invalid: %w", err)
 	}
 	e, err := r.Event()
 	if err != nil {
-		return fmt.Errorf("the receipt proves nothing: %w", err)
+		return fmt.Errorf("the receipt is invalid: %w", err)
 	}
 	v := receiptVerdict{Log: head.Log, Position: r.Position, Sound: true, Size: head.Size, Signers: signers(keys, head.Signers), Event: event.AppendJSON(nil, &e)}
 	erased := ""

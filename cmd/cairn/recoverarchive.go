@@ -18,7 +18,7 @@ import (
 	"cairn/snapshot"
 )
 
-// noArchive is the value of --archive that says to use none.
+// noArchive is the --archive value that disables use of an archive.
 const noArchive = "none"
 
 // archivedLog is an archive or a backup of the node's log.
@@ -28,7 +28,7 @@ type archivedLog struct {
 	location string
 }
 
-// extend adds the events that the node's archive has and the node lacks.
+// extend adds to the recovery any archived events that the node is missing.
 func (a *app) extend(ctx context.Context, r *offline.Recovery, f *recoverFlags) error {
 	location := cmp.Or(f.archive, r.Archive.Place, os.Getenv("CAIRN_ARCHIVE"))
 	if location == "" {
@@ -42,7 +42,7 @@ func (a *app) extend(ctx context.Context, r *offline.Recovery, f *recoverFlags) 
 	}
 	found, err := a.findArchived(ctx, location, r.LogID)
 	if err != nil {
-		return fmt.Errorf("nothing was changed, because the archive may have events that this node lacks: %w; name another place with --archive, or recover without one: --archive none", err)
+		return fmt.Errorf("nothing was changed, because the archive may have events that this node lacks: %w; specify another location with --archive, or recover without one: --archive none", err)
 	}
 	var archives []offline.Archived
 	for _, one := range found {
@@ -55,21 +55,21 @@ func (a *app) extend(ctx context.Context, r *offline.Recovery, f *recoverFlags) 
 		a.printDiverged(r, parted, &found[0], f)
 		return errors.New("nothing was changed: choose one of the two")
 	}
-	if damage, ok := errors.AsType[*eventlog.CorruptError](err); ok && f.yes { // there may be no person who reads a warning
-		return fmt.Errorf("nothing was changed, because the archive is damaged, and its later events can't be read: %w; to go on with what can be read, type the command without --yes; to go on without the archive, add --archive none", damage)
+	if damage, ok := errors.AsType[*eventlog.CorruptError](err); ok && f.yes { // with --yes the run may be unattended, so fail instead of warning
+		return fmt.Errorf("nothing was changed, because the archive is corrupt, and its later events can't be read: %w; to continue with the readable events, run the command without --yes; to continue without the archive, add --archive none", damage)
 	} else if ok {
-		fmt.Fprintf(a.stderr, "the archive is damaged, and its later events can't be read: %s\n", printable(damage.Error()))
+		fmt.Fprintf(a.stderr, "the archive is corrupt, and its later events can't be read: %s\n", printable(damage.Error()))
 		return nil
 	}
 	return err
 }
 
-// findArchived opens the archives of a log at a location, or its backup. There are several archives if a copy of a
-// machine has used the same location. It also names the logs there that continue this one: then the cluster was
-// restored or recovered before, and this node was left behind.
+// findArchived opens the archives or the backup of a log at location. There are several archives if a cloned machine
+// has written to the same location. It also warns about descendant logs, which mean that the cluster was already
+// restored or recovered without this node.
 func (a *app) findArchived(ctx context.Context, location, log string) (found []archivedLog, err error) {
 	logs, err := archive.Logs(ctx, location)
-	if errors.Is(err, archive.ErrNone) { // an ordinary backup
+	if errors.Is(err, archive.ErrNone) { // the location is not an archive, so treat it as a backup
 		logs, err = []archive.Summary{{History: event.History{Log: log}, Place: location}}, nil
 	}
 	if err != nil {
@@ -77,7 +77,7 @@ func (a *app) findArchived(ctx context.Context, location, log string) (found []a
 	}
 	for _, one := range logs {
 		if slices.ContainsFunc(one.Ancestors, func(a event.Ancestor) bool { return a.Log == log }) {
-			fmt.Fprintf(a.stderr, "the cluster was restored or recovered before, as %s, with events up to position %s, from %s: to go on with these, don't recover this node, but restore that log\n",
+			fmt.Fprintf(a.stderr, "the cluster was restored or recovered before, as %s, with events up to position %s, from %s: to keep those events, restore that log instead of recovering this node\n",
 				printable(one.Place), thousands(one.Position), event.FormatTime(one.Time.UnixNano()))
 		}
 		if one.Log != log {
@@ -113,7 +113,8 @@ func openArchived(ctx context.Context, location, name string) (one archivedLog, 
 	return one, nil
 }
 
-// printCopies shows the archives of clusters that have gone on with the node's log in different ways.
+// printCopies lists archives that hold diverging histories of the node's log, and returns an error asking the user to
+// choose one.
 func (a *app) printCopies(found []archivedLog) error {
 	t := archiveTable(a.stderr)
 	for _, one := range found {
@@ -122,7 +123,7 @@ func (a *app) printCopies(found []archivedLog) error {
 	return errors.Join(t.flush(), errors.New("nothing was changed: these archives have different events of the same log, because a copy of a machine used the same -archive; name the right one with --archive"))
 }
 
-// printDiverged shows what a node and its archive have after they parted, and how to go on with either.
+// printDiverged describes how a node and its archive have diverged, and prints the commands to continue with either.
 func (a *app) printDiverged(r *offline.Recovery, parted *offline.PartedError, other *archivedLog, f *recoverFlags) {
 	dir, flags, location := printable(shellQuote(f.dir)), "", printable(shellQuote(other.location))
 	if f.secretFile != "" {
@@ -132,22 +133,22 @@ func (a *app) printDiverged(r *offline.Recovery, parted *offline.PartedError, ot
 		flags += " --lost " + printable(strings.Join(f.lost, ","))
 	}
 	old := dir + "." + time.Now().Format("2006-01-02-150405")
-	apply := "" // what is only in Raft's log can't be exported
+	apply := "" // entries that are only in the Raft log must be applied before they can be exported
 	if r.Position > r.Applied {
 		apply = fmt.Sprintf("%scairn recover --data %s%s --archive none --yes && ", sudo(), old, flags)
 	}
-	fmt.Fprintf(a.stderr, `the node and its archive have different events after position %s. The others went on without this node, a disk was rolled back, or a copy of a machine used the same archive.
+	fmt.Fprintf(a.stderr, `the node and its archive have different events after position %s. Either the other nodes continued without this one, a disk was rolled back, or a cloned machine used the same archive.
   %s: up to position %s, from %s
   %s: up to position %s, from %s
 `, thousands(parted.Common), printable(r.NodeID), thousands(r.Position), r.LastTime, location, thousands(other.Position), other.Taken)
 	if parted.Common >= r.Applied {
-		fmt.Fprint(a.stderr, "those of the node may never have been committed; those of the archive were\n")
+		fmt.Fprint(a.stderr, "the node's events may never have been committed; the archive's events were\n")
 	}
-	fmt.Fprintf(a.stderr, `to go on with the events of the node:
+	fmt.Fprintf(a.stderr, `to continue with the node's events:
   %[1]scairn recover --data %[2]s%[3]s --archive none
-to go on with those of the archive:
+to continue with the archive's events:
   %[1]smv -T %[2]s %[4]s && %[1]scairn restore %[5]s --data %[2]s --id %[6]s --keep-tokens
-then you can start this node, and add the events that only the old data have:
+then you can start this node, and add the events that exist only in the old directory:
   %[8]s%[1]scairn export --data %[4]s --after %[7]d > rest.ndjson && cairn import rest.ndjson
 `, sudo(), dir, flags, old, location, printable(r.NodeID), parted.Common, apply)
 }

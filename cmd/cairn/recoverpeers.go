@@ -21,15 +21,15 @@ import (
 // probeTimeout limits the whole request to one node.
 const probeTimeout = 4 * time.Second
 
-// prober finds out from outside which nodes of a cluster are alive.
+// prober checks which nodes of a cluster are alive, without joining it.
 type prober struct {
 	network     wire.Network
-	unencrypted wire.Network // for programs older than cluster version 3, which don't encrypt
+	unencrypted wire.Network // for releases older than cluster version 3, which do not encrypt
 	lost        []string     // ids of nodes that are lost, even if something responds at their address
 }
 
-// newProber needs the secret of the cluster, nil if it has none. It sends nodes no log id: an empty node
-// would join the old log.
+// newProber returns a prober that authenticates with the cluster secret, which is nil if there is none. It sends no log
+// ID, because an empty node would adopt it and join the old log.
 func newProber(secret []byte, lost []string) (*prober, error) {
 	keys, err := wire.OpenKeys("", secret)
 	if err != nil {
@@ -50,7 +50,7 @@ func newProber(secret []byte, lost []string) (*prober, error) {
 	return c, nil
 }
 
-func (c *prober) close() { _, _ = c.network.Close(), c.unencrypted.Close() } // they are not needed any more
+func (c *prober) close() { _, _ = c.network.Close(), c.unencrypted.Close() } // close errors do not matter once probing is done
 
 // ask finds out whether a node with the log is alive at a server's address. It returns nil if no
 // node is there, if the node has no entries, or if its log is neither this one nor a continuation
@@ -59,7 +59,7 @@ func (c *prober) ask(ctx context.Context, logID string, s raft.Server) *offline.
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	found := &offline.Survivor{ID: nodeid.Of(string(s.ID)), Address: string(s.Address)}
-	var status struct { // part of the response
+	var status struct { // the fields needed from the status response
 		ID        string           `json:"id"`
 		LogID     string           `json:"log_id"`
 		Ancestors []event.Ancestor `json:"ancestors"`

@@ -15,12 +15,12 @@ func (a *app) newRepair() *cobra.Command {
 	var from []string
 	cmd := &cobra.Command{
 		Use:   "repair",
-		Short: "Replace a stopped node's damaged log files by those of another node",
-		Long: `Read all segments of a stopped node, and copy damaged or missing ones from a running
-node of the cluster. Each copy is verified before it replaces the damaged file.
+		Short: "Replace a stopped node's corrupt segments with copies from another node",
+		Long: `Read all segments of a stopped node, and copy corrupt or missing ones from a running node of
+the cluster. Each copy is verified before it replaces the corrupt file.
 
-A running node repairs its sealed segments by itself. This command is for a node that
-refuses to start.`,
+A running node repairs its sealed segments automatically. Use this command for a node that
+fails to start.`,
 		Example: `  cairn repair --from 10.0.0.2:7070
   cairn repair --data /var/lib/cairn/node-1 --from 10.0.0.2:7070,10.0.0.3:7070`,
 		Args: noArgs,
@@ -34,7 +34,7 @@ refuses to start.`,
 
 func (a *app) repair(cmd *cobra.Command, dir string, from []string) error {
 	if len(from) == 0 {
-		return usagef(cmd, "give the address of a running node of the cluster with --from")
+		return usagef(cmd, "specify the address of a running node of the cluster with --from")
 	}
 	o := offline.RepairOptions{FS: eventlog.Disk, Dir: dir}
 	a.flags.from = from

@@ -32,49 +32,48 @@ func (a *app) newRestore() *cobra.Command {
 	var f restoreFlags
 	cmd := &cobra.Command{
 		Use:   "restore [BACKUP]",
-		Short: "Make a new node from a backup",
-		Long: `Make the data directory of a new node from a backup, with all events or those up to a
-position or time. An append is restored completely or not at all. The command reports
-damage in the backup. Damage before the end that you ask for stops the restore, and the
-message says how far you can restore.
+		Short: "Create a new node from a backup or archive",
+		Long: `Create the data directory of a new node from a backup, either in full or up to a position or
+time (point-in-time recovery). An append is never restored partially. The command reports any
+corruption in the backup. Corruption before the target stops the restore, and the error shows
+how far you can restore.
 
-If the backup is not known to reach the time or position that you ask for, the command
-restores what there is, warns on stderr, and exits with 0. In JSON "ends_early" is true then,
-and "complete_until" is the time up to which the backup is known to have all events.
+If the backup is not known to reach the target, the command restores what is available, warns
+on stderr, and exits with 0. The JSON output then has "ends_early" set to true, and
+"complete_until" is the time up to which the backup is known to be complete.
 
-BACKUP may also be the place of an archive, which nodes keep with -archive: a directory,
-or s3://BUCKET/PREFIX. If it has several logs, the command takes the one that was live at
-the time you ask for, or last. If there is more than one answer, for example because a
-copy ran with the same archive, it lists the logs: choose one with --log.
+BACKUP can also be an archive that nodes maintain with -archive: a directory or
+s3://BUCKET/PREFIX. If it contains several logs, the command selects the one that was live at
+the target time, or most recently. If that is ambiguous, for example because a clone used the
+same archive, it lists the logs so that you can choose one with --log.
 
-The files of the log are copied as they are, and so is the state that an archive has. It
-takes several times as long with --erasures, or if events from before the time you ask for
-were erased or deleted after it: then all events are written anew. A long restore first
-says how long it will take. If it is interrupted, type the same command again: files that
-were copied as they are stay.
+Log segments and an archive's state snapshot are normally copied unchanged. With --erasures,
+or if events before the target were erased or deleted after it, all events are rewritten, which
+takes several times as long. A long restore prints a time estimate first. If it is
+interrupted, run the same command again: files that were copied unchanged are reused.
 
-For the data directory of the service, name, archive and credentials come from
-/etc/cairn/node.env, so BACKUP may be left out.
+For the systemd service's data directory, the node name, archive and credentials are read from
+/etc/cairn/node.env, so BACKUP can be omitted.
 
-Streams that were deleted after the time you ask for are there again, as long as the
-backup has their data. Otherwise they stay deleted, and all other rows of projections are
-what they were. If a projection has changed since, that may be impossible. Then the command
-refuses, unless you accept with --without-lost that rows lack what is gone.
+Streams that were deleted after the target are restored if the backup still contains their
+data. Otherwise they stay deleted, and all other projection rows keep their historical values.
+That may be impossible if a projection has changed since. The command then fails, unless you
+use --without-lost to accept rows that omit the lost events.
 
-All erasures that the backup contains apply, even if they are later than the time you
-ask for. So do those of logs in the archive that have replaced the restored one. For data
-erased after the backup was taken, give the newer erasures of the cluster with
---erasures. They count up to the position where their log and that of the backup parted.
-Erasures from before cluster version 4 don't name their log: name it with --erasures-log.
+All erasures in the backup are applied, even those after the target, as are the erasures of
+archived logs that replaced the restored one. For data erased after the backup was taken, pass
+the cluster's newer erasures with --erasures. They apply up to the position where their log
+diverged from the backup's. Erasures from before cluster version 4 do not record their log ID:
+specify it with --erasures-log.
 
-The node is a new cluster with a new log id. Subscribers of the old log go on in it, or
-get an error if they have seen events that it lacks. Start the node, then start others
-with empty directories and -join: they copy its data.
+The node forms a new cluster with a new log ID. Subscribers to the old log resume in the new
+one, or get an error if they have seen events that it lacks. Start the node, then start the
+others with empty directories and -join so that they replicate its data.
 
-Tokens of the old log become invalid, unless you give --keep-tokens: after a disaster, but
-not for a copy to test with. Tokens that were revoked later stay revoked, if the backup
-knows of that. If the old log required tokens, the new one does, too: create
-some with the secret that its nodes are started with.`,
+The old log's tokens are invalidated unless you use --keep-tokens. Use it for disaster
+recovery, but not for a test copy. Tokens revoked after the target stay revoked if the backup
+records the revocation. If the old log required tokens, so does the new one: create them with
+the secret that the new nodes are started with.`,
 		Example: `  cairn restore --data /var/lib/cairn --keep-tokens  # the service's archive
   cairn restore /backup/orders --data /var/lib/cairn/node-1
   cairn restore s3://backups/orders --data /var/lib/cairn/node-1
@@ -88,23 +87,23 @@ some with the secret that its nodes are started with.`,
 	cmd.Flags().Var(&f.until, "at-position", "restore events up to this position")
 	cmd.Flags().StringVar(&f.at, "at", "", "restore events up to the end of this day, such as 2026-01-31, or up to 2026-01-31T09:30:00Z")
 	cmd.Flags().BoolVar(&f.KeepTokens, "keep-tokens", false, "keep the tokens of the old log valid")
-	cmd.Flags().BoolVar(&f.WithoutLost, "without-lost", false, "restore also if rows of projections will lack deleted events that they had counted")
-	cmd.Flags().StringVar(&f.NodeID, "id", "", "name of the new node (env CAIRN_ID; default: a new one)")
-	cmd.Flags().StringVar(&f.Raft, "raft", "127.0.0.1:7071", "address for other nodes; may change later")
+	cmd.Flags().BoolVar(&f.WithoutLost, "without-lost", false, "restore even if projection rows will lose the contribution of deleted events")
+	cmd.Flags().StringVar(&f.NodeID, "id", "", "name of the new node (env CAIRN_ID; default: generated)")
+	cmd.Flags().StringVar(&f.Raft, "raft", "127.0.0.1:7071", "Raft address for other nodes; can be changed later")
 	cmd.Flags().StringVar(&f.erasures, "erasures", "", "file with newer events of the stream $erasures, '-' is stdin")
-	cmd.Flags().StringVar(&f.ErasuresLog, "erasures-log", "", "id of the log that --erasures is from, if the file does not say it")
+	cmd.Flags().StringVar(&f.ErasuresLog, "erasures-log", "", "ID of the log that --erasures came from, if the file does not record it")
 	logFlag(cmd, &f.log)
 	requireValues(cmd.Flags(), "at", "id", "raft", "erasures", "erasures-log")
 	return cmd
 }
 
-// logFlag adds the flag that chooses one of the logs at a place.
+// logFlag registers --log, which selects one of the logs in an archive.
 func logFlag(cmd *cobra.Command, name *string) {
-	cmd.Flags().StringVar(name, "log", "", "which log to take if the archive has several: the name of its directory")
+	cmd.Flags().StringVar(name, "log", "", "directory name of the log to use if the archive has several")
 	requireValues(cmd.Flags(), "log")
 }
 
-// restoreTo completes the options by the settings of the service.
+// restoreTo builds the restore options from the flags and the service's settings, and runs the restore.
 func (a *app) restoreTo(cmd *cobra.Command, args []string, f *restoreFlags) error {
 	service, err := a.asService(f.Data)
 	if err != nil {
@@ -129,7 +128,7 @@ func (a *app) restoreTo(cmd *cobra.Command, args []string, f *restoreFlags) erro
 			return err
 		}
 	} else if f.ErasuresLog != "" {
-		return usagef(cmd, "--erasures-log says where --erasures is from, which is missing")
+		return usagef(cmd, "--erasures-log requires --erasures")
 	}
 	return a.restore(cmd.Context(), f.RestoreOptions, f.log, service)
 }
@@ -158,33 +157,34 @@ func (a *app) restore(ctx context.Context, o backup.RestoreOptions, log string, 
 	r, err := backup.Restore(ctx, o)
 	bar.clear()
 	if _, ok := errors.AsType[*backup.InterruptedError](err); ok {
-		fmt.Fprintf(a.stderr, "cairn: the files that were copied stay in %s: type the same command again to go on\n", printable(o.Data))
+		fmt.Fprintf(a.stderr, "cairn: the copied files remain in %s: run the same command again to resume\n", printable(o.Data))
 	}
 	if errors.Is(err, backup.ErrUnnamedErasures) {
 		return fmt.Errorf("%w with --erasures-log; 'cairn cluster' shows the id of a cluster's log", err)
 	}
 	if uncovered, ok := errors.AsType[*backup.UncoveredError](err); ok && uncovered.WipedBy != "" {
-		return fmt.Errorf("%w, or go on without that data: --without-lost", err)
+		return fmt.Errorf("%w, or continue without that data: --without-lost", err)
 	} else if ok {
-		return fmt.Errorf("%w: restore a later moment, or give --without-lost if rows may lack these events", err)
+		return fmt.Errorf("%w: restore to a later point, or use --without-lost if rows may lack these events", err)
 	}
 	if err != nil {
 		return err
 	}
-	if r.EndsEarly { // no error, because scripts ask for the end of today, or for a far future
+	if r.EndsEarly { // only warn, because scripts often request the end of today or a far-future time
 		defer fmt.Fprintf(a.stderr, "cairn: warning: the backup is not known to reach what you asked for. It is complete up to position %s and %s. "+
 			"If the old nodes have later events, 'cairn export --data DIRECTORY --after %d' reads them\n", thousands(r.Position), r.CompleteUntil, r.Position)
 	}
 	return a.printDone(r, "%s is node %s of the new log %s, with all events up to position %s (%s)\n%s"+
 		"start it with '%s', then others, with empty directories%s\n%s"+
-		"groups hand out no events, and timers wait, until 'cairn resume'\n",
+		"consumer groups and timers are paused until 'cairn resume'\n",
 		printable(o.Data), printable(r.NodeID), printable(r.Log), thousands(r.Position), r.LastTime, restoreNotes(r, &o), startCommand(service, shellQuote(o.Data)), withJoin(service), archiveNote(service, place, &o))
 }
 
-// progressLines is the time between two lines of a restore's progress where there is no terminal.
+// progressLines is the interval between progress lines of a restore when stderr is not a terminal.
 const progressLines = 30 * time.Second
 
-// planText says how long a restore will take, and why; "" = it is over before anybody wonders.
+// planText describes the estimated duration and work of a restore. It returns "" for a fresh restore that should take
+// less than two seconds.
 func planText(p backup.Plan) string {
 	took := p.Duration()
 	if took < 2*time.Second && p.Kept == 0 {
@@ -195,7 +195,7 @@ func planText(p backup.Plan) string {
 		work = append(work, "read "+bytesText(p.Fetched))
 	}
 	if p.Rewritten > 0 {
-		work = append(work, "write up to "+counted(p.Rewritten, "event")+" anew")
+		work = append(work, "rewrite up to "+counted(p.Rewritten, "event"))
 	}
 	work = append(work, "compute the state of "+counted(p.Computed, "event"))
 	about := counted(max(uint64(took.Round(time.Second)/time.Second), 1), "second")
@@ -204,20 +204,21 @@ func planText(p backup.Plan) string {
 	} else if took >= 2*time.Minute {
 		about = counted(uint64(took.Round(time.Minute)/time.Minute), "minute")
 	}
-	text := fmt.Sprintf("this takes roughly %s, or longer on a slow line: %s", about, strings.Join(work, ", "))
+	text := fmt.Sprintf("this takes roughly %s, or longer on a slow network: %s", about, strings.Join(work, ", "))
 	if p.Kept > 0 {
-		text += fmt.Sprintf("; an earlier try has copied %s", bytesText(p.Kept))
+		text += fmt.Sprintf("; an earlier attempt already copied %s", bytesText(p.Kept))
 	}
 	return text
 }
 
-// archiveNote says how the new nodes go on with the archive at a place. The settings of a service have it.
+// archiveNote explains how to make the new nodes keep writing to the archive at place. It returns "" for a plain
+// backup, and for the service, whose settings already name the archive.
 func archiveNote(service bool, place string, o *backup.RestoreOptions) string {
 	from, archived := o.FromFS.(*archive.Dir)
 	if service || !archived {
 		return ""
 	}
-	if place = strings.TrimRight(place, "/"); filepath.Base(place) == filepath.Base(from.Path()) { // it names one log
+	if place = strings.TrimRight(place, "/"); filepath.Base(place) == filepath.Base(from.Path()) { // place is one log's directory, so use its parent
 		place = cmp.Or(strings.TrimRight(strings.TrimSuffix(place, filepath.Base(place)), "/"), ".")
 	}
 	return fmt.Sprintf("if this replaces the old cluster, give all nodes '-archive %s'\n", printable(shellQuote(place)))
@@ -230,7 +231,8 @@ func archiveTable(w io.Writer) *table {
 	return t
 }
 
-// printLogs prints the logs of an archive one below the other, if err says that one must be chosen.
+// printLogs lists the logs of an archive if err reports that the user must choose one. It returns other errors
+// unchanged.
 func (a *app) printLogs(err error) error {
 	several, ok := errors.AsType[*archive.SeveralError](err)
 	if !ok {
@@ -248,7 +250,7 @@ func (a *app) printLogs(err error) error {
 	return errors.Join(t.flush(), fmt.Errorf("%s: %s. Choose a log with --log", several.Place, several.Reason))
 }
 
-// secondText returns a time to the second, "-" if it is not known.
+// secondText formats a time with second precision, or returns "-" for the zero time.
 func secondText(at time.Time) string {
 	if at.IsZero() {
 		return "-"
@@ -256,7 +258,7 @@ func secondText(at time.Time) string {
 	return at.UTC().Format(time.RFC3339)
 }
 
-// restoreNotes says what the new node lacks.
+// restoreNotes describes the caveats of a completed restore, such as missing events or erased data that has reappeared.
 func restoreNotes(r *backup.Restored, o *backup.RestoreOptions) string {
 	notes := ""
 	if r.Left > 0 {
@@ -266,21 +268,21 @@ func restoreNotes(r *backup.Restored, o *backup.RestoreOptions) string {
 		notes += fmt.Sprintf("the backup of log %s is complete up to %s: if the cluster acknowledged events after that, they are missing\n", printable(r.From), r.CompleteUntil)
 	}
 	if r.HistoryLost {
-		notes += "clients can't go on from their positions, because the event that began the backup's log is damaged\n"
+		notes += "clients can't resume from their positions, because the event that began the backup's log is corrupt\n"
 	}
 	for _, f := range r.Damaged {
-		notes += fmt.Sprintf("damaged, but not needed for this restore: %s at offset %d: %s\n", printable(f.File), f.Offset, printable(f.What))
+		notes += fmt.Sprintf("corrupt, but not needed for this restore: %s at offset %d: %s\n", printable(f.File), f.Offset, printable(f.What))
 	}
 	if r.Foreign > 0 {
-		notes += fmt.Sprintf("%s in --erasures are of another log, which parted from this one before: the events at these positions stay\n", counted(r.Foreign, "position"))
+		notes += fmt.Sprintf("%s in --erasures are of another log, which diverged from this one earlier: the events at these positions are not erased\n", counted(r.Foreign, "position"))
 	}
 	if r.Deleted > 0 {
-		notes += fmt.Sprintf("still deleted: %s, or their first versions. That happened later, but their data has left the backup\n", counted(r.Deleted, "stream"))
+		notes += fmt.Sprintf("still deleted: %s, or their first versions. They were deleted after the target, but the backup no longer has their data\n", counted(r.Deleted, "stream"))
 	}
 	if r.Lost > 0 {
 		notes += fmt.Sprintf("lost: the data of %s. The rows of projections lack them\n", counted(r.Lost, "event"))
 	}
-	if _, archived := o.FromFS.(*archive.Dir); !archived { // erasures reach an archive at once, and it has all deletions
+	if _, archived := o.FromFS.(*archive.Dir); !archived { // unlike a backup, an archive receives all erasures and deletions promptly
 		notes += "streams that were deleted after the backup was taken are back"
 		if len(o.Erasures) == 0 {
 			notes += ", and so is erased data: if there is any, restore again with --erasures"
@@ -291,16 +293,16 @@ func restoreNotes(r *backup.Restored, o *backup.RestoreOptions) string {
 		notes += fmt.Sprintf("the state was computed, and the node builds the rows of projections after its start, because %s\n", printable(r.StateUnused))
 	}
 	for _, place := range r.Rivals {
-		notes += fmt.Sprintf("%s may be a copy, so what it has erased or revoked is back. If it is none, restore again with --erasures, and revoke these tokens\n", printable(place))
+		notes += fmt.Sprintf("%s may be a copy, so its erasures and revocations were not applied. If it is not a copy, restore again with --erasures, and revoke these tokens\n", printable(place))
 	}
 	if r.Unseen != "" {
-		notes += fmt.Sprintf("what later logs have erased or revoked may be back, because they can't be read: %s\n", printable(r.Unseen))
+		notes += fmt.Sprintf("erasures and revocations in later logs may not have been applied, because those logs can't be read: %s\n", printable(r.Unseen))
 	}
 	if r.Revoked > 0 {
 		notes += fmt.Sprintf("still revoked: %s, although that happened later\n", counted(r.Revoked, "token"))
 	}
 	if o.KeepTokens && len(r.Damaged) > 0 {
-		notes += "a damaged file may have revoked tokens: look at 'cairn token list'\n"
+		notes += "a corrupt file may contain token revocations: check 'cairn token list'\n"
 	}
 	if r.VoidTokens {
 		notes += "the tokens of the old log are void: create new ones, or restore again with --keep-tokens\n"
@@ -308,7 +310,8 @@ func restoreNotes(r *backup.Restored, o *backup.RestoreOptions) string {
 	return notes
 }
 
-// withJoin says what others need to find the node. The settings of a service have it.
+// withJoin returns the reminder to start other nodes with -join, or "" for the service, whose settings already include
+// it.
 func withJoin(service bool) string {
 	if service {
 		return ""

@@ -14,20 +14,20 @@ func (a *app) newResume() *cobra.Command {
 	dryRun := false
 	cmd := &cobra.Command{
 		Use:   "resume",
-		Short: "Let groups and timers go on after a restore or a recovery",
-		Long: `After a restore or a recovery, groups hand nothing out, no timer fires, and no rule of 'cairn
-expire' deletes streams. Otherwise a copy that was only made to test a backup would write to
-customers. This command ends that, for the whole cluster.
+		Short: "Resume consumer groups, timers and expiry after a restore or recovery",
+		Long: `After a restore or recovery, consumer groups, timers and expiry rules are paused. Otherwise
+a copy restored only to test a backup could cause side effects, such as emailing customers.
+This command resumes them for the whole cluster.
 
-Work that was done after the backup may be done again. The command first lists the processes
-that go on at once, with their last steps. --dry-run only lists them.`,
+Work done after the backup was taken may be repeated. The command first lists the processes
+that will resume immediately, with their latest steps. --dry-run only lists them.`,
 		Example: `  cairn resume --dry-run
   cairn resume`,
 		Args: noArgs,
 	}
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show which processes would go on")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show which processes would resume")
 	resume := a.request(func(ctx context.Context, c *client.Client, _ []string) error {
-		listing, cancel := context.WithTimeout(ctx, a.timeout/2) // the list must not keep anybody from resuming
+		listing, cancel := context.WithTimeout(ctx, a.timeout/2) // a slow listing must leave time for the resume request
 		defer cancel()
 		if _, err := listRepeating(listing, c, a.stderr, newTable(a.stderr, namedProcessTitles()...)); err != nil {
 			fmt.Fprintf(a.stderr, "cairn: not all processes that may repeat steps could be listed: %s\n", oneLine(err.Error()))
@@ -35,13 +35,13 @@ that go on at once, with their last steps. --dry-run only lists them.`,
 		if err := c.ResumeWork(ctx); err != nil {
 			return err
 		}
-		return a.printDone(map[string]bool{"resumed": true}, "groups hand out events, timers fire, and old streams expire\n")
+		return a.printDone(map[string]bool{"resumed": true}, "consumer groups, timers and stream expiry have resumed\n")
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !dryRun {
 			return resume(cmd, args)
 		}
-		c, _, err := a.connect(cmd.Context()) // there may be very many
+		c, _, err := a.connect(cmd.Context()) // no overall deadline, because the list may be very long
 		if err != nil {
 			return err
 		}
@@ -59,8 +59,8 @@ that go on at once, with their last steps. --dry-run only lists them.`,
 	return cmd
 }
 
-// listRepeating adds the processes to t that go on as soon as the work is resumed, and writes to words what they will repeat. It reports
-// whether any group of processes is held.
+// listRepeating adds to t the workflow instances that will run as soon as work resumes, and writes a warning about
+// repeated steps to words. It reports whether any workflow's consumer group is paused by a restore.
 func listRepeating(ctx context.Context, c *client.Client, words io.Writer, t *table) (held bool, err error) {
 	l, err := newProcessLister(ctx, c)
 	if err != nil {
@@ -82,12 +82,12 @@ func listRepeating(ctx context.Context, c *client.Client, words io.Writer, t *ta
 		err = flushed
 	}
 	if held {
-		fmt.Fprintf(words, "processes that go on at once, because they are under way or their time is past: %s; others that have not ended: %s\n", thousands(going), thousands(others))
-		fmt.Fprint(words, `the log can't know what processes did after its end, so each one does again what follows its last step:
-  steps have the same keys as before, so receivers that compare keys recognise them
-  steps that must not be done twice (DoOnce) are done again, too, and nobody is asked
-  processes that sleep, or have no step yet, do the same when their events come
-to keep a process from that, run 'cairn process end' before 'cairn resume'
+		fmt.Fprintf(words, "processes that resume immediately, because they are running or overdue: %s; others that have not ended: %s\n", thousands(going), thousands(others))
+		fmt.Fprint(words, `the log has no record of what processes did after its end, so each repeats everything after its last recorded step:
+  steps keep their idempotency keys, so receivers that check keys can deduplicate them
+  steps that must not run twice (DoOnce) also run again, without confirmation
+  processes that are waiting, or have no step yet, do the same when their events arrive
+to prevent this for a process, run 'cairn process end' before 'cairn resume'
 `)
 	}
 	return held, err

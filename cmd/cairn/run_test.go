@@ -59,21 +59,21 @@ func TestRun_Usage(t *testing.T) {
 		{"read a --nope", `unknown flag: --nope; see 'cairn read --help'`},
 		{"read a -o xml", `--output is auto, text or json, not "xml"; see 'cairn read --help'`},
 		{"read a --timeout 0s", `--timeout must be above 0, not 0s; see 'cairn read --help'`},
-		{"read", `name a stream, or give --all; see 'cairn read --help'`},
+		{"read", `specify a stream or --all; see 'cairn read --help'`},
 		{"read a b", `read takes one stream, not 2; see 'cairn read --help'`},
-		{"read a --all", `name a stream or give --all, not both; see 'cairn read --help'`},
-		{"read a --category T", `the events of one stream can only be chosen by --type and --tag; see 'cairn read --help'`},
-		{"read a --id 7 --tag T", `--id selects one event; give no filter with it; see 'cairn read --help'`},
-		{"export a --prefix a", `name a stream or give --prefix, not both; see 'cairn export --help'`},
+		{"read a --all", `specify a stream or --all, not both; see 'cairn read --help'`},
+		{"read a --category T", `a single stream can be filtered only by --type and --tag; see 'cairn read --help'`},
+		{"read a --id 7 --tag T", `--id selects one event and cannot be combined with a filter; see 'cairn read --help'`},
+		{"export a --prefix a", `specify a stream or --prefix, not both; see 'cairn export --help'`},
 		{"read ..", `stream: must not be '.' or '..'; see 'cairn read --help'`},
 		{"read a --limit -1", `--limit must be 0 or more; see 'cairn read --help'`},
-		{"read --position 3 --all", `--position selects one event; give no stream or filter with it; see 'cairn read --help'`},
-		{"read --all --desc --from 3", `all streams are read with --from or with --desc, not with both; see 'cairn read --help'`},
+		{"read --position 3 --all", `--position selects one event and cannot be combined with a stream or filter; see 'cairn read --help'`},
+		{"read --all --desc --from 3", `--from and --desc cannot be combined when reading all streams; see 'cairn read --help'`},
 		{"read --since yesterday", `--since: "yesterday" is neither a date such as 2026-01-31 nor a time such as 2026-01-31T09:30:00Z (RFC 3339); see 'cairn read --help'`},
-		{"tail --now --from-start", `give one of --now, --after and --from-start; see 'cairn tail --help'`},
+		{"tail --now --from-start", `specify only one of --now, --after and --from-start; see 'cairn tail --help'`},
 		{"append", `name the stream: cairn append account-42; see 'cairn append --help'`},
 		{`append a --type T --data {"amount": 100}`, `append takes the name of one stream, not also "100}"; put text with spaces or quotes into single quotes, such as --data '{"amount":100}'; see 'cairn append --help'`},
-		{"append a --type T --data {amount:100}", `--data is not JSON: {amount:100} (names and texts need double quotes, which shells remove: write '{"amount":100}'); see 'cairn append --help'`},
+		{"append a --type T --data {amount:100}", `--data is not JSON: {amount:100} (keys and strings need double quotes, which shells remove: write '{"amount":100}'); see 'cairn append --help'`},
 		{"append a --type T --data '{amount:100}'", `--data is not JSON: '{amount:100}' (this shell keeps single quotes: write "{\"amount\":100}"); see 'cairn append --help'`},
 		{"append a --typ T", `unknown flag: --typ (did you mean --type?); see 'cairn append --help'`},
 		{"cluster status -node x", `unknown shorthand flag: 'n' in -node (did you mean --node?); see 'cairn cluster status --help'`},
@@ -82,14 +82,14 @@ func TestRun_Usage(t *testing.T) {
 		{"get a", `there is no command "get" (did you mean read?); see 'cairn --help'`},
 		{"status", `there is no command "status" (did you mean cluster status?); see 'cairn --help'`},
 		{"version", `there is no command "version" (did you mean --version?); see 'cairn --help'`},
-		{"append a", `there is no --type, and stdin contains no events; see 'cairn append --help'`},
+		{"append a", `--type is not set, and stdin contains no events; see 'cairn append --help'`},
 		{"append a --id x", `--id describes a single event, which needs --type; see 'cairn append --help'`},
 		{"append a --type T --data {", `--data is not JSON: { (unexpected EOF after offset 1); see 'cairn append --help'`},
 		{"append a --type T --data hello", `--data is not JSON: hello (a string needs quotes: '"…"'; other content needs --content-type); see 'cairn append --help'`},
 		{`append a --type T --data "\ud83d"`, `--data is not JSON: "\ud83d" (it has half of a surrogate pair: a character such as 😀 is \ud83d\ude00); see 'cairn append --help'`},
 		{"append a --type T --meta 1", `--meta is not a JSON object: 1; see 'cairn append --help'`},
-		{"append a --type T --exists --missing", `give one of --expect-version, --exists and --missing; see 'cairn append --help'`},
-		{"find", `find takes one text, in quotes if it has spaces; see 'cairn find --help'`},
+		{"append a --type T --exists --missing", `specify only one of --expect-version, --exists and --missing; see 'cairn append --help'`},
+		{"find", `find takes one search string, in quotes if it contains spaces; see 'cairn find --help'`},
 		{"streams a", `streams takes no arguments, not "a"; see 'cairn streams --help'`},
 		{"import a b", `only --data takes several files, without --dry-run and --print; see 'cairn import --help'`},
 		{"import --window 0", `--window must be 1 or more; see 'cairn import --help'`},
@@ -103,7 +103,7 @@ func TestRun_Usage(t *testing.T) {
 		{"restore", `restore takes a directory with a backup; see 'cairn restore --help'`},
 		{"restore a --at yesterday", `--at: "yesterday" is neither a date such as 2026-01-31 nor a time such as 2026-01-31T09:30:00Z (RFC 3339); see 'cairn restore --help'`},
 		{"restore a --at-position 0", `--at-position must be 1 or more; see 'cairn restore --help'`},
-		{"repair", `give the address of a running node of the cluster with --from; see 'cairn repair --help'`},
+		{"repair", `specify the address of a running node of the cluster with --from; see 'cairn repair --help'`},
 		{"repair ./data", `repair takes no arguments, not "./data"; see 'cairn repair --help'`},
 		{"repair --from ftp://x", `--from: node "ftp://x" is not an address such as http://127.0.0.1:7070; see 'cairn repair --help'`},
 		{"streams --node ftp://x", `node "ftp://x" is not an address such as http://127.0.0.1:7070; see 'cairn --help'`},
@@ -160,7 +160,7 @@ func TestRun_ResultNotWritten(t *testing.T) {
 	for _, args := range []string{"append jobs --type Run", "import --stream jobs", "projection delete p", "cluster size 3", "token revoke t"} {
 		var errs bytes.Buffer
 		code := report(run(t.Context(), append(strings.Fields(args), "--node", n.url), strings.NewReader(`{"type":"Run"}`), noSpace{}, &errs), &errs)
-		if code != 0 || !strings.HasPrefix(errs.String(), "cairn: it is done, but the output could not be written (no space left on device): ") {
+		if code != 0 || !strings.HasPrefix(errs.String(), "cairn: the command succeeded, but the output could not be written (no space left on device): ") {
 			t.Errorf("%s: exit %d, %s", args, code, errs.String())
 		}
 	}
@@ -226,7 +226,7 @@ func TestReport(t *testing.T) {
 	}{
 		{nil, 0, ""},
 		{errors.New("two\nlines \x1b[31m"), 1, `cairn: two lines \u001b[31m`},
-		{problem(client.CodeConditionFailed, 412), 3, "cairn: conflict: details; read the stream again and decide anew"},
+		{problem(client.CodeConditionFailed, 412), 3, "cairn: conflict: details; reread the stream before you retry"},
 		{problem(client.CodeIDReused, 409), 3, "cairn: conflict: details; choose another id for a new event"},
 		{&client.Problem{Code: client.CodeGuardFailed, Status: 409, Projection: "account", Key: "account-42", Guard: "state.balance >= 0", Message: "insufficient funds"}, 3,
 			"cairn: refused by projection account for account-42: insufficient funds (not true: state.balance >= 0)"},
@@ -389,8 +389,8 @@ func TestAppend(t *testing.T) {
 	}
 	n := len(f.events())
 	for args, want := range map[string]string{
-		"append a --type T --expect-version 9":       `cairn: conflict: stream "a" is at version 3, not 9; read the stream again and decide anew` + "\n",
-		"append a --type T --missing --id something": `cairn: conflict: stream "a" already exists, at version 3; read the stream again and decide anew` + "\n",
+		"append a --type T --expect-version 9":       `cairn: conflict: stream "a" is at version 3, not 9; reread the stream before you retry` + "\n",
+		"append a --type T --missing --id something": `cairn: conflict: stream "a" already exists, at version 3; reread the stream before you retry` + "\n",
 	} {
 		if code, out, errs := f.run(t, "", strings.Fields(args)...); code != exitConflict || out != "" || errs != want {
 			t.Errorf("%s: exit %d, %s%s", args, code, out, errs)
@@ -606,7 +606,7 @@ func TestCluster_OldNodes(t *testing.T) {
 	f.growOld()
 	for _, args := range []string{"size 4", "upgrade", "upgrade --hold"} {
 		what, _, _ := strings.Cut(args, " ")
-		want := "cairn: " + what + ": the nodes run an older program that does not support this: upgrade them first\n"
+		want := "cairn: " + what + ": the nodes run an older release that does not support this: upgrade them first\n"
 		code, _, errs := f.run(t, "", append(strings.Fields("cluster "+args), "--node", "127.0.0.1:1")...)
 		if code != 1 || errs != want {
 			t.Errorf("%s: exit %d, %s", args, code, errs)

@@ -19,13 +19,13 @@ import (
 func (a *app) newSchema() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "schema",
-		Short: "Register schemas of event types, and check events against them",
-		Long: `Register schemas of event types, and check events against them.
+		Short: "Register event schemas and validate events against them",
+		Long: `Register event schemas and validate events against them.
 
-A schema describes the data of a type's events in JSON Schema 2020-12. Appends that
-don't match it are refused. Each further schema of a type has an upcast, a CEL
-expression that converts the old data to the new form: from then on old events are read
-in the new form. The stored events never change.`,
+A schema describes the data of an event type in JSON Schema 2020-12. Appends that do not
+match it are rejected. Each later schema version has an upcast, a CEL expression that
+converts data from the previous version. Old events are upcast when they are read; the
+stored events never change.`,
 		Example: `  cairn schema check ItemAdded -f item-2.yaml
   cairn schema put ItemAdded 2 -f item-2.yaml
   cairn schema list`,
@@ -40,40 +40,36 @@ func (a *app) newSchemaPut() *cobra.Command {
 	var stopRows, yes bool
 	cmd := &cobra.Command{
 		Use:   "put TYPE NUMBER -f FILE",
-		Short: "Register the next schema of a type",
-		Long: `Register the next schema of a type. The file (YAML or JSON) has "schema" and, except for
-the first schema of a type, "upcast" and "examples" with which the upcast is tested.
-It may also have:
+		Short: "Register the next schema version of an event type",
+		Long: `Register the next schema version of an event type. The YAML or JSON file contains "schema"
+and, after the first version, an "upcast" and "examples" that test it. Optional fields:
 
-  downcast       converts new data for programs that know only an older schema
-  unnamed        the schema for programs that name none; later schemas keep this setting
-  from           upcasts straight from older schemas, by number; "0" is for events from
-                 before schema 1
-  renamed        the type's new name. Reads and conditions for one name also find the
-                 other, unless there were events of the new type before. Projections see
-                 the new name, so give them rules for both first, and keep both in "match"
+  downcast       converts new data for clients that know only an older version
+  unnamed        the version for clients that do not specify one; later versions inherit it
+  from           direct upcasts from older versions, by number; "0" is for events that
+                 predate schema 1
+  renamed        the type's new name. Reads and conditions on either name match both, unless
+                 events of the new type already existed. Projections see the new name, so
+                 first give them rules for both names, and keep both in "match"
   assert_format  true enforces "format": date, date-time, time, duration, email, hostname,
                  ipv4, ipv6, uri, uri-reference, iri, iri-reference, uri-template, uuid,
                  json-pointer and relative-json-pointer
 
-A schema may not have references to other documents, $dynamicRef, or patterns with
-lookahead, lookbehind or references to groups. An event that names no schema is stored
-under the newest one that accepts it. If an upcast fails for an event, readers get the
-event as it is stored, with "upcast_error".
+A schema cannot use external references, $dynamicRef, or patterns with lookahead, lookbehind
+or backreferences. An event that specifies no version is stored under the latest one that
+accepts it. If an upcast fails, readers get the event as stored, with "upcast_error".
 
-It first prints what the schema would change: for stored events, for projections, and
-for the programs that append events of the type. If it found something, it asks on a
-terminal whether to continue.
+The command first prints the schema's impact on stored events, projections and clients that
+append this type. If it finds problems and runs on a terminal, it asks for confirmation.
 
-A schema is refused if projections with guards could no longer compute some of their rows,
-because nothing could be appended to those rows any more. The rows are listed.
---stop-rows registers the schema anyway.
+A schema is rejected if it would stop rows of a projection with guards, because all appends
+to those rows would then fail. The command lists the rows. --stop-rows registers it anyway.
 
-The command waits until the projections that use the type are rebuilt, without limit
-unless you give --timeout. Ctrl-C ends the waiting, not the building.
+The command waits until the projections that use the type are rebuilt, indefinitely unless
+you set --timeout. Ctrl-C stops waiting; the rebuild continues.
 
-A registered schema never changes. Registering the same schema again is not an error.
-'cairn schema check' shows beforehand what a schema means for existing events.`,
+A registered schema is immutable. Registering the same schema again is not an error. Use
+'cairn schema check' beforehand to test a schema against existing events.`,
 		Example: `  cairn schema put ItemAdded 1 -f item-1.json
   cairn schema put ItemAdded 2 -f item-2.yaml`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -125,7 +121,7 @@ func schemaNumber(cmd *cobra.Command, text string) (uint32, error) {
 	return uint32(n), nil
 }
 
-// readRegistration reads the one document of a file as JSON.
+// readRegistration reads a schema file, which must contain exactly one document, and returns it as JSON.
 func (a *app) readRegistration(cmd *cobra.Command, file string) ([]byte, error) {
 	if file == "" {
 		return nil, usagef(cmd, "name a file with --file")
@@ -160,11 +156,11 @@ func (a *app) schemaPut(ctx context.Context, c *client.Client, typ string, numbe
 		Number  uint32 `json:"number"`
 		Changed bool   `json:"changed"`
 
-		Trial *client.SchemaTrial `json:"trial,omitzero"` // if it found something
+		Trial *client.SchemaTrial `json:"trial,omitzero"` // set only if the trial run found problems
 	}{typ, number, created, found}, "schema %d of %s %s\n", number, printable(typ), what)
 }
 
-// slowestBuild returns the progress of the projection with the most events left to fold.
+// slowestBuild returns the progress of the rebuilding projection that is furthest behind.
 func slowestBuild(ctx context.Context, c *client.Client) (w progressState) {
 	list, _ := c.Projections(ctx)
 	for _, p := range list {
@@ -178,8 +174,8 @@ func slowestBuild(ctx context.Context, c *client.Client) (w progressState) {
 func (a *app) newSchemaList() *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List the types with schemas",
-		Long:  "List the types with schemas, and the number of the newest schema of each.",
+		Short: "List the event types that have schemas",
+		Long:  "List the event types that have schemas, with the latest version of each.",
 		Example: `  cairn schema list
   cairn schema list --output json | jq -r .type`,
 		Args: noArgs,
@@ -206,7 +202,7 @@ func (a *app) schemaList(ctx context.Context, c *client.Client, _ []string) erro
 func (a *app) newSchemaGet() *cobra.Command {
 	return &cobra.Command{
 		Use:   "get TYPE [NUMBER]",
-		Short: "Print a schema of a type, by default the newest",
+		Short: "Print a schema of an event type, by default the latest",
 		Long:  "Print a schema of a type with its upcast and examples, in the format of 'cairn schema put'.",
 		Example: `  cairn schema get ItemAdded
   cairn schema get ItemAdded 1 > item-1.json`,

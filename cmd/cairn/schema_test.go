@@ -171,7 +171,7 @@ func TestSchema_ShowsUnnamedReads(t *testing.T) {
 	if expect(errs); code != 0 || !strings.Contains(out, `"unnamed":{"stream":"order-1"`) || !strings.Contains(out, `"after":{"by":"Ann","cents":500}`) {
 		t.Errorf("check: exit %d, %s", code, out)
 	}
-	if code, out, errs = f.run(t, "", "schema", "check", "Paid", "-f", file[1], "-o", "json"); code != 0 || out != "" || strings.Contains(errs, "name no schema will") {
+	if code, out, errs = f.run(t, "", "schema", "check", "Paid", "-f", file[1], "-o", "json"); code != 0 || out != "" || strings.Contains(errs, "specify no schema version will") {
 		t.Errorf("with unnamed: exit %d, %s, %s", code, out, errs)
 	}
 	code, out, errs = f.run(t, "", "schema", "put", "Paid", "2", "-f", file[0], "-o", "text")

@@ -21,17 +21,17 @@ func (a *app) newSchemaCheck() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "check [TYPE]",
-		Short: "Check all stored events against the newest schemas",
-		Long: `Read all events of a type, or of all types with schemas, convert each to the newest
-schema and validate the result. Print the events that can't be converted or are invalid,
-and exit with 1 if there are any. Events of types that were renamed to TYPE are
-included. A token with --define checks the streams that it may read.
+		Short: "Validate stored events against the latest schemas",
+		Long: `Read all events of a type, or of all types that have schemas, upcast each to the latest
+version and validate the result. Print the events that fail, and exit with 1 if there are any.
+Events of types that were renamed to TYPE are included. With a --define token, only the
+streams that it can read are checked.
 
---file treats the schema in a file as the next schema of TYPE, to see the effect before
-you register it. It also prints which projections could not go on or would compute other
-values, what programs that name no schema would read, who appended the newest events, and
-what would happen if they sent them again. With --output json, the last line has that as trial.
-If 'cairn schema put' would refuse the schema, the exit code is 1, too.`,
+--file treats a schema file as the next version of TYPE, to preview it before you register it.
+This also shows which projections would fail or compute different values, what clients that
+specify no version would read, which clients appended the latest events, and what would happen
+if they sent those events again. With --output json, the last line reports this in "trial".
+The exit code is also 1 if 'cairn schema put' would reject the schema.`,
 		Example: `  cairn schema check
   cairn schema check ItemAdded
   cairn schema check ItemAdded -f item-3.yaml`,
@@ -56,20 +56,20 @@ If 'cairn schema put' would refuse the schema, the exit code is 1, too.`,
 // schemaCheck is one run of `cairn schema check`.
 type schemaCheck struct {
 	app    *app
-	typ    string // "" = all types that have schemas
-	next   []byte // schema of typ to try; nil = none
-	number uint32 // of next
+	typ    string // event type to check; empty means all types that have schemas
+	next   []byte // candidate schema from --file, or nil
+	number uint32 // version number of the candidate schema
 	types  *schema.Registry
-	isTeam bool     // the token has the right define, and is no admin
-	within []string // patterns of the streams that are checked; empty = all
+	isTeam bool     // the token has the define permission but is not an admin
+	within []string // patterns of the streams to check; empty means all
 
-	out   *table // nil = NDJSON
+	out   *table // nil when the output is NDJSON
 	bar   *progress
 	head  uint64 // position of the newest event at the start
 	count int    // events checked
 	found int    // invalid events
 
-	refusal string // why 'cairn schema put' would refuse next
+	refusal string // reason why 'cairn schema put' would reject the candidate schema
 }
 
 func (k *schemaCheck) run(ctx context.Context) error {
@@ -109,7 +109,7 @@ func (k *schemaCheck) run(ctx context.Context) error {
 	return k.conclude()
 }
 
-// narrow limits the check to the streams that a team may read, and says so.
+// narrow restricts the check to the streams that a team's token can read, and prints a notice if it does.
 func (k *schemaCheck) narrow(ctx context.Context, c *client.Client) error {
 	me, err := c.WhoAmI(ctx)
 	if err != nil && !client.IsNotFound(err) { // a node without tokens has no such route
@@ -125,7 +125,7 @@ func (k *schemaCheck) narrow(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// filters returns filters that together choose each event to check once.
+// filters returns disjoint filters that together match all events to check.
 func (k *schemaCheck) filters(types []string) (all []event.Filter) {
 	var places []event.Filter
 	for _, p := range k.within {
@@ -151,17 +151,17 @@ func (k *schemaCheck) filters(types []string) (all []event.Filter) {
 	return all
 }
 
-// preview prints what the schema would change for projections and programs. A token that only reads may
-// not ask for that.
+// preview prints the candidate schema's impact on projections and clients. It skips this for a read-only token, which
+// may not run a trial.
 func (k *schemaCheck) preview(ctx context.Context, c *client.Client) error {
 	k.bar.clear()
 	t, err := c.TrySchema(ctx, k.typ, k.number, k.next)
 	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeForbidden {
-		if k.isTeam { // it may register schemas, but not this one
+		if k.isTeam { // the token may register schemas, but not for this type
 			k.refusal = printable(detail(p))
 			return nil
 		}
-		fmt.Fprintf(k.app.stderr, "projections and programs were not checked: %s\n", printable(detail(p)))
+		fmt.Fprintf(k.app.stderr, "projections and clients were not checked: %s\n", printable(detail(p)))
 		return nil
 	}
 	if err != nil {
@@ -169,9 +169,9 @@ func (k *schemaCheck) preview(ctx context.Context, c *client.Client) error {
 	}
 	k.refusal = t.Refusal
 	unreadable := t.Unreadable
-	t.Unreadable = nil // they are in the table
+	t.Unreadable = nil // the table already lists the unreadable events
 	printSchemaTrial(k.app.stderr, &t)
-	if k.app.output != "json" || !t.Found() { // programs that read a pipe count the lines
+	if k.app.output != "json" || !t.Found() { // add the line only for an explicit -o json, because scripts count piped lines
 		return nil
 	}
 	t.Unreadable = unreadable
@@ -182,7 +182,7 @@ func (k *schemaCheck) preview(ctx context.Context, c *client.Client) error {
 	return k.app.printJSON(line)
 }
 
-// foundEvent is a line of the output as JSON.
+// foundEvent is the JSON output line for an invalid event.
 type foundEvent struct {
 	Position uint64 `json:"position"`
 	Stream   string `json:"stream"`
@@ -191,11 +191,10 @@ type foundEvent struct {
 	Schema   uint32 `json:"schema"`
 	Why      string `json:"why"`
 
-	Trial *client.SchemaTrial `json:"trial,omitzero"` // only in the last line, if it found something
+	Trial *client.SchemaTrial `json:"trial,omitzero"` // set only in the last line, if the trial found problems
 }
 
-// load reads the schemas in the order of the log, because a new name of a type depends on the
-// schemas before it.
+// load reads the registered schemas in log order, because renaming a type depends on the schemas registered before it.
 func (k *schemaCheck) load(ctx context.Context, c *client.Client) error {
 	k.types = schema.Empty()
 	err := eachSchema(c.AllOfStream(ctx, event.StreamTypes, client.ReadOptions{Raw: true}), func(s *event.SchemaRegistered) error {
@@ -204,7 +203,7 @@ func (k *schemaCheck) load(ctx context.Context, c *client.Client) error {
 			err = k.add(r)
 		}
 		if err != nil {
-			return fmt.Errorf("schema %d of type %q can't be used by this program: %w", s.Number, s.Type, err)
+			return fmt.Errorf("schema %d of type %q can't be used by this release of cairn: %w", s.Number, s.Type, err)
 		}
 		return nil
 	})
@@ -228,7 +227,7 @@ func (k *schemaCheck) load(ctx context.Context, c *client.Client) error {
 	}
 	k.number = k.types.Newest(k.typ)
 	if k.number > 0 && add(k.number) == nil {
-		return nil // it is already the newest
+		return nil // the candidate is identical to the latest registered schema
 	}
 	k.number++
 	if err := add(k.number); err != nil {
@@ -263,16 +262,17 @@ func (k *schemaCheck) names() []string {
 	return names
 }
 
-// read checks the events that a filter chooses. done of all passes are finished.
+// read validates the events that match filter. done and passes are the finished and total numbers of filters, for the
+// progress bar.
 func (k *schemaCheck) read(ctx context.Context, c *client.Client, filter event.Filter, done, passes float64) error {
 	for e, err := range c.AllEvents(ctx, filter, client.ReadOptions{Raw: true}) {
-		if filter.Stream != "" && client.IsNotFound(err) { // a right may name a stream that doesn't exist
+		if filter.Stream != "" && client.IsNotFound(err) { // a permission may name a stream that does not exist
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		if e.Erased { // there is nothing to check
+		if e.Erased { // an erased event has no data to validate
 			continue
 		}
 		k.count++

@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// schemaFlag has the schemas in whose form events are appended and read, by type.
+// schemaFlag maps each event type to the schema version used to append and read it.
 type schemaFlag map[string]uint32
 
 func (a *app) schemaFlag(cmd *cobra.Command) {
-	cmd.Flags().Var(&a.schemas, "schema", "append and read events of a type by this schema,\nsuch as ItemAdded:1; repeatable")
+	cmd.Flags().Var(&a.schemas, "schema", "schema version for appending and reading an event type,\nsuch as ItemAdded:1; repeatable")
 }
 
 func (f *schemaFlag) Set(text string) error {
@@ -42,5 +42,5 @@ func (f *schemaFlag) String() string {
 	return strings.Join(texts, " ")
 }
 
-// Type names the value in the help.
+// Type returns the placeholder shown for the flag's value in the help.
 func (f *schemaFlag) Type() string { return "TYPE:NUMBER" }

@@ -17,9 +17,9 @@ import (
 	"cairn/client/api"
 )
 
-// previewSchema returns what a schema would change, nil if it disturbs nothing. It also prints that as
-// text, and asks on a terminal whether to go on. Errors are left to the registration, which a node of an
-// earlier release can do, too.
+// previewSchema runs a trial of a schema and returns the result, or nil if it found no problems. In text mode it prints
+// the findings and, on a terminal, asks for confirmation. It ignores a failed trial, because older nodes can register
+// schemas but not try them, and the registration reports any real error.
 func (a *app) previewSchema(ctx context.Context, c *client.Client, typ string, number uint32, body []byte, yes, stopRows bool) (*client.SchemaTrial, error) {
 	t, err := c.TrySchema(ctx, typ, number, body)
 	if err != nil {
@@ -34,30 +34,30 @@ func (a *app) previewSchema(ctx context.Context, c *client.Client, typ string, n
 	if yes || !isTerminal(a.stdin) || !a.text() || t.Refusal != "" && !stopRows {
 		return &t, nil
 	}
-	return &t, a.confirm("register this schema for good?")
+	return &t, a.confirm("permanently register this schema?")
 }
 
 // printSchemaTrial prints what a schema would change.
 func printSchemaTrial(w io.Writer, t *client.SchemaTrial) {
-	printEach(w, "these events can't be read in the new form:", t.Unreadable, func(e api.UnreadEvent) string {
+	printEach(w, "these events can't be upcast to the new schema:", t.Unreadable, func(e api.UnreadEvent) string {
 		return fmt.Sprintf("position %s, stream %s: %s", thousands(e.Position), e.Stream, e.Reason)
 	})
-	printEach(w, "these projections can't fold events of the new form, or would refuse them; define them so that they take both forms:", t.Examples,
+	printEach(w, "these projections would fail on or reject events of the new schema; update them to accept both versions:", t.Examples,
 		func(p api.FailedExample) string { return p.Projection + ": " + p.Reason })
 	printEach(w, "these rows would stop:", t.Stops, stoppedText)
 	printEach(w, "guards would refuse these events if they were sent again:", t.Refused, func(e api.RefusedEvent) string {
 		return fmt.Sprintf("position %s, stream %s, by projection %s: %s", thousands(e.Position), e.Stream, e.Projection, e.Reason)
 	})
-	printEach(w, "these projections would fold other values; if that is wrong, define them so that they fold both forms:", t.Changed, func(p api.ChangedValues) string {
+	printEach(w, "these projections would compute different values; if that is unintended, update them to handle both versions:", t.Changed, func(p api.ChangedValues) string {
 		return fmt.Sprintf("%s, from position %s on: %s", p.Projection, thousands(p.Position), p.Reason)
 	})
 	if t.Unnamed != nil {
 		printUnnamed(w, t)
 	}
 	printEach(w, "these callers read events of the type in the last day, as far as the node knows:", t.Readers, func(p api.SchemaReader) string {
-		form := "naming no schema"
+		form := "without a schema version"
 		if p.Schema > 0 {
-			form = fmt.Sprintf("in the form of schema %d", p.Schema)
+			form = fmt.Sprintf("using schema %d", p.Schema)
 		}
 		if p.AllTypes {
 			form = "all types, " + form
@@ -78,30 +78,30 @@ func printSchemaTrial(w io.Writer, t *client.SchemaTrial) {
 	})
 }
 
-// printUnnamed prints what programs that name no schema would read.
+// printUnnamed prints how a schema would change the data read by clients that do not specify a schema version.
 func printUnnamed(w io.Writer, t *client.SchemaTrial) {
 	u := t.Unnamed
 	before, after := differing(u.Before, u.After)
 	switch {
 	case u.Reason != "":
-		after = "they can't go on: " + u.Reason
+		after = "their reads fail: " + u.Reason
 	case u.Type != t.Type:
 		before, after = t.Type+" "+before, u.Type+" "+after
 	case before == "{}":
-		before = "the same without that"
+		before = "the same data without these fields"
 	}
-	fmt.Fprintf(w, "programs that name no schema will read other data, as for the event at position %s, stream %s:\n", thousands(u.Position), printable(u.Stream))
+	fmt.Fprintf(w, "clients that specify no schema version will read different data, for example at position %s, stream %s:\n", thousands(u.Position), printable(u.Stream))
 	fmt.Fprintf(w, "  now:  %s\n  then: %s\n", printable(before), printable(after))
 	if t.Number > 1 && t.DisturbsUnnamed() {
-		fmt.Fprintf(w, "  if programs expect the data as it is now, give the schema a \"downcast\" and \"unnamed\": %d, or have them name schema %d\n", t.Number-1, t.Number-1)
+		fmt.Fprintf(w, "  if clients expect the current format, give the schema a \"downcast\" and \"unnamed\": %d, or have them request schema %d\n", t.Number-1, t.Number-1)
 	}
 }
 
-// differing returns two values without the members that are equal in both.
+// differing formats two JSON values, omitting the top-level fields that are equal in both.
 func differing(before, after jsontext.Value) (string, string) {
 	var old, now map[string]jsontext.Value
 	if json.Unmarshal(before, &old) == nil && json.Unmarshal(after, &now) == nil {
-		if maps.EqualFunc(old, now, slices.Equal) { // only the type differs
+		if maps.EqualFunc(old, now, slices.Equal) { // only the event type differs, so show all fields
 			return clipText(string(before)), clipText(string(after))
 		}
 		for name, v := range old {
@@ -127,7 +127,7 @@ func clipText(s string) string {
 	return strings.ToValidUTF8(s[:most], "") + "…"
 }
 
-// printEach prints a title and a line for each finding; nothing if there is none.
+// printEach prints a title and one line per finding. It prints nothing if there are no findings.
 func printEach[T any](w io.Writer, title string, findings []T, line func(T) string) {
 	if len(findings) > 0 {
 		fmt.Fprintln(w, title)

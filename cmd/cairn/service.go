@@ -12,15 +12,15 @@ import (
 	"strings"
 )
 
-// What the unit of the packages (deploy/packaging/systemd) uses.
+// These paths are used by the packaged systemd unit (deploy/packaging/systemd).
 const (
 	serviceSettings = "/etc/cairn/node.env"
 	serviceData     = "/var/lib/cairn"
 )
 
-// asService reports whether a data directory is that of the node's service. If so, this process gets
-// the service's settings that its environment lacks, such as CAIRN_ARCHIVE and the credentials of object
-// storage: who repairs a node has a shell without them.
+// asService reports whether dir is the systemd service's data directory. If so, it copies the service's settings, such
+// as CAIRN_ARCHIVE and object store credentials, into any unset environment variables, because an operator's shell does
+// not have them.
 func (a *app) asService(dir string) (bool, error) {
 	file := cmp.Or(a.settings, serviceSettings)
 	b, err := os.ReadFile(file)
@@ -44,7 +44,7 @@ func (a *app) asService(dir string) (bool, error) {
 	return true, setMissing(settings)
 }
 
-// setMissing sets variables that this process does not have.
+// setMissing sets each environment variable in settings that is not already set.
 func setMissing(settings map[string]string) error {
 	for name, value := range settings {
 		if _, set := os.LookupEnv(name); !set {
@@ -56,7 +56,7 @@ func setMissing(settings map[string]string) error {
 	return nil
 }
 
-// readSettings reads variables as systemd does, except for values of several lines.
+// readSettings parses a systemd environment file. It does not support multi-line values.
 func readSettings(b []byte) map[string]string {
 	settings := map[string]string{}
 	for lines := bufio.NewScanner(bytes.NewReader(b)); lines.Scan(); {
@@ -74,7 +74,7 @@ func readSettings(b []byte) map[string]string {
 	return settings
 }
 
-// startCommand says how to start a node on a data directory.
+// startCommand returns the shell command that starts a node on a data directory.
 func startCommand(service bool, dir string) string {
 	if service {
 		return "sudo systemctl start cairn-node"
@@ -82,7 +82,7 @@ func startCommand(service bool, dir string) string {
 	return "cairn-node -data " + printable(dir)
 }
 
-// sudo is "sudo " if the command was run so: the next one then needs it too.
+// sudo returns "sudo " if this command runs under sudo, because suggested follow-up commands then need it too.
 func sudo() string {
 	if os.Getenv("SUDO_USER") == "" {
 		return ""

@@ -30,29 +30,29 @@ func (a *app) newSQL() *cobra.Command {
 	var f sqlFlags
 	cmd := &cobra.Command{
 		Use:   "sql QUERY",
-		Short: "Ask in SQL about the rows of projections, and about events",
-		Long: `Answer a query in the SQL of SQLite. Each projection is a table, with '_' for '-' and '.' in
-its name. Its columns are key and the fields of the rows. The table events has all events:
-position, time, stream, category, type, version, id, data, meta, tags, correlation_id,
-causation_id, compensates, content_type, erased and by, which is the name of the token.
+		Short: "Query projections and events with SQL",
+		Long: `Run a read-only query in SQLite's dialect; '-' reads it from stdin. Each projection is a table,
+with '-' and '.' in its name replaced by '_'. Its columns are "key" and the row fields. The
+table "events" contains all events, with the columns position, time, stream, category, type,
+version, id, data, meta, tags, correlation_id, causation_id, compensates, content_type, erased
+and by (the token name).
 
-All tables are as of one position, and have what was acknowledged before. They are kept in
-your cache directory, so that the next answer comes sooner. With --at they are made for this
-answer alone. A query can't change anything. '-' reads it from stdin.
+All tables are consistent as of one position, and include every append acknowledged before
+the query. They are cached to speed up later queries. With --at, they are built for this query
+only.
 
-A division keeps its fraction, unless both sides are whole numbers that come from no field
-and no event's data. So total/2 of 81 is 40.5, and count(*)/2 of 7 is 3, as in Postgres.
-A warning on stderr says if a division cuts off, if numbers are rounded to 15 digits, if texts
-are compared with numbers or taken for them, or if a name of events can never match.
+Division keeps the fraction, unless both operands are integers that come from neither a row
+field nor event data. So total/2 is 40.5 for a total of 81, but count(*)/2 is 3 for 7 rows, as
+in Postgres. A warning on stderr reports truncating divisions, numbers rounded to 15 digits,
+strings compared with or coerced to numbers, and event names that can never match.
 
-Times are in UTC, and 'localtime' converts them to the zone of TZ. Put names that SQL needs
-for itself into double quotes: "order". With more than a million events, choose some with
---category or --since. In CSV, a text that a spreadsheet would take for a formula begins
-with an apostrophe.
+Times are in UTC, and 'localtime' converts them to the zone in TZ. Put reserved words in double
+quotes: "order". With more than a million events, filter them with --category or --since. In
+CSV output, a string that a spreadsheet would treat as a formula is prefixed with an apostrophe.
 
-The cache is cairn/sql in your cache directory, and you can delete it at any time. Each
-question first removes what was erased or deleted, and the tables of tokens that have asked
-nothing for a week. Events are cached only if your token may read $erasures and $deletions.`,
+The cache is cairn/sql in your cache directory, and you can delete it at any time. Each query
+first purges erased and deleted data, and the tables of tokens unused for a week. Events are
+cached only if your token can read $erasures and $deletions.`,
 		Example: `  cairn sql "select customer, sum(total) from orders group by 1 order by 2 desc limit 10"
   cairn sql --at 2026-11-30 "select count(*) from orders where status = 'open'"
   cairn sql "select type, count(*) from events group by 1" --category order --since 2026-01-01
@@ -60,8 +60,8 @@ nothing for a week. Events are cached only if your token may read $erasures and 
 		RunE: func(cmd *cobra.Command, args []string) error { return a.sql(cmd, args, &f) },
 	}
 	f.moment.register(cmd, false)
-	cmd.Flags().StringVar(&f.category, "category", "", "the table events has only streams of this category")
-	cmd.Flags().StringVar(&f.since, "since", "", "the table events begins with this day, such as 2026-01-31, or time")
+	cmd.Flags().StringVar(&f.category, "category", "", "restrict the events table to streams of this category")
+	cmd.Flags().StringVar(&f.since, "since", "", "restrict the events table to events since this date, such as 2026-01-31, or time")
 	requireValues(cmd.Flags(), "category", "since")
 	a.fullFlag(cmd)
 	return cmd
@@ -105,11 +105,11 @@ func (a *app) sql(cmd *cobra.Command, args []string, f *sqlFlags) error {
 	return err
 }
 
-// ask connects to the cluster, and passes the answer to a question to use.
+// ask connects to the cluster, runs the query q, and passes the result to use.
 func (a *app) ask(ctx context.Context, q *sqlcache.Question, at logPosition, use func(*sqlcache.Answer) error) (err error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return fmt.Errorf("find the place for the tables: %w", err)
+		return fmt.Errorf("find the cache directory: %w", err)
 	}
 	q.Dir = filepath.Join(cache, "cairn", "sql")
 	if q.Client, q.Cluster, err = a.connect(ctx); err != nil {
@@ -140,7 +140,7 @@ func (a *app) ask(ctx context.Context, q *sqlcache.Question, at logPosition, use
 	return use(answer)
 }
 
-// printAnswer prints the rows of an answer while they are found.
+// printAnswer prints a query's result rows as they are produced.
 func (a *app) printAnswer(ctx context.Context, answer *sqlcache.Answer) error {
 	t := a.newTableOf(answer.Columns)
 	names, rows := membersOf(answer.Columns), 0
@@ -166,7 +166,8 @@ func (a *app) printAnswer(ctx context.Context, answer *sqlcache.Answer) error {
 	return a.printText("no rows")
 }
 
-// membersOf returns the names of columns as those of members, each different: the second a is a_2, if no column is called so.
+// membersOf returns unique JSON keys for columns. A second column named a becomes a_2, or gets a higher suffix if that
+// name is taken.
 func membersOf(columns []string) []string {
 	names := slices.Clone(columns)
 	for i, name := range columns {
@@ -177,7 +178,7 @@ func membersOf(columns []string) []string {
 	return names
 }
 
-// resultValue returns a value of SQLite as JSON, and as a table has it: a text, or a number.
+// resultValue converts a SQLite value to JSON and to a table cell, which is a string or a number.
 func resultValue(v any) (jsontext.Value, any) {
 	switch v := v.(type) {
 	case nil:

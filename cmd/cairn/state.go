@@ -34,7 +34,7 @@ func (f *asOfFlags) register(cmd *cobra.Command, withVersion bool) {
 func (f *asOfFlags) options(cmd *cobra.Command) (client.StateOptions, error) {
 	o := client.StateOptions{AtVersion: f.version, AtPosition: f.position.position, Log: f.position.log}
 	if n := countChanged(cmd, "at", "at-version", "at-position"); n > 1 {
-		return o, usagef(cmd, "give one time, version or position, not %d", n)
+		return o, usagef(cmd, "specify one time, version or position, not %d", n)
 	}
 	for _, name := range []string{"at-version", "at-position"} {
 		if cmd.Flags().Changed(name) && f.version+f.position.position == 0 {
@@ -50,9 +50,9 @@ func (f *asOfFlags) options(cmd *cobra.Command) (client.StateOptions, error) {
 	return o, nil
 }
 
-// subject is a row of a projection, or a stream.
+// subject identifies the projection row or stream whose state a command reads.
 type subject struct {
-	projection string // "" = the stream with the name key
+	projection string // if empty, key is a stream name instead of a row key
 	key        string
 }
 
@@ -75,7 +75,7 @@ func (s *subject) parseArgs(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// explain explains an error of reading s.
+// explain adds advice to an error from reading s.
 func (s *subject) explain(err error) error {
 	var p *client.Problem
 	switch {
@@ -89,16 +89,16 @@ func (s *subject) explain(err error) error {
 	return explainProjection(s.projection, err)
 }
 
-// stateAt is a state at some time.
+// stateAt is the state of a stream or row at one point in time.
 type stateAt struct {
-	state    jsontext.Value // nil = there was none
+	state    jsontext.Value // nil if no state existed at that point
 	events   uint64
-	position uint64 // of the last of them
-	through  uint64 // it includes all events up to this position, except erased ones
+	position uint64 // position of the last event applied
+	through  uint64 // the state reflects all events up to this position, except erased ones
 	failed   *client.RowFailure
-	form     any // for JSON
+	form     any // value to print as JSON output
 	final    bool
-	// generation of the projection; 0 = a stream
+	// generation identifies the projection build that the row came from. It is zero for a stream.
 	generation uint64
 }
 
@@ -120,7 +120,7 @@ func (s *subject) read(ctx context.Context, c *client.Client, o client.StateOpti
 	return stateAt{state: row.State, events: row.Events, position: row.Position, through: row.Position, failed: row.Failed, form: form, final: row.Final, generation: row.Generation}, nil
 }
 
-// redefinedError returns the error for two reads of which the definition changed in between.
+// redefinedError returns the error used when a projection's definition changes between two reads.
 func (s *subject) redefinedError() error {
 	return fmt.Errorf("the definition of projection %s changed while its states were read: run the command again", s.projection)
 }
@@ -128,7 +128,7 @@ func (s *subject) redefinedError() error {
 // streamForm is the state of a stream as JSON.
 type streamForm struct {
 	client.StreamState
-	Origins *client.Origins `json:"origins,omitzero"` // never asked for, so it is left out
+	Origins *client.Origins `json:"origins,omitzero"` // shadows the embedded field to omit it, because the CLI never requests origins
 }
 
 func (a *app) newState() *cobra.Command {
@@ -137,12 +137,11 @@ func (a *app) newState() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "state STREAM|ROW",
 		Short: "Show the state of a stream or row, now or at an earlier time",
-		Long: `Show the state of a stream: the data of its events, merged one after the other (JSON
-Merge Patch, RFC 7396). Data that is not an object changes nothing. With --projection, show
-a row of a projection.
+		Long: `Show the state of a stream: the data of its events, merged in order with JSON Merge Patch
+(RFC 7396). Data that is not an object is ignored. With --projection, show a projection row.
 
-You can ask for an earlier time, version or position. The state at a time is not final
-while new events could still get that time.`,
+You can request the state as of an earlier time, version or position. The state at a given
+time is not final while new events could still receive that timestamp.`,
 		Example: `  cairn state account-42
   cairn state account-42 --at 2025-12-31
   cairn state account-42 --projection account --at-version 3`,

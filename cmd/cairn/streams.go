@@ -21,9 +21,9 @@ func (a *app) newStreams() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.streams(cmd, prefix, after, limit) },
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&prefix, "prefix", "", "only streams whose names begin with this")
+	flags.StringVar(&prefix, "prefix", "", "only streams whose names have this prefix")
 	flags.StringVar(&after, "after", "", "start after this name")
-	flags.IntVarP(&limit, "limit", "n", 0, "at most this many; 0 = all")
+	flags.IntVarP(&limit, "limit", "n", 0, "maximum number of results; 0 means no limit")
 	return cmd
 }
 

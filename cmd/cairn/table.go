@@ -33,16 +33,16 @@ const (
 	reset  = "\x1b[0m"
 )
 
-// cell is a value of a table with a style. Texts are flush left, and all other values flush right.
+// cell is a table value with a style. Strings are left-aligned, and all other values are right-aligned.
 type cell struct {
 	value any
 	style string
 }
 
-// amount is a number as people read it, such as 10,000+.
+// amount is a formatted number, such as 10,000+. Unlike a string, it is right-aligned.
 type amount string
 
-// formattedCell is a cell as a table writes it.
+// formattedCell is a cell rendered as text, with its style and alignment.
 type formattedCell struct {
 	text  string
 	style string
@@ -54,16 +54,16 @@ type formattedCell struct {
 type table struct {
 	w        *bufio.Writer
 	json     bool        // write NDJSON instead of rows
-	csv      *csv.Writer // write CSV instead of rows; nil = don't
+	csv      *csv.Writer // if not nil, write CSV instead of aligned rows
 	titles   []string
 	widths   []int
 	colour   bool
-	limit    int // columns of the terminal, to which the last cell is cut; 0 = no cut
+	limit    int // terminal width to which the last cell is truncated; zero disables truncation
 	buffered [][]formattedCell
 	started  bool
-	err      error // of writing; flush returns it, and addAll ends with it
+	err      error // write error; flush returns it, and it stops addAll
 	rows     int
-	forText  bool // the output is for people, who are told if there are no rows
+	forText  bool // the output is human-readable, so an empty table prints a notice
 }
 
 // tableRows is how many rows a table buffers.
@@ -79,7 +79,7 @@ func (a *app) newTable(titles ...string) *table {
 	return a.newTableOf(titles)
 }
 
-// newTableOf is newTable with titles that no output changes.
+// newTableOf is like newTable, but does not convert the titles to snake case for CSV.
 func (a *app) newTableOf(titles []string) *table {
 	t := newTable(a.stdout, titles...)
 	if a.full {
@@ -106,7 +106,7 @@ func newTable(w io.Writer, titles ...string) *table {
 	return t
 }
 
-// row adds a row of values. Those with a style are cells.
+// row adds a row of values. Wrap a value in a cell to style it.
 func (t *table) row(values ...any) {
 	t.rows++
 	if t.csv != nil {
@@ -130,7 +130,7 @@ func (t *table) row(values ...any) {
 	}
 }
 
-// add adds an item of a list: a row with these values, or the item as JSON.
+// add writes item in JSON mode, and a row of values otherwise.
 func (t *table) add(item any, values ...any) {
 	if t.json {
 		t.err = cmp.Or(t.err, writeJSON(t.w, item))
@@ -139,8 +139,8 @@ func (t *table) add(item any, values ...any) {
 	}
 }
 
-// addAll adds the items of a long list while they arrive, and ends the table. After an error it still
-// writes the items before it.
+// addAll calls add for each item as it arrives, then finishes the table. On an error it still flushes the rows added so
+// far.
 func addAll[T any](t *table, items iter.Seq2[T, error], add func(T)) error {
 	for item, err := range items {
 		if err = cmp.Or(err, t.err); err != nil {
@@ -152,7 +152,7 @@ func addAll[T any](t *table, items iter.Seq2[T, error], add func(T)) error {
 	return t.end()
 }
 
-// end ends a list. People are told that it is empty.
+// end flushes the table. In text mode it prints a notice if there are no rows.
 func (t *table) end() error {
 	if t.rows == 0 && t.forText && t.err == nil {
 		_, t.err = fmt.Fprintln(t.w, "nothing was found")
@@ -188,7 +188,7 @@ func (t *table) flush() error {
 
 func (t *table) write(cells []formattedCell) {
 	var b strings.Builder
-	at := 0 // columns of the terminal used
+	at := 0 // number of terminal columns used so far
 	for i, c := range cells {
 		last := i == len(cells)-1
 		if i > 0 {

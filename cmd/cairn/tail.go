@@ -25,12 +25,12 @@ func (a *app) newTail() *cobra.Command {
 	var f tailFlags
 	cmd := &cobra.Command{
 		Use:   "tail [STREAM]",
-		Short: "Print events as they are appended",
-		Long: `Follow a stream, or all streams, and print each event once, in order, as it is appended.
-Ctrl-C ends it. If a node stops, it continues with another one.
+		Short: "Subscribe to events and print them as they are appended",
+		Long: `Subscribe to one stream or all streams, and print each event once, in order, until Ctrl-C.
+If a node fails, the subscription resumes on another one.
 
-It starts with the next event (--now), after a position (--after), or with the first
-event (--from-start).`,
+The subscription starts with the next event (--now), after a position (--after), or with
+the first event (--from-start).`,
 		Example: `  cairn tail
   cairn tail account-42 --from-start
   cairn tail --type FundsDeposited --tag customer:9
@@ -41,8 +41,8 @@ event (--from-start).`,
 	flags.BoolVar(&f.now, "now", false, "start with the next event (the default)")
 	flags.Var(&f.after, "after", "start after this position: 812, or 812@LOG with the id of its log")
 	flags.BoolVar(&f.fromStart, "from-start", false, "start with the first event")
-	flags.IntVarP(&f.limit, "limit", "n", 0, "at most this many; 0 = all")
-	flags.BoolVarP(&f.all, "all", "a", false, "follow all streams (the default without STREAM)")
+	flags.IntVarP(&f.limit, "limit", "n", 0, "maximum number of results; 0 means no limit")
+	flags.BoolVarP(&f.all, "all", "a", false, "subscribe to all streams (the default without STREAM)")
 	rawFlag(cmd, &f.raw)
 	a.schemaFlag(cmd)
 	a.fullFlag(cmd)
@@ -61,7 +61,7 @@ func (a *app) tail(cmd *cobra.Command, args []string, f *tailFlags) error {
 	}
 	starts := countChanged(cmd, "now", "after", "from-start")
 	if starts > 1 {
-		return usagef(cmd, "give one of --now, --after and --from-start")
+		return usagef(cmd, "specify only one of --now, --after and --from-start")
 	}
 	ctx := cmd.Context()
 	c, cluster, err := a.connect(ctx)
@@ -69,7 +69,7 @@ func (a *app) tail(cmd *cobra.Command, args []string, f *tailFlags) error {
 		return err
 	}
 	defer c.Close()
-	if f.after.log == "" { // without a log, the server would wait for a position that may be a mistake
+	if f.after.log == "" { // without a log ID, the server would wait for a mistyped position past the end
 		f.after.log = cluster.Log
 	}
 	filter.Stream = stream
@@ -81,12 +81,13 @@ func (a *app) tail(cmd *cobra.Command, args []string, f *tailFlags) error {
 	}
 	err = a.follow(ctx, c, o, a.newEventWriter(stream != "", "DATA"), f.limit)
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
-		return nil // Ctrl-C is the normal way to end it
+		return nil // Ctrl-C is the normal way to stop tailing
 	}
 	return err
 }
 
-// follow prints events as they arrive. It writes older events in large blocks, and new ones at once.
+// follow subscribes to events and prints them. Output is buffered while catching up, and flushed after each event once
+// live.
 func (a *app) follow(ctx context.Context, c *client.Client, o client.FollowOptions, w *eventWriter, limit int) error {
 	live, lost := false, false
 	logf := func(format string, args ...any) { fmt.Fprintf(a.stderr, "cairn: "+format+"\n", args...) }

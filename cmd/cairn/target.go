@@ -16,13 +16,13 @@ import (
 // target is the cluster that a command works with, and the caller's credentials.
 type target struct {
 	nodes   []string
-	chosen  bool                   // by the user, not by default
-	context string                 // the context with these nodes; "" = none
-	ca      []byte                 // certificates of authorities; nil = those of the system
-	token   string                 // as it was when the command began
-	source  func() (string, error) // has the token of now, if it may change; else nil
-	login   *login                 // the source, if it is a context's
-	pin     bool                   // the context with these nodes says to use no others
+	chosen  bool                   // true if the user specified the nodes, false for the defaults
+	context string                 // name of the context that supplied the nodes, if any
+	ca      []byte                 // PEM CA certificates; nil means the system roots
+	token   string                 // the token at the start of the command
+	source  func() (string, error) // returns the current token; nil if the token cannot change
+	login   *login                 // the session behind source, if the context uses 'cairn login'
+	pin     bool                   // the context restricts the client to its listed nodes
 }
 
 // targetFlags are the flags that choose a target.
@@ -32,8 +32,8 @@ type targetFlags struct {
 	token       string
 	tokenFile   string
 	context     string
-	pinGiven    bool // --pin is there, as true or false
-	signsIn     bool // the command needs no token, so that of a context is not renewed
+	pinGiven    bool // --pin was set explicitly, to either value
+	signsIn     bool // set by login and logout, which must not renew the context's token
 }
 
 func (f *targetFlags) add(root *cobra.Command) {
@@ -41,8 +41,8 @@ func (f *targetFlags) add(root *cobra.Command) {
 	flags.StringSliceVar(&f.nodes, "node", nil, "address of any node of the cluster (env CAIRN_NODE;\ndefault 127.0.0.1:7070, then 7010, 7020, 7030); repeatable")
 	flags.StringVar(&f.context, "context", "", "a cluster saved with 'cairn context add'")
 	flags.StringVar(&f.ca, "ca", "", "file with the CA certificate of the nodes (env CAIRN_CA)")
-	flags.StringVar(&f.tokenFile, "token-file", "", "file with your token, which is read again when it changes; '-' is stdin (env CAIRN_TOKEN has the token itself)")
-	flags.StringVar(&f.token, "token", "", "your token, which other users of this machine can then see")
+	flags.StringVar(&f.tokenFile, "token-file", "", "file with your token, reloaded when it changes; '-' is stdin (or set CAIRN_TOKEN to the token)")
+	flags.StringVar(&f.token, "token", "", "your token; visible to other users of this machine")
 	if err := root.RegisterFlagCompletionFunc("context", func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 		return completeContext(cmd, nil, typed)
 	}); err != nil {
@@ -51,28 +51,28 @@ func (f *targetFlags) add(root *cobra.Command) {
 	requireValues(flags, "node", "context", "ca", "token-file", "token")
 }
 
-// usesFlags is the annotation of a command that uses flags for the target, although it talks to no cluster. It has their names.
+// usesFlags is the annotation key listing the connection flags that a command uses even though it contacts no cluster.
 const usesFlags = "uses"
 
-// warnOfUnused names the flags for the target that were given to a command which has talked to no cluster. They are not
-// refused, because an alias may give them to all commands.
+// warnOfUnused warns about connection flags passed to a command that contacted no cluster. They are not an error,
+// because a shell alias may pass them to every command.
 func (a *app) warnOfUnused(cmd *cobra.Command) {
 	if a.chosen != nil || cmd.HasSubCommands() || cmd.Hidden || cmd.Name() == "help" {
 		return
 	}
 	for _, name := range []string{"node", "context", "ca", "token", "token-file", "pin", "timeout"} {
-		given := cmd.Root().PersistentFlags().Changed(name) // a command may have a flag of its own with such a name
+		given := cmd.Root().PersistentFlags().Changed(name) // check the root's flags, because a command may define its own with the same name
 		if given && !slices.Contains(strings.Fields(cmd.Annotations[usesFlags]), name) {
 			fmt.Fprintf(a.stderr, "cairn: --%s had no effect on '%s'\n", name, cmd.CommandPath())
 		}
 	}
 }
 
-// target returns the cluster to use. Flags come first, then the context that a flag names, then the
-// environment, then the context in use. The context in use applies only as a whole: its token must
-// not be sent to a node that was named in another way.
+// target returns the cluster to use. The order of precedence is flags, the context named by --context, the environment,
+// and the current context. The current context applies only if it also supplies the nodes, so that its token is never
+// sent to a node specified in another way.
 func (a *app) target() (*target, error) {
-	if a.chosen == nil { // only once, because a token may come from stdin
+	if a.chosen == nil { // resolve only once, because a token on stdin cannot be read twice
 		t, err := a.choose()
 		if err != nil {
 			return nil, err
@@ -142,7 +142,7 @@ func (a *app) choose() (*target, error) {
 	return t, nil
 }
 
-// complete takes from a context the values that are not set yet.
+// complete fills the unset fields of t from a context.
 func (t *target) complete(name string, c savedContext) {
 	if len(t.nodes) == 0 {
 		t.nodes, t.context, t.pin = c.Nodes, name, c.Pin
@@ -153,7 +153,7 @@ func (t *target) complete(name string, c savedContext) {
 	}
 	if t.token == "" && c.TokenFile != "" {
 		t.source = client.TokenFile(c.TokenFile)
-		if token, err := t.source(); err == nil { // otherwise the first request says why
+		if token, err := t.source(); err == nil { // if this fails, the first request reports the error
 			t.token = token
 		}
 	}
@@ -174,7 +174,7 @@ func (a *app) givenToken() (string, error) {
 	case file == "":
 		return a.flags.token, nil
 	case a.flags.token != "":
-		return "", &usageError{path: "cairn", msg: "give --token-file or --token, not both"}
+		return "", &usageError{path: "cairn", msg: "specify --token-file or --token, not both"}
 	default:
 		b, err := []byte(nil), error(nil)
 		if file == "-" {
@@ -193,7 +193,8 @@ func (a *app) givenToken() (string, error) {
 	}
 }
 
-// readAuthority reads the CA file that a flag or variable names; "" = none.
+// readAuthority reads a CA certificate file, or returns nil if file is empty. origin names the flag or variable, for
+// errors.
 func readAuthority(origin, file string) ([]byte, error) {
 	if file == "" {
 		return nil, nil
@@ -208,7 +209,7 @@ func readAuthority(origin, file string) ([]byte, error) {
 	return b, nil
 }
 
-// client returns a client of the target. It sends no request yet.
+// client returns a client for t without sending a request.
 func (a *app) client(t *target, c client.Config) (*client.Client, error) {
 	c.Nodes, c.CA, c.Token, c.Fixed = t.nodes, t.ca, t.token, a.pin
 	if t.source != nil {

@@ -16,13 +16,13 @@ import (
 func (a *app) newTimer() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "timer",
-		Short: "Look after appends that wait for their time",
-		Long: `List, show and cancel timers. A timer is an append that waits for its time. 'cairn append
---at' sets one, and so do programs. Its conditions are checked when it fires.
+		Short: "List, inspect and cancel scheduled appends (timers)",
+		Long: `List, inspect and cancel timers. A timer is a scheduled append, created by an application or
+by 'cairn append --at'. Its append conditions are checked when it fires.
 
-A timer can wait for 100 years. Its key sets only one timer: the same request may be
-repeated for a day. Another request with the key of a timer that has ended is refused as
-already-settled.`,
+A timer can be scheduled up to 100 years ahead. An idempotency key creates at most one timer,
+and the same request can be retried for a day. A different request that reuses the key of a
+finished timer is rejected with already-settled.`,
 		Example: `  cairn append order-7 --type PaymentTimedOut --at 15m
   cairn timer list`,
 	}
@@ -30,23 +30,23 @@ already-settled.`,
 	one := exactArgs(1, "the id of one timer; 'cairn timer list' lists them")
 	cmd.AddCommand(&cobra.Command{
 		Use:     "list",
-		Short:   "List the timers that wait",
-		Long:    "List the timers that wait, the earliest first.",
+		Short:   "List pending timers",
+		Long:    "List pending timers, earliest first.",
 		Example: `  cairn timer list`,
 		Args:    noArgs,
 		RunE:    a.request(a.timerList),
 	}, &cobra.Command{
 		Use:     "show ID",
-		Short:   "Show a timer and how it ended",
-		Long:    "Show the events of a timer, when it is due, and how it ended.",
+		Short:   "Show a timer and its outcome",
+		Long:    "Show a timer's events, due time and outcome.",
 		Example: `  cairn timer show 01a297f5-2334-7a84-8758-34465e88828f`,
 		Args:    one,
 		RunE:    a.onTimer((*client.Client).Timer),
 	}, &cobra.Command{
 		Use:   "cancel ID",
 		Short: "Cancel a timer",
-		Long: `Cancel a timer. Its events are never appended. The timer of a process that sleeps is an
-exception: the process wakes at once, and the time of its wait is up.`,
+		Long: `Cancel a timer, so that its events are never appended. Cancelling the timer of a waiting
+process instead wakes the process immediately, as if its deadline had passed.`,
 		Example: `  cairn timer cancel 01a297f5-2334-7a84-8758-34465e88828f`,
 		Args:    one,
 		RunE:    a.onTimer((*client.Client).CancelTimer),
@@ -61,7 +61,7 @@ func (a *app) timerList(ctx context.Context, c *client.Client, _ []string) error
 	})
 }
 
-// eventsOf names the events of a timer.
+// eventsOf lists the type and stream of each of a timer's events.
 func eventsOf(t *client.Timer) string {
 	var all []string
 	for _, raw := range t.Events {
@@ -80,7 +80,7 @@ func eventsOf(t *client.Timer) string {
 	return strings.Join(all, ", ")
 }
 
-// onTimer returns what a command does that calls f with a timer's id.
+// onTimer returns a RunE function that calls f with the timer ID argument and prints the timer.
 func (a *app) onTimer(f func(*client.Client, context.Context, string) (client.Timer, error)) func(*cobra.Command, []string) error {
 	return a.request(func(ctx context.Context, c *client.Client, args []string) error {
 		t, err := f(c, ctx, args[0])
@@ -91,7 +91,7 @@ func (a *app) onTimer(f func(*client.Client, context.Context, string) (client.Ti
 	})
 }
 
-// timerText describes a timer for people.
+// timerText returns a human-readable description of a timer.
 func timerText(t *client.Timer) string {
 	s := fmt.Sprintf("%s: due at %s, %s", eventsOf(t), t.At.UTC().Format(time.RFC3339), t.State)
 	if t.Position > 0 {
@@ -103,7 +103,7 @@ func timerText(t *client.Timer) string {
 	return s + "\n"
 }
 
-// appendAt has the events of 'cairn append' wait until a time.
+// appendAt schedules the events of 'cairn append --at' as a timer.
 func (a *app) appendAt(ctx context.Context, c *client.Client, when later, stream string, events []event.Event, f *appendFlags, expects bool) error {
 	w := event.Append{Events: events, Key: f.key}
 	for i := range w.Events {

@@ -21,12 +21,12 @@ func (a *app) newToken() *cobra.Command {
 	secret := ""
 	cmd := &cobra.Command{
 		Use:   "token",
-		Short: "Create, list, limit and revoke the tokens of clients",
-		Long: `Manage the tokens of clients. A cluster that runs with -auth requires them. You can
-create tokens before you turn that on.
+		Short: "Create, list, rate-limit and revoke access tokens",
+		Long: `Manage access tokens. A cluster that runs with -auth requires them. You can create tokens
+before you enable authentication.
 
-You need a token with the right admin, or the file with the cluster's secret: with
---secret-file the command signs a token for itself that is valid for a minute.`,
+These commands need an admin token or the cluster secret. With --secret-file, the command
+signs its own token, which is valid for one minute.`,
 		Example: `  cairn token create billing --append 'invoice-*' --read 'order-*' --secret-file /etc/cairn/secret
   cairn token list
   cairn token revoke billing`,
@@ -37,22 +37,22 @@ You need a token with the right admin, or the file with the cluster's secret: wi
 	settings(cmd.PersistentFlags(), "secret-file")
 	cmd.AddCommand(a.newTokenCreate(), &cobra.Command{
 		Use:     "list",
-		Short:   "List the valid tokens and their rights",
-		Long:    "List the valid tokens and their rights.",
+		Short:   "List valid tokens and their permissions",
+		Long:    "List valid tokens and their permissions.",
 		Example: `  cairn token list --secret-file /etc/cairn/secret`,
 		Args:    noArgs,
 		RunE:    a.request(a.tokenList),
 	}, &cobra.Command{
 		Use:   "revoke NAME...",
-		Short: "Revoke a token for good",
-		Long: `Revoke a token for good. Its open connections are closed, but its timers still fire unless
+		Short: "Permanently revoke a token",
+		Long: `Permanently revoke a token. Its open connections are closed, but its timers still fire unless
 you cancel them. To remove its name, erase the event in $access that created it.
 
-The tokens that it has made go on working. The command lists them, also those made through
-other tokens. A revoked user can't sign in again until 'cairn token admit'.
+Tokens that it created, directly or indirectly, remain valid, and the command lists them. A
+revoked user cannot sign in again until you run 'cairn token admit'.
 
-A node that has had no leader for a minute can't know what was revoked, so it refuses all
-tokens except those that --secret-file signs.`,
+A node that has had no leader for a minute may have missed revocations, so it rejects all
+tokens except those signed with --secret-file.`,
 		Example: `  cairn token revoke billing`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			return exactArgs(max(1, len(args)), "the name of a token")(cmd, args)
@@ -60,8 +60,8 @@ tokens except those that --secret-file signs.`,
 		RunE: a.request(a.tokenRevoke),
 	}, &cobra.Command{
 		Use:     "whoami",
-		Short:   "Show which token you use and its rights",
-		Long:    "Show the name, the rights and the expiry of the token that you use.",
+		Short:   "Show the current token and its permissions",
+		Long:    "Show the name, permissions and expiry of the current token.",
 		Example: `  cairn token whoami`,
 		Args:    noArgs,
 		RunE:    a.request(a.whoAmI),
@@ -78,7 +78,7 @@ tokens except those that --secret-file signs.`,
 	return cmd
 }
 
-// becomeOperator signs an operator's token if a secret is given.
+// becomeOperator replaces the caller's token with a short-lived operator token if the cluster secret is provided.
 func (a *app) becomeOperator(cmd *cobra.Command, file string) error {
 	t, err := a.target()
 	if err != nil {
@@ -108,22 +108,23 @@ func (a *app) newTokenCreate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Create a token and print it",
-		Long: `Create a token with a name and print it. It can't be shown a second time. Each event
-that is appended with the token has its name.
+		Long: `Create a named token and print it. It cannot be shown again. Every event appended with the
+token records its name.
 
-A '*' at the end of a stream's name matches any text. 'order-*' also matches the stream
-'order'. '*' does not match internal streams, whose names begin with '$'.
+A trailing '*' in a stream pattern matches any suffix. 'order-*' also matches the stream
+'order'. '*' does not match system streams, whose names begin with '$'.
 
 --append 'order-*:OrderPlaced' allows only events of this type. Repeat the flag for
 more types.
 
-A query needs the right to read what it can find. So name its streams or their category,
-as in {"category":"order","items":[…]}. Other queries need --read '*', or as a condition
---condition. --work also allows queries for the types by which its group selects events.
-Whoever may append to a stream learns its version, and why a guard refuses an event.
+A query requires read permission for every stream that it could match, so restrict it to
+streams or a category, as in {"category":"order","items":[…]}. Unrestricted queries need
+--read '*', or --condition if used as an append condition. --work also allows queries for the
+event types that its consumer group selects. Append permission on a stream also reveals its
+version and the reason why a guard rejects an event.
 
-With --provider and --claim the token is a role. It has no secret: its rights are for all
-who sign in with that provider and have these claims.`,
+With --provider and --claim, the command creates a role. A role has no secret: it grants its
+permissions to all users who sign in through that provider with these claims.`,
 		Example: `  cairn token create billing --append 'invoice-*' --read 'order-*' --expires 90d
   cairn token create shop --append 'order-*:OrderPlaced' --append 'order-*:OrderChanged'
   cairn token create dashboard --projection totals
@@ -138,7 +139,7 @@ who sign in with that provider and have these claims.`,
 			}
 			t.Name = args[0]
 			if rightsText(&t.Rights) == "" {
-				return usagef(cmd, "a token needs at least one right: --read, --append, --delete, --projection, --work, --define, --condition, --backup, --metrics or --admin")
+				return usagef(cmd, "a token needs at least one permission: --read, --append, --delete, --projection, --work, --define, --condition, --backup, --metrics or --admin")
 			}
 			return a.withClient(cmd.Context(), func(ctx context.Context, c *client.Client) (err error) {
 				if t.Expires, err = end.time(ctx, c); err != nil {
@@ -150,18 +151,18 @@ who sign in with that provider and have these claims.`,
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVar(&t.Read, "read", nil, "allow reading these streams, such as 'order-*'; repeatable")
-	flags.StringArrayVar(&t.Append, "append", nil, "allow appending to these streams, such as 'order-*' or, for one type of events, 'order-*:OrderPlaced'; repeatable")
+	flags.StringArrayVar(&t.Append, "append", nil, "allow appending to these streams, such as 'order-*' or, for one event type, 'order-*:OrderPlaced'; repeatable")
 	flags.StringArrayVar(&t.Projections, "projection", nil, "allow reading all rows of this projection; repeatable")
-	flags.StringArrayVar(&t.Work, "work", nil, "allow taking and settling the events of this group; answers need --append, too; repeatable")
+	flags.StringArrayVar(&t.Work, "work", nil, "allow receiving and acknowledging this consumer group's events; appending results also needs --append; repeatable")
 	flags.StringArrayVar(&t.Delete, "delete", nil, "allow deleting these streams, such as 'thread-*'; repeatable")
 	flags.StringArrayVar(&t.Define, "define", nil, "allow defining projections, groups, processes and schemas with these names, such as 'billing-*'; repeatable")
-	flags.BoolVar(&t.Metrics, "metrics", false, "allow reading the metrics, for a token that needs no other right")
+	flags.BoolVar(&t.Metrics, "metrics", false, "allow reading metrics, for a token that needs no other permission")
 	flags.Uint32Var(&t.Rate, "rate", 0, rateHelp)
-	flags.BoolVar(&t.Condition, "condition", false, "allow any query as a condition of an append, which reveals only yes or no")
+	flags.BoolVar(&t.Condition, "condition", false, "allow any query as an append condition, which reveals only whether it matches")
 	flags.BoolVar(&t.Backup, "backup", false, "allow 'cairn backup', which copies all events of all streams")
 	flags.BoolVar(&t.Admin, "admin", false, "allow everything")
-	flags.StringVar(&t.Provider, "provider", "", "make a role for users of this provider, instead of a secret")
-	flags.StringArrayVar(&t.Claims, "claim", nil, "what the JWT of such a user must have, such as groups=billing; all must hold; repeatable")
+	flags.StringVar(&t.Provider, "provider", "", "create a role for users of this provider, instead of a secret")
+	flags.StringArrayVar(&t.Claims, "claim", nil, "claim required in the user's JWT, such as groups=billing; all must match; repeatable")
 	flags.StringVar(&expires, "expires", "", "expiry: 12h or 90d from now, the end of the day 2026-01-31, or 2026-01-31T09:30:00Z (default never)")
 	requireValues(flags, "read", "append", "projection", "work", "delete", "define", "provider", "claim", "expires")
 	return cmd
@@ -181,7 +182,7 @@ func (a *app) tokenCreate(ctx context.Context, c *client.Client, t client.Token)
 	if a.text() {
 		fmt.Fprintf(a.stderr, "this is the token of %s; it can't be shown again:\n", printable(made.Name))
 	}
-	if _, err = fmt.Fprintln(a.stdout, printable(made.Secret)); err != nil { // nothing else on stdout, so that a variable can take it
+	if _, err = fmt.Fprintln(a.stdout, printable(made.Secret)); err != nil { // print only the secret to stdout, so that a shell can capture it
 		return fmt.Errorf("the token exists, but could not be written: revoke it with 'cairn token revoke %s': %w", printable(made.Name), err)
 	}
 	return nil
@@ -210,7 +211,7 @@ func expiry(t *client.Token) string {
 	return t.Expires.UTC().Format(time.RFC3339)
 }
 
-// mayText returns what a token of the list allows.
+// mayText describes the permissions of a token, role or user for 'cairn token list'.
 func mayText(t *client.Token) string {
 	switch {
 	case t.User:
@@ -221,12 +222,12 @@ func mayText(t *client.Token) string {
 	return rightsText(&t.Rights)
 }
 
-// holderText returns who gets a role.
+// holderText describes the users to whom a role applies.
 func holderText(t *client.Token) string {
 	return "users of " + t.Provider + " with " + strings.Join(t.Claims, " and ")
 }
 
-// rightsText returns the rights as text.
+// rightsText formats a set of permissions.
 func rightsText(r *event.Rights) string {
 	if r.Admin {
 		return "everything"
@@ -262,7 +263,7 @@ func (a *app) whoAmI(ctx context.Context, c *client.Client, _ []string) error {
 		return a.printJSON(&who)
 	}
 	if who.Number != 0 {
-		fmt.Fprintf(a.stdout, "%s, rights: %s; expires: %s\n", printable(who.Name), printable(rightsText(&who.Rights)), expiry(&who.Token))
+		fmt.Fprintf(a.stdout, "%s, permissions: %s; expires: %s\n", printable(who.Name), printable(rightsText(&who.Rights)), expiry(&who.Token))
 	}
 	if len(who.Roles) > 0 {
 		fmt.Fprintf(a.stdout, "roles: %s\n", printable(strings.Join(who.Roles, ", ")))
@@ -271,7 +272,7 @@ func (a *app) whoAmI(ctx context.Context, c *client.Client, _ []string) error {
 		fmt.Fprintf(a.stdout, "limit: %s\n", limitText(who.Limit))
 	}
 	if !who.Required {
-		_, err = fmt.Fprintln(a.stdout, "this cluster does not require tokens: everybody may do everything")
+		_, err = fmt.Fprintln(a.stdout, "this cluster does not require tokens: all clients have full access")
 	}
 	return err
 }

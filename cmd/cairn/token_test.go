@@ -73,7 +73,7 @@ func TestToken(t *testing.T) {
 	}
 	f.ok(t, "", "token", "revoke", "a/b", "--secret-file", secret)
 	isOperator()
-	if got := f.ok(t, "", "token", "whoami", "--token", "cairn_2_flag", "-o", "text"); !strings.Contains(got, "billing, rights: everything") || shown != "cairn_2_flag" {
+	if got := f.ok(t, "", "token", "whoami", "--token", "cairn_2_flag", "-o", "text"); !strings.Contains(got, "billing, permissions: everything") || shown != "cairn_2_flag" {
 		t.Errorf("showed %q, printed %q", shown, got)
 	}
 	for _, args := range [][]string{{"token", "create"}, {"token", "create", "a"}, {"token", "create", "a", "--admin", "--expires", "soon"}, {"token", "list", "--secret-file", "/nowhere"}, {"token", "list", "--token", ""}} {

@@ -10,23 +10,23 @@ import (
 	"cairn/event"
 )
 
-const rateHelp = "requests per second that each node takes, where each further event of an append counts as one; 0 is no limit"
+const rateHelp = "requests per second per node, counting each appended event as one request; 0 means no limit"
 
-// newTokenLimits returns the commands that change the limit of a token.
+// newTokenLimits returns the commands that rate-limit, pause and resume a token.
 func (a *app) newTokenLimits() []*cobra.Command {
 	var rate uint32
 	limit := &cobra.Command{
 		Use:   "limit NAME --rate N",
-		Short: "Slow a token to so many requests per second",
-		Long: `Slow a token, without a restart. Requests beyond its rate get the status 429, and nothing
-of them is written. Cairn's clients wait and send them again.
+		Short: "Set a token's rate limit",
+		Long: `Set a token's rate limit, without a restart. Requests over the limit get status 429 and write
+nothing. Cairn's client libraries wait and retry them.
 
-Whoever has the cluster's secret is never limited.`,
+Requests authenticated with the cluster secret are never limited.`,
 		Example: `  cairn token limit billing --rate 500
   cairn token limit billing --rate 0    # no limit`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 && !cmd.Flags().Changed("rate") {
-				return usagef(cmd, "give the requests per second with --rate; 0 is no limit")
+				return usagef(cmd, "specify the requests per second with --rate; 0 means no limit")
 			}
 			return exactArgs(1, "the name of a token")(cmd, args)
 		},
@@ -37,22 +37,22 @@ Whoever has the cluster's secret is never limited.`,
 	limit.Flags().Uint32Var(&rate, "rate", 0, rateHelp)
 	return []*cobra.Command{limit, {
 		Use:     "pause NAME",
-		Short:   "Refuse the requests of a token until it is resumed",
-		Long:    "Refuse the requests of a token with the status 429, until 'cairn token resume'.\nTimers that it has set still fire.",
+		Short:   "Reject a token's requests until it is resumed",
+		Long:    "Reject a token's requests with status 429 until 'cairn token resume'.\nTimers that it has set still fire.",
 		Example: `  cairn token pause billing`,
 		Args:    exactArgs(1, "the name of a token"),
 		RunE:    a.changeLimit((*client.Client).PauseToken),
 	}, {
 		Use:     "resume NAME",
-		Short:   "Take the requests of a paused token again",
-		Long:    "Take the requests of a paused token again. It keeps its rate.",
+		Short:   "Resume a paused token",
+		Long:    "Accept a paused token's requests again. Its rate limit is unchanged.",
 		Example: `  cairn token resume billing`,
 		Args:    exactArgs(1, "the name of a token"),
 		RunE:    a.changeLimit((*client.Client).ResumeToken),
 	}}
 }
 
-// changeLimit returns what runs a command that changes a limit, and prints the limit as it is then.
+// changeLimit returns a RunE function that applies change to the named token and prints the resulting limit.
 func (a *app) changeLimit(change func(*client.Client, context.Context, string) (client.Token, error)) func(*cobra.Command, []string) error {
 	return a.request(func(ctx context.Context, c *client.Client, args []string) error {
 		t, err := change(c, ctx, args[0])

@@ -15,9 +15,9 @@ import (
 func (a *app) newProvider() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "provider",
-		Short: "Let people and programs sign in with OpenID Connect",
-		Long: `Manage the providers of OpenID Connect whose JWTs the cluster takes in place of tokens.
-Their users get rights from roles, which 'cairn token create --provider' makes.`,
+		Short: "Manage OpenID Connect providers for users and services",
+		Long: `Manage the OpenID Connect providers whose JWTs the cluster accepts in place of tokens.
+Their users get permissions from roles, which 'cairn token create --provider' creates.`,
 		Example: `  cairn token provider set company --issuer https://login.example --client-id cairn
   cairn token provider list`,
 	}
@@ -26,7 +26,7 @@ Their users get rights from roles, which 'cairn token create --provider' makes.`
 		Use: "list", Short: "List the providers", Example: `  cairn token provider list`, Args: noArgs,
 		RunE: a.request(a.providerList),
 	}, &cobra.Command{
-		Use: "remove NAME", Short: "Remove a provider whose roles are revoked", Example: `  cairn token provider remove company`,
+		Use: "remove NAME", Short: "Remove a provider after revoking its roles", Example: `  cairn token provider remove company`,
 		Args: exactArgs(1, "the name of a provider"),
 		RunE: a.request(func(ctx context.Context, c *client.Client, args []string) error {
 			if err := c.RemoveProvider(ctx, args[0]); err != nil {
@@ -44,21 +44,21 @@ func (a *app) newProviderSet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set NAME --issuer ADDRESS",
 		Short: "Add a provider, or replace all its settings",
-		Long: `Add a provider of OpenID Connect, or replace all its settings. A node reads its keys now,
-and the nodes keep them current.
+		Long: `Add an OpenID Connect provider, or replace all its settings. A node fetches the provider's
+keys immediately, and the nodes keep them up to date.
 
-For people, register a public client with PKCE at the provider. Its redirect addresses are
-/ui/ of the address under which people reach the cluster, and http://127.0.0.1/callback with
-any port for 'cairn login'. The claims of roles must be in its ID tokens.
+For interactive sign-in, register a public client with PKCE at the provider. Its redirect URIs
+are /ui/ at the cluster's public address and, for 'cairn login', http://127.0.0.1/callback
+with any port. Its ID tokens must contain the claims that roles use.
 
-For programs that have a JWT already, name the audience that their JWTs are made for. If
-nodes may not read the provider's keys, give them with --keys, and again when they change.`,
+For services that already have a JWT, specify the JWT's audience. If the nodes cannot fetch
+the provider's keys, pass them with --keys, and repeat that whenever they are rotated.`,
 		Example: `  cairn token provider set company --issuer https://login.example --client-id cairn
   cairn token provider set k8s --issuer https://kubernetes.default.svc.cluster.local --audience cairn --issuer-ca ca.crt`,
 		Args: exactArgs(1, "the name of the provider"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if p.Name = args[0]; p.Issuer == "" || p.ClientID == "" && len(p.Audiences) == 0 {
-				return usagef(cmd, "give --issuer, and --client-id for people or --audience for programs")
+				return usagef(cmd, "specify --issuer, and --client-id for users or --audience for services")
 			}
 			certificates, err := readAuthority("--issuer-ca", ca)
 			if err != nil {
@@ -76,18 +76,18 @@ nodes may not read the provider's keys, give them with --keys, and again when th
 				if err := c.SetProvider(ctx, p); err != nil {
 					return err
 				}
-				return a.printDone(&p, "set the provider %s; 'cairn token create NAME --provider %[1]s --claim …' gives its users rights\n", p.Name)
+				return a.printDone(&p, "set the provider %s; 'cairn token create NAME --provider %[1]s --claim …' grants its users permissions\n", p.Name)
 			})
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&p.Issuer, "issuer", "", "the provider's address, exactly as in the claim iss")
-	flags.StringVar(&p.ClientID, "client-id", "", "the public client with which people sign in")
-	flags.StringArrayVar(&p.Audiences, "audience", nil, "also take JWTs that are made for this audience; repeatable")
-	flags.StringArrayVar(&p.Scopes, "scope", nil, "what people ask for besides openid (default email, profile, groups and offline_access, if offered); repeatable")
-	flags.StringVar(&p.NameClaim, "name-claim", "", "the claim that names a new user (default email if it is verified, or else sub)")
-	flags.StringVar(&ca, "issuer-ca", "", "file with the CA certificate of the provider (default those of the system)")
-	flags.StringVar(&keys, "keys", "", "file with the provider's public keys as a JSON Web Key Set; then it is never asked")
+	flags.StringVar(&p.Issuer, "issuer", "", "issuer URL, exactly as in the iss claim")
+	flags.StringVar(&p.ClientID, "client-id", "", "ID of the public client for interactive sign-in")
+	flags.StringArrayVar(&p.Audiences, "audience", nil, "also accept JWTs issued for this audience; repeatable")
+	flags.StringArrayVar(&p.Scopes, "scope", nil, "scope to request in addition to openid (default email, profile, groups and offline_access, if offered); repeatable")
+	flags.StringVar(&p.NameClaim, "name-claim", "", "claim used as a new user's name (default email if verified, otherwise sub)")
+	flags.StringVar(&ca, "issuer-ca", "", "file with the provider's CA certificate (default: the system roots)")
+	flags.StringVar(&keys, "keys", "", "file with the provider's public keys as a JSON Web Key Set; nodes then never fetch them")
 	requireValues(flags, "issuer", "client-id", "audience", "scope", "name-claim", "issuer-ca", "keys")
 	return cmd
 }

@@ -13,16 +13,16 @@ import (
 // revokedToken is the output of 'cairn token revoke' for one token.
 type revokedToken struct {
 	Name    string         `json:"revoked"`
-	Made    []client.Token `json:"made,omitzero"`    // nil = the node can't tell
-	Command string         `json:"command,omitzero"` // revokes these
+	Made    []client.Token `json:"made,omitzero"`    // tokens created by the revoked one; nil if the node cannot list them
+	Command string         `json:"command,omitzero"` // command line that revokes the tokens in Made
 }
 
 func (a *app) tokenRevoke(ctx context.Context, c *client.Client, names []string) error {
 	var tokens []client.Token
 	if a.text() {
-		tokens, _ = c.Tokens(ctx) // without them, the token is revoked all the same
+		tokens, _ = c.Tokens(ctx) // the list is needed only for the undo hint, so revoke even if it fails
 	}
-	// One name that fails must not leave the others working.
+	// Continue after an error, so that one bad name does not leave the other tokens valid.
 	var faults []error
 	for i, name := range names {
 		made, err := revokeAndList(ctx, c, name)
@@ -43,7 +43,8 @@ func (a *app) tokenRevoke(ctx context.Context, c *client.Client, names []string)
 	return errors.Join(faults...)
 }
 
-// revokeAndList revokes a token, also at a node that is too old to list those that it has made.
+// revokeAndList revokes a token and returns the tokens that it created. If the node is too old to list them, it only
+// revokes.
 func revokeAndList(ctx context.Context, c *client.Client, name string) ([]client.Token, error) {
 	made, err := c.RevokeTokenAndList(ctx, name)
 	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeInvalidRequest {
@@ -52,7 +53,8 @@ func revokeAndList(ctx context.Context, c *client.Client, name string) ([]client
 	return made, err
 }
 
-// printRevoked says that a token is revoked, and what is left to do. before are the tokens that there were.
+// printRevoked confirms a revocation and prints follow-up commands. before is the token list from before the
+// revocation.
 func (a *app) printRevoked(r revokedToken, before []client.Token) error {
 	var more strings.Builder
 	for _, t := range slices.Backward(before) {
@@ -62,14 +64,14 @@ func (a *app) printRevoked(r revokedToken, before []client.Token) error {
 		}
 	}
 	if r.Made == nil {
-		more.WriteString("\nthis node is too old to list the tokens that it has made\n")
+		more.WriteString("\nthis node is too old to list the tokens that the revoked token created\n")
 	}
 	if len(r.Made) > 0 {
 		r.Command = "cairn token revoke"
 		if slices.ContainsFunc(r.Made, func(t client.Token) bool { return strings.HasPrefix(t.Name, "-") }) {
 			r.Command += " --"
 		}
-		more.WriteString("\nthese tokens come from it, and go on working:\n\n")
+		more.WriteString("\nthese tokens were created through it and remain valid:\n\n")
 		for _, t := range r.Made {
 			r.Command += " " + shellQuote(t.Name)
 			fmt.Fprintf(&more, "  %s, made by %s: %s\n", printable(t.Name), printable(t.MadeBy), printable(mayText(&t)))

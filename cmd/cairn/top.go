@@ -18,15 +18,15 @@ func (a *app) newTop() *cobra.Command {
 	var total bool
 	cmd := &cobra.Command{
 		Use:   "top",
-		Short: "Show which tokens and projections keep the cluster busy",
-		Long: `Watch all nodes for two seconds, and show what each token does in a second, the busiest
-first. APPENDED and READ are events. LIMITED are requests that its limit refuses, and
-REFUSED those with another problem. 'cairn token limit' slows a token.
+		Short: "Show cluster load by token and projection",
+		Long: `Sample all nodes for two seconds and show each token's activity per second, busiest first.
+APPENDED and READ count events. LIMITED counts rate-limited requests, and REFUSED counts
+requests rejected for other reasons. 'cairn token limit' sets a rate limit.
 
-Then it shows how much of the time each projection keeps a node busy. All appends wait
-for GUARDS, and other projections for FOLDING.
+A second table shows the share of a node's time that each projection uses. Time under GUARDS
+delays all appends. Time under FOLDING delays other projections.
 
-It shows everything with the right metrics or admin, and otherwise your own token.`,
+Without the metrics or admin permission, only your own token is shown.`,
 		Example: `  cairn top
   cairn top --for 10s
   cairn top --total    # since the nodes started`,
@@ -44,7 +44,7 @@ It shows everything with the right metrics or admin, and otherwise your own toke
 			return a.request(func(ctx context.Context, c *client.Client, _ []string) error {
 				u, err := c.Usage(ctx, during)
 				if client.IsNotFound(err) {
-					return errors.New("the node runs an older program, which doesn't count by token")
+					return errors.New("the node runs an older release, which does not track usage by token")
 				}
 				if err != nil {
 					return err
@@ -53,16 +53,16 @@ It shows everything with the right metrics or admin, and otherwise your own toke
 			})(cmd, args)
 		},
 	}
-	durationVar(cmd.Flags(), &during, "for", 2*time.Second, "how long to watch")
-	cmd.Flags().BoolVar(&total, "total", false, "show the sums since each node started, instead of what happens now")
+	durationVar(cmd.Flags(), &during, "for", 2*time.Second, "sampling period")
+	cmd.Flags().BoolVar(&total, "total", false, "show totals since each node started, instead of current rates")
 	cmd.MarkFlagsMutuallyExclusive("for", "total")
 	return cmd
 }
 
-// printUsage prints the figures of a second, or the totals.
+// printUsage prints per-second rates or, if total is set, cumulative totals.
 func (a *app) printUsage(u *client.Usage, total bool) error {
 	if len(u.Missing) > 0 {
-		fmt.Fprintf(a.stderr, "cairn: the figures lack these nodes, which don't answer or run an older program: %s\n", strings.Join(u.Missing, ", "))
+		fmt.Fprintf(a.stderr, "cairn: the figures omit these nodes, which did not respond or run an older release: %s\n", strings.Join(u.Missing, ", "))
 	}
 	if !a.text() {
 		return a.printJSON(u)

@@ -18,16 +18,16 @@ import (
 func (a *app) newTrace() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "trace CORRELATION-ID",
-		Short: "Show which event caused which",
-		Long: `Show the events with a correlation id as a tree: below each event are those with its id
-as causation id. AFTER is the time since the first event.
+		Short: "Show the causation tree for a correlation ID",
+		Long: `Show the events that share a correlation ID as a tree. An event's children are the events
+whose causation ID is its ID. AFTER is the time since the first event.
 
-A note says which event another one compensates. An event whose cause has another
-correlation id, or none, starts a new tree, and a note names the cause. If several
-events have the id of a cause, the newest one before the effect counts.
+Compensating events are marked with the event that they compensate. If an event's cause has
+a different correlation ID or none, the event starts a new tree and is marked with its cause.
+If several events match a causation ID, the latest one before the effect is used.
 
-In a pipe it prints the events in the order of the tree, each with "depth" (from 0) and,
-if the cause is in the tree, "cause_position".`,
+In a pipe, the events are printed in tree order, each with "depth" (from 0) and, if the cause
+is in the tree, "cause_position".`,
 		Example: `  cairn trace order-7
   cairn trace 0198c5b2-7f3a-7c11-9d0e-2f4b6a8c1e35 --full
   cairn trace order-7 --output json | jq 'select(.depth == 1)'`,
@@ -70,16 +70,16 @@ func (a *app) trace(ctx context.Context, id string) error {
 // traceLine is an event and its place in the tree.
 type traceLine struct {
 	event   *event.Event
-	parent  *traceLine   // its cause; nil = not in the tree
-	effects []*traceLine // in the order of the log
+	parent  *traceLine   // the causing event, or nil if it is not in the tree
+	effects []*traceLine // events caused by this one, in log order
 	depth   int
-	last    bool // the last of its cause's effects
+	last    bool // true if this is the last child of its parent
 }
 
-// traced sorts events from the order of the log into the order of the tree. Only an earlier event
-// can be a cause, whatever the ids say, so there are no cycles.
+// traced builds the causation tree from events in log order and returns it in depth-first order. Only an earlier event
+// is accepted as a cause, so there are no cycles.
 func traced(events []event.Event) []*traceLine {
-	latest := make(map[string]*traceLine) // by id
+	latest := make(map[string]*traceLine) // most recent event with each ID
 	var roots []*traceLine
 	for i := range events {
 		line := &traceLine{event: &events[i]}
@@ -90,7 +90,7 @@ func traced(events []event.Event) []*traceLine {
 			roots = append(roots, line)
 		}
 		latest[line.event.ID] = line
-		if id := cloudEventID(line.event); id != "" { // other CloudEvents name it so
+		if id := cloudEventID(line.event); id != "" { // other CloudEvents refer to their cause by this ID
 			latest[id] = line
 		}
 	}
@@ -106,8 +106,8 @@ func appendTree(ordered, lines []*traceLine) []*traceLine {
 	return ordered
 }
 
-// cloudEventID returns the id that an event had as a CloudEvent, "" if it was none. In the log it has
-// another one, which includes its source.
+// cloudEventID returns an event's original CloudEvent ID, or "" if it was not a CloudEvent. Its ID in the log differs,
+// because that also covers the source.
 func cloudEventID(e *event.Event) string {
 	var meta struct {
 		CloudEvent struct {
@@ -146,7 +146,7 @@ func elapsed(d time.Duration) string {
 // branchLevels is the depth to which branches are drawn. Deeper lines show their depth as a number.
 const branchLevels = 24
 
-// branch returns the line from the cause, drawn before an event.
+// branch returns the tree-drawing prefix of an event's line.
 func (l *traceLine) branch() string {
 	if l.depth == 0 {
 		return ""
@@ -168,7 +168,7 @@ func (l *traceLine) branch() string {
 	return strings.Join(parts, "")
 }
 
-// byText returns who appended an event, "" if unknown.
+// byText formats the name of the token that appended an event. It returns "" if the name is unknown.
 func byText(by string) string {
 	if by == "" {
 		return ""
@@ -176,8 +176,8 @@ func byText(by string) string {
 	return " (by " + by + ")"
 }
 
-// note returns which event this one compensates, its cause if that is not in the tree, and who
-// appended it.
+// note returns an event's annotations: the event that it compensates, its cause if that is not in the tree, and its
+// author.
 func (l *traceLine) note() string {
 	var note string
 	if l.event.Compensates != "" {
@@ -197,7 +197,7 @@ func (l *traceLine) writeJSON(w *bufio.Writer) error {
 	}
 	_, err := w.Write(append(b, ','))
 	if err == nil {
-		// The event's own members follow in the same object.
+		// Drop the opening brace so that the event's fields continue the same object.
 		_, err = w.Write(append(event.AppendJSON(nil, l.event)[1:], '\n'))
 	}
 	return err

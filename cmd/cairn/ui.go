@@ -24,13 +24,13 @@ func (a *app) newUI() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ui",
 		Short: "Open the web UI of the cluster in a browser",
-		Long: `Open the page that each node has at /ui/. The browser needs no token, CA certificate or Unix
-socket: it talks to this command, which passes its requests on with yours, until Ctrl-C.
+		Long: `Open the web UI that each node serves at /ui/. This command runs a local proxy until Ctrl-C
+and forwards requests with your credentials, so the browser needs no token, CA certificate or
+access to a Unix socket.
 
-Opened like this, the page also answers questions in SQL, with the tables of 'cairn sql'.
+When opened this way, the UI can also run SQL queries against the tables of 'cairn sql'.
 
-The address has a secret part. Whoever knows it, on this machine, has the rights of your
-token.`,
+The URL contains a secret. Anyone on this machine who knows it has your token's permissions.`,
 		Example: `  cairn ui
   cairn ui --context prod
   cairn ui --no-browser    # only print the address`,
@@ -71,12 +71,12 @@ func (a *app) ui(ctx context.Context, noBrowser bool) error {
 	return nil
 }
 
-// browserProxy lets in the browser of this user, and nobody else, because its requests get the user's token. A
-// request must have the secret path. Its Host and Origin must be the door's own: so no page of another
-// site can use it, even if it learns the path, or has a name that leads to this machine.
+// browserProxy forwards requests to the cluster with the user's token, so it must accept only that user's browser. A
+// request must contain the secret path, and its Host and Origin must match the proxy's address. This blocks other sites
+// even if they learn the path or use DNS rebinding.
 type browserProxy struct {
-	host    string // address and port
-	path    string // the secret, between slashes
+	host    string // the proxy's listening address, as host:port
+	path    string // secret path prefix, enclosed in slashes
 	cluster *client.Client
 	sql     http.HandlerFunc
 }
@@ -93,15 +93,14 @@ func (d *browserProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		d.sql(w, r)
 		return
 	}
-	w.Header().Set("Cairn-Sql", "true") // so the page knows that it can ask
+	w.Header().Set("Cairn-Sql", "true") // signal to the page that SQL queries are available
 	http.StripPrefix(strings.TrimSuffix(d.path, "/"), http.HandlerFunc(d.cluster.Forward)).ServeHTTP(w, r)
 }
 
-// openBrowser opens an address with a secret part. Other users of this machine can see the arguments of
-// a browser, so it gets a file that only this user can read, and that leads on to the address. remove
-// deletes the file.
+// openBrowser opens a URL that contains a secret. Because other local users can see command-line arguments, it passes
+// the browser a private HTML file that redirects to the URL. remove deletes the file.
 func openBrowser(address string) (remove func(), err error) {
-	file, err := os.CreateTemp("", "cairn-*.html") // with mode 0600
+	file, err := os.CreateTemp("", "cairn-*.html") // CreateTemp uses mode 0600
 	if err != nil {
 		return func() {}, err
 	}
@@ -124,6 +123,6 @@ func openBrowser(address string) (remove func(), err error) {
 	if err := command.Start(); err != nil {
 		return remove, err
 	}
-	go func() { _ = command.Wait() }() // some openers end only with the browser
+	go func() { _ = command.Wait() }() // some openers do not exit until the browser does
 	return remove, nil
 }

@@ -15,24 +15,24 @@ import (
 	"cairn/cmd/cairn/sqlcache"
 )
 
-// Limits of a question from the web UI. A browser holds the whole answer in memory.
+// These constants limit SQL queries from the web UI, because the browser holds the whole result in memory.
 const (
-	uiQuery = 1 << 20 // bytes
+	uiQuery = 1 << 20 // maximum query length in bytes
 	uiRows  = 50_000
-	uiBytes = 32 << 20 // of all values
+	uiBytes = 32 << 20 // maximum total size of the result values
 )
 
-// uiAnswer is the answer to a query, as the web UI reads it.
+// uiAnswer is the JSON response to a SQL query from the web UI.
 type uiAnswer struct {
 	Columns  []string           `json:"columns"`
 	Rows     [][]jsontext.Value `json:"rows"`
-	More     bool               `json:"more"` // there are rows beyond the limits
+	More     bool               `json:"more"` // the result was truncated at uiRows or uiBytes
 	Warnings []string           `json:"warnings"`
 }
 
-// answerSQL answers the query in the body of a request, as `cairn sql` does. Nodes don't do that, because the work of a
-// query has no limit, and erasures would have to reach the tables. The query ends when the browser leaves.
-// The parameter at_time does what the flag --at does.
+// answerSQL runs the query in the request body, as `cairn sql` does. Queries run here rather than on the nodes, because
+// their cost is unbounded and erasures would have to cover the tables. A query is cancelled when the browser
+// disconnects. The at_time parameter corresponds to --at.
 func (a *app) answerSQL(w http.ResponseWriter, r *http.Request) {
 	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, uiQuery))
 	if err != nil {
@@ -94,5 +94,5 @@ func answerUI(w http.ResponseWriter, status int, document any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
-	_ = json.MarshalWrite(w, document, jsontext.AllowInvalidUTF8(true)) // an error means that the browser has left
+	_ = json.MarshalWrite(w, document, jsontext.AllowInvalidUTF8(true)) // an error means that the browser disconnected
 }

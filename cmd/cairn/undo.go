@@ -7,12 +7,14 @@ import (
 	"cairn/client"
 )
 
-// undoDeleteProjection tells people how to define a deleted projection again. The definition has one line.
+// undoDeleteProjection returns instructions for recreating a deleted projection. The definition is a single line, so it
+// cannot end the here-document early.
 func undoDeleteProjection(p *client.Projection) string {
-	return fmt.Sprintf("to have it again, without deleted events:\n\n  cairn projection apply -f - <<'END'\n%s\nEND\n", printable(string(p.Definition)))
+	return fmt.Sprintf("to recreate it, without deleted events:\n\n  cairn projection apply -f - <<'END'\n%s\nEND\n", printable(string(p.Definition)))
 }
 
-// undoRevokeToken tells people how to make a new token with the rights of a revoked one.
+// undoRevokeToken returns instructions for creating a token with the permissions of a revoked one, or for readmitting a
+// user.
 func undoRevokeToken(t *client.Token) string {
 	if t.User {
 		return "the user can't sign in any more; to allow it again:\n\n  cairn token admit " + shellQuote(t.Name) + "\n"
@@ -43,5 +45,5 @@ func undoRevokeToken(t *client.Token) string {
 	if t.Expires.After(time.Now()) {
 		command += " --expires " + expiry(t)
 	}
-	return "it never works again; to make a new one with the same rights:\n\n  " + command + "\n"
+	return "revocation is permanent; to create a new token with the same permissions:\n\n  " + command + "\n"
 }

@@ -12,7 +12,7 @@ import (
 // bringBack runs the command that a deletion has printed.
 func bringBack(t *testing.T, f *testNode, printed string) {
 	t.Helper()
-	_, command, _ := strings.Cut(printed, "to have it again, without deleted events:\n\n  cairn ")
+	_, command, _ := strings.Cut(printed, "to recreate it, without deleted events:\n\n  cairn ")
 	command, document, ok := strings.Cut(command, " <<'END'\n")
 	document, end, _ := strings.Cut(document, "\nEND\n")
 	if !ok || end != "" {

@@ -18,35 +18,35 @@ import (
 	"cairn/proof"
 )
 
-// verdict is the result of verifying a log. As JSON it can be shown to others, because the head in
-// it is signed.
+// verdict is the result of verifying a log. Its JSON form can be shared as evidence, because it includes the signed
+// tree head.
 type verdict struct {
 	Log      string        `json:"log"`
-	Size     uint64        `json:"size"` // events in the log
-	Root     string        `json:"root"` // of the tree over these events
+	Size     uint64        `json:"size"` // number of events in the log
+	Root     string        `json:"root"` // Merkle root hash over these events
 	Sound    bool          `json:"sound"`
-	Findings []string      `json:"findings"`            // proofs of changes
-	Unproved []string      `json:"unproved,omitempty"`  // what could not be verified
+	Findings []string      `json:"findings"`            // evidence that the log was modified
+	Unproved []string      `json:"unproved,omitempty"`  // checks that could not be completed
 	Notes    []string      `json:"notes,omitempty"`     // further information
 	Nodes    []nodeVerdict `json:"nodes,omitempty"`     // results by node
-	Since    []uint64      `json:"goes_on_from"`        // sizes of earlier heads of which the log is proved to be a continuation
+	Since    []uint64      `json:"goes_on_from"`        // sizes of the earlier tree heads that the log provably extends
 	Events   uint64        `json:"events"`              // number of events proved to be in the log as appended
-	Headers  uint64        `json:"headers,omitzero"`    // events whose headers were used to compute the tree
+	Headers  uint64        `json:"headers,omitzero"`    // number of event headers used to recompute the tree
 	Changed  uint64        `json:"changed_at,omitzero"` // first position at which nodes differ
-	Head     string        `json:"head,omitzero"`       // signed
+	Head     string        `json:"head,omitzero"`       // the signed tree head
 
-	ancestors     []event.Ancestor // of the log, oldest first
+	ancestors     []event.Ancestor // logs that this one was restored or recovered from, oldest first
 	known         *knownLogs
-	trusted       []client.NodeKey // replace the known ones
-	heads         [][]byte         // further earlier heads to compare with
-	lostByRestore int              // number of findings that only say that a restore left out events
+	trusted       []client.NodeKey // keys from --keys, which replace the known ones
+	heads         [][]byte         // additional earlier signed heads to compare with
+	lostByRestore int              // number of findings that only report events omitted by a restore
 }
 
 // nodeVerdict is the result for one node.
 type nodeVerdict struct {
 	Node    string `json:"node"`
 	Root    string `json:"root,omitzero"`
-	NewKey  bool   `json:"new_key,omitzero"` // it signs with a key that was not known before
+	NewKey  bool   `json:"new_key,omitzero"` // the node signs with a previously unknown key
 	Problem string `json:"problem,omitzero"`
 }
 
@@ -87,12 +87,12 @@ func (v *verdict) addHead(fs vfs.FS, file string) error {
 	return nil
 }
 
-// setHead makes a head the one that the verdict is about.
+// setHead records the tree head that is being verified.
 func (v *verdict) setHead(h proof.Head) {
 	v.Log, v.Size, v.Root = h.Log, h.Size, base64.StdEncoding.EncodeToString(h.Root[:])
 }
 
-// keys returns the trusted keys of a log: the given ones, or the known ones.
+// keys returns the trusted keys of a log: those from --keys if set, otherwise those saved by earlier runs.
 func (v *verdict) keys(log string) []client.NodeKey {
 	if len(v.trusted) > 0 {
 		return v.trusted
@@ -100,10 +100,10 @@ func (v *verdict) keys(log string) []client.NodeKey {
 	return v.known.keys(log)
 }
 
-// earlier is a signed head of which the log must be a continuation.
+// earlier is a previously signed tree head that the log must extend.
 type earlier struct {
 	proof.Head
-	common uint64 // last position that is certainly the same in both logs
+	common uint64 // last position known to be shared by the head's log and the verified log
 }
 
 // earlier returns the heads to compare the log with: the given ones, and the newest known one of
@@ -134,7 +134,7 @@ func (v *verdict) earlier() []earlier {
 		}
 	}
 	for _, head := range v.heads {
-		if h, err := proof.Unsigned(head); err == nil { // addHead has checked it
+		if h, err := proof.Unsigned(head); err == nil { // addHead has already validated the format
 			add(head, v.keys(h.Log))
 		}
 	}
@@ -144,7 +144,7 @@ func (v *verdict) earlier() []earlier {
 	}
 	for _, log := range logs {
 		if head := v.known.Logs[log].Head; head != "" {
-			add([]byte(head), v.known.keys(log)) // these keys had signed it when it was stored
+			add([]byte(head), v.known.keys(log)) // verify a saved head with the keys that were saved with it
 			break
 		}
 	}
@@ -165,7 +165,8 @@ func (v *verdict) sizes() (sizes []uint64) {
 	return sizes
 }
 
-// openHead opens a signed head. If no known key has signed it, the error says what to do.
+// openHead verifies and parses a signed tree head. If no known key has signed it, the error explains how to supply
+// keys.
 func openHead(signed []byte, keys []client.NodeKey) (proof.Opened, error) {
 	h, err := proof.Open(signed, verifiers(keys))
 	if is[*note.UnverifiedNoteError](err) {
@@ -181,8 +182,7 @@ func noKeys(log string) error {
 	return fmt.Errorf("no key of log %s is known: 'cairn verify' gets them from the cluster, or give a file with --keys", log)
 }
 
-// addContinuation records whether the log is a continuation of an earlier head; err = nil means that it is
-// proved.
+// addContinuation records whether the log extends an earlier tree head. A nil err means that consistency was proved.
 func (v *verdict) addContinuation(from earlier, err error) {
 	switch {
 	case err == nil:
@@ -196,10 +196,10 @@ func (v *verdict) addContinuation(from earlier, err error) {
 	}
 }
 
-// missingData are the positions of events whose data are missing for a reason that the log has.
+// missingData holds the positions of events whose payload was removed by an erasure or deletion recorded in the log.
 type missingData struct{ erased, deleted *positions.Set }
 
-// add adds the positions of an event if it erases data or deletes streams.
+// add records the positions whose payloads e removes, if e is an erasure, extraction or deletion.
 func (m *missingData) add(e *event.Event) error {
 	switch {
 	case event.IsErasure(e):
@@ -208,7 +208,7 @@ func (m *missingData) add(e *event.Event) error {
 			return err
 		}
 		m.erased = m.erased.With(body.Positions)
-	case event.IsExtraction(e): // it is hidden before it is erased
+	case event.IsExtraction(e): // an extraction's own payload is hidden before an erasure records it
 		m.erased = m.erased.With([]uint64{e.Position})
 	case event.IsDeletion(e):
 		body, err := event.DecodeDeletion(e)
@@ -226,8 +226,8 @@ func (m *missingData) add(e *event.Event) error {
 	return nil
 }
 
-// missing checks events without data: the log must contain an erasure or a deletion for each.
-// scope begins the notes, and says which events were checked if not all were.
+// missing verifies that the log records an erasure or deletion for every event in gone, which have no payload. scope is
+// a prefix for the notes that describes the sample, if not all events were checked.
 func (v *verdict) missing(gone []uint64, recorded missingData, scope string) {
 	slices.Sort(gone)
 	erased, deleted := 0, 0

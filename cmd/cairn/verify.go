@@ -25,22 +25,22 @@ func (a *app) newVerify() *cobra.Command {
 	var f verifyFlags
 	cmd := &cobra.Command{
 		Use:   "verify [BACKUP]",
-		Short: "Prove that no event was changed",
-		Long: `Ask every node for the signed head of the log's Merkle tree. Check the signatures, that
-all heads are the same, that the log continues the head of the last run, and that some
-random events are in it as they were appended. The result is stored, so that the next
-run can prove that nothing before it was changed.
+		Short: "Verify that the log has not been tampered with",
+		Long: `Fetch the signed head of the log's Merkle tree from every node. Verify the signatures, that
+all heads match, that the log extends the head from the previous run, and that a random sample
+of events is included unchanged. The head is saved, so that the next run can prove that no
+earlier event was modified.
 
-With the directory of a backup, or a stopped node's with --data, compute the tree from
-its events and compare it with the stored heads, that of the backup, and that of --head.
---receipt checks the receipt of a single event.
+Given a backup directory, or a stopped node's with --data, recompute the tree from its events
+and compare it with the saved heads, the backup's own head and --head. --receipt verifies the
+receipt of a single event.
 
-It exits with 0 if everything is proved, 1 if something was changed, 2 if the check was
-not possible or there is no head to compare with.
+The exit code is 0 if everything is proved, 1 if the log was modified, and 2 if the check could
+not run or there is no head to compare with.
 
-A new key is trusted only if a known one has signed the same head. After a restore that
-lacks events, one run reports a change, and later runs go on from there. Any token may
-verify, but --full needs --admin, and a receipt needs the right to read its stream.`,
+A new key is trusted only if a known key has signed the same head. After a restore that lost
+events, one run reports a change, and later runs use the restored log as their baseline. Any
+token can verify, but --full needs --admin, and a receipt needs read permission for its stream.`,
 		Example: `  cairn verify
   cairn verify --full
   cairn verify /backup/orders
@@ -49,7 +49,7 @@ verify, but --full needs --admin, and a receipt needs the right to read its stre
   cairn verify --receipt order-17.tlog-proof`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args)+countChanged(cmd, "data", "receipt") > 1 || slices.Contains(args, "") {
-				return usagef(cmd, "verify takes one of the directory of a backup, --data and --receipt, or none of them for the cluster")
+				return usagef(cmd, "verify takes at most one of a backup directory, --data and --receipt; with none, it verifies the cluster")
 			}
 			if f.events < 0 {
 				return usagef(cmd, "--events must be 0 or more")

@@ -28,7 +28,7 @@ type nodeHead struct {
 	*client.Client
 	signed []byte
 	head   proof.Head
-	keys   []client.NodeKey // all keys that it knows, including its own
+	keys   []client.NodeKey // all keys that the node knows, including its own
 	err    error
 }
 
@@ -95,8 +95,8 @@ func (a *app) verifyCluster(ctx context.Context, v *verdict, f *verifyFlags) err
 	return v.known.store(v.Log, knownLog{Keys: keys, Head: v.Head, Seen: time.Now().UTC().Format(time.RFC3339)})
 }
 
-// askNodes asks every live member for a signed head of the same size. With --pin it asks the given
-// nodes instead; their keys say which members they are.
+// askNodes asks every live member for a signed tree head of the same size. With --pin it asks the given addresses
+// instead, and identifies the members by their signing keys.
 func (a *app) askNodes(ctx context.Context, cluster *client.Cluster, size uint64) ([]*nodeHead, error) {
 	t, err := a.target()
 	if err != nil {
@@ -127,14 +127,14 @@ func (a *app) askNodes(ctx context.Context, cluster *client.Cluster, size uint64
 	for i, err := range parallel.Map(all, func(w *nodeHead) error { return w.ask(ctx, cluster, size) }) {
 		all[i].err = err
 	}
-	if !t.chosen && a.pin { // by default there are several addresses, and not all need be in use
+	if !t.chosen && a.pin { // not every default address has a node
 		all = slices.DeleteFunc(all, func(w *nodeHead) bool { return errors.As(w.err, new(*client.UnavailableError)) })
 	}
 	return all, nil
 }
 
-// ask gets the head of a size from the node, signed with the key that it claims as its own. The
-// caller decides which keys to trust.
+// ask fetches the node's tree head for size and verifies it with the key that the node claims as its own. The caller
+// decides which keys to trust.
 func (w *nodeHead) ask(ctx context.Context, cluster *client.Cluster, size uint64) error {
 	err := checkLog(ctx, w.Client, cluster.Log)
 	if err != nil {
@@ -223,8 +223,7 @@ func (v *verdict) compareNodes(ctx context.Context, members []client.Member, all
 	return nil
 }
 
-// firstDifference returns the first position at which two nodes have different events. It compares
-// heads of smaller sizes.
+// firstDifference returns the first position at which two nodes' logs differ, by binary search over their tree heads.
 func firstDifference(ctx context.Context, one, other *nodeHead) (uint64, error) {
 	same, differ := uint64(0), one.head.Size
 	for differ-same > 1 {
@@ -248,8 +247,8 @@ func firstDifference(ctx context.Context, one, other *nodeHead) (uint64, error) 
 	return differ, nil
 }
 
-// trust returns the keys to store. The first run trusts the keys that the nodes return. Later a new
-// key counts if a known key has signed the same head.
+// trust returns the keys to save. The first run trusts the keys that the nodes return (trust on first use). Later runs
+// accept a new key only if a known key has signed the same head.
 func (v *verdict) trust(agreed []*nodeHead) []client.NodeKey {
 	before := v.keys(v.Log)
 	keys := slices.Clone(before)
@@ -288,7 +287,7 @@ func (v *verdict) checkEarlierHeads(ctx context.Context, w *nodeHead) error {
 			return err
 		}
 		from := before.Head
-		from.Log = v.Log // an ancestor has the same tree for the common events
+		from.Log = v.Log // an ancestor log has the same tree over the shared events
 		v.addContinuation(before, proof.CheckConsistency(from, w.head, between.Hashes))
 	}
 	return nil

@@ -20,7 +20,8 @@ import (
 	"cairn/snapshot"
 )
 
-// storeHead stores the signed head of a backup's last event in the backup. Older nodes have no heads.
+// storeHead saves the signed tree head for a backup's last position in the backup. If the node is too old to sign
+// heads, it removes any stale one.
 func (a *app) storeHead(ctx context.Context, dir string, position uint64) error {
 	return a.withClient(ctx, func(ctx context.Context, c *client.Client) error {
 		head, err := c.TreeHead(ctx, position)
@@ -53,7 +54,7 @@ func (a *app) verifyBackup(ctx context.Context, v *verdict, dir string) error {
 	return errors.Join(a.verifyEvents(ctx, v, log.ID, log.Position, log.Scan(1)), log.Close())
 }
 
-// verifyData does the same for a stopped node.
+// verifyData compares the events of a stopped node with signed heads.
 func (a *app) verifyData(ctx context.Context, v *verdict, dir string) error {
 	log, err := offline.OpenLog(eventlog.Disk, dir)
 	if err != nil {
@@ -72,7 +73,7 @@ func (a *app) verifyEvents(ctx context.Context, v *verdict, logID string, last u
 	bar := newProgress(a.stderr)
 	defer bar.clear()
 	tree := proof.NewTree(logID)
-	heads := map[uint64]proof.Head{} // for the sizes of all signed heads
+	heads := map[uint64]proof.Head{} // computed tree heads, keyed by the size of each signed head
 	for _, size := range v.sizes() {
 		heads[size] = proof.Head{}
 	}
@@ -141,7 +142,7 @@ func (v *verdict) compareHeads(heads map[uint64]proof.Head) {
 			continue
 		}
 		want := before.Head
-		want.Log = v.Log // an ancestor has the same tree for the common events
+		want.Log = v.Log // an ancestor log has the same tree over the shared events
 		var err error
 		if heads[before.Size] != want {
 			err = fmt.Errorf("the first %s don't match the signed head", counted(before.Size, "event"))

@@ -24,21 +24,21 @@ import (
 	"cairn/internal/sleep"
 )
 
-// webhook posts events to a receiver as CloudEvents, signed as in the specification Standard Webhooks
-// 1.0.0. Any number of goroutines may use it.
+// webhook posts events to a receiver as CloudEvents, signed according to Standard Webhooks 1.0.0. It is safe for
+// concurrent use.
 type webhook struct {
-	ends   context.Context // no event is posted after it ends
+	ends   context.Context // no new request starts after this context is done
 	to     string
 	keys   [][]byte
 	client *http.Client
 
 	mu    sync.Mutex
-	until time.Time     // under mu, as is pause; nothing is posted before
-	pause time.Duration // of the last time that the receiver was busy; 0 = it was not since it took an event
-	// failed is the event that the receiver failed at last, since it took one; 0 = none. Under mu.
+	until time.Time     // deliveries are paused until this time; guarded by mu
+	pause time.Duration // current backoff, or zero if the receiver has not been busy since its last success; guarded by mu
+	// failed is the position of the last event that failed since the last success, or zero. It is guarded by mu.
 	failed uint64
-	asked  uint64 // the event that was given back until the end of the pause; under mu
-	// pauseEnded reports whether a person has ended the pause of that event. It is asked so often.
+	asked  uint64 // position of the event whose retry is delayed until the pause ends; guarded by mu
+	// pauseEnded reports whether an operator has cancelled an event's retry delay. It is polled every pollInterval.
 	pauseEnded   func(ctx context.Context, position uint64) bool
 	pollInterval time.Duration
 }
@@ -46,29 +46,30 @@ type webhook struct {
 const (
 	// webhookTimeout is how long a receiver has for an event. The specification recommends 15 to 30 s.
 	webhookTimeout = 20 * time.Second
-	// textTime is how long the text of an answer may take after its status. It only explains the status.
+	// textTime is how long to wait for the response body after the status. It is short because the body is only
+	// diagnostic.
 	textTime = 100 * time.Millisecond
-	// longPause is the shortest pause whose end is reported.
+	// longPause is the minimum pause for which the retry reason includes the end time.
 	longPause = time.Minute
 	minBusy   = time.Second
 	maxBusy   = 5 * time.Minute
 )
 
-// errGone says that a receiver wants no more events.
+// errGone reports that the receiver responded with 410 and wants no more events.
 var errGone = errors.New("410 Gone: the receiver wants no more events; give another URL, or delete the group")
 
-// webhookKeys reads secrets, separated by white space. To replace one, receivers get both signatures for
-// a while.
+// webhookKeys parses whitespace-separated signing secrets. Multiple secrets allow rotation, during which receivers get
+// a signature for each.
 func webhookKeys(secrets string) (keys [][]byte, err error) {
 	for _, secret := range strings.Fields(secrets) {
 		key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(secret, "whsec_"))
 		if err != nil || len(key) < 24 || len(key) > 64 {
-			return nil, errors.New(`a secret of a webhook is whsec_ and 24 to 64 random bytes as base64: echo "whsec_$(head -c 32 /dev/urandom | base64)"`)
+			return nil, errors.New(`a webhook secret is whsec_ and 24 to 64 random bytes as base64: echo "whsec_$(head -c 32 /dev/urandom | base64)"`)
 		}
 		keys = append(keys, key)
 	}
 	if len(keys) == 0 {
-		return nil, errors.New("name the file with the secret that signs, with --webhook-secret-file")
+		return nil, errors.New("specify the signing secret with --webhook-secret-file")
 	}
 	return keys, nil
 }
@@ -78,11 +79,11 @@ func newWebhook(ends context.Context, to string, keys [][]byte, parallel int, en
 	transport.MaxIdleConnsPerHost = parallel
 	return &webhook{ends: ends, to: to, keys: keys, pauseEnded: ended, pollInterval: 3 * time.Second, client: &http.Client{
 		Transport:     transport,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // the secret of another receiver may be another
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // do not follow redirects: another receiver may have a different secret
 	}}
 }
 
-// sign returns the header webhook-signature.
+// sign returns the value of the webhook-signature header.
 func (h *webhook) sign(id, timestamp string, body []byte) string {
 	var all []string
 	for _, key := range h.keys {
@@ -93,7 +94,7 @@ func (h *webhook) sign(id, timestamp string, body []byte) string {
 	return strings.Join(all, " ")
 }
 
-// post posts an event. It returns what a handler of client.Work returns, or errGone.
+// post delivers one event. It returns a client.Work handler result, or errGone.
 func (h *webhook) post(lease context.Context, d *client.Delivery) error {
 	if !h.ready(d) {
 		return client.RetryIn(0, "")
@@ -102,7 +103,7 @@ func (h *webhook) post(lease context.Context, d *client.Delivery) error {
 	defer cancel()
 	reached := false
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { reached = true }})
-	body := cloudevent.Append(nil, &d.Event, d.Event.Schema != 0) // it may have been converted
+	body := cloudevent.Append(nil, &d.Event, d.Event.Schema != 0) // an event with a schema may have been converted to another version
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, h.to, bytes.NewReader(body))
 	if err != nil {
 		return err
@@ -133,7 +134,7 @@ func (h *webhook) post(lease context.Context, d *client.Delivery) error {
 	return h.handleResponse(d, resp, begun)
 }
 
-// handleResponse returns what an answer means for its event.
+// handleResponse maps the receiver's response to a handler result: acknowledge, retry, park or errGone.
 func (h *webhook) handleResponse(d *client.Delivery, resp *http.Response, begun time.Time) error {
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 500))
 	reason := strings.TrimSpace(resp.Status + " " + oneLine(strings.ToValidUTF8(string(body), "?")))
@@ -155,8 +156,8 @@ func (h *webhook) handleResponse(d *client.Delivery, resp *http.Response, begun 
 	return h.failure(d, begun, reason)
 }
 
-// isBusy reports whether a status says nothing about the event: the receiver takes none now, or a proxy in front of it
-// can't reach it. Those from 520 on are of Cloudflare.
+// isBusy reports whether a status means that the receiver is overloaded or unreachable behind a proxy, rather than that
+// the event is at fault. Codes from 520 are Cloudflare's.
 func isBusy(code int) bool {
 	switch code {
 	case http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests,
@@ -166,15 +167,15 @@ func isBusy(code int) bool {
 	return code >= 520 && code <= 530
 }
 
-// succeeded notes that the receiver works.
+// succeeded resets the backoff and failure state, because the receiver is working.
 func (h *webhook) succeeded() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.pause, h.failed = 0, 0
 }
 
-// failure returns the error for an event at which the receiver failed. If it has failed at another one before, and taken
-// none since, the fault is the receiver's own, and all events wait.
+// failure returns the handler error for a failed delivery. If a different event has also failed since the last success,
+// it blames the receiver and pauses all deliveries.
 func (h *webhook) failure(d *client.Delivery, begun time.Time, why string) error {
 	h.mu.Lock()
 	other := h.failed != 0 && h.failed != d.Event.Position
@@ -186,7 +187,7 @@ func (h *webhook) failure(d *client.Delivery, begun time.Time, why string) error
 	return errors.New(why)
 }
 
-// retryAfter returns how long an answer asks to wait; 0 = it does not.
+// retryAfter parses a Retry-After header. It returns zero if the header is missing or invalid.
 func retryAfter(header string, now time.Time) time.Duration {
 	if seconds, err := strconv.ParseUint(header, 10, 31); err == nil {
 		return time.Duration(seconds) * time.Second
@@ -198,13 +199,13 @@ func retryAfter(header string, now time.Time) time.Duration {
 	return max(at.Sub(now), 0)
 }
 
-// busy makes all events wait because the receiver can take none now, and returns the error for an event
-// that was posted at begun. least is how long the receiver asks to wait.
+// busy pauses all deliveries with exponential backoff, and returns the handler error for the event that was posted at
+// begun. least is the minimum delay requested by the receiver.
 func (h *webhook) busy(d *client.Delivery, begun time.Time, least time.Duration, why string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := time.Now()
-	if h.pause == 0 || begun.After(h.until) { // else this was sent before the pause began
+	if h.pause == 0 || begun.After(h.until) { // a request sent before the current pause must not extend it
 		h.pause = min(max(2*h.pause, minBusy), maxBusy)
 		h.until = now.Add(h.pause/2 + rand.N(h.pause/2))
 	}
@@ -219,14 +220,14 @@ func (h *webhook) busy(d *client.Delivery, begun time.Time, least time.Duration,
 	return client.RetryIn(left, why)
 }
 
-// ready waits until the receiver may be asked. It returns false if the command ends before.
+// ready blocks while deliveries are paused. It returns false if the command stops first.
 func (h *webhook) ready(d *client.Delivery) bool {
 	for {
 		h.mu.Lock()
 		until, asked := h.until, h.asked
 		h.mu.Unlock()
 		left := time.Until(until)
-		if asked == d.Event.Position && left > 0 { // the group would not hand it out before, unless a person wants it
+		if asked == d.Event.Position && left > 0 { // an early redelivery of the delayed event means that an operator requested a retry
 			h.resume(until)
 			continue
 		}
@@ -242,7 +243,7 @@ func (h *webhook) ready(d *client.Delivery) bool {
 	}
 }
 
-// resume ends a pause that lasts until a time.
+// resume ends the pause that lasts until the given time, unless a newer pause has replaced it.
 func (h *webhook) resume(until time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

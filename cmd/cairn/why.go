@@ -23,7 +23,7 @@ func (a *app) newWhy() *cobra.Command {
 		Short: "Show which events led to a state",
 		Long: `Show the events that led to a state, oldest first, each with its changes. The state is
 that of a stream (the merged data of its events) or, with --projection, of a row.
-Members are named by JSON pointers (RFC 6901).`,
+Fields are identified by JSON pointers (RFC 6901).`,
 		Example: `  cairn why account-42
   cairn why account-42 --projection account
   cairn why account-42 --output json | jq 'select(.changes[].path == "/owner")'`,
@@ -45,10 +45,10 @@ func (a *app) why(ctx context.Context, s *subject) error {
 		return err
 	}
 	defer c.Close()
-	// Only the row says that it exists, and whether it stopped.
+	// Read the current state first, because the history does not show whether the row exists or has stopped.
 	st, err := s.read(ctx, c, client.StateOptions{})
 	if s.projection != "" && client.IsNotFound(err) {
-		st, err = stateAt{through: math.MaxUint64}, nil // a row that has ended still has a history
+		st, err = stateAt{through: math.MaxUint64}, nil // a removed row still has a history
 	}
 	if err != nil {
 		return s.explain(err)
@@ -66,10 +66,10 @@ type step struct {
 	client.RowChange
 	changes []change
 	erased  bool
-	ended   bool // the event ended the row
+	ended   bool // the event removed the row
 }
 
-// steps yields the events of s up to a position with their changes, until ctx ends.
+// steps yields the events that produced state, each with its changes. It stops early if ctx is done.
 func (s *subject) steps(ctx context.Context, c *client.Client, state *stateAt) iter.Seq2[step, error] {
 	all := mergeEvents(ctx, c, s.key)
 	if s.projection != "" {
@@ -78,13 +78,13 @@ func (s *subject) steps(ctx context.Context, c *client.Client, state *stateAt) i
 	return func(yield func(step, error) bool) {
 		for st, err := range all {
 			if err == nil && st.Position > state.through {
-				return // it is newer than the state that was read
+				return // this event is newer than the state that was read
 			}
 			if err == nil && state.generation != 0 && st.Generation != state.generation {
 				err = s.redefinedError()
 			}
 			if err == nil {
-				err = ctx.Err() // check often: a page has many events
+				err = ctx.Err() // check for cancellation per event, because a page can be large
 			}
 			if !yield(st, err) || err != nil {
 				return
@@ -93,7 +93,7 @@ func (s *subject) steps(ctx context.Context, c *client.Client, state *stateAt) i
 	}
 }
 
-// rowSteps yields the events of a row.
+// rowSteps yields the events of a projection row, each with its changes.
 func rowSteps(ctx context.Context, c *client.Client, projection, key string) iter.Seq2[step, error] {
 	return func(yield func(step, error) bool) {
 		for row, err := range c.RowHistory(ctx, projection, key, client.HistoryOptions{}) {

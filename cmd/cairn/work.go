@@ -19,7 +19,7 @@ import (
 	"cairn/event"
 )
 
-// workFlags are the flags of commands that handle events of a group.
+// workFlags are the flags of commands that act as consumer group workers.
 type workFlags struct {
 	parallel int
 	grace    time.Duration
@@ -27,9 +27,9 @@ type workFlags struct {
 }
 
 func (f *workFlags) register(cmd *cobra.Command) {
-	cmd.Flags().IntVar(&f.parallel, "parallel", 1, "how many events to handle at the same time")
-	durationVar(cmd.Flags(), &f.grace, "grace", 10*time.Second, "how long to finish events after Ctrl-C or SIGTERM")
-	cmd.Flags().BoolVar(&f.erased, "erased", false, "also handle events whose data were erased; otherwise these are done at once")
+	cmd.Flags().IntVar(&f.parallel, "parallel", 1, "number of events to handle concurrently")
+	durationVar(cmd.Flags(), &f.grace, "grace", 10*time.Second, "time allowed for in-flight events to finish after Ctrl-C or SIGTERM")
+	cmd.Flags().BoolVar(&f.erased, "erased", false, "also handle events whose data was erased, instead of acknowledging them unhandled")
 }
 
 // exitTempFail is the exit code of a program that can't handle an event now (EX_TEMPFAIL of sysexits.h).
@@ -40,29 +40,29 @@ func (a *app) newWork() *cobra.Command {
 	var again time.Duration
 	cmd := &cobra.Command{
 		Use:   "work GROUP -- PROGRAM [ARGUMENT…]",
-		Short: "Run a program for each event of a group",
-		Long: `Handle the events of a group, together with any number of other workers. For each event the
-program is started, with the event as JSON on its standard input. Its exit code says what
-becomes of the event:
+		Short: "Run a program for each event of a consumer group",
+		Long: `Process a consumer group's events, alongside any number of other workers. PROGRAM is started
+once per event, with the event as JSON on stdin. Its exit code determines the outcome:
 
-  0        it is done
-  75       it is handed out again after --again-in; that is not counted as an attempt
-  another  it is handed out again, later each time, and parked after the last attempt of
-           the group; the last line on standard error is the reason
+  0      The event is acknowledged.
+  75     The event is redelivered after --again-in. This does not count as an attempt.
+  other  The event is retried with backoff, and parked (dead-lettered) after the group's last
+         attempt. The last line on stderr is recorded as the reason.
 
-Events of the same key are handled one after the other. The program finds these in its
-environment: CAIRN_GROUP, CAIRN_KEY, CAIRN_ATTEMPT, CAIRN_POSITION, CAIRN_LOG_ID,
-CAIRN_EVENT_ID, CAIRN_CORRELATION_ID, and CAIRN_FENCE, a number that is higher each time the
-event is handed out. It doesn't get --node, --context or your token's flags. If it calls
-cairn itself, choose the cluster with 'cairn context use', or with CAIRN_NODE and CAIRN_TOKEN.
+Events with the same key are handled sequentially. The program's environment contains
+CAIRN_GROUP, CAIRN_KEY, CAIRN_ATTEMPT, CAIRN_POSITION, CAIRN_LOG_ID, CAIRN_EVENT_ID,
+CAIRN_CORRELATION_ID and CAIRN_FENCE, a fencing token that increases with each delivery of the
+event. The program does not inherit --node, --context or token flags. If it calls cairn, select
+the cluster with 'cairn context use', or with CAIRN_NODE and CAIRN_TOKEN.
 
-After a crash a program may get the same event again. CAIRN_REDELIVERED is then "true": a
-card may have been charged already. If the program answers with 'cairn append --settles',
-there is one answer all the same. An answer that can never be appended parks the event at
-once: it is too large, for example, or a schema refuses it.
+Delivery is at least once. After a crash the program may get the same event again, with
+CAIRN_REDELIVERED set to "true": a side effect, such as charging a card, may already have
+happened. A result written with 'cairn append --settles' is still appended only once. If the
+result can never be appended, for example because it is too large or violates a schema, the
+event is parked immediately.
 
-Ctrl-C or SIGTERM ends the command when the programs that run have ended, or --grace is
-over. Other events go back at once.`,
+After Ctrl-C or SIGTERM, the command exits when the running programs finish or --grace expires.
+Events that have not been started are released immediately.`,
 		Example: `  cairn group put mailer --type OrderPlaced
   cairn work mailer -- ./send.sh
   cairn work mailer --parallel 8 -- sh -c 'jq -r .data.mail | xargs notify'`,
@@ -82,12 +82,12 @@ over. Other events go back at once.`,
 		},
 	}
 	f.register(cmd)
-	durationVar(cmd.Flags(), &again, "again-in", 10*time.Second, "how long an event waits after exit code 75")
+	durationVar(cmd.Flags(), &again, "again-in", 10*time.Second, "redelivery delay after exit code 75")
 	a.schemaFlag(cmd)
 	return cmd
 }
 
-// work handles the events of a group until the command is interrupted.
+// work runs a consumer group worker until the command is interrupted.
 func (a *app) work(cmd *cobra.Command, group string, f *workFlags, handle func(context.Context, *client.Delivery) error) error {
 	if f.parallel < 1 {
 		return usagef(cmd, "--parallel must be 1 or more")
@@ -102,18 +102,18 @@ func (a *app) work(cmd *cobra.Command, group string, f *workFlags, handle func(c
 	a.serves.Store(true)
 	o := client.WorkOptions{Parallel: f.parallel, Grace: cmp.Or(f.grace, -1), Erased: f.erased}
 	o.Failed = func(d *client.Delivery, err error) {
-		if err.Error() == "" { // it was not begun, because the command ends
+		if err.Error() == "" { // an empty error means that the event was released unstarted during shutdown
 			return
 		}
 		if d.Event.Erased && !f.erased {
-			err = errors.New("its data were erased, so it is done without being handled; --erased changes that")
+			err = errors.New("its data was erased, so it is acknowledged without being handled; --erased changes that")
 		}
 		fmt.Fprintf(a.stderr, "cairn: %s at position %d (%s), attempt %d: %s\n", printable(d.Event.Type), d.Event.Position, printable(d.Event.Stream), d.Attempt, oneLine(err.Error()))
 	}
 	warned := false
 	o.Interrupted = func(err error) {
 		if !warned {
-			fmt.Fprintf(a.stderr, "cairn: can't ask for events (%s); waiting for a node that responds\n", oneLine(lastLine(err)))
+			fmt.Fprintf(a.stderr, "cairn: can't fetch events (%s); waiting for a node that responds\n", oneLine(lastLine(err)))
 		}
 		warned = true
 	}
@@ -122,8 +122,8 @@ func (a *app) work(cmd *cobra.Command, group string, f *workFlags, handle func(c
 		warned = false
 	}
 	err = c.Work(ctx, group, handle, o)
-	if ctx.Err() != nil && err == context.Cause(ctx) { //nolint:errorlint // a wrapped one says that something was left undone
-		return nil // Ctrl-C is the normal way to end it
+	if ctx.Err() != nil && err == context.Cause(ctx) { //nolint:errorlint // a wrapped cause means that the shutdown was incomplete
+		return nil // Ctrl-C is the normal way to stop a worker
 	}
 	return explainGroup(group, err)
 }
@@ -131,7 +131,7 @@ func (a *app) work(cmd *cobra.Command, group string, f *workFlags, handle func(c
 // programHandler runs a program for each event.
 type programHandler struct {
 	program        string
-	args           []string // the first one is its name
+	args           []string // argv, starting with the program name
 	again          time.Duration
 	stdout, stderr io.Writer
 }
@@ -146,7 +146,7 @@ func (p *programHandler) handle(ctx context.Context, d *client.Delivery) error {
 	stderr := &stderrTail{w: p.stderr}
 	cmd.Stdout, cmd.Stderr = p.stdout, stderr
 	setProcessGroup(cmd)
-	cmd.WaitDelay = time.Second // something that the program has started may keep its output open
+	cmd.WaitDelay = time.Second // a child of the program may keep its output pipes open
 	err := cmd.Run()
 	var exit *exec.ExitError
 	switch {
@@ -162,10 +162,10 @@ func (p *programHandler) handle(ctx context.Context, d *client.Delivery) error {
 	return err
 }
 
-// stderrTailSize is how many bytes of a program's standard error are remembered at least.
+// stderrTailSize is the minimum number of trailing bytes kept from a program's stderr.
 const stderrTailSize = 4 << 10
 
-// These variables name the delivery for which a program was started.
+// These environment variables identify the delivery for which a program was started.
 const (
 	envGroup    = "CAIRN_GROUP"
 	envPosition = "CAIRN_POSITION"
@@ -176,10 +176,10 @@ const (
 	envCorrelation = "CAIRN_CORRELATION_ID"
 )
 
-// deliveryOf returns the delivery that the environment names.
+// deliveryOf reconstructs a delivery from the environment variables that 'cairn work' sets.
 func deliveryOf(env func(string) string) (*client.Delivery, error) {
 	d := &client.Delivery{Group: env(envGroup), Log: env(envLog)}
-	d.Event.ID, d.Event.CorrelationID = env(envID), env(envCorrelation) // for the cause of the answer
+	d.Event.ID, d.Event.CorrelationID = env(envID), env(envCorrelation) // these become the causation and correlation IDs of the result
 	var errs [2]error
 	d.Event.Position, errs[0] = strconv.ParseUint(env(envPosition), 10, 64)
 	d.Fence, errs[1] = strconv.ParseUint(env(envFence), 10, 64)
@@ -189,7 +189,7 @@ func deliveryOf(env func(string) string) (*client.Delivery, error) {
 	return d, nil
 }
 
-// stderrTail passes a program's standard error on, and remembers its end.
+// stderrTail forwards a program's stderr and keeps its last bytes.
 type stderrTail struct {
 	w   io.Writer
 	end []byte

@@ -56,7 +56,7 @@ func (n *testNode) work(t *testing.T, done func() bool, args ...string) (stdout,
 // isDone returns a function that reports whether all events of the group mailer are done.
 func (n *testNode) isDone(t *testing.T) func() bool {
 	return func() bool {
-		return strings.Contains(n.ok(t, "", "group", "show", "mailer", "-o", "text"), "0 under way, 0 waiting, 0 parked")
+		return strings.Contains(n.ok(t, "", "group", "show", "mailer", "-o", "text"), "0 in flight, 0 waiting, 0 parked")
 	}
 }
 
@@ -98,7 +98,7 @@ func TestWork_Interrupted(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, _ = n.work(t, begun, "work", "mailer", "--grace", "10ms", "--", "sh", "-c", `cd "$1"; touch begun; sleep 60; echo finished`, "script", dir)
-	if show := n.ok(t, "", "group", "show", "mailer", "-o", "text"); out != "" || !strings.Contains(show, "0 under way, 1 waiting") {
+	if show := n.ok(t, "", "group", "show", "mailer", "-o", "text"); out != "" || !strings.Contains(show, "0 in flight, 1 waiting") {
 		t.Errorf("got %s%s", out, show)
 	}
 }

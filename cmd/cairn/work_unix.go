@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// setProcessGroup puts a program into a process group of its own. Ctrl-C then ends only this command, which lets
-// the program finish. When its time is over, the whole group gets SIGTERM.
+// setProcessGroup runs a program in its own process group, so that Ctrl-C reaches only cairn, which lets the program
+// finish. On cancellation, the whole group gets SIGTERM.
 func setProcessGroup(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
