@@ -7,30 +7,30 @@ import (
 	"cairn/event"
 )
 
-// Caller is the sender of a request with its rights. It is never changed.
+// Caller is the authenticated identity behind a request, with its permissions. It is immutable.
 type Caller struct {
-	Number  uint64 // 0 = the cluster does not require tokens
+	Number  uint64 // token number; 0 if the cluster does not require tokens
 	Name    string
 	Rights  event.Rights
-	Expires time.Time // zero = never
+	Expires time.Time // zero if the token never expires
 	Created time.Time
-	Maker   uint64 // the number of the caller who made the token
-	Unasked bool   // a token was sent, but the cluster did not require one yet, so that nobody looked at it
+	Maker   uint64 // number of the caller that created the token
+	Unasked bool   // a token was sent but not verified, because the cluster does not require tokens yet
 
-	// These are for signing in with a provider: see signin.go.
-	Role   event.Role // of a role
+	// The remaining fields are for OpenID Connect sign-in; see signin.go.
+	Role   event.Role // for a role: the provider and claims that select it
 	IsUser bool
-	User   uint64   // of a grant; 0 = this is none
-	Roles  []uint64 // of a grant
+	User   uint64   // for a signed-in caller (a grant): the user's number; otherwise 0
+	Roles  []uint64 // for a signed-in caller (a grant): the numbers of its roles
 }
 
-// Anybody is the caller if the cluster does not require tokens.
+// Anybody is the anonymous caller with full permissions, used if the cluster does not require tokens.
 var Anybody = &Caller{Rights: event.Rights{Admin: true}}
 
 // Unasked is the caller who sends a token while the cluster does not require tokens.
 var Unasked = &Caller{Rights: event.Rights{Admin: true}, Unasked: true}
 
-// Node is another node of the cluster, which proves that with the secret.
+// Node is the caller for requests from other nodes, which authenticate with the cluster secret.
 var Node = &Caller{Number: event.ByOperator, Name: OperatorName, Rights: event.Rights{Admin: true}}
 
 type callerKey struct{}

@@ -7,28 +7,30 @@ import (
 	"cairn/internal/pattern"
 )
 
-// The right define gives names, and no events. What a definition reaches is compared with the caller's other rights. The
-// methods here take that reach as patterns of streams.
+// The define permission covers the names of definitions, and grants no access to events. The streams that a definition
+// can match are checked against the caller's other permissions. The methods here take those streams as patterns.
 
-// DefinesSome reports whether the caller has the right define, and is no admin.
+// DefinesSome reports whether the caller is a non-admin with the define permission.
 func (c *Caller) DefinesSome() bool { return !c.Rights.Admin && len(c.Rights.Define) > 0 }
 
-// MayDefine reports whether the name of a projection, a group or a type is one of the caller's.
+// MayDefine reports whether the caller may define a projection, consumer group or event type with this name.
 func (c *Caller) MayDefine(name string) bool {
 	return c.Rights.Admin || pattern.AnyCovers(c.Rights.Define, name)
 }
 
-// MissingToRead returns the right that the caller lacks to read all of some streams; "" = none.
+// MissingToRead returns a permission that the caller lacks to read all streams matching the patterns, or "".
 func (c *Caller) MissingToRead(streams []string) string {
 	return c.missing("read", streams, c.Rights.Read)
 }
 
-// MissingToAppend returns the right that the caller lacks to append events of any type to all of some streams; "" = none.
+// MissingToAppend returns a permission that the caller lacks to append any event type to all streams matching the
+// patterns, or "".
 func (c *Caller) MissingToAppend(streams []string) string {
 	return c.missing("append", streams, c.appendsAnyType())
 }
 
-// MissingToChange returns the right that the caller lacks to change a projection of some streams; "" = none.
+// MissingToChange returns a permission that the caller lacks to change a projection over the given streams, or "".
+// Guards can reject appends, so they also require the append permission.
 func (c *Caller) MissingToChange(streams []string, hasGuards bool) string {
 	if right := c.MissingToRead(streams); right != "" || !hasGuards {
 		return right
@@ -36,8 +38,8 @@ func (c *Caller) MissingToChange(streams []string, hasGuards bool) string {
 	return c.MissingToAppend(streams)
 }
 
-// MissingToKeep returns the right that the caller lacks to keep some streams from expiring; "" = none. Who may append to a
-// stream can do that anyway, and who may delete it decides when it ends.
+// MissingToKeep returns a permission that the caller lacks to delay the expiry of the given streams, or "". Either
+// append or delete suffices: appending already postpones expiry, and delete controls a stream's lifetime.
 func (c *Caller) MissingToKeep(streams []string) string {
 	return c.missing("delete", streams, slices.Concat(c.Rights.Delete, c.appendsAnyType()))
 }
@@ -49,12 +51,12 @@ func (c *Caller) missing(verb string, streams, allowed []string) string {
 	return ""
 }
 
-// appendsAnyType returns the rights to append that name no type.
+// appendsAnyType returns the caller's append permissions that are not restricted to one event type.
 func (c *Caller) appendsAnyType() []string {
 	return slices.DeleteFunc(slices.Clone(c.Rights.Append), func(right string) bool { return strings.Contains(right, "*:") })
 }
 
-// MayAppendToSome reports whether the caller may append something to at least one of some streams.
+// MayAppendToSome reports whether the caller may append to at least one stream that matches the patterns.
 func (c *Caller) MayAppendToSome(streams []string) bool {
 	return c.Rights.Admin || slices.ContainsFunc(c.Rights.Append, func(right string) bool {
 		own, _ := splitType(right)
@@ -70,7 +72,7 @@ func (c *Caller) Readable() []string {
 	return pattern.Both(c.Rights.Read, []string{"*"})
 }
 
-// OnlyMetrics reports whether the caller has the right metrics, and no other one.
+// OnlyMetrics reports whether metrics is the caller's only permission.
 func (c *Caller) OnlyMetrics() bool {
 	r := &c.Rights
 	lists := len(r.Read) + len(r.Append) + len(r.Projections) + len(r.Work) + len(r.Delete) + len(r.Define)

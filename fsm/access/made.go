@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// MadeBy returns the tokens that work now, and that a token with a name has made: itself, or through other tokens, which may be
-// revoked or erased by now. Earlier tokens with that name count, too. For a user or a role, they are those that somebody made who had
-// signed in with it. The oldest comes first.
+// MadeBy returns the valid tokens that were created by the named token, oldest first. It includes tokens created
+// indirectly, even through tokens since revoked or erased, and those created by earlier tokens of the same name. If
+// name is a user or a role, it returns the tokens created by callers signed in as that user or with that role.
 func (r *Registry) MadeBy(name string, now time.Time) []*Caller {
 	all := r.Callers()
 	r.mu.RLock()
@@ -17,7 +17,7 @@ func (r *Registry) MadeBy(name string, now time.Time) []*Caller {
 		if c.Expired(now) {
 			return true
 		}
-		for maker := c.Maker; maker != 0; maker = r.makers[maker] { // a maker is always older
+		for maker := c.Maker; maker != 0; maker = r.makers[maker] { // terminates, because a token's creator is always older than the token
 			g := r.grants[maker]
 			if hasName(maker) || g != nil && (hasName(g.User) || slices.ContainsFunc(g.Roles, hasName)) {
 				return false

@@ -12,15 +12,16 @@ import (
 	"cairn/event"
 )
 
-// operatorPrefix is the beginning of tokens signed by an Operator. The time in seconds follows, and
-// a MAC of everything before it.
+// operatorPrefix starts every token signed by an Operator. It is followed by the Unix time in seconds and a MAC of the
+// preceding text.
 const operatorPrefix = prefix + "operator_"
 
-// operatorFor is the longest accepted difference between the clocks of signer and checker,
-// including the time of the request.
+// operatorFor is how far an operator token's timestamp may differ from the verifier's clock. It covers clock skew and
+// request latency.
 const operatorFor = time.Minute
 
-// OperatorName is the displayed name of callers that know the cluster's secret. No token has it.
+// OperatorName is the display name of callers that authenticate with the cluster secret. It is reserved, so no stored
+// token can use it.
 const OperatorName = "operator"
 
 // Operator signs and checks tokens with the cluster's secret, which every node knows.
@@ -40,7 +41,7 @@ func NewOperator(secrets ...[]byte) (*Operator, error) {
 	return o, nil
 }
 
-// Known reports whether there is a secret.
+// Known reports whether o has at least one cluster secret.
 func (o *Operator) Known() bool { return o != nil && len(o.keys) > 0 }
 
 // Token returns a token that is valid for a minute.
@@ -58,10 +59,10 @@ func mac(key []byte, text string) string {
 // IsOperator reports whether a token has the form of an operator's token.
 func IsOperator(token string) bool { return strings.HasPrefix(token, operatorPrefix) }
 
-// check returns the caller with an operator's token, or why it is rejected.
+// check verifies an operator token and returns its caller.
 func (o *Operator) check(token string, now time.Time) (*Caller, error) {
 	if !o.Known() {
-		return nil, refuse("this node has no secret to check the operator's with: it needs -secret-file")
+		return nil, refuse("this node has no secret with which to verify operator tokens: it needs -secret-file")
 	}
 	end := strings.LastIndexByte(token, '_') + 1
 	signed := false
@@ -73,10 +74,10 @@ func (o *Operator) check(token string, now time.Time) (*Caller, error) {
 	}
 	seconds, err := strconv.ParseInt(strings.Trim(token[len(operatorPrefix):end], "_"), 10, 64)
 	if err != nil {
-		return nil, refuse("it does not say when it was signed")
+		return nil, refuse("it has no valid timestamp")
 	}
 	if at := time.Unix(seconds, 0); now.Sub(at).Abs() > operatorFor {
-		return nil, refuse("it was signed at %s and is good for a minute; here it is %s", at.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+		return nil, refuse("it was signed at %s and is valid for one minute, but this node's time is %s", at.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	}
 	return &Caller{Number: event.ByOperator, Name: OperatorName, Rights: event.Rights{Admin: true}}, nil
 }

@@ -14,25 +14,25 @@ import (
 	"cairn/event"
 )
 
-// Error says why a token is rejected.
+// Error reports why a token was rejected.
 type Error struct{ Reason string }
 
-func (e *Error) Error() string { return "the token does not hold: " + e.Reason }
+func (e *Error) Error() string { return "the token is not valid: " + e.Reason }
 
 func refuse(format string, args ...any) error { return &Error{fmt.Sprintf(format, args...)} }
 
-// Registry is the state that results from the events of '$access'.
+// Registry holds the tokens, roles, users and identity providers defined by the '$access' stream.
 type Registry struct {
 	mu       sync.RWMutex
 	required bool
 	tokens   map[uint64]*token
-	names    map[uint64]string // of all tokens that ever existed, because events contain their numbers
-	makers   map[uint64]uint64 // who made each token that ever existed
+	names    map[uint64]string // token names by number; kept after revocation, because events refer to their authors by number
+	makers   map[uint64]uint64 // number of each token's creator; kept after revocation
 
 	providers   map[string]*Provider
-	roles       []*Caller                      // those of the tokens, oldest first
-	users       map[string]uint64              // the newest of each subject, also if it is revoked
-	grants      map[uint64]*event.RolesGranted // all that ever existed
+	roles       []*Caller                      // the tokens that are roles, oldest first
+	users       map[string]uint64              // latest user number for each OpenID Connect subject, even if revoked
+	grants      map[uint64]*event.RolesGranted // every grant of roles to a user, including revoked ones
 	lastRevoked uint64                         // position of the last revocation
 }
 
@@ -40,10 +40,10 @@ type token struct {
 	Caller
 	hash   []byte
 	limit  event.Limit // under Registry.mu
-	grants []*Caller   // of a user, also those that have ended; under Registry.mu
+	grants []*Caller   // for a user: its role grants, including revoked ones; guarded by Registry.mu
 }
 
-// NewRegistry returns a Registry without events.
+// NewRegistry returns an empty Registry.
 func NewRegistry() *Registry {
 	return &Registry{
 		tokens: map[uint64]*token{}, names: map[uint64]string{event.ByOperator: OperatorName}, makers: map[uint64]uint64{},
@@ -94,7 +94,8 @@ func (r *Registry) Numbered(number uint64) *Caller {
 	return nil
 }
 
-// Limit returns the limit of a token. The operator never has one. Who has signed in gets the strictest of the user and its roles.
+// Limit returns a token's rate limit and pause state. The operator has no limit. A signed-in caller gets the strictest
+// limit among its user and its roles.
 func (r *Registry) Limit(number uint64) event.Limit {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -116,7 +117,7 @@ func (r *Registry) Limit(number uint64) event.Limit {
 	return l
 }
 
-// changed returns a limit after a change.
+// changed returns l with the fields that change sets.
 func changed(l event.Limit, change *event.TokenLimited) event.Limit {
 	if change.Rate != nil {
 		l.Rate = *change.Rate
@@ -127,23 +128,23 @@ func changed(l event.Limit, change *event.TokenLimited) event.Limit {
 	return l
 }
 
-// Caller returns the caller with a token. The error is an *Error.
+// Caller authenticates a token and returns its caller. Any error is an *Error.
 func (r *Registry) Caller(text string, o *Operator, now time.Time) (*Caller, error) {
 	if IsOperator(text) {
 		return o.check(text, now)
 	}
 	number, secret, ok := Split(text)
 	if !ok {
-		return nil, refuse("it is none of Cairn's")
+		return nil, refuse("it is not a Cairn token")
 	}
 	r.mu.RLock()
 	t := r.tokens[number]
 	r.mu.RUnlock()
 	switch {
 	case t == nil || t.IsRole() || subtle.ConstantTimeCompare(t.hash, secret.Hash()) != 1:
-		return nil, refuse("there is none like it, or it was revoked")
+		return nil, refuse("it is unknown, or it was revoked")
 	case t.Expired(now):
-		return nil, refuse("it was good until %s", t.Expires.UTC().Format(time.RFC3339))
+		return nil, refuse("it expired at %s", t.Expires.UTC().Format(time.RFC3339))
 	}
 	return &t.Caller, nil
 }
@@ -151,7 +152,8 @@ func (r *Registry) Caller(text string, o *Operator, now time.Time) (*Caller, err
 // Expired reports whether the caller's token has expired.
 func (c *Caller) Expired(now time.Time) bool { return !c.Expires.IsZero() && !now.Before(c.Expires) }
 
-// Forget removes the names of revoked tokens whose events are erased. A user who is forgotten can sign in as a new one.
+// Forget removes the names of revoked tokens whose creation events were erased. An erased user can sign in again as a
+// new user.
 func (r *Registry) Forget(numbers []uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -163,7 +165,7 @@ func (r *Registry) Forget(numbers []uint64) {
 	}
 }
 
-// Callers returns the callers with valid tokens, oldest first. Roles and users are among them, and grants are not.
+// Callers returns all unrevoked tokens, roles and users, oldest first. It excludes grants (a user combined with roles).
 func (r *Registry) Callers() []*Caller {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -187,8 +189,8 @@ func (r *Registry) Find(name string) *Caller {
 	return nil
 }
 
-// Decide applies an event that has its position, or rejects it with an *event.Refusal or *event.Unchanged. now is the log's
-// time.
+// Decide validates and applies e, whose position must be set. It returns an *event.Refusal if e is invalid, and an
+// *event.Unchanged if e has no effect. now is the log's time.
 func (r *Registry) Decide(e *event.Event, now int64) error {
 	body, err := bodyOf(e)
 	if err != nil {
@@ -201,7 +203,7 @@ func (r *Registry) Decide(e *event.Event, now int64) error {
 		}
 	case *event.TokenCreated:
 		for _, c := range r.Callers() {
-			if subtle.ConstantTimeCompare(r.tokens[c.Number].hash, body.Hash) == 1 { // the same proposal came twice
+			if subtle.ConstantTimeCompare(r.tokens[c.Number].hash, body.Hash) == 1 { // duplicate proposal
 				return &event.Unchanged{Position: c.Number}
 			}
 			if c.Name == body.Name && !c.Expired(time.Unix(0, now)) {
@@ -234,7 +236,7 @@ func (r *Registry) Decide(e *event.Event, now int64) error {
 // Apply applies an event of '$access' or '$log'. A log that was restored from a backup has no
 // tokens, unless the restore kept them.
 func (r *Registry) Apply(e *event.Event) error {
-	if e.Erased { // the token was revoked: see Forget
+	if e.Erased { // only the events of revoked tokens are erased; see Forget
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if e.Type == event.TypeTokenCreated {
@@ -249,7 +251,7 @@ func (r *Registry) Apply(e *event.Event) error {
 	return err
 }
 
-// newBody has the forms of the events of '$access', by type.
+// newBody maps each '$access' event type to a constructor for its payload.
 var newBody = map[string]func() any{
 	event.TypeAuthRequired:    func() any { return &event.AuthRequired{} },
 	event.TypeTokenCreated:    func() any { return &event.TokenCreated{} },
@@ -262,7 +264,7 @@ var newBody = map[string]func() any{
 	event.TypeRolesGranted:    func() any { return &event.RolesGranted{} },
 }
 
-// bodyOf decodes an event of '$access' or '$log', nil = it changes nothing here.
+// bodyOf decodes an '$access' or '$log' event. It returns nil for events that do not affect the Registry.
 func bodyOf(e *event.Event) (body any, err error) {
 	switch {
 	case e.Stream == event.StreamAccess && newBody[e.Type] != nil:
@@ -272,7 +274,7 @@ func bodyOf(e *event.Event) (body any, err error) {
 	case e.Stream == event.StreamLog:
 		return nil, nil
 	default:
-		return nil, fmt.Errorf("a system event %s of type %q, which this program does not know: %w", e.Stream, e.Type, event.ErrMalformed)
+		return nil, fmt.Errorf("unknown system event of stream %s and type %q: %w", e.Stream, e.Type, event.ErrMalformed)
 	}
 	if err := json.Unmarshal(e.Data, body); err != nil {
 		return nil, fmt.Errorf("%s of %s: %w", e.Type, e.Stream, err)

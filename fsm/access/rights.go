@@ -11,26 +11,27 @@ import (
 	"cairn/internal/pattern"
 )
 
-// A token has these rights. event.Rights is their form in the log.
+// A token can have these permissions, which the log stores as event.Rights.
 //
-//	read         streams by name or pattern; '*' stands for all but system streams
-//	append       streams by name or pattern, with conditions on their versions; 'order-*:OrderPlaced' is
-//	             only for events of that type
-//	projections  rows of projections, by name
-//	condition    queries as conditions of appends, whose response tells only whether they hold
-//	work         events and results of groups, by name; answers need the right to append, too
-//	delete       streams by name or pattern; neither append nor read includes it
-//	define       projections, groups, processes and schemas by name or pattern, as far as the other rights reach
-//	metrics      nothing that other tokens may not do, so that Prometheus needs no other right
-//	backup       copies of the whole log, with the store's own streams
+//	read         read streams, by name or pattern; '*' matches all but system streams
+//	append       append to streams, by name or pattern, with expected versions; 'order-*:OrderPlaced'
+//	             allows only events of that type
+//	projections  read the rows of projections, by name
+//	condition    use queries as append conditions; the response reveals only whether they are met
+//	work         lease and acknowledge events of consumer groups, by name; appending a result also needs append
+//	delete       delete streams, by name or pattern; not implied by append or read
+//	define       define projections, groups, processes and schemas, by name or pattern, within the other permissions
+//	metrics      only what every token may do, so that Prometheus needs no other permission
+//	backup       copy the whole log, including system streams
 //	admin        everything
 //
-// The routes of httpapi and its folders say which right each of them asks for.
+// The route tables in httpapi and its subpackages specify the permission that each route requires.
 
-// MayRead reports whether the caller may read a stream. Every caller may read $log, which says little more
-// than GET /v1/cluster: Go clients of release 0.2 read there which logs the new one continues, and stop if
-// they may not. Who may define schemas may read $types, to check events against them: it has the schemas that
-// GET /v1/types/… shows, in their order.
+// MayRead reports whether the caller may read a stream.
+//
+// Every caller may read $log, which reveals little more than GET /v1/cluster: Go clients of release 0.2 read a restored
+// log's ancestors from it, and stop if that is denied. Callers with the define permission may read $types to validate
+// events. It holds the same schemas as GET /v1/types/…, in registration order.
 func (c *Caller) MayRead(stream string) bool {
 	if stream == event.StreamTypes && c.DefinesSome() {
 		return true
@@ -38,8 +39,8 @@ func (c *Caller) MayRead(stream string) bool {
 	return stream == event.StreamLog || c.Rights.Admin || pattern.AnyCovers(c.Rights.Read, stream)
 }
 
-// MayAppend reports whether the caller may append to a stream, if only events of some types. That includes learning
-// its version.
+// MayAppend reports whether the caller may append at least one event type to a stream. That also allows it to see the
+// stream's version.
 func (c *Caller) MayAppend(stream string) bool {
 	return c.Rights.Admin || slices.ContainsFunc(c.Rights.Append, func(right string) bool {
 		streams, _ := splitType(right)
@@ -55,8 +56,8 @@ func (c *Caller) MayAppendType(stream, typ string) bool {
 	})
 }
 
-// MissingAppend returns the right that the caller lacks for events of a type in a stream. Who may append other types
-// there needs this one in the same streams.
+// MissingAppend returns the permission that the caller would need to append an event type to a stream. If the caller
+// may append other types there, the result uses the same stream pattern.
 func (c *Caller) MissingAppend(stream, typ string) string {
 	closest := ""
 	for _, right := range c.Rights.Append {
@@ -70,8 +71,8 @@ func (c *Caller) MissingAppend(stream, typ string) string {
 	return "append " + closest + ":" + typ
 }
 
-// splitType returns the streams that a right to append names, and the only type of events that it is for; "" = all.
-// A colon begins the type only after a '*', because names of streams may have colons.
+// splitType splits an append permission into its stream pattern and event type; typ is "" if all types are allowed. A
+// colon is a separator only after a '*', because stream names may contain colons.
 func splitType(right string) (streams, typ string) {
 	if i := strings.Index(right, "*:"); i >= 0 {
 		return right[:i+1], right[i+2:]
@@ -79,7 +80,7 @@ func splitType(right string) (streams, typ string) {
 	return right, ""
 }
 
-// NamesTypes reports whether some of the rights are only for events of one type.
+// NamesTypes reports whether any append permission is restricted to one event type.
 func NamesTypes(r *event.Rights) bool {
 	return slices.ContainsFunc(r.Append, func(right string) bool { return strings.Contains(right, "*:") })
 }
@@ -100,7 +101,7 @@ func (c *Caller) MayReadCategory(category string) bool {
 	return c.MayRead(category) && c.MayReadPrefix(category+"-")
 }
 
-// MissingQuery returns the right that the caller lacks to read all that a query can match; "" = none.
+// MissingQuery returns a permission that the caller lacks to read every event that q can match, or "".
 func (c *Caller) MissingQuery(q *event.Query) string {
 	switch {
 	case c.MayReadAll(), q.Category != "" && c.MayReadCategory(q.Category):
@@ -118,13 +119,14 @@ func (c *Caller) MissingQuery(q *event.Query) string {
 	return "read *"
 }
 
-// Names stands for the names that begin with a text, or for that name alone.
+// Names is the set of names with the prefix Begin or, if Alone is true, only the name Begin.
 type Names struct {
 	Begin string
 	Alone bool
 }
 
-// Under returns a prefix of those of the names that begin with another one. any is false if none can.
+// Under intersects n with the names that start with prefix, and returns the prefix of the intersection. any is false if
+// it is empty.
 func (n Names) Under(prefix string) (both string, any bool) {
 	if strings.HasPrefix(n.Begin, prefix) {
 		return n.Begin, true
@@ -132,8 +134,8 @@ func (n Names) Under(prefix string) (both string, any bool) {
 	return prefix, !n.Alone && strings.HasPrefix(prefix, n.Begin)
 }
 
-// Categories returns where to look for the categories that the caller may read, in byte order, each once. Under ""
-// there are also those of system streams, which MayReadCategory tells apart.
+// Categories returns sorted, disjoint name ranges that cover the categories the caller may read. The empty prefix also
+// covers system categories, so filter the results with MayReadCategory.
 func (c *Caller) Categories() []Names {
 	if c.Rights.Admin {
 		return []Names{{}}
@@ -142,11 +144,11 @@ func (c *Caller) Categories() []Names {
 	for _, pattern := range c.Rights.Read {
 		begin, open := strings.CutSuffix(pattern, "*")
 		name, alone := strings.CutSuffix(begin, "-")
-		if open && !strings.Contains(name, "-") { // others are for some streams of a category
+		if open && !strings.Contains(name, "-") { // other patterns cover only part of a category
 			all = append(all, Names{name, alone})
 		}
 	}
-	slices.SortFunc(all, func(a, b Names) int { // one alone comes after those that begin with it
+	slices.SortFunc(all, func(a, b Names) int { // a prefix sorts before the exact name with the same text
 		return cmp.Or(strings.Compare(a.Begin, b.Begin), strings.Compare(strconv.FormatBool(a.Alone), strconv.FormatBool(b.Alone)))
 	})
 	var apart []Names
@@ -163,37 +165,37 @@ func (c *Caller) MayReadProjection(name string) bool {
 	return c.MayReadAll() || slices.Contains(c.Rights.Projections, name) || slices.Contains(c.Rights.Projections, "*")
 }
 
-// MayDelete reports whether the caller may delete a stream. That includes learning how much it has.
+// MayDelete reports whether the caller may delete a stream. That also allows it to see the stream's size.
 func (c *Caller) MayDelete(stream string) bool {
 	return c.Rights.Admin || pattern.AnyCovers(c.Rights.Delete, stream)
 }
 
-// MayWork reports whether the caller may take events of a group, and settle them.
+// MayWork reports whether the caller may lease and acknowledge the events of a consumer group.
 func (c *Caller) MayWork(group string) bool {
 	return c.Rights.Admin || slices.Contains(c.Rights.Work, group) || slices.Contains(c.Rights.Work, "*")
 }
 
-// Limits of a token. Those of texts are in bytes.
+// Limits of a token. Lengths are in bytes.
 const (
 	maxName     = 128
-	MaxPatterns = 64 // of each kind
+	MaxPatterns = 64 // patterns per permission
 )
 
 // CheckName returns why a name is not allowed for a token.
 func CheckName(name string) error {
 	switch {
 	case name == OperatorName:
-		return &event.InvalidError{Field: "name", Reason: "is that of who holds the cluster's secret"}
+		return &event.InvalidError{Field: "name", Reason: "is reserved for callers that use the cluster's secret"}
 	case len(name) > maxName:
 		return &event.TooLargeError{Field: "name", Size: len(name), Limit: maxName}
 	}
-	return renamed("name", event.CheckStreamName(name)) // it is a text of the same kind
+	return renamed("name", event.CheckStreamName(name)) // token names follow the rules for stream names
 }
 
-// Check returns the first rule that rights violate.
+// Check validates a token's permissions and returns the first error.
 func Check(r *event.Rights) error {
 	if len(r.Read)+len(r.Append)+len(r.Projections)+len(r.Work)+len(r.Delete)+len(r.Define) == 0 && !r.Metrics && !r.Condition && !r.Backup && !r.Admin {
-		return &event.InvalidError{Field: "body", Reason: "gives no right; name streams in read, append or delete, projections, groups in work, names in define, or set metrics, backup or admin"}
+		return &event.InvalidError{Field: "body", Reason: "grants no permission; list streams in read, append or delete, projections, groups in work, names in define, or set metrics, backup or admin"}
 	}
 	if all := faults(r); len(all) > 0 {
 		return all[0]
@@ -201,7 +203,7 @@ func Check(r *event.Rights) error {
 	return nil
 }
 
-// Warnings returns a sentence for each right of a stored token that Check would refuse today.
+// Warnings returns a message for each permission of a stored token that Check would now reject.
 func Warnings(r *event.Rights) (warnings []string) {
 	for _, err := range faults(r) {
 		warnings = append(warnings, err.Error()+".")
@@ -233,14 +235,14 @@ func faults(r *event.Rights) (all []error) {
 
 func faultOfRead(pattern string) string {
 	if strings.Contains(pattern, "*:") {
-		return "can't name a type: only rights to append can. Leave out what follows the '*'"
+		return "can't name a type: only append permissions can. Remove the text after the '*'"
 	}
 	return faultOfStreams(pattern)
 }
 
 func faultOfDelete(pattern string) string {
 	if event.IsSystem(pattern) {
-		return "is one of the store's own streams"
+		return "is a system stream"
 	}
 	return faultOfRead(pattern)
 }
@@ -257,9 +259,9 @@ func faultOfStreams(pattern string) string {
 	case strings.Contains(strings.TrimSuffix(pattern, "*"), "*"):
 		return "may have a '*' only at its end"
 	case pattern == event.StreamAccess:
-		return "is for those who have the right admin"
+		return "requires the admin permission"
 	case event.IsSystem(pattern) && strings.HasSuffix(pattern, "*"):
-		return "must name one of the store's own streams in full"
+		return "must name a system stream in full"
 	}
 	return ""
 }
@@ -268,11 +270,11 @@ func faultOfAppend(right string) string {
 	streams, typ := splitType(right)
 	switch {
 	case event.IsSystem(right):
-		return "is one of the store's own streams"
+		return "is a system stream"
 	case streams != right && typ == "":
 		return "must name a type after the colon, such as 'order-*:OrderPlaced'"
 	case strings.Contains(typ, "*"):
-		return "must name one type in full after the colon; give a right for each type"
+		return "must name one type in full after the colon; add one permission for each type"
 	}
 	if err := event.CheckType(typ); typ != "" && err != nil {
 		return "can never match: " + err.Error()

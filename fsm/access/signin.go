@@ -10,23 +10,23 @@ import (
 	"cairn/event"
 )
 
-// Who signs in with a provider is made of three kinds of tokens, none of which has a secret:
+// OpenID Connect sign-in is modelled with three kinds of tokens, none of which has a secret:
 //
-//	role   has rights, and the claims that pick it. An admin creates it.
-//	user   has a name and no rights. It is added at the first request of a subject.
-//	grant  is a user with the roles that a JWT picks. It has the user's name, and the rights of all these roles.
+//	role   has permissions, and the claims that select it. An admin creates it.
+//	user   has a name and no permissions. It is added on a subject's first request.
+//	grant  combines a user with the roles that a JWT selects. It has the user's name and the roles' permissions.
 //
-// The caller of a request is a grant. So its rights never change, as those of any token, and it ends with its user and with each
-// of its roles. Only the event of the user has personal data.
+// The caller of a signed-in request is a grant. As with any token, its permissions never change. Revoking its user or
+// any of its roles revokes it. Only the event that adds the user contains personal data.
 
-// Provider is a provider of OpenID Connect. It is never changed.
+// Provider is an OpenID Connect identity provider. It is immutable.
 type Provider struct {
 	event.Provider
 	Published event.Published
-	Position  uint64 // of its newest event
+	Position  uint64 // position of the latest event that changed the provider
 }
 
-// IsRole reports whether this is a token whose rights are picked by claims.
+// IsRole reports whether c is a role: a set of permissions granted to users whose JWT has matching claims.
 func (c *Caller) IsRole() bool { return c.Role.Provider != "" }
 
 // Providers returns the providers, ordered by name.
@@ -55,7 +55,7 @@ func (r *Registry) Roles(provider string, now time.Time) (roles []*Caller) {
 	return roles
 }
 
-// User returns the number of the newest user with a subject, also if it was revoked; 0 = there is none.
+// User returns the number of the latest user with an OpenID Connect subject, even if revoked, or 0 if there is none.
 func (r *Registry) User(subject []byte) uint64 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -75,7 +75,7 @@ func (r *Registry) RevokedUser(name string) (subject []byte) {
 	return subject
 }
 
-// Grant returns the caller who is a user with exactly these roles, nil if there is none yet.
+// Grant returns the caller that represents a user with exactly these roles, or nil if there is none yet.
 func (r *Registry) Grant(user uint64, roles []uint64) *Caller {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -89,7 +89,7 @@ func (r *Registry) Grant(user uint64, roles []uint64) *Caller {
 	return nil
 }
 
-// decideSignIn is the part of Decide for the events of this file.
+// decideSignIn validates provider, user and role grant events for Decide.
 func (r *Registry) decideSignIn(body any, now time.Time) error {
 	switch body := body.(type) {
 	case *event.ProviderSet:
@@ -99,7 +99,7 @@ func (r *Registry) decideSignIn(body any, now time.Time) error {
 			}
 		}
 		if p, roles := r.Provider(body.Name), r.roleNames(body.Name, now); p != nil && p.Issuer != body.Issuer && roles != "" {
-			return event.Refuse("the provider %q has the issuer %s. With another one all users are new ones, and those who were revoked get in again. "+
+			return event.Refuse("the provider %q has the issuer %s. With a different issuer, all users count as new users, and revoked users can sign in again. "+
 				"If you want that, revoke its roles first, and create them again afterwards: %s", p.Name, p.Issuer, roles)
 		}
 	case *event.ProviderRead:
@@ -117,10 +117,12 @@ func (r *Registry) decideSignIn(body any, now time.Time) error {
 			return event.Refuse("the provider %q still has roles; revoke them first: %s", body.Name, roles)
 		}
 	case *event.UserAdded:
-		if number := r.User(body.Subject); r.IsValid(number) { // another node was faster
+		if number := r.User(body.Subject); r.IsValid(number) { // another node has already added the user
 			return &event.Unchanged{Position: number}
 		}
-		// Apply can't look for a revoked user itself, because some nodes may have erased its event already.
+		// Apply cannot check deterministically whether the user was revoked, because some nodes may already have
+		// overwritten the user's erased event. It relies on the proposer's check, provided that nothing was revoked
+		// since.
 		if r.lastRevoked > body.Checked {
 			return event.RefuseForNow("a token was revoked meanwhile")
 		}
@@ -155,7 +157,7 @@ func (r *Registry) mayGrant(g *event.RolesGranted) bool {
 	})
 }
 
-// updateSignInLocked is the part of update for the events of this file.
+// updateSignInLocked applies provider, user and role grant events for update. r.mu must be held.
 func (r *Registry) updateSignInLocked(e *event.Event, body any) {
 	switch body := body.(type) {
 	case *event.ProviderSet:
@@ -171,7 +173,7 @@ func (r *Registry) updateSignInLocked(e *event.Event, body any) {
 		r.tokens[e.Position] = &token{Caller: Caller{Number: e.Position, Name: body.Name, Created: time.Unix(0, e.Time).UTC(), IsUser: true}}
 	case *event.RolesGranted:
 		r.grants[e.Position] = body
-		if !r.mayGrant(body) { // its user or a role is erased, and so was revoked later
+		if !r.mayGrant(body) { // on replay: the user or a role is missing because it was later revoked and erased
 			return
 		}
 		user := r.tokens[body.User]
@@ -183,7 +185,7 @@ func (r *Registry) updateSignInLocked(e *event.Event, body any) {
 	}
 }
 
-// addRights adds the rights of more to those of to.
+// addRights merges the permissions in more into to.
 func addRights(to, more *event.Rights) {
 	add := func(list *[]string, patterns []string) {
 		for _, pattern := range patterns {
@@ -204,7 +206,7 @@ func addRights(to, more *event.Rights) {
 	to.Admin = to.Admin || more.Admin
 }
 
-// Is reports whether the caller is a token, or has signed in as this user or with this role.
+// Is reports whether number identifies the caller's token, its user or one of its roles.
 func (c *Caller) Is(number uint64) bool {
 	return c.Number == number || c.User != 0 && c.User == number || slices.Contains(c.Roles, number)
 }

@@ -10,7 +10,7 @@ import (
 
 const prefix = "cairn_"
 
-// letters has no characters at which a double click ends the selection.
+// letters is a base32 encoding without punctuation, so that a double click selects a whole token.
 var letters = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 
 // Secret is the random part of a token.
@@ -19,7 +19,7 @@ type Secret string
 // NewSecret returns 256 random bits.
 func NewSecret() Secret {
 	var b [32]byte
-	_, _ = rand.Read(b[:]) // never fails: crypto/rand ends the process instead
+	_, _ = rand.Read(b[:]) // never returns an error: crypto/rand crashes the process instead
 	return Secret(letters.EncodeToString(b[:]))
 }
 
