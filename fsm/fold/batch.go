@@ -21,8 +21,8 @@ const (
 	// after every batchCheck events.
 	batchBytes = 4 << 20
 	batchCheck = 16
-	// CursorEvery is the number of positions after which a cursor is written even if no row has
-	// changed. After a restart, up to as many positions are checked again.
+	// CursorEvery is the number of positions after which a projection's cursor is stored even if no row has changed. It
+	// bounds the positions that are scanned again after a restart.
 	CursorEvery = 1 << 12
 )
 
@@ -42,30 +42,30 @@ type eventSource interface {
 	Err() error
 }
 
-// Store reads records, and writes them directly to the disk's store instead of the overlay.
+// Store reads projection records and writes them directly to Pebble, bypassing the index's in-memory overlay.
 type Store interface {
 	Source
 	WriteRows(pairs []index.Pair) error
 }
 
-// Batch folds a generation that Apply does not fold, one batch of events at a time.
+// Batch applies events that are already in the log to one projection generation, a batch at a time.
 type Batch struct {
 	Catalog    *projection.Catalog
 	Generation *projection.Generation
 	Store      Store
-	Large      *LargeRows   // gets the changed rows; may be nil
-	OthersWait func() bool  // reports whether readers wait for the batch to end; nil = never
-	Stop       func() error // its error ends the fold; called before each event; nil = never
+	Large      *LargeRows   // is notified of changed rows; may be nil
+	OthersWait func() bool  // reports whether the batch should yield to waiting readers or Apply; may be nil
+	Stop       func() error // called before each event; an error aborts the batch; may be nil
 
 	removed.Removals               // must be at least as new as Catalog
-	Log              *eventlog.Log // the events that delete streams are read from it
-	Extracts         Source        // has the extracts of deleted events; nil = there are none
+	Log              *eventlog.Log // used to read deletion events
+	Extracts         Source        // provides the retained fields of deleted events; may be nil
 	// Missing is called for an event that should be folded, but whose payload is overwritten. If it is nil, the event is skipped.
 	Missing func(uint64) error
 }
 
-// asFolded returns an event in the form in which the generation folds it, or nil if it does not. It does not fold an event that
-// was erased before the definition, even if the log still has the payload.
+// asFolded returns the event to apply to the generation (e or its extract), or nil if the generation skips e. An event
+// erased before the generation was defined is skipped even if its payload is still in the log.
 func (b *Batch) asFolded(e *event.Event) (*event.Event, error) {
 	if !b.Generation.Matches(e) || b.Generation.Unseen.Has(e.Position) || b.Erasures.ErasedBefore(e.Position, b.Generation.ID) {
 		return nil, nil
@@ -74,17 +74,17 @@ func (b *Batch) asFolded(e *event.Event) (*event.Event, error) {
 	switch {
 	case err != nil || !e.Erased:
 		return e, err
-	case b.Deletions.Gone(e.Position) || b.Missing == nil: // a released event without an extract counts for no row
+	case b.Deletions.Gone(e.Position) || b.Missing == nil: // a removed payload without an extract affects no row
 		return nil, nil
 	}
 	return nil, b.Missing(e.Position)
 }
 
-// Fold folds events after position from, up to position through or until the batch is full. It
-// writes all changes at once, and returns the position up to which the generation is then folded.
+// Fold applies the events after position from, up to position through or until the batch is full. It writes all changes
+// atomically and returns the position that the generation has reached.
 func (b *Batch) Fold(events eventSource, from, through uint64) (reached uint64, err error) {
 	rows := NewAppend(b.Catalog, b.Store)
-	ended := from // deletions up to here have ended their rows
+	ended := from // stream deletions up to this position have been applied to the rows
 	for n := 0; events.Next(); {
 		if b.Stop != nil {
 			if err := b.Stop(); err != nil {
@@ -154,8 +154,8 @@ func (b *Batch) full(n int, rows *Append) bool {
 	return rows.Changes.Size >= batchBytes || b.OthersWait != nil && b.OthersWait()
 }
 
-// BatchEnd returns the position at or soon after e where a batch may end. For a generation in
-// force, that is the end of e's append, so that readers never see part of an append.
+// BatchEnd returns the first position at or after e where a batch may end. For a live generation that is the end of e's
+// append, so that readers never see a partial append.
 func BatchEnd(g *projection.Generation, e *event.Event) uint64 {
 	if g.Live == 0 {
 		return e.Position
@@ -163,8 +163,7 @@ func BatchEnd(g *projection.Generation, e *event.Event) uint64 {
 	return e.Position + uint64(e.AppendSize-1-e.AppendPlace)
 }
 
-// FoldUpTo continues the fold of a generation that is not yet in force, up to a position. It calls
-// reached before each batch.
+// FoldUpTo catches up a generation that is not yet live to position through. It calls reached before each batch.
 func (b *Batch) FoldUpTo(log *eventlog.Log, through uint64, reached func(position uint64)) error {
 	from, err := StoredCursor(b.Store, b.Generation)
 	if err != nil || from >= through {
@@ -177,7 +176,7 @@ func (b *Batch) FoldUpTo(log *eventlog.Log, through uint64, reached func(positio
 		if from, err = b.Fold(events, from, min(through, from+BatchWindow)); err != nil {
 			return err
 		}
-		if e := events.Event(); e != nil && e.Position > from { // the batch ended before e, because deletions ended very many rows
+		if e := events.Event(); e != nil && e.Position > from { // deletions filled the batch before e was applied, so rewind the scan
 			events.Close()
 			events = log.ScanStored(from + 1)
 		}

@@ -10,14 +10,14 @@ import (
 	"cairn/fsm/projection"
 )
 
-// An event whose row is unknown may belong to any row. So the guards of a generation that has folded
-// such an event refuse every append that they check (errUnkeyed). From event.ClusterVersionBlocked on,
-// such a generation does not go live: it is blocked. The generation in force stays there until the
-// definition is changed, or until that event is erased.
+// An event whose row key cannot be computed (an unkeyed event) may belong to any row. The guards of a generation with
+// such an event therefore reject every append that they check (errUnkeyed). From event.ClusterVersionBlocked on, such a
+// generation is blocked from going live. The previous generation stays live until the definition is changed or the
+// event is erased.
 
-// BlockedError says which event keeps a generation from going live.
+// BlockedError identifies the event that prevents a projection generation from going live.
 type BlockedError struct {
-	Position uint64 // of the first event whose row is unknown
+	Position uint64 // position of the first event whose row key cannot be computed
 	Reason   string
 }
 
@@ -26,7 +26,7 @@ func (e *BlockedError) Error() string {
 	return fmt.Sprintf("the event at position %d may belong to any row, so the guards would refuse every append: %s", e.Position, e.Reason)
 }
 
-// hasUnkeyed reports whether a generation with guards has folded an event whose row is unknown.
+// hasUnkeyed reports whether a generation with guards has processed an event whose row key could not be computed.
 func hasUnkeyed(rows Source, g *projection.Generation) (bool, error) {
 	if !g.Guarding() || g.ByStream() || g.Version < event.ClusterVersionStranded {
 		return false, nil
@@ -35,9 +35,9 @@ func hasUnkeyed(rows Source, g *projection.Generation) (bool, error) {
 	return count != nil, err
 }
 
-// IsBlocked reports whether next must not replace live, the generation in force. live is nil if there is none. If live also has an
-// event whose row is unknown, next is not blocked: live refuses as many appends, and a schema or an erasure may be waiting for
-// next.
+// IsBlocked reports whether next must not replace the live generation (nil if there is none), because it has an event
+// whose row key cannot be computed. next is not blocked if live has such an event too: live rejects just as many
+// appends, and a schema or an erasure may be waiting for next.
 func IsBlocked(rows Source, live, next *projection.Generation) (bool, error) {
 	lost, err := hasUnkeyed(rows, next)
 	if err != nil || !lost || live == nil {
@@ -66,13 +66,13 @@ type Lister interface {
 	Rows(prefix, from []byte, limit int, also []byte) (pairs []index.Pair, alsoValue []byte, position uint64, err error)
 }
 
-// FirstUnkeyed returns the first event of a generation whose row is unknown.
+// FirstUnkeyed describes the first event for which g could not compute a row key.
 func FirstUnkeyed(rows Lister, g *projection.Generation) (*BlockedError, error) {
 	prefix := KeysOf(g).Prefix(FailurePrefix)
 	for from := prefix; ; {
 		pairs, _, _, err := rows.Rows(prefix, from, MaxFailures, nil)
 		if err != nil || len(pairs) == 0 {
-			return &BlockedError{Reason: "the event is not known"}, err // its rows are being deleted
+			return &BlockedError{Reason: "the event is not known"}, err // the generation's records are being deleted
 		}
 		for _, p := range pairs {
 			key, reason, err := DecodeFailed(p.Value)
@@ -87,13 +87,13 @@ func FirstUnkeyed(rows Lister, g *projection.Generation) (*BlockedError, error) 
 const (
 	// MaxFailures is the number of failures at which counting stops.
 	MaxFailures = 1_000
-	// maxUnkeyed limits how many failures without a row are stored for a generation. A row fails
-	// only once, but any number of events can fail without a row.
+	// maxUnkeyed limits the failures stored per generation for events without a computable row key. A row fails only
+	// once, but the number of such events is unbounded.
 	maxUnkeyed = 10_000
 )
 
-// BoundUnkeyed returns the changes of a batch without those failures without a row that exceed maxUnkeyed. It adds the record that
-// counts such failures. It may overwrite pairs.
+// BoundUnkeyed drops from pairs the failure records without a row key that exceed maxUnkeyed, and adds the updated
+// count of such failures. It may modify pairs in place.
 func BoundUnkeyed(g *projection.Generation, pairs []index.Pair, store Source) ([]index.Pair, error) {
 	keys := KeysOf(g)
 	prefix := keys.Prefix(FailurePrefix)

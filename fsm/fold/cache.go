@@ -2,8 +2,7 @@ package fold
 
 import "cairn/fsm/index"
 
-// Cache is a Store that remembers the rows which the last batches of a generation have written, so that the next ones need not
-// look for them in the store.
+// Cache is a write-through Store that keeps a generation's recently written rows in memory for the following batches.
 type Cache struct {
 	Store
 	newer, older map[string][]byte // values of rows, by key; nil = there is no such row
@@ -11,15 +10,15 @@ type Cache struct {
 	complete     bool              // the cache has all rows of the generation, so a row that it lacks does not exist
 }
 
-// cacheOverhead is about what a row takes besides its key and its value.
+// cacheOverhead is the approximate memory per cached row in bytes, excluding its key and value.
 const cacheOverhead = 64
 
-// NewCache returns a cache in front of a store. empty says that the store has no row of the generation yet.
+// NewCache returns a cache in front of store. Set empty if the store has no rows of the generation yet.
 func NewCache(store Store, empty bool) *Cache {
 	return &Cache{Store: store, newer: make(map[string][]byte), complete: empty}
 }
 
-// Bound keeps the cache at about limit bytes. It forgets the rows that were not written for the longest time.
+// Bound keeps the cache at about limit bytes by evicting the least recently written rows.
 func (c *Cache) Bound(limit int) {
 	if c.bytes > limit/2 {
 		c.complete = c.complete && c.older == nil

@@ -6,33 +6,33 @@ import (
 	"cairn/fsm/projection"
 )
 
-// Earlier states of a row are kept, so that a read of the past has to fold few events.
+// Snapshots of a row's earlier states (kept states) are stored so that a historical read replays few events.
 const (
-	// KeepEvents is the least number of events between two kept states of a row.
+	// KeepEvents is the minimum number of events between two snapshots of a row.
 	KeepEvents = 256
-	// These events must also be keepFactor times as large as the state, so that kept states take little space.
+	// The events between two snapshots of a row must also total keepFactor times the size of its state, which bounds
+	// the space that snapshots use.
 	keepFactor = 4
 	// eventOverhead is the cost of reading an event in addition to its data, as a number of bytes.
 	eventOverhead = 64
 )
 
-// Change is a row while one event is folded into it.
+// Change tracks the modification of one projection row by one event.
 type Change struct {
 	key     string
-	before  projection.Row // before the event
-	Row     projection.Row // after the parts of the event that were folded so far
+	before  projection.Row // the row before the event
+	Row     projection.Row // the row after the parts of the event applied so far
 	Changed bool           // the event is part of the row's history
-	folds   bool           // the event has a rule that may change the row
+	folds   bool           // the projection has a rule for the event's type
 }
 
-// ChangeOf begins the change of a row by one event.
+// ChangeOf returns a Change that starts from row.
 func ChangeOf(key string, row projection.Row) Change {
 	return Change{key: key, before: row, Row: row}
 }
 
-// Fold folds the event, or its current part, into the row. in has the event in the form that the
-// generation folds. If guards is true, nothing changes after a violation or an error. Otherwise an error
-// stops the row.
+// Fold applies the event, or its current part, to the row. in holds the upcast event. If guards is true, Fold evaluates
+// the guards and returns a violation or error without changing the row. Otherwise an error marks the row as failed.
 func (c *Change) Fold(g *projection.Generation, in *projection.Input, e *event.Event, guards bool) (*projection.Violation, error) {
 	if c.Row.Failed != nil {
 		return nil, nil
@@ -45,7 +45,7 @@ func (c *Change) Fold(g *projection.Generation, in *projection.Input, e *event.E
 		c.Stop(e, err)
 		return nil, nil
 	}
-	c.folds, _ = g.Concerns(in.Type()) // the same for all parts
+	c.folds, _ = g.Concerns(in.Type()) // all parts of an event have the same type
 	if !changed {
 		return nil, nil
 	}
@@ -66,7 +66,7 @@ func (c *Change) Fold(g *projection.Generation, in *projection.Input, e *event.E
 	return nil, nil
 }
 
-// Stop stops the row as it was before the event, because the event can't be folded.
+// Stop reverts the row to its state before e and marks it as failed, so that it ignores later events.
 func (c *Change) Stop(e *event.Event, cause error) {
 	c.Row, c.Changed = c.before, false
 	c.Row.Failed = &projection.Failure{Position: e.Position, Reason: cause.Error()}
@@ -75,12 +75,13 @@ func (c *Change) Stop(e *event.Event, cause error) {
 // records returns the records that the event changes.
 func (c *Change) records(g *projection.Generation, e *event.Event) []index.Pair {
 	keys, row := KeysOf(g), &c.Row
-	// An event without effect may have one when an earlier event is erased. That matters if it can end the row.
+	// An event that has no effect now may have one after an earlier event is erased. Keep it in the row's history if it
+	// could delete the row.
 	inHistory := c.Changed || c.folds && g.Ends()
 	if !inHistory && row.Failed == nil {
 		return nil
 	}
-	// The row has ended if Begun differs: it is 0 for a row that no longer exists, and later for one that has begun again.
+	// The event deleted the row if Begun has changed: it is 0 for a deleted row, and greater for a recreated one.
 	ended := Exists(&c.before) && row.Begun != c.before.Begun
 	pairs := make([]index.Pair, 0, 4)
 	born := Exists(row) && (ended || !Exists(&c.before))
@@ -150,5 +151,5 @@ func (r *eventRows) add(c Change) *Change {
 	return &r.all[len(r.all)-1]
 }
 
-// Exists reports whether an event was folded into a row, or has stopped it.
+// Exists reports whether a row exists, that is, it has at least one event or has failed.
 func Exists(row *projection.Row) bool { return row.Events > 0 || row.Failed != nil }

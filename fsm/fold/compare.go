@@ -20,16 +20,16 @@ const (
 	comparePairs = 256
 )
 
-// CompareGeneration compares the stored records of a generation with those in anew, which were folded again from the log. It
-// returns up to MaxRowDifferences differences. It ignores records that depend on events after position through.
+// CompareGeneration compares a generation's stored records with those in a second index that was rebuilt from the log.
+// It returns up to MaxRowDifferences differences, and ignores records that depend on events after position through.
 func CompareGeneration(
-	ctx context.Context, g *projection.Generation, stored, anew *index.Index, through uint64,
+	ctx context.Context, g *projection.Generation, stored, rebuilt *index.Index, through uint64,
 ) (different []string, err error) {
 	births, _, err := stored.Row(KeysOf(g).Births())
 	if err != nil {
 		return nil, err
 	}
-	// These are the records on which reads of rows depend. Births are used only if every row has one.
+	// Compare only the records that reads depend on. Reads use row creation (birth) records only if every row has one.
 	counts := func(kind byte) bool {
 		if kind == birthPrefix {
 			return births != nil
@@ -37,9 +37,9 @@ func CompareGeneration(
 		return kind != cursorPrefix && kind != unkeyedPrefix
 	}
 	var failed error
-	err = CompareRecords(ctx, stored, anew, KeysOf(g), counts, func(has, should *index.Pair) bool {
+	err = CompareRecords(ctx, stored, rebuilt, KeysOf(g), counts, func(has, should *index.Pair) bool {
 		what := difference(has, should, through)
-		// A row that has ended after position through is no longer stored, nor is its failure.
+		// A row deleted after position through is no longer stored, and neither is its failure record.
 		rowMissing := has == nil && (should.Key[8] == RowPrefix || should.Key[8] == FailurePrefix)
 		rowsMayEnd := g.Ends() || g.ByStream()
 		if what != "" && rowMissing && rowsMayEnd {
@@ -52,8 +52,8 @@ func CompareGeneration(
 				what = ""
 			}
 		}
-		// A node that builds rows without the payloads of a deleted stream stores a birth, although there may never have been a
-		// row.
+		// A node that builds rows without a deleted stream's payloads stores a row creation (birth) record, even though
+		// the row may never have existed.
 		extraBirth := should == nil && has.Key[8] == birthPrefix
 		if what != "" && extraBirth && g.ByStream() {
 			var ended bool
@@ -69,20 +69,20 @@ func CompareGeneration(
 	return different, cmp.Or(err, failed)
 }
 
-// endedAfter reports whether a row that does not exist has ended after a position.
+// endedAfter reports whether a row that no longer exists was deleted after position.
 func endedAfter(stored *index.Index, keys Keys, key string, position uint64) (bool, error) {
 	pairs, _, _, err := stored.Rows(keys.OfRow(KeptPrefix, key), nil, 1, nil)
 	return err == nil && len(pairs) > 0 && math.MaxUint64-PositionAtEnd(pairs[0].Key) > position, err
 }
 
-// CompareRecords calls differ for each record that is not the same in two indexes, until differ returns false. has is the record in
-// stored, and should is the one in anew. Either is nil if its index lacks the record. Only kinds for which counts is true are
-// compared.
+// CompareRecords calls differ for each record that differs between a stored and a rebuilt index, until differ returns
+// false. has is the stored record and should is the rebuilt one; either is nil if its index lacks the record. Only
+// record kinds for which counts returns true are compared.
 func CompareRecords(
-	ctx context.Context, stored, anew *index.Index, keys Keys,
+	ctx context.Context, stored, rebuilt *index.Index, keys Keys,
 	counts func(kind byte) bool, differ func(has, should *index.Pair) (more bool),
 ) error {
-	got, want := recordWalk{index: stored, keys: keys, counts: counts}, recordWalk{index: anew, keys: keys, counts: counts}
+	got, want := recordWalk{index: stored, keys: keys, counts: counts}, recordWalk{index: rebuilt, keys: keys, counts: counts}
 	for ctx.Err() == nil {
 		has, should := got.at(), want.at()
 		if has == nil && should == nil {
@@ -113,7 +113,7 @@ type recordWalk struct {
 	keys   Keys
 	counts func(kind byte) bool
 	pairs  []index.Pair
-	taken  int // of pairs
+	taken  int // number of entries of pairs already consumed
 	last   bool
 	err    error
 }

@@ -10,10 +10,10 @@ import (
 	"cairn/fsm/removed"
 )
 
-// If the rows of a projection are streams, a row ends when its stream is deleted whole, at the position of the deletion. Other rows
-// stay, and keep what they have counted.
+// In a projection keyed by stream, fully deleting a stream deletes (ends) its row at the position of the deletion. Rows
+// of other projections keep the effects of the deleted events.
 
-// EndGuardedRows calls EndRows for each generation whose guards are in force.
+// EndGuardedRows calls EndRows for each live generation with guards.
 func (a *Append) EndGuardedRows(body *event.StreamsDeleted, at uint64, gone bool) error {
 	for _, g := range a.catalog.Guarding() {
 		if err := a.EndRows(g, body, at, gone); err != nil {
@@ -23,8 +23,9 @@ func (a *Append) EndGuardedRows(body *event.StreamsDeleted, at uint64, gone bool
 	return nil
 }
 
-// EndRows ends the rows of deleted streams in one generation. at is the position of the deletion. gone says that the payloads of
-// the streams are released. Then a row may be missing although it once existed, so EndRows stores a birth for it.
+// EndRows deletes g's rows for the streams that the deletion at position at removes entirely. gone means that the
+// streams' payloads are no longer available. A row that once existed may then be missing, so EndRows stores a creation
+// (birth) record for it.
 func (a *Append) EndRows(g *projection.Generation, body *event.StreamsDeleted, at uint64, gone bool) error {
 	if !g.ByStream() {
 		return nil
@@ -47,7 +48,7 @@ func (a *Append) EndRows(g *projection.Generation, body *event.StreamsDeleted, a
 	return nil
 }
 
-// EndedStreams returns the streams that a deletion ends and that may have a row in a generation.
+// EndedStreams returns the streams that a deletion removes entirely and that may have a row in g.
 func EndedStreams(g *projection.Generation, body *event.StreamsDeleted) (names []string) {
 	filter := g.Filter()
 	filter.Query = event.Query{}
@@ -62,8 +63,9 @@ func EndedStreams(g *projection.Generation, body *event.StreamsDeleted) (names [
 // endedByDeletion returns the records of a row whose stream was deleted.
 func endedByDeletion(g *projection.Generation, key string, row *projection.Row, at uint64) []index.Pair {
 	keys, end := KeysOf(g), projection.Row{Last: at}
-	// The end is recorded even if there is no row, for two reasons. A node that builds the projection again may lack the payloads,
-	// and therefore the row. And a row that has ended earlier may still exist once one of its events is erased.
+	// Record the deletion even if the row does not exist, for two reasons. A node that rebuilds the projection may lack
+	// the payloads, and therefore the row. And a row that was deleted earlier may reappear once one of its events is
+	// erased.
 	pairs := []index.Pair{{Key: keys.Kept(key, at), Value: end.Encode(nil)}, keys.ended(key, at, row.Begun)}
 	if !Exists(row) {
 		return pairs
@@ -74,11 +76,11 @@ func endedByDeletion(g *projection.Generation, key string, row *projection.Row, 
 	return append(pairs, index.Pair{Key: keys.Row(key)})
 }
 
-// endedTogether limits the records of ended rows in one batch. The last deletion may exceed it.
+// endedTogether limits the records that one batch writes for deleted rows. The batch's last deletion may exceed it.
 const endedTogether = 10_000
 
-// endDeletedRows ends the rows of the streams that were deleted after one position and up to another. If there are very many, it
-// stops early. It returns the position that it has reached.
+// endDeletedRows deletes the rows of the streams deleted in the position range (after, through]. It stops early after
+// endedTogether records, and returns the position that it reached.
 func (b *Batch) endDeletedRows(rows *Append, after, through uint64) (reached uint64, err error) {
 	if !b.Generation.ByStream() {
 		return through, nil
@@ -102,10 +104,10 @@ func (b *Batch) endDeletedRows(rows *Append, after, through uint64) (reached uin
 	return through, nil
 }
 
-// DropKept deletes the kept states that the rows of a deletion's streams had before these streams were deleted whole. The records
-// that say when the rows ended stay.
+// DropKept deletes the row snapshots that predate the full deletion of the streams in body. It keeps the records that
+// mark when the rows were deleted.
 func DropKept(x *index.Index, deletions *removed.Deletions, g *projection.Generation, body *event.StreamsDeleted) error {
-	const together = 512 // records that are read at once
+	const together = 512 // records per read
 	keys := KeysOf(g)
 	for i := range body.Streams {
 		prefix := keys.OfRow(KeptPrefix, body.Streams[i].Stream)

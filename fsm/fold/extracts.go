@@ -11,21 +11,22 @@ import (
 	"cairn/fsm/removed"
 )
 
-// An extract is the part of a deleted event that projections have read. It stays when the payload is removed, so that rows can be
-// folded again with the same result. Package removal makes extracts, and this file stores and reads them.
+// An extract holds the fields of a deleted event that projections read. It outlives the payload, so that rows can be
+// rebuilt with the same result. Package removal creates extracts, and this file stores and reads them.
 
-// Bits of the first byte of an extract's record.
+// Flags in the first byte of an extract's index record.
 const (
-	extractOfRow   = 1 << iota // the extract also counts for the row of the event's own stream
-	extractRenamed             // the record has the new name of the type
+	extractOfRow   = 1 << iota // the extract also applies to projections keyed by stream
+	extractRenamed             // the record includes the new name of a renamed event type
 )
 
-// ExtractKey returns the key of an extract in the index. Extracts are stored under generation 0, which no projection has.
+// ExtractKey returns the index key for the extract (the retained fields) of the deleted event at position. Extracts are
+// stored under generation 0, which no projection uses.
 func ExtractKey(position uint64) []byte {
 	return binary.BigEndian.AppendUint64(Keys{}.Prefix(extractPrefix), position)
 }
 
-// ExtractPairs returns the records of extracts.
+// ExtractPairs encodes extracts of deleted events as index records.
 func ExtractPairs(all []event.Extract) []index.Pair {
 	pairs := make([]index.Pair, len(all))
 	for i, x := range all {
@@ -43,8 +44,8 @@ func ExtractPairs(all []event.Extract) []index.Pair {
 	return pairs
 }
 
-// HideExtracts removes the payload from e, an event of '$extracts', if one of its extracts is of an erased event. The leader soon
-// writes the other extracts again. It does nothing to events of other streams.
+// HideExtracts clears the payload of an '$extracts' event if it contains data from an erased event. The leader soon
+// rewrites the unaffected extracts. Events of other streams are left unchanged.
 func HideExtracts(e *event.Event, erasures *removed.Erasures) {
 	if e.Stream != event.StreamExtracts || e.Erased || erasures == nil {
 		return
@@ -55,8 +56,8 @@ func HideExtracts(e *event.Event, erasures *removed.Erasures) {
 	}
 }
 
-// WithExtract returns an event as a generation folds it. If the payload is gone, it returns a copy that has the event's extract
-// from rows. If there is no extract for this generation, the copy is marked as erased, and counts for no row.
+// WithExtract returns e if its payload is available. Otherwise it returns a copy whose payload is the event's extract
+// (its retained fields), read from rows. If no extract applies to g, the copy is marked as erased and affects no row.
 func WithExtract(rows Source, deletions *removed.Deletions, g *projection.Generation, e *event.Event) (*event.Event, error) {
 	if rows == nil || e.ErasedCopy {
 		return e, nil
@@ -85,11 +86,11 @@ func WithExtract(rows Source, deletions *removed.Deletions, g *projection.Genera
 		return nil, &index.CorruptError{Key: ExtractKey(e.Position), Reason: "malformed extract"}
 	}
 	left.Erased, left.DataSize, left.Data, left.Meta = false, uint32(size), data, meta
-	left.Schema = event.BeforeSchemas // an extract already has the form that was folded, so no upcast may change it
+	left.Schema = event.BeforeSchemas // an extract is already upcast, so prevent a second upcast
 	return &left, nil
 }
 
-// cutPart reads a length from the beginning of b. It returns that many of the following bytes, and the rest.
+// cutPart splits a uvarint-length-prefixed byte string off the front of b.
 func cutPart(b []byte) (part, rest []byte, ok bool) {
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size > uint64(len(b)-n) {
@@ -98,14 +99,14 @@ func cutPart(b []byte) (part, rest []byte, ok bool) {
 	return b[n : n+int(size)], b[n+int(size):], true
 }
 
-// ChangesNoRow reports whether a generation has no rule for a type. Such events need no extracts.
+// ChangesNoRow reports whether g has no rule for an event type. g then needs no data from deleted events of that type.
 func ChangesNoRow(g *projection.Generation, typ string) bool {
 	folds, _ := g.Concerns(typ)
 	return !folds && g.Version >= event.ClusterVersionStranded
 }
 
-// DroppedExtracts returns the changes that delete the extracts of erased events, if e releases their erasure. r must already
-// include e.
+// DroppedExtracts returns the index changes that delete the extracts of erased events, if e releases those erasures for
+// overwriting. r must already include e.
 func DroppedExtracts(r removed.Removals, e *event.Event) (pairs []index.Pair) {
 	if e.Stream != event.StreamErasures || e.Type != event.TypeErasuresReleased || r.Deletions == nil {
 		return nil
@@ -118,11 +119,11 @@ func DroppedExtracts(r removed.Removals, e *event.Event) (pairs []index.Pair) {
 	return pairs
 }
 
-// Uncovered returns the name of a projection that has counted a deleted event, but can't count it again from its extract. It
-// returns "" if there is none.
+// Uncovered returns the name of a projection that includes the deleted event e but cannot be rebuilt from e's extract,
+// or "" if there is none.
 //
-// then is the catalog with the projections to check, and later is the one for which the extract was written. e needs no payload.
-// ended says that the stream of e has ended, and with it the rows of that stream.
+// then is the catalog to check, and later is the catalog for which the extract was written. e needs no payload. ended
+// means that e's stream, and with it the stream's rows, was fully deleted.
 func Uncovered(then, later *projection.Catalog, e *event.Event, ended bool) string {
 	for _, g := range then.Generations() {
 		rowEnded := g.ByStream() && ended

@@ -11,24 +11,23 @@ import (
 	"cairn/fsm/projection"
 )
 
-// Append folds the events of one append into the generations whose guards are in force, before the
-// append is accepted. It collects the changes, so that an append that is refused changes nothing.
-// One goroutine uses it.
+// Append applies the events of one append to the live projections with guards, before the append is accepted. It
+// buffers the row changes, so that a rejected append changes nothing. It is not safe for concurrent use.
 //
-// A guard and a small row add 2.1 µs to the 2.6 µs of an event (go test ./fsm -bench Guard). Projections
-// without guards cost appends nothing.
+// A guard on a small row adds 2.1 µs to the 2.6 µs needed to apply an event (go test ./fsm -bench Guard). Projections
+// without guards add no work to Apply.
 type Append struct {
 	catalog *projection.Catalog
 	rows    Source
 	first   uint64             // position of the append's first event
 	Changes index.Changes      // the records to store if the append is accepted
-	bytes   int                // size of the rows that were read and of changes
-	budget  *projection.Budget // for the evaluations
+	bytes   int                // total size of the rows read and the records written
+	budget  *projection.Budget // limits the expression steps of the whole append
 	input   projection.Input   // the event that is being folded
-	unkeyed map[uint64]bool    // by generation in force: whether earlier events failed without a known row
-	touched eventRows          // rows of the event that is being folded into one generation
+	unkeyed map[uint64]bool    // cached results of hasUnkeyed, by live generation
+	touched eventRows          // rows that the current event touches in the current generation
 
-	Spent Stopwatch // the time in FoldGuarded; any goroutine may read it
+	Spent Stopwatch // time spent in FoldGuarded; any goroutine may read it
 }
 
 // maxGuardBytes limits the rows that one append may read and write. Apply handles nothing else in
@@ -52,8 +51,8 @@ func (a *Append) Reset(c *projection.Catalog, rows Source, first uint64) {
 	a.catalog, a.rows, a.first, a.bytes, a.budget = c, rows, first, 0, projection.NewBudget()
 }
 
-// FoldGuarded folds the next event into all generations whose guards are in force. The outcome is nil, or the refusal of the
-// append. place is the index of the event in its append.
+// FoldGuarded applies the append's next event to all live generations with guards. It returns the outcome that rejects
+// the append, or nil. place is the event's index in the append.
 func (a *Append) FoldGuarded(e *event.Event, place int) (*event.Outcome, error) {
 	var seen *event.Event // the event in a.input
 	for _, g := range a.catalog.Guarding() {
@@ -78,7 +77,7 @@ func (a *Append) FoldGuarded(e *event.Event, place int) (*event.Outcome, error) 
 	return nil, nil
 }
 
-// Steps returns how many steps FoldGuarded has taken for this append.
+// Steps returns the number of expression evaluation steps that FoldGuarded has used for this append.
 func (a *Append) Steps() int { return a.budget.Spent() }
 
 // foldInto folds the event into the rows of one generation, one part after the other.
@@ -144,8 +143,8 @@ func (a *Append) foldPart(g *projection.Generation, in *projection.Input, e *eve
 var errUnkeyed = errors.New("an earlier event can't be folded, and may belong to this row, because its key can't be computed: " +
 	"find the event in the status of the projection, and change the projection so that its key works for that event")
 
-// hasUnkeyed reports whether earlier events of a generation in force failed without a known row. Then
-// its guards can't rely on any row. No such events are added later.
+// hasUnkeyed reports whether the live generation g has events whose row key could not be computed, in which case its
+// guards cannot trust any row. The result is cached, because such events are rejected once g is live.
 func (a *Append) hasUnkeyed(g *projection.Generation) (bool, error) {
 	lost, known := a.unkeyed[g.ID]
 	if known || g.ByStream() {
@@ -175,19 +174,19 @@ func (a *Append) lastBefore(g *projection.Generation, key string, last uint64) (
 	return row.Last, err
 }
 
-// FoldAccepted folds an event that is in the log into one generation. If the event can't be folded,
-// its row stops.
+// FoldAccepted applies an event that is already in the log to g, without evaluating guards. If evaluation fails, the
+// event's row is marked as failed.
 func (a *Append) FoldAccepted(g *projection.Generation, e *event.Event) error {
 	brought, err := a.catalog.Upcast(g, e)
 	if err != nil {
 		return a.stopRows(g, e, err)
 	}
 	if folds, _ := g.Concerns(brought.Type); !folds && g.Version >= event.ClusterVersionStranded {
-		return nil // it changes no row, even if its key can't be computed
+		return nil // an event without a rule changes no row, so its key is irrelevant
 	}
 	a.input.Reset(brought, nil)
 	a.touched.reset()
-	var lost error // the first reason why a part has no known row
+	var lost error // first error from computing a row key
 	for more := true; more; more = a.input.NextPart() {
 		key, ok, err := g.Key(&a.input)
 		if err != nil {
@@ -201,7 +200,7 @@ func (a *Append) FoldAccepted(g *projection.Generation, e *event.Event) error {
 		if err != nil {
 			return err
 		}
-		_, _ = c.Fold(g, &a.input, e, false) // an error stops the row
+		_, _ = c.Fold(g, &a.input, e, false) // an error is recorded in the row as a failure
 	}
 	a.noteTouched(g, e)
 	if lost != nil {
@@ -210,7 +209,7 @@ func (a *Append) FoldAccepted(g *projection.Generation, e *event.Event) error {
 	return nil
 }
 
-// stopRows stops the rows of an event whose upcast failed.
+// stopRows marks the rows of an event as failed because the event could not be upcast.
 func (a *Append) stopRows(g *projection.Generation, e *event.Event, cause error) error {
 	for _, key := range a.catalog.Stranded(g, e) {
 		if key == "" {
@@ -242,7 +241,7 @@ func (a *Append) touch(g *projection.Generation, key string) (*Change, error) {
 	return a.touched.add(ChangeOf(key, row)), nil
 }
 
-// noteTouched notes what the event changed in the rows of a generation.
+// noteTouched adds the records of the rows that e changed in g to a.Changes.
 func (a *Append) noteTouched(g *projection.Generation, e *event.Event) {
 	for i := range a.touched.all {
 		a.note(a.touched.all[i].records(g, e))

@@ -7,23 +7,23 @@ import (
 	"cairn/fsm/projection"
 )
 
-// The records of projections in the index. gen is the position of the generation's definition. It
-// and other positions have 8 bytes, big-endian. The key of a row is preceded by its length as
-// uvarint if something follows it.
+// Key layout of projection records in the index. gen is the position of the generation's definition. All positions are
+// 8 bytes, big-endian. A row key is prefixed with its uvarint length if another field follows it. (key) is present only
+// if Keys.Parted is set.
 //
 //	row      gen │ 'r' │ key                        projection.Row
-//	kept     gen │ 'k' │ len, key │ ^position       projection.Row as of that position; the newest comes first.
-//	                                                If it has no events, the row ended there
-//	event    gen │ 'e' │ len, key │ position        empty: the event was folded into the row.
-//	                                                Not stored if rows are streams, because the index has their events
-//	failure  gen │ 'f' │ position │ (key)           len, key, reason: the event stopped the row, or failed without a row (empty key)
-//	unkeyed  gen │ 'n'                              number of failures without a row; at most maxUnkeyed are stored
-//	birth    gen │ 'b' │ position │ (key)           key of the row that the event created. From cluster version 3 on
+//	kept     gen │ 'k' │ len, key │ ^position       snapshot of the projection.Row at that position, newest first.
+//	                                                A snapshot with no events marks the row's deletion
+//	event    gen │ 'e' │ len, key │ position        empty: the event was applied to the row.
+//	                                                Omitted for rows keyed by stream, whose events are already indexed
+//	failure  gen │ 'f' │ position │ (key)           len, key, reason: the event failed. key is empty if it could not be computed
+//	unkeyed  gen │ 'n'                              number of failures without a key; at most maxUnkeyed are stored
+//	birth    gen │ 'b' │ position │ (key)           key of the row that the event created. Since cluster version 3
 //	births   gen │ 'b'                              empty: every row has a birth record
-//	ended    gen │ 'x' │ position │ key             the event ended the row; the value is the position at which the row had begun
-//	extract  0   │ 'd' │ position                   what projections read of a deleted event (extracts.go)
+//	ended    gen │ 'x' │ position │ key             the event deleted the row; the value is the position that created it
+//	extract  0   │ 'd' │ position                   the fields of a deleted event that projections read (extracts.go)
 //	cursor   gen │ 'c'                              position up to which the generation is folded.
-//	                                                It no longer changes after Apply has taken the generation over
+//	                                                Not updated after Apply has taken the generation over
 const (
 	RowPrefix     = 'r'
 	KeptPrefix    = 'k'
@@ -38,8 +38,8 @@ const (
 
 // Keys builds the keys of one generation's records.
 type Keys struct {
-	Generation uint64 // position of its definition
-	Parted     bool   // an event may have several rows: then (key) is part of the keys
+	Generation uint64 // position of the event that defined the generation
+	Parted     bool   // one event may update several rows, so birth and failure keys include the row key
 }
 
 // KeysOf returns the Keys of a generation.
@@ -53,20 +53,20 @@ func (k Keys) Prefix(kind byte) []byte {
 // All returns the prefix of all records of the generation.
 func (k Keys) All() []byte { return binary.BigEndian.AppendUint64(nil, k.Generation) }
 
-// Row returns the key of the record that has a row as it is now.
+// Row returns the index key of a row's current state.
 func (k Keys) Row(key string) []byte { return append(k.Prefix(RowPrefix), key...) }
 
 func (k Keys) unkeyed() []byte { return k.Prefix(unkeyedPrefix) }
 
-// Cursor returns the key of the record that says how far the generation is folded.
+// Cursor returns the index key of the last position that the generation has processed.
 func (k Keys) Cursor() []byte { return k.Prefix(cursorPrefix) }
 
-// Failure returns the key of the record of a failure. key is "" if the row is not known.
+// Failure returns the index key that records a failure to apply the event at position. key is "" if the row is unknown.
 func (k Keys) Failure(position uint64, key string) []byte {
 	return k.byPosition(FailurePrefix, position, key)
 }
 
-// byPosition returns the key of a birth or a failure. Such records are sorted by the position of their event.
+// byPosition returns the index key of a row creation or failure record. These records sort by event position.
 func (k Keys) byPosition(kind byte, position uint64, key string) []byte {
 	b := binary.BigEndian.AppendUint64(k.Prefix(kind), position)
 	if k.Parted {
@@ -75,41 +75,43 @@ func (k Keys) byPosition(kind byte, position uint64, key string) []byte {
 	return b
 }
 
-// Births returns the prefix of all births. A record with exactly this key says that every row has a birth.
+// Births returns the prefix of all row creation (birth) records. A record with exactly this key indicates that every
+// row has one.
 func (k Keys) Births() []byte { return k.Prefix(birthPrefix) }
 
-// Birth returns the key of the record which says that the event at a position created a row.
+// Birth returns the index key that records that the event at position created a row.
 func (k Keys) Birth(position uint64, key string) []byte {
 	return k.byPosition(birthPrefix, position, key)
 }
 
-// OfRow returns the prefix of the kept states or the events of a row.
+// OfRow returns the key prefix of a row's snapshots (KeptPrefix) or events (EventPrefix).
 func (k Keys) OfRow(kind byte, key string) []byte {
 	b := binary.AppendUvarint(k.Prefix(kind), uint64(len(key)))
 	return append(b, key...)
 }
 
-// Kept returns the key of a row's kept state as of a position. The keys of earlier states come after it.
+// Kept returns the index key of a row's snapshot at position. Newer snapshots sort first.
 func (k Keys) Kept(key string, position uint64) []byte {
 	return binary.BigEndian.AppendUint64(k.OfRow(KeptPrefix, key), ^position)
 }
 
-// Event returns the key of the record which says that the event at a position was folded into a row.
+// Event returns the index key that records that the event at position was applied to a row.
 func (k Keys) Event(key string, position uint64) []byte {
 	return binary.BigEndian.AppendUint64(k.OfRow(EventPrefix, key), position)
 }
 
-// EndedFrom returns the key at which the records begin of rows that ended at a position or later.
+// EndedFrom returns the start key for scanning the rows deleted at or after position.
 func (k Keys) EndedFrom(position uint64) []byte {
 	return binary.BigEndian.AppendUint64(k.Prefix(EndedPrefix), position)
 }
 
-// ended returns the record of a row that ended.
+// ended returns the record for a row that was created at begun and deleted at position.
 func (k Keys) ended(key string, position, begun uint64) index.Pair {
 	return index.Pair{Key: append(k.EndedFrom(position), key...), Value: encodeCursor(begun)}
 }
 
-// DecodeEnded reads the record of an ended row. It returns the row's key, and the positions at which it began and ended.
+// DecodeEnded decodes the record of a deleted row. It returns the row's key and the positions at which it was created
+// and deleted.
 func DecodeEnded(p index.Pair) (key string, begun, position uint64, err error) {
 	rest := p.Key[9:]
 	begun, err = DecodeCursor(p.Value)
@@ -131,10 +133,11 @@ func DecodeFailed(b []byte) (key, reason string, err error) {
 	return string(b[w : w+int(n)]), string(b[w+int(n):]), nil
 }
 
-// PositionAtEnd reads the position at the end of the key of a row's event or kept state.
+// PositionAtEnd decodes the last 8 bytes of an EventPrefix or KeptPrefix key. For KeptPrefix, the result is the
+// inverted position.
 func PositionAtEnd(key []byte) uint64 { return binary.BigEndian.Uint64(key[len(key)-8:]) }
 
-// PositionAfterKind reads the position in the key of a failure, a birth or an ended row.
+// PositionAfterKind decodes the position in the key of a failure, row creation or row deletion record.
 func PositionAfterKind(key []byte) uint64 { return binary.BigEndian.Uint64(key[9:]) }
 
 // GenerationOf reads the generation at the beginning of a key.

@@ -15,12 +15,12 @@ const (
 	maxLarge = 1_000
 )
 
-// LargeRows knows the rows that were near their size limit when this node last changed them. When an event
-// makes a row too large, the row stops, or guards refuse the event.
+// LargeRows tracks the rows that were near the size limit when this node last changed them. An event that exceeds the
+// limit fails the row, or is rejected if the projection has guards.
 type LargeRows struct {
-	some atomic.Bool // false if of is empty; saves Note the lock
+	some atomic.Bool // false if no row is tracked, which lets Note skip the lock
 	mu   sync.Mutex
-	of   map[uint64]map[string]bool // under mu; keys by generation
+	of   map[uint64]map[string]bool // keys of large rows by generation; guarded by mu
 }
 
 // Note updates the large rows from records that were written. Any goroutine may call it.
@@ -58,7 +58,7 @@ func (l *LargeRows) Count(generation uint64) int {
 	return len(l.of[generation])
 }
 
-// Forget forgets the generations that are no longer in a catalog.
+// Forget stops tracking the generations that are no longer in c.
 func (l *LargeRows) Forget(c *projection.Catalog) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

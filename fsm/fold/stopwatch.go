@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Stopwatch adds up time by the names of projections. It is only for metrics: no decision depends on it. Any goroutine may use it.
+// Stopwatch accumulates elapsed time per projection name. It is used only for metrics and never affects state. It is
+// safe for concurrent use.
 type Stopwatch struct {
 	nanos sync.Map // name → *atomic.Int64
 }
@@ -21,7 +22,7 @@ func (w *Stopwatch) Add(name string, begun time.Time) {
 	sum.(*atomic.Int64).Add(int64(time.Since(begun)))
 }
 
-// Read returns the times of some projections, and forgets all others.
+// Read returns the accumulated times of the named projections, and discards those of all others.
 func (w *Stopwatch) Read(names []string) map[string]time.Duration {
 	times := map[string]time.Duration{}
 	for name, sum := range w.nanos.Range {
