@@ -1,13 +1,14 @@
-// Package fsmtest is the harness for tests of the state machine and of the features that read it. It runs a machine in memory,
-// without Raft: a test writes the entries itself.
+// Package fsmtest is the test harness for the state machine and the features that read it. It runs a machine in memory
+// without Raft: the test creates the entries itself.
 //
-//	node.go         a machine with its features (Node), and entries for it (Ledger)
-//	projection.go   definitions and schemas, and the steps that put them in force
-//	removal.go      erasures and deletions, up to their release
-//	snapshot.go     snapshots from one machine to another
+//	node.go         a machine with its features (Node) and a fake Raft log (Ledger)
+//	projection.go   sample definitions and schemas, and helpers that activate them
+//	removal.go      erasing and deleting events, and overwriting their payloads
+//	snapshot.go     transferring snapshots between machines
 //	replica.go      a machine that crashes and catches up at random
-//	plainfold.go    rows as a few plain lines fold them, to compare with
-//	workshop.go     a group with workers that do random things, and timers
+//	plainfold.go    a reference model of projection rows
+//	workshop.go     a randomized simulation of a consumer group, and timer helpers
 //
-// Only tests import it, usually with a dot. The packages that it imports can use it only in external tests (package x_test).
+// Only tests import it, usually as a dot import. The packages that it imports can use it only in external tests
+// (package x_test).
 package fsmtest

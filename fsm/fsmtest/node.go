@@ -22,13 +22,13 @@ const (
 	SegmentSize = 2048
 )
 
-// Failer is what tests and property checks have in common.
+// Failer is the interface shared by *testing.T and *rapid.T.
 type Failer interface {
 	Helper()
 	Fatalf(format string, args ...any)
 }
 
-// Node is a state machine with the features that read it, as a node has them.
+// Node bundles a state machine with the row reader and removal planner, as in a real node.
 type Node struct {
 	*fsm.Machine
 	*rows.Reader
@@ -91,14 +91,14 @@ func TryOpen(fs vfs.FS, edit func(*fsm.Options)) (*Node, error) {
 	return &Node{Machine: m, Reader: reader, Planner: removal.NewPlanner(m, reader), FS: fs, Images: gens}, m.Cut()
 }
 
-// BirthIndex is the Raft index of the log's birth; the i-th entry of a test
-// follows at firstIndex + i. Raft's own entries lie between.
+// BirthIndex is the Raft index of the entry that creates the log. A test's i-th entry is at FirstIndex + i. The gap
+// represents Raft's internal entries.
 const (
 	BirthIndex = 2
 	FirstIndex = 5
 )
 
-// One is an append of one event to a stream.
+// One returns an append of a single event.
 func One(stream, typ string, edit ...func(*event.Event)) event.Append {
 	e := event.Event{Stream: stream, Type: typ, ID: event.NewID(), Data: []byte(`{"n":1}`)}
 	for _, f := range edit {
@@ -107,12 +107,12 @@ func One(stream, typ string, edit ...func(*event.Event)) event.Append {
 	return event.Append{Events: []event.Event{e}}
 }
 
-// WithID is an edit for One that gives the event an id of the client's choice.
+// WithID is an option for One that sets a client-supplied event ID.
 func WithID(id string) func(*event.Event) {
 	return func(e *event.Event) { e.ID, e.IDChosen = id, true }
 }
 
-// Outcomes applies a Raft log and returns what was decided about each command.
+// Outcomes applies Raft entries and returns the outcome of each command.
 func Outcomes(t Failer, m *Node, logs []*raft.Log) []event.Outcome {
 	t.Helper()
 	var all []event.Outcome
@@ -128,15 +128,14 @@ func Outcomes(t Failer, m *Node, logs []*raft.Log) []event.Outcome {
 	return all
 }
 
-// Ledger makes the Raft entries of a test one after the other and applies them
-// to its machines.
+// Ledger is a fake Raft log. It creates entries with consecutive indexes for a test to apply.
 type Ledger struct {
 	t     Failer
 	Index uint64
 	Logs  []*raft.Log
 }
 
-// Add makes an entry of commands.
+// Add appends an entry with the given commands to the ledger and returns it.
 func (l *Ledger) Add(commands ...event.Command) *raft.Log {
 	encoded := make([][]byte, len(commands))
 	for i := range commands {
@@ -148,10 +147,10 @@ func (l *Ledger) Add(commands ...event.Command) *raft.Log {
 	return entry
 }
 
-// NewLedger returns a ledger that begins with the birth of a log of the newest cluster version.
+// NewLedger returns a Ledger whose first entry creates an event log at the latest cluster version.
 func NewLedger(t Failer) *Ledger { return NewLedgerAt(t, event.ClusterVersionNewest) }
 
-// NewLedgerAt begins with a log that is born under a cluster version.
+// NewLedgerAt is like NewLedger, but uses the given cluster version.
 func NewLedgerAt(t Failer, version uint32) *Ledger {
 	l := &Ledger{t: t, Index: BirthIndex}
 	b, err := event.SystemCommand(event.StreamLog, event.TypeLogCreated,
@@ -178,7 +177,7 @@ func Decided(t Failer, m *Node, entry *raft.Log) event.Outcome {
 	return all[0]
 }
 
-// SystemCommand returns the command for one of the store's own events.
+// SystemCommand returns the command that appends a system event.
 func SystemCommand(t Failer, stream, typ string, body any) event.Command {
 	t.Helper()
 	c, err := event.SystemCommand(stream, typ, body)

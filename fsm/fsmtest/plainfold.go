@@ -13,7 +13,7 @@ import (
 	"cairn/fsm/projection"
 )
 
-// Stamped checks an append as a node does, which sets its schemas, and returns its command.
+// Stamped runs Machine.Check on an append, which sets its schema versions, and returns its command.
 func Stamped(t *rapid.T, m *Node, a event.Append) event.Command {
 	if refused, err := m.Check(&a); err != nil || refused != nil {
 		t.Fatalf("check: %+v, %v", refused, err)
@@ -21,18 +21,18 @@ func Stamped(t *rapid.T, m *Node, a event.Append) event.Command {
 	return Appended(a)
 }
 
-// PlainRow is a row in a test's own simple fold, with which the real rows are compared.
+// PlainRow is a projection row in the reference model against which tests compare the real rows.
 type PlainRow struct {
-	State   []byte // nil = it has ended, or stopped at its first event
+	State   []byte // nil if the row was deleted or failed on its first event
 	Failed  bool
 	History []string // the state after each event that changed it
 }
 
-// streamLives says when the streams of a log had events, and when they were deleted whole.
+// streamLives holds, for each stream, the positions of its events and of its full deletions.
 type streamLives map[string]*struct{ events, ends []uint64 }
 
-// LivesOf returns when each stream had events, and when a deletion ended its row. It is empty unless the generation's rows are
-// streams.
+// LivesOf returns the positions of each stream's events and of the deletions that removed its row. The result is empty
+// unless g is keyed by stream.
 func LivesOf(t Failer, all []event.Event, g *projection.Generation) streamLives {
 	t.Helper()
 	lives := streamLives{}
@@ -59,14 +59,15 @@ func LivesOf(t Failer, all []event.Event, g *projection.Generation) streamLives 
 	return lives
 }
 
-// ThenRows is what a list as of a position has, and the streams that it lacks because they were deleted since.
+// ThenRows is the expected result of listing rows as of an earlier position, with the streams omitted because they were
+// deleted later.
 type ThenRows struct {
 	Rows    map[string]PlainRow
 	Deleted map[string]bool
 }
 
-// Then returns what a list as of a position should have. rows are those that existed then. Rows of streams that were deleted since
-// are left out.
+// Then returns the expected listing as of position, given the rows that existed at that position. It omits the rows of
+// streams deleted later.
 func (l streamLives) Then(position uint64, rows map[string]PlainRow) ThenRows {
 	then := ThenRows{maps.Clone(rows), map[string]bool{}}
 	for stream, life := range l {
@@ -88,7 +89,7 @@ func LineOf(r rows.State) string {
 	return fmt.Sprintf("%s %s %v", r.Key, r.Row.State, r.Row.Failed != nil)
 }
 
-// EndPlainRows ends the rows of streams that an event deletes.
+// EndPlainRows removes from the model the rows of the streams that e deletes entirely.
 func EndPlainRows(t Failer, rows map[string]PlainRow, e *event.Event) {
 	t.Helper()
 	body, err := event.DecodeDeletion(e)

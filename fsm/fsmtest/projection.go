@@ -11,8 +11,8 @@ import (
 	"cairn/fsm/projection/schema"
 )
 
-// Definitions that tests put together: a guarding one, one by stream, one whose rows are not streams, and some
-// whose rows end: by category, by the lines of events without and with guards, and by stream.
+// Sample projection definitions. Account has guards, Merged is keyed by stream, and Total is keyed by event type. The
+// others delete rows: Open is keyed by category, Lines and Stock (with guards) by line item, and Purse by stream.
 const (
 	AccountDefinition = `{"match":{"category":"a"},"init":{"balance":0},
 		"when":{"Deposited":"{'balance': state.balance + event.data.amount}","Withdrawn":"{'balance': state.balance - event.data.amount}"},
@@ -24,7 +24,7 @@ const (
 		"when":{"Deposited":"{'n': state.n + 1, 'sum': state.sum + event.data.amount}",
 			"Withdrawn":"{'sum': state.sum - event.data.amount}"},
 		"ends":{"Withdrawn":"state.sum < 1","Other":"state.n > 1"}}`
-	// Several lines of an event may be for one row.
+	// LinesDefinition splits events into line items, several of which may update the same row.
 	LinesDefinition = `{"match":{"types":["Deposited","Withdrawn","Other"]},
 		"key":"event.type == 'Other' ? event.stream : part.of","init":{"n":0,"sum":0},
 		"parts":{"Deposited":"event.data.lines","Withdrawn":"event.data.lines"},
@@ -39,12 +39,12 @@ const (
 		"ends":{"*":"state.sum == 0"},"guards":{"Withdrawn":[{"rule":"state.sum >= event.data.amount"}]}}`
 )
 
-// Amount is an append of one event whose data has an amount.
+// Amount returns an append of one event whose data has an "amount" field.
 func Amount(stream, typ, amount string) event.Append {
 	return One(stream, typ, func(e *event.Event) { e.Data = []byte(`{"amount":` + amount + `}`) })
 }
 
-// Define defines a projection and puts it in force.
+// Define defines a projection and makes it live.
 func Define(t Failer, l *Ledger, m *Node, name, definition string) {
 	t.Helper()
 	c, err := rows.DefineCommand(m.Machine, name, []byte(definition))
@@ -55,12 +55,11 @@ func Define(t Failer, l *Ledger, m *Node, name, definition string) {
 		t.Fatalf("define %s: %+v", name, o)
 	}
 	if o := Decided(t, m, l.Add(Enforced(t, m, name))); !o.OK() {
-		t.Fatalf("put %s in force: %+v", name, o)
+		t.Fatalf("make %s live: %+v", name, o)
 	}
 }
 
-// Enforced is the command that puts the newest generation of a projection in
-// force.
+// Enforced returns the command that makes a projection's latest generation live.
 func Enforced(t Failer, m *Node, name string) event.Command {
 	t.Helper()
 	_, position := m.Applied()
@@ -96,7 +95,7 @@ func ExpectState(t Failer, m *Node, name, key string, at rows.Moment, want strin
 // Line returns one element for the member "lines" that LinesDefinition and StockDefinition read.
 func Line(of string, amount any) string { return fmt.Sprintf(`{"of":%q,"amount":%v}`, of, amount) }
 
-// Register registers a schema and returns what became of it.
+// Register registers a schema and returns the outcome.
 func Register(t Failer, l *Ledger, m *Node, typ string, number uint32, body string) event.Outcome {
 	t.Helper()
 	c, err := event.SystemCommand(event.StreamTypes, event.TypeSchemaRegistered,
@@ -113,8 +112,8 @@ const (
 		"upcast":"{'cents': data.amount * 100}","examples":[{"old":{"amount":2},"new":{"cents":200}}]}`
 )
 
-// PutSchema registers a schema as a node does, and puts it in force with its projections. Those that have folded
-// nothing that it changes keep their rows.
+// PutSchema registers and activates a schema as a node does. It rebuilds the projections whose events the upcast
+// changes; the others keep their rows.
 func PutSchema(t Failer, l *Ledger, m *Node, typ string, number uint32, body string) {
 	t.Helper()
 	r, err := schema.Parse(typ, number, []byte(body))

@@ -2,5 +2,5 @@
 
 package fsmtest
 
-// RaceEnabled says whether the race detector is on. Everything takes ten times as long with it.
+// RaceEnabled reports whether the race detector is on, which slows tests about tenfold.
 const RaceEnabled = true

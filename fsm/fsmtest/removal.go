@@ -16,12 +16,12 @@ import (
 const LedgerProjection = `{"match":{"category":"account"},"key":"event.stream","init":{"sum":0,"names":""},
  "when":{"Paid":"{'sum': state.sum + event.data.amount, 'names': state.names + event.data.name}"}}`
 
-// Paid is an append of one event for LedgerProjection. name is its id, and is also in its data.
+// Paid returns an append of one event for LedgerProjection. name is used as the event ID and in the data.
 func Paid(stream, name string) event.Append {
 	return One(stream, "Paid", WithID(name), func(e *event.Event) { e.Data = []byte(`{"amount":1,"name":"` + name + `"}`) })
 }
 
-// Erasing makes the command that erases positions, as a node does.
+// Erasing plans the erasure of the payloads at positions, as a node does, and returns its command.
 func Erasing(t Failer, m *Node, positions ...uint64) event.Command {
 	t.Helper()
 	p, err := m.PlanErasure(context.Background(), removal.EraseTarget{Positions: positions})
@@ -37,7 +37,7 @@ func Erasing(t Failer, m *Node, positions ...uint64) event.Command {
 	return c
 }
 
-// Unneeded is the newest erasure that may be released.
+// Unneeded returns the position of the latest erasure whose payloads no projection needs any more.
 func Unneeded(m *Node) (through uint64) {
 	for part := range m.Erasures().Parts(0) {
 		if part.Position < m.Catalog().ErasedBefore() {
@@ -57,7 +57,7 @@ func Deleted(t Failer, l *Ledger, m *Node, target removal.DeleteTarget) {
 	}
 }
 
-// Deleting makes the command that deletes a stream, or its versions before one, as a node does.
+// Deleting plans the deletion or truncation of streams, as a node does, and returns its commands.
 func Deleting(t Failer, m *Node, targets ...removal.DeleteTarget) []event.Command {
 	t.Helper()
 	p, err := removal.PlanDeletion(context.Background(), m.Machine, targets...)
@@ -71,7 +71,7 @@ func Deleting(t Failer, m *Node, targets ...removal.DeleteTarget) []event.Comman
 	return commands
 }
 
-// AnyDeletion deletes some streams, or their first versions, in an entry with appends to them.
+// AnyDeletion deletes or truncates random streams, in an entry that also contains appends.
 func AnyDeletion(t *rapid.T, l *Ledger, m *Node, streams ...string) {
 	var targets []removal.DeleteTarget
 	for _, stream := range rapid.SliceOfNDistinct(rapid.SampledFrom(streams), 1, 2, rapid.ID).Draw(t, "deleted") {
@@ -92,14 +92,15 @@ func AnyDeletion(t *rapid.T, l *Ledger, m *Node, streams ...string) {
 		return
 	}
 	deposit := Stamped(t, m, Amount(rapid.SampledFrom(streams).Draw(t, "stream"), "Deposited", "3"))
-	if rapid.Bool().Draw(t, "after an append") { // which may be to one of the streams: then nothing is deleted
+	if rapid.Bool().Draw(t, "after an append") { // an append to one of the targets can invalidate the deletion
 		commands = append([]event.Command{deposit}, commands...)
 	}
 	Outcomes(t, m, []*raft.Log{l.Add(append(commands, deposit)...)})
 }
 
-// Release does the leader's part of a release: it writes the extracts of deleted events, and releases the deletions. between is
-// called before each command. It returns false if there is nothing to release, or something changed meanwhile.
+// Release allows deleted payloads to be overwritten, as the leader does: it stores the fields that projections still
+// read, and then releases the deletions. It calls between before each command. It returns false if there is nothing to
+// release or a concurrent change interfered.
 func Release(t Failer, l *Ledger, m *Node, between func()) bool {
 	t.Helper()
 	_, through := m.Applied()
@@ -130,7 +131,7 @@ func Release(t Failer, l *Ledger, m *Node, between func()) bool {
 	return true
 }
 
-// ReleaseErased returns the entries that release the erasures up to a position.
+// ReleaseErased returns the entries that allow the payloads of the erasures up to position through to be overwritten.
 func ReleaseErased(t Failer, l *Ledger, m *Node, through uint64) (entries []*raft.Log) {
 	t.Helper()
 	commands, err := removal.ReleaseErased(context.Background(), m.Machine, removed.ErasedPart{ID: event.NewID(), Position: through})
@@ -143,7 +144,8 @@ func ReleaseErased(t Failer, l *Ledger, m *Node, through uint64) (entries []*raf
 	return entries
 }
 
-// Wipe removes what may be removed from the machine's files, and reports whether there was something.
+// Wipe overwrites the removable erased and deleted payloads in the machine's files. It reports whether there were any
+// and their removal completed.
 func Wipe(t Failer, m *Node) bool {
 	t.Helper()
 	through, since := m.Removable()

@@ -14,10 +14,11 @@ import (
 	"cairn/snapshot"
 )
 
-// Replica is a machine that gets the entries of a ledger in random portions. Between them it may stop, crash or send a snapshot.
+// Replica is a machine that applies Raft entries in batches of random size. Between batches it may restart, crash or
+// send a snapshot.
 type Replica struct {
 	Logs  []*raft.Log
-	next  int // place in logs
+	next  int // index in Logs of the next entry to apply
 	Fs    *vfs.MemFS
 	M     *Node
 	store *snapshot.Store
@@ -65,12 +66,12 @@ func (r *Replica) Check(t *rapid.T) {
 	}
 }
 
-// stop ends the machine in one of the ways it may end.
+// stop randomly closes the machine, crashes it, or closes it and rebuilds its state.
 func (r *Replica) stop(t *rapid.T) {
 	how := rapid.SampledFrom([]string{"close", "crash", "rebuild"}).Draw(t, "how")
 	if how == "crash" {
 		_, durable := r.M.Durable()
-		// What was not synced may have reached the disk all the same.
+		// Unsynced data may or may not survive the crash.
 		seed := rapid.Uint64().Draw(t, "crash seed")
 		unsynced := rapid.SampledFrom([]int{0, 50, 100}).Draw(t, "unsynced")
 		crashed := r.Fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: unsynced, RNG: rand.New(rand.NewPCG(seed, 1))})
@@ -99,5 +100,5 @@ func (r *Replica) stop(t *rapid.T) {
 	}
 }
 
-// StateOfFirst is where the first data generation has its state.
+// StateOfFirst is the state directory of a machine that has not installed a snapshot.
 const StateOfFirst = MainGeneration + "/state"

@@ -15,7 +15,7 @@ import (
 	"cairn/snapshot"
 )
 
-// OpenStore opens the snapshot store beside a machine.
+// OpenStore opens the snapshot store of a machine.
 func OpenStore(t Failer, fs vfs.FS, m *Node) *snapshot.Store {
 	t.Helper()
 	s, err := TryStore(fs, m)
@@ -59,8 +59,8 @@ func TryTake(m *Node, s *snapshot.Store) error {
 	return errors.Join(snap.Persist(sink), sink.Close())
 }
 
-// Send gives the newest snapshot of one store to another, as Raft does, and
-// returns what Raft then gives to Restore.
+// Send copies the latest snapshot from one store to another, as Raft does, and returns the reader to pass to
+// Machine.Restore.
 func Send(t Failer, from, to *snapshot.Store) io.ReadCloser {
 	t.Helper()
 	installed, err := TrySend(from, to)
@@ -107,7 +107,7 @@ func Restore(t Failer, from, to *snapshot.Store, m *Node) {
 
 const MainGeneration = "logs/main/gen-000001"
 
-// FoldInto folds the log of a closed machine's generation into a state folder.
+// FoldInto rebuilds the state from a closed machine's log into stateDir.
 func FoldInto(fs vfs.FS, stateDir string, index, position uint64) (fsm.Folded, error) {
 	return fsm.Fold(context.Background(), fsm.FoldOptions{
 		FS: fs, LogDir: "logs/main/gen-000001/log", StateDir: stateDir, Index: index, Position: position,
@@ -118,7 +118,7 @@ func FoldInto(fs vfs.FS, stateDir string, index, position uint64) (fsm.Folded, e
 // CompareStateWith compares a state and its rows with a log, and returns the differences.
 func CompareStateWith(t Failer, fs vfs.FS, dir, logDir string) []string {
 	t.Helper()
-	if err := fs.RemoveAll("scratch"); err != nil { // a crash may have brought it back
+	if err := fs.RemoveAll("scratch"); err != nil { // a simulated crash may have undone an earlier removal
 		t.Fatalf("%v", err)
 	}
 	s, err := fsm.OpenState(fs, dir)

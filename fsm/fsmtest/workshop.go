@@ -19,8 +19,8 @@ import (
 	"cairn/fsm/group"
 )
 
-// FindWork returns the command that hands out events to workers, and what each gets, or nil. most has how many
-// events each takes, and run how many of one key.
+// FindWork returns the command that leases events to workers, or nil, and each worker's lease. most holds each worker's
+// maximum number of events, and run is the maximum per ordering key.
 func FindWork(m *Node, g *group.Group, most []int, run int, now int64) (*event.Command, []event.Leased, error) {
 	var requests []dispatch.Request
 	for _, n := range most {
@@ -30,7 +30,7 @@ func FindWork(m *Node, g *group.Group, most []int, run int, now int64) (*event.C
 	return found.Command, found.Leases, err
 }
 
-// deliveries returns the events that a worker has, and whether an earlier attempt may have begun them.
+// deliveries maps the position of each event in a lease to whether an earlier attempt may have started it.
 func deliveries(m *Node, group string, fence uint64, l *event.Leased) (map[uint64]bool, error) {
 	begun := map[uint64]bool{}
 	all, err := dispatch.Deliveries(m.Machine, &dispatch.Lease{Fence: fence, Leased: *l}, group)
@@ -40,29 +40,30 @@ func deliveries(m *Node, group string, fence uint64, l *event.Leased) (map[uint6
 	return begun, err
 }
 
-// delivery is one event that a worker has.
+// delivery is one event leased to a worker.
 type delivery struct {
 	key        string
 	pos, fence uint64
 }
 
-// Workshop is a group with workers who crash, are late and repeat themselves, and a leader whose
-// proposals may be old or lost. It checks each decision of Apply against what groups promise.
+// Workshop simulates a consumer group whose workers crash, respond late and send duplicates, and whose leader's
+// proposals may be stale or lost. It checks every outcome of Apply against the group's ordering and delivery
+// guarantees.
 type Workshop struct {
 	T       Failer
 	rng     *rand.Rand
 	L       *Ledger
 	M       *Node
 	Now     time.Duration
-	skip    bool // on_failure
-	most    int  // events of one key at once
+	skip    bool // the group's on_failure setting is "skip"
+	most    int  // maximum events per key in one lease
 	KeyOf   map[uint64]string
 	Settled map[uint64]bool
 	parked  map[uint64]bool
-	alone   map[uint64]bool // it was parked and comes back by itself
+	alone   map[uint64]bool // parked events that were retried independently of their key
 	newest  map[uint64]uint64
-	begun   map[uint64]bool // a handler may have begun it
-	before  map[uint64]bool // as begun, before the newest delivery
+	begun   map[uint64]bool // events that a handler may have started
+	before  map[uint64]bool // value of begun before the event's latest delivery
 	Work    []delivery
 	Flying  []event.Command
 	Handed  int
@@ -90,7 +91,7 @@ func NewWorkshop(t Failer, rng *rand.Rand) *Workshop {
 	return w
 }
 
-// Apply decides one command at the present time.
+// Apply applies one command at the simulated time w.Now and returns its outcome.
 func (w *Workshop) Apply(c event.Command) event.Outcome {
 	w.T.Helper()
 	w.L.Index++
@@ -102,7 +103,7 @@ func (w *Workshop) Apply(c event.Command) event.Outcome {
 // Group returns the group as it is now.
 func (w *Workshop) Group() *group.Group { return w.M.Groups().Find("mailer") }
 
-// decide applies a command that was under way, and checks what it did.
+// decide applies an in-flight command and checks its effect against the model.
 func (w *Workshop) decide(c event.Command) {
 	w.T.Helper()
 	_, before := w.M.Applied()
@@ -131,7 +132,7 @@ func (w *Workshop) decide(c event.Command) {
 			case event.ResultDrop:
 				delete(w.parked, r.Position)
 				w.Settled[r.Position] = true
-			case event.ResultRedo: // it was parked, or waited until a time
+			case event.ResultRedo: // an operator retried a parked or delayed event
 				w.alone[r.Position] = w.alone[r.Position] || w.skip && w.parked[r.Position]
 				delete(w.parked, r.Position)
 			}
@@ -153,7 +154,7 @@ func (w *Workshop) decode(e *event.Event, to any) {
 	}
 }
 
-// lease checks events that are handed out.
+// lease checks an accepted lease against the model and records its deliveries.
 func (w *Workshop) lease(l *event.Leased, fence uint64) {
 	w.T.Helper()
 	handed, err := deliveries(w.M, "mailer", fence, l)
@@ -166,7 +167,7 @@ func (w *Workshop) lease(l *event.Leased, fence uint64) {
 		}
 		w.before[position], w.begun[position] = w.begun[position], true
 	}
-	lost := w.rng.IntN(10) == 0 // the response
+	lost := w.rng.IntN(10) == 0 // simulate losing the response to the worker
 	for _, k := range l.Keys {
 		if !k.Alone {
 			for p, key := range w.KeyOf {
@@ -190,7 +191,8 @@ func (w *Workshop) lease(l *event.Leased, fence uint64) {
 	}
 }
 
-// giveBack notes which events no handler has begun: the later ones of the key, and perhaps the first.
+// giveBack records in the model which returned events were not started: the key's later events, and r's own event if
+// the worker reported that.
 func (w *Workshop) giveBack(r *event.Result) {
 	for p, key := range w.KeyOf {
 		notBegun := p > r.Position || p == r.Position && r.Begun != nil
@@ -208,7 +210,7 @@ func (w *Workshop) settle(p, fence uint64) {
 	w.Settled[p] = true
 }
 
-// noteParked reads which events are parked.
+// noteParked reloads the set of parked (dead-lettered) events from the machine.
 func (w *Workshop) noteParked() {
 	w.T.Helper()
 	clear(w.parked)
@@ -221,7 +223,8 @@ func (w *Workshop) noteParked() {
 	}
 }
 
-// Step does one thing that may happen. At the end only what helps to finish happens.
+// Step runs one random round of the simulation. If ending is true, it appends no new work, drops no commands and has
+// workers succeed, so that the group drains.
 func (w *Workshop) Step(ending bool) {
 	w.T.Helper()
 	w.Now += time.Duration(w.rng.IntN(4)) * time.Second
@@ -254,7 +257,7 @@ func (w *Workshop) Step(ending bool) {
 		}
 	}
 	if w.rng.IntN(6) == 0 {
-		for p, key := range w.KeyOf { // perhaps it waits until a time
+		for p, key := range w.KeyOf { // retry an arbitrary event, which may be in backoff
 			redo := event.Result{Key: key, Position: p, Result: event.ResultRedo}
 			w.Flying = append(w.Flying, w.settling(redo))
 			break
@@ -267,13 +270,13 @@ func (w *Workshop) Step(ending bool) {
 		}
 		c := w.Flying[i]
 		w.Flying = slices.Delete(w.Flying, i, i+1)
-		if ending || w.rng.IntN(10) > 0 { // else it is lost
+		if ending || w.rng.IntN(10) > 0 { // otherwise drop the command
 			w.decide(c)
 		}
 	}
 }
 
-// rematch changes what the group matches, in a way that selects the same events. Proposals from before it don't count.
+// rematch replaces the group's event filter with an equivalent one, which invalidates lease proposals in flight.
 func (w *Workshop) rematch() {
 	w.T.Helper()
 	d := *w.Group().Definition
@@ -300,15 +303,15 @@ func (w *Workshop) search() {
 	}
 }
 
-// answer has a worker say what became of an event, by a result or by an append.
+// answer makes a random worker report the result of a delivery, directly or as part of an append.
 func (w *Workshop) answer(ending bool) {
 	w.T.Helper()
 	i := w.rng.IntN(len(w.Work))
-	if ending || w.rng.IntN(8) > 0 { // a good worker settles what it has of a key in order
+	if ending || w.rng.IntN(8) > 0 { // a well-behaved worker reports a key's events in order
 		i = slices.IndexFunc(w.Work, func(d delivery) bool { return d.key == w.Work[i].key && d.fence == w.Work[i].fence })
 	}
 	d := w.Work[i]
-	if ending || w.rng.IntN(3) > 0 { // else the answer is repeated, or comes much too late
+	if ending || w.rng.IntN(3) > 0 { // otherwise keep the delivery, to simulate a duplicate or late result
 		w.Work = slices.Delete(w.Work, i, i+1)
 	}
 	kind := []string{
@@ -334,7 +337,7 @@ func (w *Workshop) answer(ending bool) {
 	w.Flying = append(w.Flying, w.settling(r))
 }
 
-// settling returns the command with which a worker says what became of an event.
+// settling returns the command with which a worker reports the result of a delivery.
 func (w *Workshop) settling(r event.Result) event.Command {
 	return SystemCommand(w.T, WorkStream, event.TypeSettled, event.Settled{Begin: w.Group().Begin, Results: []event.Result{r}})
 }
@@ -355,7 +358,7 @@ func Records(t Failer, m *Node, g *group.Group) (all []string) {
 // SeededRand returns the same random numbers in every run.
 func SeededRand() *rand.Rand { return rand.New(rand.NewPCG(1, 2)) }
 
-// Hand hands out the first event that waits, and returns its delivery.
+// Hand leases the first deliverable event and returns the Settlement that acknowledges it.
 func Hand(w *Workshop) event.Settlement {
 	w.T.Helper()
 	c, leases, err := FindWork(w.M, w.Group(), []int{1}, 1, int64(w.Now))
@@ -367,7 +370,7 @@ func Hand(w *Workshop) event.Settlement {
 	return event.Settlement{Group: "mailer", Key: k.Key, Position: k.Positions[0], Fence: fence}
 }
 
-// SetTimer sets a timer that is due after some time. First of the outcome is the timer's position.
+// SetTimer schedules an append to run after the duration in. The outcome's First field is the timer's position.
 func SetTimer(w *Workshop, a event.Append, id string, in time.Duration) event.Outcome {
 	w.T.Helper()
 	c, refusal, err := work.TimerCommand(w.M.Machine, &a, id, time.Unix(0, int64(w.Now+in)))
