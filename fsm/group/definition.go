@@ -13,15 +13,16 @@ import (
 	"cairn/fsm/projection/schema"
 )
 
-// What may be in a definition.
+// Allowed values and limits of a consumer group definition.
 const (
 	KeyStream      = "stream"
 	KeyCorrelation = "correlation_id"
 	keyTag         = "tag:"
 
-	// OnFailureHold keeps later events of a key back until a person has decided about a parked one.
+	// OnFailureHold blocks the later events of a key until an operator retries or drops its parked (dead-lettered)
+	// event.
 	OnFailureHold = "hold"
-	// OnFailureSkip hands them out.
+	// OnFailureSkip continues to deliver the later events of a key after one has been parked (dead-lettered).
 	OnFailureSkip = "skip"
 
 	minLease    = time.Second
@@ -29,8 +30,8 @@ const (
 	maxAttempts = 1_000
 )
 
-// Definition says which events a group hands out, and how. The members are in the order of the canonical
-// form, which is part of events: byte order.
+// Definition specifies which events a consumer group delivers, and how. The fields must stay sorted by JSON name,
+// because their order determines the canonical encoding that is stored in the log.
 type Definition struct {
 	Attempts  uint32           `json:"attempts"`
 	Key       string           `json:"key"`
@@ -41,7 +42,8 @@ type Definition struct {
 	lease time.Duration
 }
 
-// Needs returns the cluster version from which on all nodes know what the definition says, and the words for it in a refusal.
+// Needs returns the minimum cluster version that supports the definition, and the prefix of the error message for older
+// clusters.
 func (d *Definition) Needs() (what string, version uint32) {
 	if d.Match.Within != nil {
 		return "match.within needs", event.ClusterVersionWithin
@@ -49,11 +51,11 @@ func (d *Definition) Needs() (what string, version uint32) {
 	return "groups need", event.ClusterVersionGroups
 }
 
-// Start says where a new group begins. The zero Start is the end of the log.
+// Start specifies where in the log a new consumer group starts. The zero value means the end of the log.
 type Start struct {
-	After    *uint64 // position after which it begins; nil = that of its definition
-	Log      string  // id of the log that After is from; "" = the present one
-	Replaces *uint64 // as in event.GroupDefined
+	After    *uint64 // start after this position; nil means the position of the definition
+	Log      string  // ID of the log that After refers to; "" means the current log
+	Replaces *uint64 // expected position of the current definition; see event.GroupDefined
 }
 
 // Error is the reason why a definition is refused.
@@ -63,7 +65,8 @@ func wrong(path, format string, args ...any) error {
 	return &Error{Path: path, Message: fmt.Sprintf(format, args...)}
 }
 
-// Parse reads a definition. What it leaves out is as in old, or gets its default if old is nil. The error is an *Error.
+// Parse decodes and validates a consumer group definition. Omitted fields are taken from old, or from the defaults if
+// old is nil. Any error is an *Error.
 func Parse(name string, b []byte, old *Definition) (*Definition, Start, error) {
 	d := &Definition{Attempts: 20, Key: KeyStream, Lease: "30s", OnFailure: OnFailureHold}
 	if old != nil {
@@ -127,7 +130,7 @@ func (s *Start) read(dec *event.Decoder) error {
 		return nil
 	}
 	if text := bytes.Trim(raw, `"`); !bytes.ContainsFunc(text, func(r rune) bool { return r < '0' || r > '9' }) {
-		raw = text // programs whose start is always a text write a position as one
+		raw = text // some clients always send start as a string, even for a position
 	}
 	err := event.DecodeObject(append(append([]byte(`{"start":`), raw...), '}'), func(_ string, dec *event.Decoder) error {
 		return dec.Place(&after, &s.Log)
@@ -145,7 +148,7 @@ func (d *Definition) normalize() (err error) {
 	case strings.HasPrefix(d.Key, keyTag) && len(d.Key) > len(keyTag) && len(d.Key) <= event.MaxTag:
 		d.Key = strings.TrimSuffix(d.Key, ":")
 	default:
-		return wrong("key", `must be "stream", "correlation_id", or "tag:" and the beginning of a tag: with "tag:customer", the order of the events with the tag customer:7 counts`)
+		return wrong("key", `must be "stream", "correlation_id", or "tag:" followed by a tag prefix: with "tag:customer", events with the same tag, such as customer:7, are delivered in order`)
 	}
 	if d.lease, err = event.ParseDuration(d.Lease); err != nil || d.lease < minLease || d.lease > maxLease {
 		return wrong("lease", `must be a duration such as "30s" or "5m", from 1s to 24h`)
@@ -160,7 +163,8 @@ func (d *Definition) normalize() (err error) {
 	return nil
 }
 
-// CheckNames returns an *Error if a name can never match. Parse does not ask for that, because stored definitions may have such names.
+// CheckNames returns an *Error if the definition contains a name that no event can have. Parse does not check this,
+// because definitions already in the log may contain such names.
 func (d *Definition) CheckNames() error {
 	if faults := append(d.Match.Faults(), d.keyFaults()...); len(faults) > 0 {
 		return faults[0]
@@ -173,7 +177,7 @@ func (d *Definition) Warnings() []string {
 	return append(d.Match.Warnings(), projection.Sentences(d.keyFaults())...)
 }
 
-// keyFaults has an *Error if no tag can begin as the key says.
+// keyFaults returns an *Error if the ordering key uses a prefix that no valid tag can have.
 func (d *Definition) keyFaults() []error {
 	if begin, ok := strings.CutPrefix(d.Key, keyTag); ok {
 		if err := event.CheckTag(begin + ":"); err != nil {
@@ -200,15 +204,15 @@ func shortest(d time.Duration) string {
 func (d *Definition) Canonical() []byte {
 	b, err := json.Marshal(d, json.Deterministic(true))
 	if err != nil {
-		panic(fmt.Sprintf("group: a definition that was parsed: %v", err))
+		panic(fmt.Sprintf("group: encode a parsed definition: %v", err))
 	}
 	return b
 }
 
-// LeaseTime returns how long a worker has for its events.
+// LeaseTime returns how long a worker may hold delivered events before they are redelivered.
 func (d *Definition) LeaseTime() time.Duration { return d.lease }
 
-// IDOf returns whose order counts for an event.
+// IDOf returns the ordering key of e. An event without a key gets an ID of its own and is delivered independently.
 func (d *Definition) IDOf(e *event.Event) ID {
 	id := ID{}
 	switch d.Key {
@@ -231,8 +235,8 @@ func (d *Definition) IDOf(e *event.Event) ID {
 	return id
 }
 
-// Filter returns a filter that selects all events of the group, and possibly others. It leaves out those of
-// '$' streams, of which groups write many.
+// Filter returns a filter that selects all events of the group, and possibly others. It excludes system events, which
+// consumer groups produce in large numbers.
 func (d *Definition) Filter() event.Filter {
 	f := d.Match.Filter()
 	if len(f.Query.Items) == 0 && f.Stream == "" && f.Category == "" && f.StreamPrefix == "" {
@@ -263,7 +267,7 @@ func (d *Definition) FilterOf(key string) event.Filter {
 func (d *Definition) MatchForm() []byte {
 	b, err := json.Marshal(&d.Match, json.Deterministic(true))
 	if err != nil {
-		panic(fmt.Sprintf("group: a definition that was parsed: %v", err))
+		panic(fmt.Sprintf("group: encode a parsed definition: %v", err))
 	}
 	return b
 }

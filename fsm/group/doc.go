@@ -1,13 +1,13 @@
-// Package group has the rules of groups, which hand events out to workers.
+// Package group implements the replicated state of consumer groups, which deliver events to workers, and of timers
+// (scheduled appends).
 //
-// A group goes through the log with a cursor. Every event that it selects is handed out, and stays open
-// until one later record settles it. Events of one key are handed out in the order of the log: one
-// worker at a time has a key, and a later event comes only when the earlier ones are settled.
+// A group advances a cursor through the log. Each matching event is leased to a worker and stays open until a later
+// event settles it, for example by acknowledging it. Events with the same ordering key are delivered in log order: only
+// one worker holds a key at a time, and it must acknowledge the key's events in order.
 //
-// The leader searches for work and proposes what to hand out. Apply judges it by the rules here, which
-// look only at the records of the group, at the definition and at the time of the entry. So a leader that
-// is behind does no harm, and whoever folds the log gets the same records.
+// The leader searches for deliverable events and proposes leases. Apply validates them with Rules, which depends only
+// on the group's records, its definition and the entry's timestamp. A stale leader therefore cannot corrupt a group,
+// and replaying the log produces the same records.
 //
-// Everything here is a pure function of its arguments. A Registry is never changed. Rules belongs to one
-// goroutine.
+// All state transitions are deterministic. A Registry is immutable. Rules is not safe for concurrent use.
 package group

@@ -7,16 +7,16 @@ import (
 	"cairn/fsm/index"
 )
 
-// Reader reads the records of groups.
+// Reader reads the index records of consumer groups and timers.
 type Reader interface {
 	Source
 	// Rows returns up to limit records with the prefix, in the order of their keys, from a key on.
 	Rows(prefix, from []byte, limit int, also []byte) (pairs []index.Pair, alsoValue []byte, position uint64, err error)
-	// RowsBefore is Rows for keys before another one.
+	// RowsBefore is like Rows, but returns only keys in the range [from, to).
 	RowsBefore(prefix, from, to []byte, limit int) ([]index.Pair, error)
 }
 
-// Due is a key that may be handed out from a time on.
+// Due is an ordering key whose events may be delivered from the time At.
 type Due struct {
 	ID ID
 	At int64
@@ -25,11 +25,11 @@ type Due struct {
 // errStop ends a walk early.
 var errStop = errors.New("stop")
 
-// pageRows is how many records are read at once.
+// pageRows is the number of records fetched per index read.
 const pageRows = 256
 
-// walk calls visit for the records with a prefix, in order, from a key on, until it returns an error. errStop ends it
-// without one.
+// walk calls visit for each record with the prefix all, in key order starting at from, until visit returns an error.
+// errStop stops the walk and is not returned.
 func walk(rows Reader, all, from []byte, visit func(index.Pair) error) error {
 	return walkPages(func(from []byte) ([]index.Pair, error) {
 		pairs, _, _, err := rows.Rows(all, from, pageRows, nil)
@@ -57,12 +57,12 @@ func walkPages(read func(from []byte) ([]index.Pair, error), from []byte, visit 
 	}
 }
 
-// Span is a part of what falls due, by time: from Since on and before Until. A search that looked at all of it would
-// pass over the deleted records of all that was due since the last savepoint, or would have been.
+// Span is the range [Since, Until) of due times to scan. An unbounded scan would have to skip the tombstones of all due
+// records deleted since the last savepoint.
 type Span struct{ Since, Until int64 }
 
-// EachDue calls visit for the keys that have work from some time on, the longest waiting first, until it returns
-// false. Keys that are handed out come at the end of their lease.
+// EachDue calls visit for each ordering key that falls due within the span, earliest first, until visit returns false.
+// A leased key falls due when its lease expires.
 func EachDue(rows Reader, g *Group, in Span, visit func(Due) (more bool, err error)) error {
 	from, to := dueAt(g.Begin, in.Since), dueAt(g.Begin, in.Until)
 	read := func(from []byte) ([]index.Pair, error) {
@@ -75,7 +75,7 @@ func dueAt(begin uint64, at int64) []byte {
 	return binary.BigEndian.AppendUint64(prefix(begin, duePrefix), uint64(at))
 }
 
-// eachDue returns a function that calls visit with what is due.
+// eachDue adapts visit to a function that takes encoded due records.
 func eachDue(visit func(Due) (more bool, err error)) func(index.Pair) error {
 	return func(p index.Pair) error {
 		key := p.Key[9:]
@@ -94,7 +94,7 @@ func eachDue(visit func(Due) (more bool, err error)) func(index.Pair) error {
 	}
 }
 
-// EachRow calls visit for the keys with events that are not settled, until it returns false.
+// EachRow calls visit for each ordering key that has unacknowledged events, until visit returns false.
 func EachRow(rows Reader, g *Group, visit func(ID, *Row) (more bool, err error)) error {
 	return walk(rows, prefix(g.Begin, rowPrefix), nil, func(p index.Pair) error {
 		id, err := decodeID(p.Key[9:])
@@ -113,7 +113,8 @@ func EachRow(rows Reader, g *Group, visit func(ID, *Row) (more bool, err error))
 	})
 }
 
-// EachParked calls visit for the parked events after a position, in order, until it returns false.
+// EachParked calls visit for each parked (dead-lettered) event after a position, in log order, until visit returns
+// false.
 func EachParked(rows Reader, g *Group, after uint64, visit func(Parked) (more bool, err error)) error {
 	return walk(rows, prefix(g.Begin, parkedPrefix), parkedKey(g.Begin, after+1), func(pair index.Pair) error {
 		p, err := decodeParked(pair.Key, pair.Value)
@@ -128,7 +129,7 @@ func EachParked(rows Reader, g *Group, after uint64, visit func(Parked) (more bo
 	})
 }
 
-// RowOf returns the row of an id, nil if there is none.
+// RowOf returns the delivery state of an ordering key, or nil if the key has no outstanding events.
 func RowOf(rows Source, g *Group, id ID) (*Row, error) {
 	value, _, err := rows.Row(rowKey(g.Begin, id))
 	if err != nil || value == nil {
@@ -137,7 +138,8 @@ func RowOf(rows Source, g *Group, id ID) (*Row, error) {
 	return decodeRow(value)
 }
 
-// IsOpen reports whether an event up to the cursor is not settled, or parked. id is whose order counts for it.
+// IsOpen reports whether an event at or before the group's cursor is still unacknowledged or is parked (dead-lettered).
+// id is the event's ordering key.
 func IsOpen(rows Source, g *Group, id ID, position uint64) (bool, error) {
 	for _, id := range []ID{id, {Alone: position}} {
 		if row, err := RowOf(rows, g, id); err != nil || row != nil && !row.settled(position) {

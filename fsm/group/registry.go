@@ -16,50 +16,50 @@ import (
 // maxGroups limits how many groups there are. Each takes about 1 KiB of memory on every node.
 const maxGroups = 10_000
 
-// maxEarlier limits the patterns in Group.Earlier. More are replaced by one for all streams.
+// maxEarlier limits the patterns in Group.Earlier. A longer list is replaced by "*".
 const maxEarlier = 512
 
-// Group is a group as of some event.
+// Group is an immutable snapshot of a consumer group's definition and status.
 type Group struct {
 	*Definition
 	Name    string
-	Begin   uint64 // position of the event with which it began: its definition, or the last time it was moved
-	After   uint64 // position after which it began
+	Begin   uint64 // position of the event that created or last moved the group; prefixes its index keys
+	After   uint64 // the group delivers events after this position
 	Defined uint64 // position of the newest definition
-	Matched uint64 // position of the newest one that changed what the group matches; 0 = there is none
-	// Unsure is up to where workers may have begun events without a record: before the group was moved or
-	// defined again, or in the log that was restored or recovered.
+	Matched uint64 // position of the latest definition that changed the event filter, or 0
+	// Unsure is the position up to which workers may already have processed events without the group having a record of
+	// it. It is set when the group is moved or recreated, and when the log is restored or recovered.
 	Unsure uint64
-	// Earlier has patterns for the streams that the group matched with earlier definitions since Begin. It may still have their events.
+	// Earlier holds the stream patterns that previous definitions since Begin matched. Events of those streams may
+	// still be outstanding.
 	Earlier []string
 
-	// pausedUntil is up to when the group hands nothing out, by the log's time; untilResumed = until somebody
-	// resumes it. pausedBy is the position of the event that says so.
+	// pausedUntil is the log time until which delivery is paused, or untilResumed for an indefinite pause. pausedBy is
+	// the position of the event that set it.
 	pausedUntil int64
 	pausedBy    uint64
 }
 
 const untilResumed = math.MaxInt64
 
-// Paused reports whether a group hands nothing out at a time of the log.
+// Paused reports whether delivery is paused at the log time now.
 func (g *Group) Paused(now int64) bool { return now < g.pausedUntil }
 
-// PauseLeft returns how long that lasts if nobody resumes the group.
+// PauseLeft returns the remaining duration of the group's pause, or 0 if it is not paused.
 func (g *Group) PauseLeft(now int64) time.Duration { return time.Duration(max(0, g.pausedUntil-now)) }
 
-// Registry has all groups. It is never changed: With returns the next one.
+// Registry holds all consumer groups. It is immutable: With returns an updated copy.
 type Registry struct {
 	groups           map[string]*Group
-	begun            map[uint64]*Group // by Begin
+	begun            map[uint64]*Group // the same groups, keyed by Group.Begin
 	stoppedByRestore bool
-	timers           bool // there was a timer
+	timers           bool // at least one timer was ever set
 }
 
 // NewRegistry returns a registry without groups.
 func NewRegistry() *Registry { return &Registry{} }
 
-// StoppedByRestore reports whether nothing is handed out and no timer fires, because the log was restored or
-// recovered.
+// StoppedByRestore reports whether all deliveries and timers are paused because the log was restored or recovered.
 func (r *Registry) StoppedByRestore() bool { return r.stoppedByRestore }
 
 // Find returns the group with a name, or nil.
@@ -68,10 +68,10 @@ func (r *Registry) Find(name string) *Group { return r.groups[name] }
 // Count returns the number of groups.
 func (r *Registry) Count() int { return len(r.groups) }
 
-// Has reports whether the records that begin with the position of an event are in use.
+// Has reports whether the index key prefix begin is in use, by a current group (Group.Begin) or as a reserved prefix.
 func (r *Registry) Has(begin uint64) bool { return begin <= TimersBegin || r.begun[begin] != nil }
 
-// Timers reports whether there ever was a timer.
+// Timers reports whether a timer was ever set in this log.
 func (r *Registry) Timers() bool { return r.timers }
 
 // All returns all groups, ordered by name.
@@ -88,8 +88,8 @@ func Concerns(e *event.Event) bool {
 	return e.Stream == event.StreamGroups || e.Stream == event.StreamLog && (e.Type == event.TypeLogRestored || e.Type == event.TypeWorkResumed)
 }
 
-// With returns the registry after an event for which Concerns is true. An *event.Refusal or *event.Unchanged says that the
-// event would not be accepted.
+// With returns a copy of r with e applied; Concerns(e) must be true. It returns an *event.Refusal if e is invalid, and
+// an *event.Unchanged if e has no effect.
 func (r *Registry) With(e *event.Event) (*Registry, error) {
 	switch e.Type {
 	case event.TypeLogRestored:
@@ -117,8 +117,8 @@ func (r *Registry) With(e *event.Event) (*Registry, error) {
 				switch {
 				case b.After >= position:
 					return event.Refuse("there is no event at position %d", b.After)
-				case !g.Paused(e.Time) || g.pausedBy != b.Paused: // workers may have events, which others would get too
-					return event.Refuse("somebody else has paused, resumed or moved group %s, or it took too long: look at the group before you move it again", b.Name)
+				case !g.Paused(e.Time) || g.pausedBy != b.Paused: // workers may hold leases, and a move would deliver those events to other workers too
+					return event.Refuse("another client has paused, resumed or moved group %s, or the move took too long: check the group before you move it again", b.Name)
 				}
 				g.Begin, g.After, g.Unsure, g.Earlier = position, b.After, position, nil
 				if g.pausedUntil != untilResumed {
@@ -173,8 +173,8 @@ func (r *Registry) clone() *Registry {
 	return next
 }
 
-// restored returns the registry after the log was restored or recovered. Nobody knows what workers did with the events
-// before that.
+// restored returns the registry after a restore or recovery at position. It pauses delivery and marks all earlier
+// events as possibly processed, because their acknowledgements may have been lost.
 func (r *Registry) restored(position uint64) *Registry {
 	next := r.clone()
 	next.stoppedByRestore = r.stoppedByRestore || len(r.groups) > 0 || r.timers
@@ -213,7 +213,7 @@ func (r *Registry) define(b *event.GroupDefined, position uint64) (*Registry, er
 			case bytes.Equal(g.Canonical(), d.Canonical()):
 				return &event.Unchanged{Position: g.Defined}
 			case b.Replaces != nil && *b.Replaces != g.Defined:
-				return event.Refuse("somebody else has defined group %s at position %d", b.Name, g.Defined)
+				return event.Refuse("another client has defined group %s at position %d", b.Name, g.Defined)
 			case b.NewMatch && g.Key == d.Key && !bytes.Equal(g.MatchForm(), d.MatchForm()):
 				g.Matched, g.Earlier = position, pattern.Either(g.Earlier, g.Match.Reach())
 				if len(g.Earlier) > maxEarlier {
@@ -227,7 +227,7 @@ func (r *Registry) define(b *event.GroupDefined, position uint64) (*Registry, er
 		})
 	}
 	if b.Replaces != nil && *b.Replaces != 0 {
-		return nil, event.Refuse("somebody else has deleted group %s", b.Name)
+		return nil, event.Refuse("another client has deleted group %s", b.Name)
 	}
 	if len(r.groups) >= maxGroups {
 		return nil, event.Refuse("there are %d groups already, which is the limit: delete one first", maxGroups)

@@ -8,21 +8,22 @@ import (
 	"cairn/fsm/index"
 )
 
-// ID names what is settled in order: all events of a key, or one event that waits for nobody.
+// ID identifies a unit of ordered delivery: either all events with the same ordering key, or a single event that is
+// delivered independently.
 type ID struct {
 	Key   string
-	Alone uint64 // position of the event; 0 = all events of Key
+	Alone uint64 // position of the single event; 0 means all events of Key
 }
 
-// The records of a group in the index, beside those of projections. begin is the position of the event
-// with which the group began; it and other numbers have 8 bytes, big-endian.
+// Key layout of consumer group records, which share the index's key space with projections. begin is Group.Begin. All
+// numbers in keys are 8 bytes, big-endian.
 //
-//	cursor  begin │ 'c'               position: every event up to here was handed out, or its key has a row
-//	row     begin │ 'w' │ id          Row: the key has events that are not settled
-//	due     begin │ 'd' │ time │ id   empty: the row has work from that time on
-//	parked  begin │ 'p' │ position    Parked: the event waits for a person
+//	cursor  begin │ 'c'               position: every event up to here was delivered, or its key has a row
+//	row     begin │ 'w' │ id          Row: the key has unacknowledged events
+//	due     begin │ 'd' │ time │ id   empty: the key can be leased from that time on
+//	parked  begin │ 'p' │ position    Parked: the event is dead-lettered
 //
-// An id is 'k' and the key, or 'e' and the position of an event.
+// An id is 'k' followed by the ordering key, or 'e' followed by an event's position.
 const (
 	cursorPrefix = 'c'
 	rowPrefix    = 'w'
@@ -64,20 +65,21 @@ func parkedKey(begin, position uint64) []byte {
 	return binary.BigEndian.AppendUint64(prefix(begin, parkedPrefix), position)
 }
 
-// Row says what is open of a key. It exists while events up to the cursor are not settled.
+// Row is the delivery state of one ordering key. It exists while the key has unacknowledged events at or before the
+// group's cursor.
 type Row struct {
-	// Open are the events that a worker has, or the parked one for which the others wait. The first one
-	// is the first that is not settled. It is empty while nobody has the key.
+	// Open holds the positions of the leased events, or of the parked event that blocks the key. Open[0] is the key's
+	// oldest unacknowledged event. Open is empty while the key is neither leased nor blocked.
 	Open   []uint64
-	Done   uint64 // if Open is empty: all events of the key up to here are settled, and there are later ones
+	Done   uint64 // if Open is empty, the key's events up to this position are finished and later ones await delivery
 	More   bool   // the key has events after those in Open, up to the cursor
-	Parked bool   // the event in Open is parked
-	// At is when the lease ends, or from when on the key may be handed out; nanoseconds.
+	Parked bool   // the event in Open is parked (dead-lettered) and blocks the key
+	// At is when the lease expires or, without a lease, the earliest time of the next delivery, in Unix nanoseconds.
 	At       int64
-	Fence    uint64 // position of the Leased that handed Open out
-	Attempts uint32 // how many times the first open event was handed out without an answer
-	Lost     uint32 // how many of these attempts ended because the lease did
-	// Begun says that earlier workers may have begun the events of the key up to here.
+	Fence    uint64 // fencing token: position of the event that leased Open
+	Attempts uint32 // delivery attempts for the oldest unacknowledged event
+	Lost     uint32 // how many of Attempts ended with an expired lease
+	// Begun is the position up to which earlier workers may have started to process the key's events.
 	Begun uint64
 }
 
@@ -86,7 +88,7 @@ const (
 	flagParked
 )
 
-// These are the forms of rows. The first one has neither Lost nor Begun.
+// Encoding versions of a Row. formRow lacks Lost and Begun.
 const (
 	formRow      = 1
 	formRowBegun = 2 // from event.ClusterVersionRedelivered on
@@ -131,7 +133,7 @@ func decodeRow(b []byte) (*Row, error) {
 	r := &Row{
 		More: flags&flagMore != 0, Parked: flags&flagParked != 0,
 		At: int64(d.uvarint()), Fence: d.uvarint(), Attempts: uint32(d.uvarint()), Done: d.uvarint(),
-		Begun: math.MaxUint64, // nobody has noted it
+		Begun: math.MaxUint64, // the old encoding lacks Begun, so assume that every event was started
 	}
 	if form == formRowBegun {
 		r.Lost, r.Begun = uint32(d.uvarint()), d.uvarint()
@@ -143,14 +145,14 @@ func decodeRow(b []byte) (*Row, error) {
 	return r, d.end("malformed row of a group")
 }
 
-// Parked is an event that no worker could handle.
+// Parked is a dead-lettered event, which is not redelivered until an operator retries it.
 type Parked struct {
 	Position uint64
 	ID       ID
-	Blocks   bool // later events of the key wait for it
+	Blocks   bool // later events with the same ordering key are held back
 	Attempts uint32
-	At       int64  // when it was parked
-	By       uint64 // position of the Settled that says so; the reason comes after it
+	At       int64  // when the event was parked, in Unix nanoseconds
+	By       uint64 // position of the Settled event that parked it; the failure reason follows that event
 }
 
 const formParked = 1
@@ -182,7 +184,7 @@ func decodeParked(key, b []byte) (Parked, error) {
 	return p, err
 }
 
-// decoder reads a value from front to back. After a fault it returns zeros.
+// decoder reads a record sequentially. On malformed input it sets bad and returns zeros.
 type decoder struct {
 	b   []byte
 	bad bool

@@ -15,11 +15,11 @@ type Source interface {
 	Row(key []byte) (value []byte, position uint64, err error)
 }
 
-// Rules judges what happens in groups, and collects the changed records. An event that is refused
-// changes nothing. One goroutine uses it.
+// Rules validates and applies the state transitions of consumer groups and timers, and buffers the changed records in
+// Changes. A rejected event changes nothing. Rules is not safe for concurrent use.
 type Rules struct {
 	Groups  *Registry
-	Version uint32 // the cluster version in force
+	Version uint32 // active cluster version
 	Rows    Source
 	Changes index.Changes
 }
@@ -38,7 +38,7 @@ func (r *Rules) value(key []byte) ([]byte, error) {
 	return value, err
 }
 
-// row returns the row of an id, nil if there is none.
+// row returns the delivery state of an ordering key, including buffered changes, or nil if there is none.
 func (r *Rules) row(g *Group, id ID) (*Row, error) {
 	value, err := r.value(rowKey(g.Begin, id))
 	if err != nil || value == nil {
@@ -47,7 +47,8 @@ func (r *Rules) row(g *Group, id ID) (*Row, error) {
 	return decodeRow(value)
 }
 
-// put replaces the row old of an id by now; nil = there is none.
+// put replaces the row old with now and updates the key's due record. A nil old creates the row, and a nil now deletes
+// it.
 func (r *Rules) put(g *Group, id ID, old, now *Row) {
 	was, is := old != nil && !old.Parked, now != nil && !now.Parked
 	if was && is && old.At == now.At {
@@ -66,7 +67,7 @@ func (r *Rules) put(g *Group, id ID, old, now *Row) {
 	r.Changes.Set(row)
 }
 
-// Cursor returns how far a group has come.
+// Cursor returns the position up to which a consumer group has scanned the log.
 func Cursor(rows Source, g *Group) (uint64, error) {
 	value, _, err := rows.Row(prefix(g.Begin, cursorPrefix))
 	return cursor(g, value, err)
@@ -83,8 +84,8 @@ func cursor(g *Group, value []byte, err error) (uint64, error) {
 	return position, nil
 }
 
-// Lease hands events out. fence is the position of the event l, and now its time. It returns false if the
-// proposal came too late.
+// Lease applies l, which leases events to a worker. fence is l's position, which serves as the fencing token, and now
+// is its time. Lease returns false if the proposal is stale.
 func (r *Rules) Lease(g *Group, l *event.Leased, fence uint64, now int64) (bool, error) {
 	value, err := r.value(prefix(g.Begin, cursorPrefix))
 	from, err := cursor(g, value, err)
@@ -108,7 +109,7 @@ func (r *Rules) Lease(g *Group, l *event.Leased, fence uint64, now int64) (bool,
 		k := &l.Keys[i]
 		next := Row{Open: k.Positions, More: k.More, At: now + int64(g.lease), Fence: fence, Attempts: k.Attempt}
 		if row := old[i]; row != nil {
-			next.Begun = min(row.begun(), from) // later events were never handed out
+			next.Begun = min(row.begun(), from) // events after the cursor were never delivered
 			next.Lost = row.TimesLost()
 		}
 		r.put(g, IDOfLeased(k), old[i], &next)
@@ -132,7 +133,7 @@ func (r *Rules) Lease(g *Group, l *event.Leased, fence uint64, now int64) (bool,
 	return true, nil
 }
 
-// IDOfLeased returns whose events are handed out together.
+// IDOfLeased returns the ordering key of the leased events in k.
 func IDOfLeased(k *event.KeyLeased) ID {
 	if k.Alone && len(k.Positions) > 0 {
 		return ID{Alone: k.Positions[0]}
@@ -140,7 +141,7 @@ func IDOfLeased(k *event.KeyLeased) ID {
 	return ID{Key: k.Key}
 }
 
-// mayLease reports whether the events of a key may be handed out now.
+// mayLease reports whether the proposed lease k is valid, given the key's row, the group's cursor (from) and the time.
 func mayLease(row *Row, k *event.KeyLeased, from uint64, now int64) bool {
 	if len(k.Positions) == 0 || k.Attempt == 0 {
 		return false
@@ -157,7 +158,8 @@ func mayLease(row *Row, k *event.KeyLeased, from uint64, now int64) bool {
 	return first > row.Done
 }
 
-// TimesLost returns how many leases of the first open event have ended without an answer, for a row that is due.
+// TimesLost returns how many leases of the key's oldest unacknowledged event have expired. The row must be due, so a
+// lease still recorded in it counts as expired.
 func (r *Row) TimesLost() uint32 {
 	if len(r.Open) == 0 {
 		return r.Lost
@@ -165,7 +167,8 @@ func (r *Row) TimesLost() uint32 {
 	return r.Lost + 1
 }
 
-// begun returns up to where workers may have begun the events of a key whose lease is over.
+// begun returns the position up to which workers may have started the key's events, including those of its expired
+// lease.
 func (r *Row) begun() uint64 {
 	if len(r.Open) == 0 {
 		return r.Begun
@@ -173,7 +176,8 @@ func (r *Row) begun() uint64 {
 	return max(r.Begun, r.Open[len(r.Open)-1])
 }
 
-// open finds the row in which an event is not settled: that of its key, or its own.
+// open returns the row that tracks an unacknowledged event: that of its ordering key, or the event's own. The row is
+// nil if the event is finished.
 func (r *Rules) open(g *Group, key string, position uint64) (id ID, row *Row, err error) {
 	for _, id := range []ID{{Key: key}, {Alone: position}} {
 		if id == (ID{}) {
@@ -187,7 +191,8 @@ func (r *Rules) open(g *Group, key string, position uint64) (id ID, row *Row, er
 	return ID{}, nil, nil
 }
 
-// settled reports whether an event of the row's key, up to the cursor, is settled.
+// settled reports whether the key's event at position needs no further delivery. position must not exceed the group's
+// cursor.
 func (r *Row) settled(position uint64) bool {
 	if len(r.Open) > 0 {
 		return position < r.Open[0]
@@ -195,7 +200,8 @@ func (r *Row) settled(position uint64) bool {
 	return position <= r.Done
 }
 
-// Settle applies one result. by is the position of the event that has it, and now its time.
+// Settle applies one result for a delivered event, such as an acknowledgement, a retry or a lease extension. by and now
+// are the position and time of the event that carries the result.
 func (r *Rules) Settle(g *Group, s *event.Result, by uint64, now int64) (event.SettleStatus, error) {
 	if s.Result == event.ResultRedo || s.Result == event.ResultDrop {
 		return r.decideParked(g, s, now)
@@ -219,7 +225,7 @@ func (r *Rules) Settle(g *Group, s *event.Result, by uint64, now int64) (event.S
 	switch s.Result {
 	case event.ResultExtend:
 		next.At = now + int64(g.lease)
-		if r.Version >= event.ClusterVersionRedelivered { // who has named a longer time keeps it
+		if r.Version >= event.ClusterVersionRedelivered { // never shorten a lease that the worker extended further
 			next.At = max(next.At, row.At)
 			if s.In != nil {
 				next.At = max(next.At, now+*s.In)
@@ -238,7 +244,7 @@ func (r *Rules) Settle(g *Group, s *event.Result, by uint64, now int64) (event.S
 		r.giveBack(g, id, row, at, s.In, now)
 		return event.SettleOK, nil
 	}
-	if at != 0 { // an earlier event of the key is open: it comes first
+	if at != 0 { // an earlier event of the key must be acknowledged first
 		return event.LeaseLost, nil
 	}
 	switch s.Result {
@@ -254,18 +260,18 @@ func (r *Rules) Settle(g *Group, s *event.Result, by uint64, now int64) (event.S
 	return event.SettleOK, nil
 }
 
-// dropDeleted settles the first open event of a row because it was deleted, or removes the row because all events are that it
-// stands for.
+// dropDeleted skips a row's oldest unacknowledged event because it was deleted, or removes the row if all its pending
+// events were deleted.
 func (r *Rules) dropDeleted(g *Group, id ID, row *Row, s *event.Result, now int64) (event.SettleStatus, error) {
 	value, err := r.value(prefix(g.Begin, cursorPrefix))
-	all, err := cursor(g, value, err) // the position that stands for all events of a key
+	all, err := cursor(g, value, err) // a result at the cursor's position refers to all events of the key
 	if id.Alone != 0 {
 		all = id.Alone
 	}
 	switch {
 	case err != nil:
 		return 0, err
-	case row.Parked || row.Fence != s.Fence || now < row.At: // somebody has the event now, or it was parked
+	case row.Parked || row.Fence != s.Fence || now < row.At: // the event has since been leased, delayed or parked
 		return event.LeaseLost, nil
 	case len(row.Open) > 0 && row.Open[0] == s.Position:
 		r.done(g, id, row, now)
@@ -277,10 +283,10 @@ func (r *Rules) dropDeleted(g *Group, id ID, row *Row, s *event.Result, now int6
 	return event.SettleOK, nil
 }
 
-// done settles the first open event of a row.
+// done marks a row's oldest unacknowledged event as finished.
 func (r *Rules) done(g *Group, id ID, row *Row, now int64) {
 	next := *row
-	next.Attempts, next.Lost, next.Parked = 1, 0, false // the worker has the next one too
+	next.Attempts, next.Lost, next.Parked = 1, 0, false // the next event in Open is already leased, on its first attempt
 	if next.Open = row.Open[1:]; len(next.Open) == 0 {
 		if !row.More {
 			r.put(g, id, row, nil)
@@ -291,7 +297,8 @@ func (r *Rules) done(g *Group, id ID, row *Row, now int64) {
 	r.put(g, id, row, &next)
 }
 
-// giveBack takes the open events of a row back, from the one at a place on.
+// giveBack removes row.Open[place:] from the lease for redelivery. If no leased event remains, redelivery is delayed by
+// in, or by the backoff if in is nil.
 func (r *Rules) giveBack(g *Group, id ID, row *Row, place int, in *int64, now int64) {
 	next := *row
 	next.More = true
@@ -307,19 +314,20 @@ func (r *Rules) giveBack(g *Group, id ID, row *Row, place int, in *int64, now in
 	r.put(g, id, row, &next)
 }
 
-// These are the shortest and the longest pause after a failure.
+// Bounds of the exponential backoff after a failed delivery.
 const (
 	minPause = time.Second
 	maxPause = 10 * time.Minute
 )
 
-// Pause returns how long an event waits after that many failures. A lease that ended is none: perhaps the worker
-// crashed because of another event.
+// Pause returns the backoff after the given number of failures. Callers exclude expired leases from that number,
+// because the worker may have crashed on another event.
 func Pause(attempts uint32) time.Duration {
 	return min(minPause<<min(max(attempts, 1)-1, 20), maxPause)
 }
 
-// park leaves the first open event of a row to a person.
+// park dead-letters a row's oldest unacknowledged event. Depending on Definition.OnFailure, it blocks the key or moves
+// to the next event.
 func (r *Rules) park(g *Group, id ID, row *Row, by uint64, now int64) {
 	p := Parked{Position: row.Open[0], ID: id, Blocks: g.OnFailure == OnFailureHold || id.Alone != 0, Attempts: row.Attempts, At: now, By: by}
 	r.Changes.Set(index.Pair{Key: parkedKey(g.Begin, p.Position), Value: p.encode()})
@@ -331,8 +339,8 @@ func (r *Rules) park(g *Group, id ID, row *Row, by uint64, now int64) {
 	r.put(g, id, row, &next)
 }
 
-// endPause has an event that waits after a failure handed out at once, as a person wants it. From
-// event.ClusterVersionRedelivered on.
+// endPause handles an operator's retry of an event that is in backoff, and makes it deliverable immediately. It has no
+// effect before event.ClusterVersionRedelivered.
 func (r *Rules) endPause(g *Group, s *event.Result, now int64) (event.SettleStatus, error) {
 	if r.Version < event.ClusterVersionRedelivered || s.Result != event.ResultRedo {
 		return event.AlreadySettled, nil
@@ -347,10 +355,10 @@ func (r *Rules) endPause(g *Group, s *event.Result, now int64) (event.SettleStat
 	return event.SettleOK, nil
 }
 
-// Pauses reports whether the first open event of a key waits because it failed, or because a worker wants it so.
+// Pauses reports whether the key's next delivery is delayed, by the backoff after a failure or at a worker's request.
 func (r *Row) Pauses(now int64) bool { return len(r.Open) == 0 && r.At > now }
 
-// decideParked is a person's decision about a parked event.
+// decideParked applies an operator's decision to retry or drop a parked (dead-lettered) event.
 func (r *Rules) decideParked(g *Group, s *event.Result, now int64) (event.SettleStatus, error) {
 	key := parkedKey(g.Begin, s.Position)
 	value, err := r.value(key)
@@ -367,7 +375,7 @@ func (r *Rules) decideParked(g *Group, s *event.Result, now int64) (event.Settle
 	r.Changes.Set(index.Pair{Key: key})
 	again := Row{Done: s.Position - 1, More: true, At: now, Begun: s.Position}
 	if !p.Blocks {
-		if s.Result == event.ResultRedo { // its key went on: it comes back by itself
+		if s.Result == event.ResultRedo { // the key has moved past the event, so redeliver it independently
 			r.put(g, ID{Alone: s.Position}, nil, &again)
 		}
 		return event.SettleOK, nil

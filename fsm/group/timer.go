@@ -7,13 +7,14 @@ import (
 	"cairn/fsm/index"
 )
 
-// Timers are like a group: each waits, by itself, until it is due, and is settled by its append. Their
-// records begin with the position of the log's first event. Ended ones leave a record:
+// Timers (scheduled appends) reuse the records of consumer groups, under the key prefix TimersBegin. Each timer is a
+// single-event row that is removed when the timer fires or otherwise ends. An ended timer leaves this record:
 //
 //	ended  1 │ 'x' │ position   position of the event that ended the timer
 const endedPrefix = 'x'
 
-// TimersBegin is the position of the log's first event, with which no group can begin.
+// TimersBegin is the index key prefix of timer records. It is the position of the log's first event, so it cannot
+// collide with any Group.Begin.
 const TimersBegin = 1
 
 var timers = &Group{Definition: &Definition{}, Name: event.StreamTimers, Begin: TimersBegin}
@@ -22,12 +23,13 @@ func endedKey(position uint64) []byte {
 	return binary.BigEndian.AppendUint64(prefix(TimersBegin, endedPrefix), position)
 }
 
-// SetTimer adds the timer with a position.
+// SetTimer adds a timer, identified by the position of the event that created it.
 func (r *Rules) SetTimer(position uint64, due int64) {
 	r.put(timers, ID{Alone: position}, nil, &Row{Done: position - 1, More: true, At: due})
 }
 
-// EndTimer ends a timer by the event at position by. If it fires, now must not be before its time.
+// EndTimer removes a pending timer and records that the event at position by ended it. If fires is true, the timer must
+// be due at now.
 func (r *Rules) EndTimer(position, by uint64, fires bool, now int64) (event.SettleStatus, error) {
 	id := ID{Alone: position}
 	row, err := r.row(timers, id)
@@ -44,8 +46,8 @@ func (r *Rules) EndTimer(position, by uint64, fires bool, now int64) (event.Sett
 	return event.SettleOK, nil
 }
 
-// EachTimer calls visit for the timers that wait, the earliest first, until it returns false. It begins after
-// the timer that is due at a time and has a position; 0, 0 = with the first one.
+// EachTimer calls visit for each pending timer, earliest first, until visit returns false. It resumes after the timer
+// identified by due and position, or starts at the first timer if both are 0.
 func EachTimer(rows Reader, due int64, position uint64, visit func(position uint64, due int64) (more bool, err error)) error {
 	var from []byte
 	if position > 0 {
@@ -54,7 +56,7 @@ func EachTimer(rows Reader, due int64, position uint64, visit func(position uint
 	return walk(rows, prefix(TimersBegin, duePrefix), from, eachDue(func(d Due) (bool, error) { return visit(d.ID.Alone, d.At) }))
 }
 
-// EachDueTimer is EachTimer for timers that fall due in some time.
+// EachDueTimer is like EachTimer, but visits only the timers that fall due within the span.
 func EachDueTimer(rows Reader, in Span, visit func(position uint64, due int64) (more bool, err error)) error {
 	return EachDue(rows, timers, in, func(d Due) (bool, error) { return visit(d.ID.Alone, d.At) })
 }

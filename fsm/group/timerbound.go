@@ -2,22 +2,22 @@ package group
 
 import "sync"
 
-// TimerBound is a time before which no timer is due. A search would otherwise pass the deleted records of all that fired
-// since the last savepoint. Any goroutine may use it.
+// TimerBound is a lower bound on the due times of pending timers. Scans start there to skip the tombstones of the
+// timers that fired since the last savepoint. It is safe for concurrent use.
 type TimerBound struct {
 	mu      sync.Mutex
-	since   int64 // under mu
-	lowered int   // how often Lower was called; under mu
+	since   int64 // the bound; guarded by mu
+	lowered int   // number of calls to Lower; guarded by mu
 }
 
-// Get returns the time, and a number for Raise.
+// Get returns the bound, and a counter that the caller passes to Raise to detect a concurrent Lower.
 func (t *TimerBound) Get() (since int64, lowered int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.since, t.lowered
 }
 
-// Lower notes that there is a timer that is due earlier than the log's time. The index has it already.
+// Lower reduces the bound to at most due. The timer with that due time must already be in the index.
 func (t *TimerBound) Lower(due int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -25,7 +25,7 @@ func (t *TimerBound) Lower(due int64) {
 	t.lowered++
 }
 
-// Raise notes the result of a search, unless Lower was called since Get.
+// Raise increases the bound to the result of a scan, unless Lower was called since the Get that returned lowered.
 func (t *TimerBound) Raise(since int64, lowered int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
