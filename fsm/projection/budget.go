@@ -5,15 +5,16 @@ import (
 	"math"
 )
 
-// ErrBudget says that the guards and rules for one append take too much work. It depends only on
-// the events, the rows and the definitions.
+// ErrBudget is returned when evaluating the guards and rules for one append exceeds the step budget. It is
+// deterministic: it depends only on the events, the rows and the definitions.
 var ErrBudget = errors.New("the guards and rules for this append take too much work: append its events in several requests")
 
-// maxBudget is how many steps one append may take. These are the steps of evaluations, including
-// upcasts, and one step for each 16 bytes of events and rows that are read or written.
+// maxBudget is the step budget of one append. It covers expression evaluation, including upcasts, plus one step per 16
+// bytes of events and rows read or written.
 const maxBudget = 1 << 22
 
-// Budget counts the remaining steps for one append. The zero Budget has none. One goroutine may use it.
+// Budget tracks the evaluation steps that remain for one append. The zero value is exhausted. It is not safe for
+// concurrent use.
 type Budget struct{ left int }
 
 // NewBudget returns the budget for one append.

@@ -19,26 +19,26 @@ const (
 	maxSchemas = 4096
 )
 
-// Catalog has all projections with their generations, and the schemas of all types. It follows only
-// from the events of '$projections', '$types' and '$erasures'. A Catalog is immutable: With returns
-// the next one. Goroutines may share it.
+// Catalog holds all projections with their generations (builds), and the schemas of all event types. It is derived from
+// the '$projections', '$types' and '$erasures' streams and the set of deleted events. It is immutable and safe for
+// concurrent use: With returns an updated copy.
 type Catalog struct {
 	names       map[string]named
-	guarding    []*Generation // generations in force that have guards, sorted by name
+	guarding    []*Generation // live generations with guards, sorted by name
 	types       *schema.Registry
-	coming      *schema.Registry     // types and the pending schema
-	pending     *Pending             // nil = none
+	coming      *schema.Registry     // the active schemas plus the pending one
+	pending     *Pending             // schema that is registered but not yet active, or nil
 	schemas     int                  // number of schemas of all types
-	newest      *schema.Registration // if the last event was a registration
-	neededUntil uint64               // position of the last event that ended a generation with erased payloads
-	changed     uint64               // position of the last event that put a schema in force
+	newest      *schema.Registration // the schema just registered, if the last event was a registration
+	neededUntil uint64               // position of the last event that retired a generation built from since-erased payloads
+	changed     uint64               // position of the last event that activated a schema
 	deleted     *positions.Set       // events of deleted streams
 }
 
-// named is a projection. It has a generation in force, one that is being built, or both.
+// named is the catalog entry of one projection. It has a live generation, one that is being built (next), or both.
 type named struct {
 	live, next *Generation
-	erased     uint64 // position of the newest erasure of an event that it may have folded
+	erased     uint64 // position of the latest erasure that may affect the projection's rows
 }
 
 // newest returns the generation that was defined last, or nil.
@@ -49,28 +49,30 @@ func (n named) newest() *Generation {
 	return n.live
 }
 
-// Generation is one built version of a projection.
+// Generation is one build of a projection. Each new definition or rebuild starts a generation, which goes live once it
+// has caught up with the log.
 type Generation struct {
 	*Projection
-	ID      uint64            // position of its definition
-	Name    string            // of the projection
-	Engine  int               // expression engine that evaluates it
-	Schemas map[string]uint32 // by type: events are upcast to this schema before they are folded
-	Live    uint64            // position of the event that put it in force; 0 = it is being built
-	Version uint32            // cluster version whose rules apply to the fold; 0 = before event.ClusterVersionStranded
+	ID      uint64            // position of the event that defined the generation
+	Name    string            // name of the projection
+	Engine  int               // version of the expression engine
+	Schemas map[string]uint32 // schema version, by event type, to which events are upcast before they are applied
+	Live    uint64            // position of the event that made the generation live; 0 while it is being built
+	Version uint32            // cluster version that fixes the evaluation rules; 0 before event.ClusterVersionStranded
 
-	// Unseen are the events that were deleted before the definition. The generation never folds them. If the
-	// definition was in force before, they are those of that generation: so totals keep what they have counted.
+	// Unseen holds the events that were deleted before the generation was defined, which it skips. A rebuild of an
+	// unchanged definition inherits the previous generation's set, so that totals still include events deleted in
+	// between.
 	Unseen *positions.Set
 
-	Withdrawn *Withdrawn // a later definition of the projection that is not in force; nil = none
+	Withdrawn *Withdrawn // a later definition that was rolled back, or nil
 }
 
-// Withdrawn is a definition that was blocked while an erasure or a schema waited for it. So the definition in force
-// took its place.
+// Withdrawn records a definition that could not go live while an erasure or a schema was waiting for it, and was
+// therefore rolled back to the live definition.
 type Withdrawn struct {
 	Generation uint64 // position of the definition
-	BlockedBy  uint64 // position of the event that blocked it
+	BlockedBy  uint64 // position of the event that prevented the definition from going live
 }
 
 // NewCatalog returns the catalog of a log without projections and schemas.
@@ -78,9 +80,9 @@ func NewCatalog() *Catalog {
 	return &Catalog{names: map[string]named{}, types: schema.Empty(), coming: schema.Empty()}
 }
 
-// With returns the catalog after an event of '$projections', '$types' or '$erasures' in the log.
-// The event's position must be set. The error is an *event.Refusal or *event.Unchanged, the same on every node.
-// Any other error means that this program can't read the event.
+// With returns a copy of c with a '$projections', '$types' or '$erasures' event applied. The event's position must be
+// set. An *event.Refusal or *event.Unchanged error is the same on every node. Any other error means that this binary
+// cannot interpret the event.
 func (c *Catalog) With(e *event.Event) (*Catalog, error) {
 	next, err := c.apply(e)
 	if err != nil {
@@ -139,7 +141,7 @@ func (c *Catalog) define(body *event.ProjectionDefined, position uint64) (*Catal
 	g.ID, g.Unseen = position, n.unseen(g.Definition(), c.deleted)
 	newest, same := n.newest(), c.Defines(g.Definition())
 	if same && body.BlockedBy == 0 && (newest.Withdrawn == nil || body.Replaces > 0) {
-		// The rules of later versions only concern events with schemas.
+		// A newer cluster version justifies a rebuild only if the projection's event types have schemas.
 		if newest.Engine >= g.Engine && (newest.Version >= g.Version || len(g.Schemas) == 0) && !c.outdated(newest) {
 			return nil, &event.Unchanged{Position: newest.ID}
 		}
@@ -181,7 +183,7 @@ func (c *Catalog) Defines(d *Definition) bool {
 	return newest != nil && bytes.Equal(newest.Definition().Canonical(), d.Canonical())
 }
 
-// Repeats reports whether an event defines a projection in the way in which it is defined already.
+// Repeats reports whether e redefines a projection with its current definition.
 func (c *Catalog) Repeats(e *event.Event) bool {
 	var body event.ProjectionDefined
 	if err := json.Unmarshal(e.Data, &body); err != nil {
@@ -194,16 +196,15 @@ func (c *Catalog) Repeats(e *event.Event) bool {
 // Newest returns the generation of a projection that was defined last, or nil.
 func (c *Catalog) Newest(name string) *Generation { return c.names[name].newest() }
 
-// Pins returns the schemas, by type, to which events are upcast for a projection that is defined
-// now. They are the newest ones, including a pending one, of each type that the projection may
-// match, and of the types that these were renamed to.
+// Pins returns the schema version, by event type, to which a generation of p defined now would upcast events. That is
+// the latest version, even if pending, of each type that p may match and of the types to which those were renamed.
 func (c *Catalog) Pins(p *Projection) map[string]uint32 {
 	pins := make(map[string]uint32)
 	for _, t := range c.coming.Types() {
 		if !p.MayMatchType(t) {
 			continue
 		}
-		for t != "" && pins[t] == 0 { // then for its new name
+		for t != "" && pins[t] == 0 { // follow the chain of renames
 			pins[t] = c.coming.Newest(t)
 			t, _ = c.coming.Renamed(t)
 		}
@@ -246,8 +247,8 @@ func (c *Catalog) remove(body *event.ProjectionDeleted, _ uint64) (*Catalog, err
 	return c.with(body.Name, named{}), nil
 }
 
-// CheckEvent returns an error if an event can't be one of '$projections' or '$types', whatever the
-// catalog. It checks events from other nodes before they are proposed.
+// CheckEvent performs the validation of a '$projections' or '$types' event that does not depend on the catalog. The
+// leader calls it before proposing an event from another node.
 func CheckEvent(e *event.Event) error {
 	var body struct {
 		Engine *int `json:"engine"`
@@ -261,8 +262,8 @@ func CheckEvent(e *event.Event) error {
 	return checkEngine(*body.Engine)
 }
 
-// outdated reports whether a new generation with the same definition could have other rows. That is
-// the case if events were erased since, or a schema with an upcast was added.
+// outdated reports whether rebuilding g could produce different rows, because events were erased or a schema with an
+// upcast was added after g was defined.
 func (c *Catalog) outdated(g *Generation) bool {
 	if c.HasErased(g) {
 		return true
@@ -277,7 +278,7 @@ func (c *Catalog) outdated(g *Generation) bool {
 	return false
 }
 
-// with returns a copy with another value for one projection. An empty value removes it.
+// with returns a copy of c with one projection's entry replaced. A zero n removes the projection.
 func (c *Catalog) with(name string, n named) *Catalog {
 	if n != (named{}) {
 		n.erased = max(n.erased, c.names[name].erased)
@@ -293,14 +294,13 @@ func (c *Catalog) with(name string, n named) *Catalog {
 // Names returns the names of all projections, sorted.
 func (c *Catalog) Names() []string { return slices.Sorted(maps.Keys(c.names)) }
 
-// Find returns the generation of a projection that is in force and the one that is being built.
-// Either may be nil.
+// Find returns a projection's live generation and the one that is being built. Either may be nil.
 func (c *Catalog) Find(name string) (live, next *Generation) {
 	n := c.names[name]
 	return n.live, n.next
 }
 
-// Generations returns all generations, sorted by name. For each projection the one in force comes first.
+// Generations returns all generations, sorted by projection name, with each projection's live generation first.
 func (c *Catalog) Generations() []*Generation {
 	var all []*Generation
 	for _, name := range c.Names() {
@@ -313,21 +313,22 @@ func (c *Catalog) Generations() []*Generation {
 	return all
 }
 
-// Complete reports whether all that is defined is in force, and nothing has to be built again.
+// Complete reports whether every schema is active, every generation is live, and no projection needs a rebuild after an
+// erasure.
 func (c *Catalog) Complete() bool {
 	return c.pending == nil && !slices.ContainsFunc(c.Generations(), func(g *Generation) bool { return g.Live == 0 || c.HasErased(g) })
 }
 
-// Guarding returns the generations whose guards are in force, sorted by name.
+// Guarding returns the live generations that have guards (invariants enforced at append time), sorted by name.
 func (c *Catalog) Guarding() []*Generation { return c.guarding }
 
-// WentLive returns the generations with guards that an event put in force.
+// WentLive returns the generations with guards that the event at position made live.
 func (c *Catalog) WentLive(position uint64) []*Generation {
 	return slices.DeleteFunc(slices.Clone(c.guarding), func(g *Generation) bool { return g.Live != position })
 }
 
-// Upcast returns an event in the form that a generation folds. That is e itself, or a copy that is
-// upcast to the schema of the generation.
+// Upcast returns e converted to the schema version that g expects. The result is e itself if no conversion is needed,
+// and a copy otherwise.
 func (c *Catalog) Upcast(g *Generation, e *event.Event) (*event.Event, error) {
 	return c.UpcastWithin(g, e, nil)
 }
@@ -348,9 +349,8 @@ func (c *Catalog) UpcastWithin(g *Generation, e *event.Event, b *Budget) (*event
 	return &brought, nil
 }
 
-// Stranded returns the keys of the rows that an event belongs to for which Upcast failed. They are
-// computed from the event as stored. One is "" if that is not possible, so there is at least one, unless the
-// event changes no row in any form.
+// Stranded returns the keys of the rows affected by an event that could not be upcast. It computes them from the stored
+// event, and uses "" for a key that cannot be computed. The result is empty only if g has no rule for the event's type.
 func (c *Catalog) Stranded(g *Generation, e *event.Event) (keys []string) {
 	if g.Version < event.ClusterVersionStranded {
 		return []string{""}

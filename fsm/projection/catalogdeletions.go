@@ -13,11 +13,11 @@ func (c *Catalog) WithDeleted(events *positions.Set) *Catalog {
 	return &next
 }
 
-// Unseen returns the deleted events that a definition would never fold if it came now.
+// Unseen returns the deleted events that a generation defined now with d would skip.
 func (c *Catalog) Unseen(d *Definition) *positions.Set { return c.names[d.Name].unseen(d, c.deleted) }
 
-// unseen returns the events that a new generation of the projection does not fold, for which deleted are those that are
-// deleted by now.
+// unseen returns the events that a new generation with definition d must skip. That is all deleted events, unless an
+// existing generation has the same definition, in which case its set is inherited.
 func (n named) unseen(d *Definition, deleted *positions.Set) *positions.Set {
 	for _, g := range []*Generation{n.next, n.live} {
 		if g != nil && bytes.Equal(g.Definition().Canonical(), d.Canonical()) {

@@ -9,18 +9,18 @@ import (
 	"cairn/fsm/projection/schema"
 )
 
-// The part of the catalog that is about schemas.
+// This file contains the catalog's handling of schemas.
 
-// Pending is a schema that is registered but not yet in force. It waits until each projection that
-// folds its type has a generation for it.
+// Pending is a schema that is registered but not yet active. It waits until the projections affected by its upcast have
+// been rebuilt.
 type Pending struct {
 	Type   string
 	Number uint32
-	ID     uint64 // position of its registration
+	ID     uint64 // position of the event that registered the schema
 }
 
-// Changed returns the position of the last event that put a schema in force. Before it a query may
-// have matched other events, because types had other names.
+// Changed returns the position of the last event that activated a schema. A query evaluated before it may have matched
+// different events, because a schema can rename an event type.
 func (c *Catalog) Changed() uint64 { return c.changed }
 
 func (c *Catalog) register(body *event.SchemaRegistered, position uint64) (*Catalog, error) {
@@ -38,7 +38,7 @@ func (c *Catalog) register(body *event.SchemaRegistered, position uint64) (*Cata
 	case err != nil:
 		return nil, event.Refuse("schema %d of type %s: %v", body.Number, body.Type, err)
 	case c.pending != nil:
-		return nil, event.RefuseForNow("schema %d of type %s is not in force yet", c.pending.Number, c.pending.Type)
+		return nil, event.RefuseForNow("schema %d of type %s is not active yet", c.pending.Number, c.pending.Type)
 	case c.schemas >= maxSchemas:
 		return nil, event.Refuse("there are already %d schemas, which is the limit", maxSchemas)
 	}
@@ -59,7 +59,7 @@ func (c *Catalog) register(body *event.SchemaRegistered, position uint64) (*Cata
 	return &next, nil
 }
 
-// checkNewest refuses the schema that c has and before does not, if it is not valid.
+// checkNewest validates the schema that was added between the catalogs before and c.
 func (c *Catalog) checkNewest(before *Catalog) error {
 	if err := before.coming.CheckNewest(c.coming, c.newest.Type); err != nil {
 		return event.Refuse("schema %d of type %s: %v", c.newest.Number, c.newest.Type, err)
@@ -90,8 +90,8 @@ func (c *Catalog) folding(typ string) []string {
 	})
 }
 
-// Pending returns the schema that is not yet in force, or nil. lacking are the projections that
-// have no generation for it. with are the generations that go live together with it.
+// Pending returns the schema that is registered but not yet active, or nil. lacking lists the affected projections that
+// have no generation for it, and with lists the generations that will go live together with it.
 func (c *Catalog) Pending() (p *Pending, lacking []string, with []*Generation) {
 	if c.pending == nil {
 		return nil, nil, nil
@@ -142,8 +142,8 @@ func (c *Catalog) enforceSchema(body *event.SchemaLiveKeeps, position uint64) (*
 	return result, nil
 }
 
-// Awaits returns the pending schema if it gives its type this name, or nil. Then events of this name
-// have to wait for it, because programs that know the old name would not get them.
+// Awaits returns the pending schema if it renames its event type to name, and nil otherwise. Appends of that name must
+// wait for the schema, because clients that query the old name would miss them.
 func (c *Catalog) Awaits(name string) *Pending {
 	if c.pending == nil {
 		return nil
@@ -157,5 +157,5 @@ func (c *Catalog) Awaits(name string) *Pending {
 // Coming returns all registered schemas, including the pending one.
 func (c *Catalog) Coming() *schema.Registry { return c.coming }
 
-// Types returns the schemas that are in force.
+// Types returns the active schemas.
 func (c *Catalog) Types() *schema.Registry { return c.types }

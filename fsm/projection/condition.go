@@ -7,7 +7,7 @@ import (
 	"cairn/fsm/projection/expr"
 )
 
-// Condition is an expression that is true for some rows. It can be used by any goroutine.
+// Condition is a compiled predicate that filters projection rows. It is safe for concurrent use.
 type Condition struct{ holds *program }
 
 // CompileCondition compiles a condition over key and state. The error is an *Error.

@@ -17,35 +17,36 @@ import (
 	"cairn/fsm/projection/schema"
 )
 
-// The limits of definitions and rows. Those of texts are in bytes.
+// Limits of definitions and rows. Lengths are in bytes.
 const (
 	MaxDefinition = 64 << 10
-	MaxState      = 64 << 10 // canonical JSON of a row
+	MaxState      = 64 << 10 // size of a row's canonical JSON
 	MaxKey        = 512
-	maxMatch      = 256 // streams, types, and tags, each
-	maxGuards     = 64  // of one type
-	maxRules      = 256 // expressions, including the key
+	maxMatch      = 256 // entries in each list of a Match
+	maxGuards     = 64  // guards per event type
+	maxRules      = 256 // expressions per definition, including the key
 	maxPatterns   = 4 * expr.MaxPatterns
 	maxMessage    = 512
 )
 
-// Definition says which events are folded into rows, and how. ParseDefinition fills in all defaults.
-// The members are in the order of the canonical form, which is part of events: byte order.
+// Definition specifies a projection (read model): which events it selects and how they update its rows. ParseDefinition
+// fills in the defaults. The fields must stay sorted by JSON name, because their order determines the canonical
+// encoding that is stored in the log.
 type Definition struct {
-	Ends   map[string]string  `json:"ends,omitzero"` // CEL, by type of event; "*" = all types that have no entry
-	Guards map[string][]Guard `json:"guards"`        // by type of event; "*" = all types, checked after the type's own
-	Init   jsontext.Value     `json:"init"`          // canonical JSON, an object
-	Key    string             `json:"key"`           // CEL
+	Ends   map[string]string  `json:"ends,omitzero"` // CEL condition that deletes the row, by event type; "*" is the fallback
+	Guards map[string][]Guard `json:"guards"`        // invariants by event type; those of "*" apply to all types and run last
+	Init   jsontext.Value     `json:"init"`          // initial state of a row, as a canonical JSON object
+	Key    string             `json:"key"`           // CEL expression for the row key
 	Match  Match              `json:"match"`
 	Name   string             `json:"name"`
-	Parts  map[string]string  `json:"parts,omitzero"` // CEL, by type of event, as in Ends. Without an entry, the part is event.data
-	When   map[string]string  `json:"when"`           // CEL, by type of event; "*" = all types that have no entry
+	Parts  map[string]string  `json:"parts,omitzero"` // CEL list that splits an event across rows, by event type; defaults to [event.data]
+	When   map[string]string  `json:"when"`           // CEL merge patch for the row, by event type; "*" is the fallback
 }
 
 // Guard is a rule that must be true for an event to be accepted.
 type Guard struct {
 	Message string `json:"message,omitzero"` // shown to users when the rule is false
-	Rule    string `json:"rule"`             // CEL
+	Rule    string `json:"rule"`             // boolean CEL expression
 }
 
 // Error is the reason why a definition is refused.
@@ -121,8 +122,8 @@ func object(dec *event.Decoder, member func(string, *event.Decoder) error) error
 	return event.DecodeObject(b, member)
 }
 
-// byType reads an object with an expression for each of its members, which are types of events. The
-// expressions true and false need no quotes.
+// byType decodes a JSON object that maps event types to expressions. The expressions true and false may be JSON
+// booleans.
 func byType(dec *event.Decoder, to *map[string]string) error {
 	*to = map[string]string{}
 	return object(dec, func(typ string, dec *event.Decoder) (err error) {
@@ -198,7 +199,7 @@ func (d *Definition) normalize(name string) error {
 	}
 	for _, optional := range []*map[string]string{&d.Ends, &d.Parts} {
 		if len(*optional) == 0 {
-			*optional = nil // so that equal definitions have the same form
+			*optional = nil // so that equal definitions have the same canonical encoding
 		}
 	}
 	rules := 1
@@ -225,7 +226,7 @@ func (d *Definition) normalize(name string) error {
 	return nil
 }
 
-// byType yields the members that have an expression for each of some types, with their names.
+// byType yields the JSON name and value of each field that maps event types to expressions.
 func (d *Definition) byType() iter.Seq2[string, map[string]string] {
 	return func(yield func(string, map[string]string) bool) {
 		_ = yield("when", d.When) && yield("ends", d.Ends) && yield("parts", d.Parts)
@@ -273,7 +274,7 @@ func (d *Definition) CheckVersion(clusterVersion uint32) error {
 	return nil
 }
 
-// Guarding reports whether there are guards.
+// Guarding reports whether the definition has guards (invariants enforced at append time).
 func (d *Definition) Guarding() bool { return len(d.Guards) > 0 }
 
 // Rules reports whether there is a rule or a guard for this type itself. "*" does not count.
@@ -294,7 +295,7 @@ func (d *Definition) Rules(typ string) bool {
 func (d *Definition) Canonical() []byte {
 	b, err := json.Marshal(d, json.Deterministic(true))
 	if err != nil {
-		panic(fmt.Sprintf("projection: a definition that was parsed: %v", err))
+		panic(fmt.Sprintf("projection: encode a parsed definition: %v", err))
 	}
 	return b
 }

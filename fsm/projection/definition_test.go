@@ -61,7 +61,7 @@ func TestDefinition_Refused(t *testing.T) {
 		{`{"match":{"types":[]}}`, "match.types: is empty"},
 		{`{"match":{"types":[""]}}`, "match.types[0]: must have"},
 		{`{"match":{"types":"A"}}`, "match.types: must be an array"},
-		{`{"match":{"streams":["$log"]}}`, "match.streams[0]: \"$log\" is one of the store's own"},
+		{`{"match":{"streams":["$log"]}}`, "match.streams[0]: \"$log\" is a system stream"},
 		{`{"match":{"category":"$types"}}`, "match: names a stream that begins with '$'"},
 		{`{"init":[]}`, "init: must be an object"},
 		{`{"init":{"a":"` + strings.Repeat("x", 60<<10) + `","b":"` + strings.Repeat("é", 3<<10) + `"}}`, "definition: "},

@@ -1,9 +1,8 @@
-// Package projection folds events into rows. It reads and compiles definitions, and folds one event
-// into one row at a time.
+// Package projection parses and compiles the definitions of projections (read models), and applies (folds) one event to
+// one row at a time.
 //
-// Everything here is a pure function of the definition, the row and the event. It gives the same
-// bytes on every node at any time, so that Apply can use it. It stores nothing and starts no
-// goroutine. A Projection is immutable and may be used by any number of goroutines. An Input
-// belongs to one goroutine. The state machine, the background fold (fsm/foldloop.go) and reads
-// as of an earlier position (feature/rows/asof.go) all use this package.
+// Every result is a pure function of the definition, the row and the event, and is byte-identical on every node, so
+// Apply can depend on it. The package stores nothing and starts no goroutines. A Projection is immutable and safe for
+// concurrent use; an Input is not. The callers are Apply, the background updater (fsm/foldloop.go) and historical reads
+// (feature/rows/asof.go).
 package projection

@@ -7,12 +7,12 @@ import (
 	"cairn/fsm/projection/expr"
 )
 
-// Engine is the number of the newest expression engine. A definition or schema always uses the
-// engine that it was made for, also when its rows are folded again.
+// Engine is the latest version of the expression engine. A stored definition or schema keeps the version with which it
+// was created, even when its rows are rebuilt.
 const Engine = expr.Newest
 
-// EngineAt returns the engine for new definitions and schemas under a cluster version. All nodes
-// know this engine.
+// EngineAt returns the expression engine version for new definitions and schemas: the latest one that all nodes at
+// clusterVersion support.
 func EngineAt(clusterVersion uint32) int {
 	switch {
 	case clusterVersion < event.ClusterVersionDecimals:
@@ -32,10 +32,10 @@ func SchemaVersionAt(clusterVersion uint32) uint32 {
 	return clusterVersion
 }
 
-// checkEngine returns an error if this program does not have an engine.
+// checkEngine returns an error if this binary does not support an expression engine version.
 func checkEngine(engine int) error {
 	if engine < expr.Doubles || engine > Engine {
-		return fmt.Errorf("needs expression engine %d, but this program only has engines up to %d: start a newer cairn-node", engine, Engine)
+		return fmt.Errorf("needs expression engine %d, but this binary only supports engines up to %d: start a newer cairn-node", engine, Engine)
 	}
 	return nil
 }

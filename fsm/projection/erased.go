@@ -7,14 +7,13 @@ import (
 	"cairn/event"
 )
 
-// A generation folds events that were erased after its definition with their payloads, because some
-// nodes have already done so. It never folds events that were erased before its definition. So an
-// erasure makes the generations outdated that may have folded one of its events, and new
-// generations replace them.
+// A generation still applies the payloads of events erased after its definition, because some nodes already have and
+// all must agree. It skips events erased before its definition. An erasure therefore outdates every generation that may
+// include one of its events, and rebuilt generations replace them.
 
-// erase notes which projections are outdated by an erasure.
+// erase marks the projections that must be rebuilt because of an erasure.
 func (c *Catalog) erase(body *event.PayloadsErased, position uint64) (*Catalog, error) {
-	if body.Wiped { // no generation has folded these payloads
+	if body.Wiped { // these payloads were never in this log, so no row contains them
 		return c, nil
 	}
 	next := c
@@ -34,16 +33,16 @@ func (c *Catalog) HasErased(g *Generation) bool { return g.ID < c.names[g.Name].
 // Erased returns the position of the newest erasure of an event that a projection may have folded, or 0.
 func (c *Catalog) Erased(name string) uint64 { return c.names[name].erased }
 
-// Erasing returns the generations that must be built again, because they may have folded an event
-// that was erased later. It leaves out projections that are building another generation. Otherwise
-// that one would never be finished while more events are erased.
+// Erasing returns the generations that must be rebuilt because they may include an event that was later erased. It
+// omits projections with a build in progress, because a steady flow of erasures would otherwise restart that build
+// forever.
 func (c *Catalog) Erasing() []*Generation {
 	return slices.DeleteFunc(c.Generations(), func(g *Generation) bool { return !c.HasErased(g) || c.names[g.Name].next != nil })
 }
 
-// InsteadOf returns the generation in force that must be defined again in place of a blocked one,
-// because an erasure waits for it. all are the generations that go live together with the blocked one.
-// It returns nil if no erasure waits, and if the generation in force would be blocked too.
+// InsteadOf returns the live generation whose definition must be resubmitted in place of blocked, which cannot go live
+// and is holding up an erasure. all lists the generations that would go live together with blocked. It returns nil if
+// no erasure is waiting, or if a rebuild of the live generation would be blocked too.
 func (c *Catalog) InsteadOf(blocked *Generation, all []*Generation) *Generation {
 	live := c.names[blocked.Name].live
 	if live == nil || live.Engine == blocked.Engine && live.Version == blocked.Version && c.Defines(live.Definition()) {
@@ -59,8 +58,7 @@ func (c *Catalog) InsteadOf(blocked *Generation, all []*Generation) *Generation 
 	return live
 }
 
-// ErasedBefore returns a position. No current generation folds the payload of an event that was
-// erased before it.
+// ErasedBefore returns the position before which all erasures have taken effect in every current generation.
 func (c *Catalog) ErasedBefore() uint64 {
 	before := uint64(math.MaxUint64)
 	for _, g := range c.Generations() {
@@ -76,7 +74,7 @@ func (c *Catalog) Has(id uint64) bool {
 	return slices.ContainsFunc(c.Generations(), func(g *Generation) bool { return g.ID == id })
 }
 
-// KeysOf returns the keys of the rows that an event belongs to, each once, in the order of its parts.
+// KeysOf returns the distinct keys of the rows that an event affects in g, in order of first occurrence.
 func (c *Catalog) KeysOf(g *Generation, e *event.Event) (keys []string) {
 	brought, err := c.Upcast(g, e)
 	if err != nil {
@@ -92,5 +90,6 @@ func (c *Catalog) KeysOf(g *Generation, e *event.Event) (keys []string) {
 	return keys
 }
 
-// NeededUntil returns the position of the last event that ended a generation with erased payloads.
+// NeededUntil returns the position of the last event that retired a generation built from since-erased payloads.
+// Replaying from an earlier state may still need those payloads.
 func (c *Catalog) NeededUntil() uint64 { return c.neededUntil }

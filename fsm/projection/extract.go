@@ -9,13 +9,13 @@ import (
 	"cairn/fsm/projection/expr"
 )
 
-// Reads says what the rules of projections read of the events of one type.
+// Reads is the set of payload fields that projections read from events of one type.
 type Reads struct {
-	data, meta map[string]bool // names of members
-	all        bool            // they may read any member
+	data, meta map[string]bool // top-level field names
+	all        bool            // an expression may read any field
 }
 
-// ReadsOf returns what some projections read of the events of a type.
+// ReadsOf returns the payload fields that the given generations read from events of a type.
 func ReadsOf(typ string, all []*Generation) *Reads {
 	r := &Reads{data: map[string]bool{}, meta: map[string]bool{}}
 	for _, g := range all {
@@ -29,13 +29,13 @@ func ReadsOf(typ string, all []*Generation) *Reads {
 				r.all = p.AddReads(r.data, "event", "data") || p.AddReads(r.meta, "event", "meta") || r.all
 			}
 		}
-		r.all = r.all || g.Parted() && rules.parts == nil // the part is the data
+		r.all = r.all || g.Parted() && rules.parts == nil // without a parts rule, the part variable exposes all of event.data
 	}
 	return r
 }
 
-// Extract returns an event's data and meta with only the members that are read. For all rules these are the same as the whole ones.
-// ok is false if only the whole ones are.
+// Extract returns an event's data and metadata reduced to the fields in r. Every rule gives the same result for them as
+// for the full payload. ok is false if the full payload is needed.
 func (r *Reads) Extract(e *event.Event) (data, meta []byte, ok bool) {
 	if r.all {
 		return nil, nil, false
@@ -53,10 +53,12 @@ func (r *Reads) Extract(e *event.Event) (data, meta []byte, ok bool) {
 	return data, meta, true
 }
 
-// emptied has a value of each kind, because messages name the kind of a value that has no members.
+// emptied holds a placeholder for each kind of non-object payload. The kind must be preserved, because evaluation
+// errors mention it.
 var emptied = map[expr.Kind]string{expr.Null: "null", expr.Bool: "false", expr.Number: "0", expr.String: `""`, expr.List: "[]"}
 
-// membersOf returns a JSON object with only some of its members, as they are written. ok is false if an expression can't read b.
+// membersOf returns the JSON object b with only the named members, whose values are copied verbatim. ok is false if
+// expr.Parse rejects b.
 func membersOf(b []byte, names map[string]bool) (part []byte, ok bool) {
 	v, err := expr.Parse(b)
 	if err != nil {

@@ -12,10 +12,10 @@ import (
 // parsed only if an expression reads them.
 type Input struct {
 	event      *event.Event
-	budget     *Budget // nil = only the limit of each evaluation
+	budget     *Budget // if nil, only the per-evaluation limit applies
 	value      expr.Value
-	members    [12]expr.Value // of value, in the order of expr.EventNames
-	data, meta bool           // whether they were parsed
+	members    [12]expr.Value // backing array of value, in the order of expr.EventNames
+	data, meta bool           // whether the event's data and metadata have been parsed
 	dataErr    error
 	metaErr    error
 	parts
@@ -94,9 +94,9 @@ func (in *Input) parse(needData, ofMeta bool) error {
 	return nil
 }
 
-// Key returns the key of the row that an event belongs to, or its current part (NextPart). Matches must
-// be true for the event. ok is false if it belongs to no row. An error means that the key can't be
-// computed: then it can't be folded, and no row is known for it. The error may also be ErrBudget.
+// Key returns the row key for an event, or for its current part (see NextPart). The event must match p. ok is false if
+// it belongs to no row. An error, which may be ErrBudget, means that the key cannot be computed and the event cannot be
+// applied.
 func (p *Projection) Key(in *Input) (key string, ok bool, err error) {
 	if p.Parted() {
 		if ok, err := in.divide(p); err != nil || !ok {
@@ -121,21 +121,20 @@ func (p *Projection) Key(in *Input) (key string, ok bool, err error) {
 	return v.Text(), true, nil
 }
 
-// Violation is a guard that does not hold.
+// Violation describes a guard that evaluated to false.
 type Violation struct {
-	Guard         int // its index among the guards of the event's type, followed by those of "*"
+	Guard         int // index in the guards of the event's type followed by the guards of "*"
 	Rule, Message string
 }
 
-// Step folds one event into a row. state is the row's canonical JSON, or nil if there is no row
-// yet. next is the new state, or nil if the event ended the row. If the definition has no rule that
-// changes the row, changed is false and next is state.
+// Step applies one event to a row. state is the row's canonical JSON, or nil if the row does not exist. next is the new
+// state, or nil if the event deleted the row. If no rule changes the row, changed is false and next is state.
 //
-// If guards is true, the guards are evaluated first. v is the first guard that does not hold, and
-// then nothing is folded.
+// If guards is true, the guards are evaluated first. If one is violated, Step returns it in v and does not apply the
+// event.
 //
-// The error says why the event can't be folded, or is ErrBudget. Its text is stored in the row, so
-// it is the same on every node and must never change.
+// The error is ErrBudget or an evaluation failure. Its text is stored in the row, so it must be the same on every node
+// and must never change.
 func (p *Projection) Step(state []byte, in *Input, guards bool) (next []byte, changed bool, v *Violation, err error) {
 	r := p.rulesOf(in.event.Type)
 	if !r.folds() && (!guards || len(r.guards) == 0) {

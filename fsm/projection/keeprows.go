@@ -6,8 +6,8 @@ import "cairn/event"
 // no such event would get the same rows if it were rebuilt. So it keeps its rows, and uses the new
 // schema for later events.
 
-// AffectedTypes returns the types, as stored, whose events a generation may have folded, and which
-// are read differently because of the newest schema of typ.
+// AffectedTypes returns the stored event types that g may have applied to its rows and whose upcast result is changed
+// by the latest schema of typ.
 func (c *Catalog) AffectedTypes(g *Generation, typ string) []string {
 	var types []string
 	for _, stored := range c.coming.Types() {

@@ -10,14 +10,14 @@ import (
 	"cairn/internal/pattern"
 )
 
-// Match selects events. All members that are set must match. Events of '$' streams never do.
+// Match is an event filter. An event must satisfy every field that is set. System events never match.
 type Match struct {
 	Category     string   `json:"category,omitzero"`
 	StreamPrefix string   `json:"stream_prefix,omitzero"`
-	Streams      []string `json:"streams,omitzero"` // any of them
-	Tags         []string `json:"tags,omitzero"`    // all of them
-	Types        []string `json:"types,omitzero"`   // any of them
-	Within       []string `json:"within,omitzero"`  // patterns of streams, any of them; from event.ClusterVersionWithin on
+	Streams      []string `json:"streams,omitzero"` // the event must be in one of these streams
+	Tags         []string `json:"tags,omitzero"`    // the event must have all of these tags
+	Types        []string `json:"types,omitzero"`   // the event must have one of these types
+	Within       []string `json:"within,omitzero"`  // the stream must match one of these patterns; since event.ClusterVersionWithin
 }
 
 func (m *Match) member(name string, dec *event.Decoder) error {
@@ -38,7 +38,7 @@ func (m *Match) member(name string, dec *event.Decoder) error {
 	return event.ErrUnknownMember
 }
 
-// normalize checks a Match and sorts its lists, so that equal ones have the same form.
+// normalize validates m and sorts its lists, so that equal filters have the same encoding.
 func (m *Match) normalize() error {
 	for _, list := range []struct {
 		name  string
@@ -62,16 +62,16 @@ func (m *Match) normalize() error {
 	}
 	for i, s := range m.Streams {
 		if event.IsSystem(s) {
-			return wrong(fmt.Sprintf("match.streams[%d]", i), "%q is one of the store's own streams, whose events can't be projected", s)
+			return wrong(fmt.Sprintf("match.streams[%d]", i), "%q is a system stream, whose events can't be projected", s)
 		}
 	}
 	for i, p := range m.Within {
 		if event.IsSystem(p) || strings.Contains(strings.TrimSuffix(p, "*"), "*") {
-			return wrong(fmt.Sprintf("match.within[%d]", i), "must be a stream, or the beginning of streams and a '*'. It can't begin with '$'")
+			return wrong(fmt.Sprintf("match.within[%d]", i), "must be a stream name, or a stream prefix followed by '*'. It can't begin with '$'")
 		}
 	}
 	if event.IsSystem(m.StreamPrefix) || event.IsSystem(m.Category) {
-		return wrong("match", "names a stream that begins with '$': events of the store's own streams can't be projected")
+		return wrong("match", "names a stream that begins with '$': events of system streams can't be projected")
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ func (m *Match) Reach() []string {
 	return reach
 }
 
-// NamesStreams reports whether a Match leaves out some streams.
+// NamesStreams reports whether m restricts which streams can match.
 func (m *Match) NamesStreams() bool {
 	return m.Category != "" || m.StreamPrefix != "" || len(m.Streams)+len(m.Within) > 0
 }

@@ -17,7 +17,7 @@ const (
 	maxMerging = 8 << 20
 )
 
-// ErrStateTooLarge says that merged data is larger than 1 MiB.
+// ErrStateTooLarge is returned when the merged data exceeds 1 MiB.
 var ErrStateTooLarge = errors.New("the merged state is larger than 1 MiB")
 
 // MergedState is the merged data of events (JSON Merge Patch, RFC 7396). The time to add an event
@@ -34,9 +34,8 @@ type mergedValue struct {
 	json    []byte
 }
 
-// Add merges the data of the next event. Data that is not an object changes nothing, and merged is
-// false. The error is ErrStateTooLarge if the state is much larger than 1 MiB, or says why the data
-// is not valid JSON.
+// Add merges the data of the next event. Data that is not an object changes nothing, and merged is false. Add fails if
+// data is not valid JSON, and returns ErrStateTooLarge if the intermediate state exceeds maxMerging.
 func (s *MergedState) Add(data []byte) (merged bool, err error) {
 	patch, err := expr.Parse(data)
 	if err != nil || patch.Kind() != expr.Map {
@@ -82,7 +81,7 @@ func (s *MergedState) merge(into *mergedValue, patch expr.Value) error {
 		}
 		into.members[name] = next
 		s.size += next.bytes(name)
-		if v.Kind() == expr.Map { // without its members that are null
+		if v.Kind() == expr.Map { // merge instead of copying, to drop nested null members
 			if err := s.merge(next, v); err != nil {
 				return err
 			}

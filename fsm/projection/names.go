@@ -9,11 +9,11 @@ import (
 	"cairn/event"
 )
 
-// A new definition is refused if it has a name that can never match (event.Names). Earlier releases took such definitions, and
-// the log has them for good. So neither parsing nor Apply asks for the faults here: a stored definition keeps its meaning, may
-// be put again unchanged, and gets warnings.
+// A new definition is rejected if it contains a name that no event can have (event.Names). Earlier releases accepted
+// such definitions, and they remain in the log permanently. Parsing and Apply therefore skip these checks: a stored
+// definition keeps its meaning, may be resubmitted unchanged, and only produces warnings.
 
-// Faults returns an *Error for each name that can never match.
+// Faults returns an *Error for each stream, type, tag or category in m that no event can have.
 func (m *Match) Faults() (faults []error) {
 	names := event.Names{Category: m.Category, StreamPrefix: m.StreamPrefix, Streams: m.Streams, Tags: m.Tags, Types: m.Types}
 	for _, err := range names.Faults() {
@@ -25,8 +25,8 @@ func (m *Match) Faults() (faults []error) {
 	return faults
 }
 
-// Warnings returns a sentence for each of Faults, and for each name that looks like a pattern. Events can have such a name, so it
-// is no fault.
+// Warnings returns a message for each error from Faults, and for each name that looks like a wildcard pattern. The
+// latter is not an error, because names may contain a literal '*'.
 func (m *Match) Warnings() []string {
 	warnings := Sentences(m.Faults())
 	for _, name := range slices.Concat([]string{m.Category, m.StreamPrefix}, m.Streams, m.Types, m.Tags) {
@@ -37,7 +37,7 @@ func (m *Match) Warnings() []string {
 	return warnings
 }
 
-// Sentences returns faults as warnings.
+// Sentences formats validation errors as warning messages.
 func Sentences(faults []error) (warnings []string) {
 	for _, err := range faults {
 		warnings = append(warnings, err.Error()+".")
@@ -45,7 +45,7 @@ func Sentences(faults []error) (warnings []string) {
 	return warnings
 }
 
-// typeFaults returns an *Error for each type with rules that no event can have.
+// typeFaults returns an *Error for each rule or guard whose event type is not a valid type name.
 func (d *Definition) typeFaults() (faults []error) {
 	check := func(member string, types []string) {
 		for _, typ := range types {

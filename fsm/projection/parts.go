@@ -7,27 +7,28 @@ import (
 )
 
 const (
-	// maxParts is how many parts an event may have.
+	// maxParts limits the parts into which a projection may split one event.
 	maxParts = 1000
 	// partsSteps is how many steps a rule may take for all parts of an event. Each part has an equal share,
 	// so that the result for a row never depends on other rows.
 	partsSteps = 1 << 21
 )
 
-// parts are the parts of an event for one projection. The zero value is an event as a whole.
+// parts iterates over the parts into which a projection splits an event, each of which may update a different row. The
+// zero value represents an unsplit event.
 type parts struct {
-	of    *Projection // nil = none has divided the event
-	all   expr.Value  // a list
+	of    *Projection // projection that split the event, or nil
+	all   expr.Value  // list of all parts
 	at    int
 	part  expr.Value
-	share int // of partsSteps
+	share int // step limit per part: partsSteps divided by the number of parts
 }
 
 // Parted reports whether an event may have several parts, and so belong to several rows.
 func (p *Projection) Parted() bool { return len(p.def.Parts) > 0 }
 
-// NextPart goes to the next part of the event, and reports whether there is one. Call Key before, for
-// each part. Most projections take events as a whole, and then there is no next part.
+// NextPart advances to the event's next part and reports whether there is one. Key must have been called for the
+// current part. It always returns false for projections that do not split events.
 func (in *Input) NextPart() bool {
 	if in.at++; in.of == nil || in.at >= in.all.Len() {
 		in.parts = parts{}
@@ -37,7 +38,8 @@ func (in *Input) NextPart() bool {
 	return true
 }
 
-// divide goes to the first part of the event. ok is false if it has none.
+// divide splits the event with p's parts rule, unless it is already split, and selects the first part. ok is false if
+// there are no parts.
 func (in *Input) divide(p *Projection) (ok bool, err error) {
 	if in.of == p {
 		return true, nil

@@ -18,16 +18,16 @@ type Projection struct {
 	key      *program
 	byStream bool
 	init     expr.Value
-	rules    map[string]*rules // of the types that the definition names
-	others   *rules            // of every other type
+	rules    map[string]*rules // rules for each event type that the definition lists
+	others   *rules            // rules for all other event types
 }
 
 // rules are the rules for the events of one type.
 type rules struct {
-	when   *program // nil = the state does not change
-	ends   *program // nil = the row does not end
-	parts  *program // nil = there is one part
-	guards []guard  // of the type, followed by those of all types
+	when   *program // computes the row's merge patch; nil leaves the state unchanged
+	ends   *program // condition that deletes the row; may be nil
+	parts  *program // splits the event into parts; nil means a single part
+	guards []guard  // the event type's guards, followed by those of "*"
 }
 
 // folds reports whether an event may change a row.
@@ -44,9 +44,9 @@ type guard struct {
 // program is a compiled expression of a definition.
 type program struct {
 	*expr.Program
-	path             string // in the definition
+	path             string // location in the definition, for error messages
 	needData, ofMeta bool   // whether it may read event.data and event.meta
-	ofPart           bool   // it has the variable part, as the last one
+	ofPart           bool   // the program takes "part" as its last variable
 }
 
 // Compile compiles a definition for an expression engine. d must come from ParseDefinition, and
@@ -94,7 +94,7 @@ func Compile(d *Definition, engine int) (*Projection, error) {
 	rulesOf := func(typ string) *rules {
 		return &rules{cmp.Or(when[typ], when["*"]), cmp.Or(ends[typ], ends["*"]), cmp.Or(parts[typ], parts["*"]), slices.Concat(guards[typ], guards["*"])}
 	}
-	p.others = rulesOf("") // no type has this name
+	p.others = rulesOf("") // no event type is empty, so this selects only the "*" rules
 	for _, sources := range d.byType() {
 		for typ := range sources {
 			p.rules[typ] = rulesOf(typ)
@@ -103,7 +103,7 @@ func Compile(d *Definition, engine int) (*Projection, error) {
 	for typ := range guards {
 		p.rules[typ] = rulesOf(typ)
 	}
-	delete(p.rules, "*") // it is not a type: p.others are its rules
+	delete(p.rules, "*") // "*" is not an event type; its rules are in p.others
 	return p, nil
 }
 
@@ -142,10 +142,10 @@ func (c *compiler) one(path, source, yields string, kinds []expr.Kind, variables
 // Definition returns what p was compiled from.
 func (p *Projection) Definition() *Definition { return p.def }
 
-// Guarding reports whether there are guards.
+// Guarding reports whether the projection has guards (invariants enforced at append time).
 func (p *Projection) Guarding() bool { return p.def.Guarding() }
 
-// Ends reports whether events can end rows.
+// Ends reports whether the projection has rules that delete rows.
 func (p *Projection) Ends() bool { return len(p.def.Ends) > 0 }
 
 // ByStream reports whether the key of a row is the name of its events' stream.
@@ -154,7 +154,7 @@ func (p *Projection) ByStream() bool { return p.byStream }
 // Filter returns a filter that selects all events that match, and possibly others.
 func (p *Projection) Filter() event.Filter { return p.def.Match.Filter() }
 
-// Matches reports whether an event belongs to the projection. The copy of an erased event never does.
+// Matches reports whether the projection selects an event. An event that was imported already erased never matches.
 func (p *Projection) Matches(e *event.Event) bool { return !e.ErasedCopy && p.def.Match.Matches(e) }
 
 // rulesOf returns the rules for the events of a type.

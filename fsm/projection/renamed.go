@@ -10,11 +10,11 @@ import (
 	"cairn/fsm/projection/schema"
 )
 
-// Decide is With for an event that is not in the log yet, and checks it.
+// Decide is like With, but adds the validation for an event that is not in the log yet.
 //
-// From event.ClusterVersionRenamed on, it also refuses events after which a projection has rules
-// for the old name of a renamed type, but none for the new name. Such guards would never run. A
-// projection that was like this before does not count.
+// From event.ClusterVersionRenamed on, it also rejects an event that would leave a projection with rules for the old
+// name of a renamed type but none for the new name, because those rules would never run. Projections that already had
+// this defect are exempt.
 func (c *Catalog) Decide(e *event.Event, version uint32) (*Catalog, error) {
 	next, err := c.With(e)
 	if err == nil {

@@ -6,18 +6,18 @@ import (
 	"slices"
 )
 
-// Row is the stored form of a row.
+// Row is a projection row as stored in the index: its state and bookkeeping.
 type Row struct {
 	State  []byte   // canonical JSON; nil = no event was folded yet
 	Events uint64   // number of folded events
-	Last   uint64   // position of the last one
-	Failed *Failure // nil = the row has not stopped; a stopped row ignores later events
-	Kept   uint64   // value of Events when the state was last kept for reads of the past (feature/rows/asof.go)
-	Since  uint64   // bytes of events since then
-	Begun  uint64   // position of its first event, if the generation's rows can end; else 0
+	Last   uint64   // position of the last event applied to the row
+	Failed *Failure // non-nil if an event could not be applied; the row then ignores later events
+	Kept   uint64   // value of Events at the row's last snapshot for historical reads (feature/rows/asof.go)
+	Since  uint64   // bytes of events applied since the last snapshot
+	Begun  uint64   // position of the row's first event if the projection can delete rows; otherwise 0
 }
 
-// Failure is the event that could not be folded and stopped a row.
+// Failure identifies the event that could not be applied to a row, after which the row is no longer updated.
 type Failure struct {
 	Position uint64
 	Reason   string
@@ -38,7 +38,7 @@ const (
 	rowBegun  = 1 << 2
 )
 
-// ErrRow says that bytes are not a row in a form that this program knows.
+// ErrRow is returned for a row that is malformed or has an unknown encoding version.
 var ErrRow = errors.New("malformed row")
 
 // Encode appends the stored form of r to dst.

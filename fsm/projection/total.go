@@ -1,8 +1,8 @@
 package projection
 
-// maxDefinitions limits the size of all definitions together, in bytes. Each node compiles all of
-// them at each start, and a compiled one takes a hundred times its size in memory. The limit is
-// checked only before a definition is proposed. Definitions in the log are always folded.
+// maxDefinitions limits the total size of all definitions, in bytes. Every node compiles all of them at startup, and a
+// compiled definition uses about 100 times its size in memory. The limit is checked only before a definition is
+// proposed, never for definitions already in the log.
 const maxDefinitions = 1 << 20
 
 // CheckTotal returns an error if all definitions together would be too large with d.

@@ -10,7 +10,7 @@ import (
 	"cel.dev/cel-go/common/types"
 )
 
-// kinds is a set of Kinds, such as those that a part of an expression may yield.
+// kinds is a bit set of Kinds, such as the possible result types of a subexpression.
 type kinds uint16
 
 const (
@@ -41,15 +41,15 @@ func (s kinds) String() string {
 	return strings.Join(names, " or ")
 }
 
-// compiled is one part of an expression, ready to run.
+// compiled is a compiled subexpression.
 type compiled struct {
 	run     eval
 	kinds   kinds
-	path    string // such as "event.data", for messages; "" if the part is not a chain of members
-	literal bool   // run needs no frame and never fails
+	path    string // field path for error messages, such as "event.data"; "" for other expressions
+	literal bool   // the value is constant, so run needs no frame and never fails
 }
 
-// sourcePos is the position of a part in the source, from 1.
+// sourcePos is a 1-based line and column in the expression's source.
 type sourcePos struct{ line, column int }
 
 func (at sourcePos) before(other sourcePos) bool {
@@ -60,7 +60,7 @@ func (at sourcePos) fail(format string, args ...any) error {
 	return &Error{at.line, at.column, fmt.Sprintf(format, args...)}
 }
 
-// wrap adds this place to an error, unless the error has a place already.
+// wrap attaches this source position to err, unless err already has one.
 func (at sourcePos) wrap(err error) error {
 	if err == nil {
 		return nil
@@ -83,14 +83,14 @@ type compiler struct {
 	*functions
 	source       []rune
 	info         *ast.SourceInfo
-	scope        []variable // innermost last
+	scope        []variable // variables in scope, innermost last
 	slots        int
-	loops        int // comprehensions around the part that is being compiled
+	loops        int // current nesting depth of comprehensions
 	reads        map[string]*reads
 	patterns     int    // total weight of the patterns of matches()
-	nodes        int    // parts compiled so far, and steps for finding members with long names
-	constantWork int    // steps that were spent on evaluating literals
-	inner        string // the member that is read of the member that is compiled next; "" = all of it
+	nodes        int    // static cost so far: one step per syntax node, plus extra for long field names
+	constantWork int    // steps spent on constant folding
+	inner        string // while compiling a.b within a.b.c, this is "c"; "" if all of a.b is read
 }
 
 func (c *compiler) pos(id int64) sourcePos {
@@ -207,8 +207,8 @@ func (c *compiler) inScope() string {
 	return strings.Join(names, ", ")
 }
 
-// operand compiles the part before a member's name. If that is a variable, only this member counts
-// as read. If it is a member of one, only this member of it does.
+// operand compiles x in the field selection x.name. If x is a program variable or one of its fields, it records that
+// only the field name is read, not all of x.
 func (c *compiler) operand(e ast.Expr, name string, at sourcePos) (compiled, error) {
 	inner := c.inner
 	c.inner = ""
@@ -221,7 +221,7 @@ func (c *compiler) operand(e ast.Expr, name string, at sourcePos) (compiled, err
 			}
 		}
 	}
-	if e.Kind() == ast.SelectKind { // its operand is compiled next
+	if e.Kind() == ast.SelectKind { // pass name to the nested call that compiles e's own operand
 		c.inner = name
 	}
 	return c.expr(e)
@@ -265,7 +265,7 @@ func (c *compiler) member(operand ast.Expr, name string, at sourcePos, optional 
 	return out, nil
 }
 
-// eventKinds are the kinds of the members that every event has. They are known before there is an event.
+// eventKinds holds the static types of the fields that every event has.
 var eventKinds = map[string]kinds{
 	"causation_id": setOf(String), "compensates": setOf(String), "correlation_id": setOf(String), "id": setOf(String), "stream": setOf(String),
 	"type": setOf(String), "tags": setOf(List), "time": setOf(Timestamp), "position": setOf(Number), "version": setOf(Number),

@@ -10,15 +10,14 @@ import (
 	"github.com/cockroachdb/apd/v3"
 )
 
-// decimals is the arithmetic of engine 2. It is that of IEEE 754's decimal128, except that a result
-// which would lose digits before the decimal point is an error. Results have 34 digits, and are
-// rounded half to even.
+// decimals is the arithmetic of engine version 2 and later. It follows IEEE 754 decimal128, except that losing digits
+// before the decimal point is an error. Results have 34 digits and are rounded half to even.
 type decimals struct{}
 
 const (
 	precision   = 34
-	maxExponent = 6144 // of the first digit of a number; numbers closer to 0 become 0
-	// maxNumber limits the text of a number that is calculated with, in bytes.
+	maxExponent = 6144 // limit on the exponent of the leading digit; values below 10^-maxExponent become 0
+	// maxNumber limits the length in bytes of a number used in arithmetic.
 	maxNumber = 128
 )
 
@@ -26,10 +25,10 @@ var context = apd.Context{Precision: precision, MaxExponent: apd.MaxExponent, Mi
 
 var errPrecision = fmt.Errorf("the result has more than %d digits before its decimal point", precision)
 
-// longSteps is how many steps one calculation with decimals of any length takes.
+// longSteps is the step cost of one operation on arbitrary-precision decimals.
 const longSteps = 32
 
-// long sets d to the value of a Number.
+// long converts the Number v to the arbitrary-precision decimal d.
 func (decimals) long(v Value, d *apd.Decimal) error {
 	if v.text == "" {
 		d.SetFinite(int64(v.bits), v.part)
@@ -71,7 +70,7 @@ func (decimals) long(v Value, d *apd.Decimal) error {
 // leading returns the exponent of a number's first digit.
 func leading(d *apd.Decimal) int64 { return d.NumDigits() + int64(d.Exponent) - 1 }
 
-// valueOf returns the result of a calculation as a Number. lost says whether the result was rounded.
+// valueOf converts the result of a calculation to a Number. lost reports whether the result was rounded.
 func valueOf(d *apd.Decimal, lost apd.Condition) (Value, error) {
 	if lost.Inexact() && d.Exponent > 0 {
 		return Value{}, errPrecision
@@ -95,7 +94,7 @@ func valueOf(d *apd.Decimal, lost apd.Condition) (Value, error) {
 	return Value{kind: Number, text: string(appendDigits(nil, d.Negative, d.Coeff.Append(nil, 10), int(d.Exponent)))}, nil
 }
 
-// appendSmall writes a computed Number.
+// appendSmall appends the canonical text of s to dst.
 func appendSmall(dst []byte, s smallDecimal) []byte {
 	if s.exp == 0 {
 		return strconv.AppendInt(dst, s.units, 10)
@@ -138,7 +137,7 @@ func appendDigits(dst []byte, negative bool, digits []byte, exp int) []byte {
 	return dst
 }
 
-// read spends the steps for reading the texts of two numbers.
+// read charges the evaluation's step budget for parsing two numbers.
 func (decimals) read(f *frame, a, b Value) error { return f.spend((len(a.text) + len(b.text)) >> 4) }
 
 func (d decimals) literal(text string, near float64) (Value, error) {

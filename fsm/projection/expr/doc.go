@@ -1,13 +1,12 @@
-// Package expr evaluates CEL expressions (https://cel.dev) over JSON. The same input gives the same
-// bytes, on every node and at any time.
+// Package expr evaluates CEL expressions (https://cel.dev) over JSON deterministically: the same input produces the
+// same bytes on every node and in every release.
 //
-// cel-go only parses. This package evaluates, by the rules of one of several engines. Members of
-// maps are in byte order. There is no clock and no randomness. The work of an evaluation is limited
-// by counts that depend only on the expression and its input. A result never depends on the order
-// of a Go map.
+// cel-go is used only for parsing. This package evaluates expressions under one of several versioned rule sets, called
+// engines. Map members are sorted bytewise, and no result depends on a clock, randomness or Go's map iteration order.
+// Each evaluation has a budget of steps, whose count depends only on the expression and its input.
 //
-// The text of an error of an evaluation is stored in the row that it stops, and 'cairn check'
-// compares it. So these texts never change. Errors of Compile are not stored, and say what to write instead (way.go).
+// The text of an evaluation error is stored in the failed projection row and compared by 'cairn check', so it must
+// never change. Errors from Compile are not stored, and suggest a fix (way.go).
 //
-// Programs and values are immutable, and any number of goroutines may use them.
+// Programs and values are immutable and safe for concurrent use.
 package expr

@@ -14,7 +14,7 @@ type doubles struct{}
 // maxInteger is the limit up to which a double represents every integer.
 const maxInteger = 1 << 53
 
-// maxDigits limits the text of a number that is calculated with, in bytes. Doubles need far fewer.
+// maxDigits limits the length in bytes of a number used in arithmetic. A double needs far fewer digits.
 const maxDigits = 40
 
 func doubleOf(f float64) Value { return Value{kind: Number, double: true, bits: math.Float64bits(f)} }
@@ -25,7 +25,7 @@ func finite(f float64) (Value, error) {
 	if math.IsInf(f, 0) || math.IsNaN(f) {
 		return Value{}, errNotFinite
 	}
-	return doubleOf(f + 0), nil // + 0: there is no negative zero
+	return doubleOf(f + 0), nil // adding 0 turns negative zero into zero
 }
 
 // number returns the double for a Number. It fails for integers beyond 2^53, however they are
@@ -89,21 +89,21 @@ func wholeDouble(f float64) bool { return f == math.Trunc(f) }
 // small reports whether a double is an integer of up to 2^53.
 func small(f float64) bool { return math.Abs(f) <= maxInteger && wholeDouble(f) }
 
-// imprecise reports whether text is an integer beyond 2^53 that f, the nearest double, does not
-// equal. It accepts the shortest text that reads as f, because doubles are written like this: 1e23
-// does not equal any double, but stands for one.
+// imprecise reports whether text is an integer beyond 2^53 that differs from f, the nearest double. It accepts the
+// shortest text that round-trips to f, because that is how doubles are printed: 1e23 equals no double exactly, but
+// represents one.
 func imprecise(text string, f float64) bool {
 	if math.Abs(f) < maxInteger {
 		return false
 	}
 	digits, point := decimal(text)
-	if len(digits) <= 15 || len(digits) > point { // doubles keep 15 digits of all numbers, and of a fraction what they can
+	if len(digits) <= 15 || len(digits) > point { // 15 digits always round-trip, and fractions may be rounded
 		return false
 	}
 	if written, _ := decimal(strconv.FormatFloat(f, 'e', -1, 64)); written == digits {
 		return false
 	}
-	if point > maxDigits { // then text has no room for all digits of f
+	if point > maxDigits { // text is too short to contain all digits of f
 		return true
 	}
 	exact, _ := decimal(strconv.FormatFloat(f, 'f', 0, 64))
@@ -115,7 +115,7 @@ func imprecise(text string, f float64) bool {
 func decimal(text string) (digits string, point int) {
 	text = strings.TrimPrefix(text, "-")
 	if e := strings.IndexAny(text, "eE"); e >= 0 {
-		point, _ = strconv.Atoi(text[e+1:]) // it is small: text is not out of range
+		point, _ = strconv.Atoi(text[e+1:]) // cannot overflow, because text is within the range of a double
 		text = text[:e]
 	}
 	whole, fraction, _ := strings.Cut(text, ".")
@@ -137,8 +137,8 @@ func (doubles) literal(text string, near float64) (Value, error) {
 
 var errInteger = fmt.Errorf("the result is an integer beyond 2^53, where numbers are no longer exact")
 
-// exact refuses a result of two integers that may be inexact. right reports whether r is the true
-// result, and is called only at the limit itself. finite refuses results that are out of range.
+// exact returns r, the result of an operation on x and y, or an error if both are integers and r may be inexact. right
+// reports whether r is exact, and is called only if |r| is 2^53. Infinite results are left to finite.
 func exact(x, y, r float64, right func() bool) (float64, error) {
 	if math.Abs(r) < maxInteger || !wholeDouble(x) || !wholeDouble(y) || math.IsInf(r, 0) {
 		return r, nil
@@ -152,7 +152,7 @@ func exact(x, y, r float64, right func() bool) (float64, error) {
 func plus(x, y float64) (float64, error) {
 	r := x + y
 	return exact(x, y, r, func() bool {
-		part := r - x // what of r is y's; the rest is what rounding lost (Knuth's two-sum)
+		part := r - x // y's contribution to r, used to compute the rounding error (Knuth's two-sum)
 		return (x-(r-part))+(y-part) == 0
 	})
 }

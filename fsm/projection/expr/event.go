@@ -8,7 +8,7 @@ var EventNames = []string{
 	"causation_id", "compensates", "correlation_id", "data", "id", "meta", "position", "stream", "tags", "time", "type", "version",
 }
 
-// The places of data and meta in EventNames.
+// Indexes of "data" and "meta" in EventNames.
 const (
 	EventData = 3
 	EventMeta = 5
@@ -33,7 +33,7 @@ func EventMembers(e *event.Event) [12]Value {
 
 var noTags = ListOf()
 
-// ParseMeta reads the meta of an event.
+// ParseMeta parses an event's metadata. Absent metadata yields an empty map.
 func ParseMeta(meta []byte) (Value, error) {
 	if len(meta) == 0 {
 		return MapOf(nil, nil), nil

@@ -39,7 +39,7 @@ type clause struct {
 	places int // digits after the decimal point; -1 = not given
 }
 
-// eachClause calls text for each plain text in a format, and take for each clause.
+// eachClause calls text for each literal run in the format string s, and visit for each placeholder.
 func eachClause(s string, text func(string) error, visit func(clause) error) error {
 	for {
 		plain, rest, found := strings.Cut(s, "%")
@@ -87,7 +87,7 @@ func (c *compiler) checkFormat(target ast.Expr, args []ast.Expr) error {
 	}
 	text, err := c.literal(target)
 	if err != nil || text.kind != String {
-		return nil // the call returns this error
+		return nil // compiling the call itself reports this error
 	}
 	clauses := 0
 	err = eachClause(text.text, func(string) error { return nil }, func(clause) error {
@@ -108,7 +108,7 @@ type formatter struct {
 	out []byte
 }
 
-// append spends the steps for a text before it adds the text.
+// append adds s to the output and charges the step budget for it.
 func (w *formatter) append(s string) error {
 	if len(w.out)+len(s) > maxText {
 		return fmt.Errorf("a string of over %d bytes would be made", maxText)
@@ -204,7 +204,7 @@ func (w *formatter) number(c clause, v Value) error {
 		places = 6
 	}
 	exact := context
-	exact.Precision = 2*maxExponent + maxPlaces // enough for every number
+	exact.Precision = 2*maxExponent + maxPlaces // enough digits to represent any number without rounding
 	var err error
 	switch form := byte('f'); c.verb {
 	case 'd':

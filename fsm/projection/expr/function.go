@@ -11,7 +11,7 @@ import (
 
 // function is a function that expressions can call.
 type function struct {
-	in       []kinds // of each argument; for a method, the value before the dot is the first
+	in       []kinds // accepted types of each argument; a method's receiver comes first
 	optional int     // how many arguments at the end may be left out
 	more     bool    // the last argument may be repeated
 	out      kinds
@@ -196,8 +196,7 @@ func (c *calling) apply(f *frame, base int) (Value, error) {
 	return v, nil
 }
 
-// hint says what to write instead of a function that other implementations of CEL have, or that is
-// called in another way.
+// hint returns an error message suffix that suggests a replacement for an unknown function.
 func (c *compiler) hint(name string) string {
 	switch {
 	case c.methods[name] != nil:
@@ -263,7 +262,7 @@ func (c *compiler) matches(target ast.Expr, args []ast.Expr, at sourcePos) (comp
 	}}, nil
 }
 
-// reading makes a function spend the steps for reading its texts, and for converting times and numbers.
+// reading wraps run so that it first charges the step budget for parsing and converting its arguments.
 func reading(run func(*frame, []Value) (Value, error)) func(*frame, []Value) (Value, error) {
 	return func(f *frame, a []Value) (Value, error) {
 		steps := 4

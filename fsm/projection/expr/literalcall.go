@@ -28,13 +28,13 @@ func (c *compiler) constantCall(call *calling) (compiled, error) {
 	v, err := call.run(f)
 	c.constantWork = maxConstantWork - max(f.work, 0)
 	switch {
-	case f.work < 0: // too expensive to do here
+	case f.work < 0: // too expensive to evaluate at compile time
 		return out, nil
 	case err != nil:
 		return compiled{}, err
-	case v.text == "" && v.node == nil: // keep no text or list in memory that only evaluations should use
+	case v.text == "" && v.node == nil: // fold only scalars, so that the program does not retain large strings or lists
 		known := constant(v)
-		known.kinds = out.kinds // dyn(1) can be compared with any value
+		known.kinds = out.kinds // keep the declared result type, so that dyn(1) stays comparable with any value
 		return known, nil
 	}
 	return out, nil

@@ -145,7 +145,7 @@ func (c *compiler) declare(name string) (slot int) {
 
 func (c *compiler) forget(n int) { c.scope = c.scope[:len(c.scope)-n] }
 
-// loopForm says how many variables a comprehension can have, and how many arguments follow them.
+// loopForm specifies how many variables a comprehension can declare, and how many arguments follow them.
 type loopForm struct {
 	variables []int
 	least     int
@@ -169,10 +169,10 @@ type loop struct {
 	name   string
 	at     sourcePos
 	over   compiled
-	slots  []int // of one variable: element or name; or of two: index or name, and value
+	slots  []int // loop variables: either the list element or map key alone, or the index or key and the value
 	filter *compiled
 	body   compiled
-	nodes  int // number of parts in filter and body
+	nodes  int // step cost of filter and body per iteration
 }
 
 // comprehension compiles target.name(variables…, [filter,] body).
@@ -286,9 +286,8 @@ func (l *loop) holds(f *frame, condition *compiled) (bool, error) {
 	return v.Truth(), err
 }
 
-// quantify runs all() and exists(). An element whose condition has the value decisive decides the result,
-// even if the condition failed for an earlier element. If no element decides, the result is the
-// first error.
+// quantify implements all() and exists(). It short-circuits on the first element whose condition equals decisive, even
+// if an earlier element caused an error. If there is no such element, it returns the first error, if any.
 func (l *loop) quantify(decisive bool) eval {
 	return func(f *frame) (Value, error) {
 		decided := false

@@ -15,7 +15,7 @@ func (c *compiler) mapping(m ast.MapExpr, at sourcePos) (compiled, error) {
 	entries := m.Entries()
 	keys, values := make([]compiled, len(entries)), make([]compiled, len(entries))
 	maybe := make([]bool, len(entries))
-	names := make([]string, 0, len(entries)) // of the members whose keys are literals
+	names := make([]string, 0, len(entries)) // the keys that are literals
 	for i, e := range entries {
 		entry := e.AsMapEntry()
 		maybe[i] = entry.IsOptional()
@@ -93,7 +93,7 @@ func computedMap(keys, values []compiled, maybe []bool, at sourcePos) eval {
 				}
 				v = v.node.values[0]
 			}
-			if err := f.spend(textSteps(len(key.text)) * bits.Len(uint(len(keys)))); err != nil { // for sorting the names
+			if err := f.spend(textSteps(len(key.text)) * bits.Len(uint(len(keys)))); err != nil { // charge for sorting the keys
 				return Value{}, at.wrap(err)
 			}
 			out.add(key.text, v)
@@ -102,7 +102,7 @@ func computedMap(keys, values []compiled, maybe []bool, at sourcePos) eval {
 	}
 }
 
-// asMap orders the members that were added to n.
+// asMap sorts n's members and returns them as a Map. A duplicate key is an error.
 func (n *node) asMap(at sourcePos) (Value, error) {
 	if twice, ok := n.order(); !ok {
 		return Value{}, at.fail("the key %q is there twice", clip(twice))
@@ -167,7 +167,7 @@ func (c *compiler) index(operand, key ast.Expr, at sourcePos, optional bool) (co
 	return out, nil
 }
 
-// element returns v[key]. If there is no such element, missing is a message that says so.
+// element returns v[key]. If there is no such element, missing holds the error message.
 func (f *frame) element(v, key Value, path string) (found Value, missing string, err error) {
 	switch {
 	case v.kind == Map && key.kind == String:

@@ -6,9 +6,9 @@ import "errors"
 // same part many times.
 const maxMerged = 1 << 17
 
-// Merge applies a JSON Merge Patch (RFC 7396) to a map. Both must be maps. Members that are null in
-// the patch are removed, maps are merged, and other values are replaced. Members that the patch
-// does not name stay unchanged. looked is how many members of the patch were visited.
+// Merge applies a JSON Merge Patch (RFC 7396) to state. Both must be maps. Members that are null in the patch are
+// removed, maps are merged, and other values are replaced. Members absent from the patch stay unchanged. visited is the
+// number of patch members processed.
 func Merge(state, patch Value) (merged Value, visited int, err error) {
 	m := merger{left: maxMerged}
 	out := m.maps(state, patch)

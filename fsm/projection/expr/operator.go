@@ -163,7 +163,7 @@ func (c *compiler) equality(args []ast.Expr, equal bool, at sourcePos) (compiled
 	}}, nil
 }
 
-// membership compiles: element in list, name in map.
+// membership compiles the "in" operator, for list elements and map keys.
 func (c *compiler) membership(args []ast.Expr, at sourcePos) (compiled, error) {
 	parts, err := c.exprs(args)
 	if err != nil {
@@ -256,7 +256,7 @@ func (c *compiler) binary(args []ast.Expr, op *binaryOp, at sourcePos) (compiled
 	}}, nil
 }
 
-// blame says which kinds two operands have, if they are variables or members.
+// blame returns an error message suffix with the runtime types of the operands that are variables or fields.
 func blame(left compiled, a Value, right compiled, b Value) string {
 	var named []string
 	if left.path != "" {
@@ -328,8 +328,7 @@ func (f *frame) subtract(a, b Value) (Value, error) {
 	return f.inRange(shifted(kind, a, b, -1))
 }
 
-// madeText returns the string that make returns, after it has checked the size and spent the steps
-// for it.
+// madeText checks the size of a new string and charges the step budget for it, and only then builds it with make.
 func (f *frame) madeText(size int, make func() string) (Value, error) {
 	if size > maxText {
 		return Value{}, fmt.Errorf("a string of %d bytes would be made, the most is %d", size, maxText)

@@ -26,7 +26,7 @@ const maxRepeats = 1000
 // MaxPatterns is the highest total weight of the patterns of one expression or schema.
 const MaxPatterns = 1 << 14
 
-// classWeight is how many bytes of a pattern a class with hundreds of ranges counts as.
+// classWeight is the cost of a large character class, such as \p{L}, expressed in pattern bytes.
 const classWeight = 64
 
 // CompilePattern compiles a pattern of up to most bytes. It refuses patterns that RE2 does not
@@ -71,7 +71,7 @@ func (p *Pattern) Weight() int { return p.weight }
 // Steps returns how many steps it takes to match a text of that many bytes.
 func (p *Pattern) Steps(bytes int) int { return 1 + (bytes+1)*p.weight>>3 }
 
-// repeatsOf returns how many copies of a part the repeats in a pattern make.
+// repeatsOf returns the largest expansion factor of the counted repeats in a pattern. Nested repeats multiply.
 func repeatsOf(re *syntax.Regexp) (int, error) {
 	if re.Flags&syntax.FoldCase != 0 && foldsBeyondASCII(re) {
 		return 0, errors.New("a pattern ignores case (?i) in ASCII only: other letters depend on the version of Unicode")

@@ -18,18 +18,17 @@ import (
 // decide in the same way whether a limit is exceeded.
 const (
 	MaxSource  = 4 << 10   // bytes of an expression
-	MaxNesting = 2         // comprehensions inside each other
+	MaxNesting = 2         // nesting depth of comprehensions
 	maxText    = 256 << 10 // bytes of a computed string
-	// maxWork is how many steps one evaluation may take. A step takes at most 0.1 µs. These count
-	// as steps: each part of the expression, once for each iteration of the loops around it; calls;
-	// elements that are compared or copied; each 16 bytes of text that are read or written; and
-	// errors after which the evaluation continues.
+	// maxWork is the step budget of one evaluation. A step takes at most 0.1 µs. Steps are charged for each syntax node
+	// per loop iteration, each call, each element compared or copied, each 16 bytes of text read or written, and each
+	// suppressed error.
 	maxWork = 1 << 19
 )
 
 // Error is an error of compiling or evaluating an expression.
 type Error struct {
-	Line, Column int // from 1, columns in code points
+	Line, Column int // 1-based; columns count code points
 	Message      string
 }
 
@@ -54,11 +53,11 @@ type Program struct {
 	frames    sync.Pool
 }
 
-// reads says which members of a variable an expression reads.
+// reads records which fields of a variable an expression reads.
 type reads struct {
-	members map[string]sourcePos       // by name: where the expression first names it
-	inner   map[string]map[string]bool // by name: the members that it reads of this member; with "" it may read any
-	whole   bool                       // it may read any member
+	members map[string]sourcePos       // source position of the first reference to each field
+	inner   map[string]map[string]bool // subfields read of each field; "" means any subfield
+	whole   bool                       // the variable is used as a whole, so any field may be read
 }
 
 func (r *reads) add(name string, at sourcePos) {
@@ -77,15 +76,15 @@ func (r *reads) addInner(name, inner string) {
 	r.inner[name][inner] = true
 }
 
-// eval computes one part of an expression.
+// eval evaluates one subexpression.
 type eval func(f *frame) (Value, error)
 
 // frame is the state of one evaluation.
 type frame struct {
 	program *Program
 	slots   []Value // the program's variables, then those that macros declare
-	args    []Value // of the calls that are being evaluated, inner ones last
-	work    int     // remaining steps
+	args    []Value // argument stack of the calls in progress
+	work    int     // remaining step budget
 }
 
 // Compile compiles an expression for an engine. It may use the given variables. The error is an *Error.
@@ -144,10 +143,9 @@ func parse(source string) (*ast.AST, error) {
 	return tree, nil
 }
 
-// EvalWithin computes the expression with the values of the variables, in the order in which Compile was
-// given their names. It takes at most that many steps, or maxWork if that is lower. It also returns how
-// many steps it took; that is more than the limit if the evaluation failed because of it. The error is an
-// *Error.
+// EvalWithin evaluates the expression. values holds the variables in the order given to Compile. The step budget is the
+// smaller of steps and maxWork. took is the number of steps used, and exceeds the budget if the evaluation failed for
+// that reason. Any error is an *Error.
 func (p *Program) EvalWithin(steps int, values ...Value) (v Value, took int, err error) {
 	if len(values) != p.variables {
 		panic(fmt.Sprintf("expr: %d values for %d variables", len(values), p.variables))
@@ -166,12 +164,13 @@ func (p *Program) EvalWithin(steps int, values ...Value) (v Value, took int, err
 	return v, took, err
 }
 
-// errPanic stands for every panic of an evaluation. Its text is part of the replicated state, so it says
-// nothing that could differ between nodes or releases.
+// errPanic replaces any panic during evaluation. Its text becomes part of the replicated state, so it contains nothing
+// that could differ between nodes or releases.
 var errPanic = errors.New("the expression can't be evaluated, because of a fault in Cairn")
 
-// eval computes the expression. A fault in this package must not end all nodes, and again at each of their
-// starts. An evaluation depends only on its input, so it panics on all nodes in the same step.
+// eval evaluates the expression and converts a panic to errPanic. A bug in this package would otherwise crash every
+// node, and again on each replay. Recovering is deterministic, because an evaluation depends only on its input and
+// panics at the same step on every node.
 func (p *Program) eval(f *frame) (v Value, err error) {
 	defer func() {
 		if recover() != nil {
@@ -194,8 +193,8 @@ func (p *Program) Reads(variable, member string) bool {
 	return r.whole || named
 }
 
-// AddReads adds the names of the members that the expression may read of a member of a variable. It returns true if that may be
-// any.
+// AddReads adds to names the subfields of variable.member that the expression may read. It returns true if the
+// expression may read any subfield.
 func (p *Program) AddReads(names map[string]bool, variable, member string) (any bool) {
 	r := p.reads[variable]
 	if r == nil {
@@ -251,8 +250,8 @@ func (f *frame) spend(steps int) error {
 	return nil
 }
 
-// outlive spends the steps for an error after which the evaluation continues. It returns an error
-// if there are not enough.
+// outlive charges the step budget for an error that the evaluation suppresses, as in x || true. It returns an error if
+// the evaluation must stop.
 func (f *frame) outlive(failure error) error {
 	e, ok := failure.(*Error)
 	if f.work < 0 || !ok {

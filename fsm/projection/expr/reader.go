@@ -19,7 +19,7 @@ func Parse(b []byte) (Value, error) {
 	r := readers.Get().(*reader)
 	r.text = string(b)
 	v, err := r.whole()
-	clear(r.names) // so that the pool does not keep an event's memory; take has cleared the rest
+	clear(r.names) // do not let the pool retain event data; popped entries are already cleared
 	clear(r.values)
 	*r = reader{names: r.names[:0], values: r.values[:0]}
 	readers.Put(r)
@@ -32,8 +32,8 @@ var readers = sync.Pool{New: func() any { return &reader{names: make([]string, 0
 type reader struct {
 	text   string
 	at     int
-	names  []string // of the maps that are being read, inner ones last
-	values []Value  // of the maps and lists that are being read, inner ones last
+	names  []string // stack of the keys of the objects being parsed
+	values []Value  // stack of the values of the objects and arrays being parsed
 }
 
 // whole reads the text, which must be one value.

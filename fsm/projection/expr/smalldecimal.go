@@ -7,15 +7,14 @@ import (
 	"strconv"
 )
 
-// smallDecimal is a decimal of up to 18 digits: units × 10^exp. Nearly all numbers are small
-// decimals, and calculating with them allocates no memory. Its methods return false if only a
-// decimal of any length can hold the result. Otherwise both give the same result.
+// smallDecimal is the allocation-free fast path for decimals of up to 18 digits: units × 10^exp. Its methods return
+// false if the result needs arbitrary precision. Otherwise they give the same result as the arbitrary-precision path.
 type smallDecimal struct {
 	units int64
 	exp   int32
 }
 
-// smallLimit is more than the units of any smallDecimal.
+// smallLimit is the exclusive upper bound on the magnitude of smallDecimal.units.
 const smallLimit = 1_000_000_000_000_000_000
 
 // tens are the powers of ten up to smallLimit.
@@ -131,7 +130,7 @@ func (s smallDecimal) times(other smallDecimal) (smallDecimal, bool) {
 
 // over divides, and returns false if the result has more digits than fit.
 func (s smallDecimal) over(other smallDecimal) (smallDecimal, bool) {
-	if s.units%other.units != 0 { // append as many zeros as fit
+	if s.units%other.units != 0 { // scale up the dividend as far as possible and try again
 		for magnitude(s.units) < smallLimit/10 {
 			s.units *= 10
 			s.exp--
@@ -167,7 +166,7 @@ func (s smallDecimal) integer() (int64, bool) {
 	return s.units, ok
 }
 
-// changed applies a function of one number.
+// changed returns the result of a unary operation on s.
 func (s smallDecimal) changed(how change) smallDecimal {
 	switch how {
 	case negated:
@@ -186,7 +185,7 @@ func (s smallDecimal) changed(how change) smallDecimal {
 
 // whole rounds s, which has a fraction, to an integer.
 func (s smallDecimal) whole(how change) smallDecimal {
-	unit := int64(math.MaxInt64) // larger than twice any units, so that all round to 0
+	unit := int64(math.MaxInt64) // more than twice any s.units, so the quotient is 0 and the remainder is below one half
 	if -s.exp < int32(len(tens)) {
 		unit = tens[-s.exp]
 	}

@@ -12,8 +12,8 @@ import (
 
 // timeRange is the range of an engine's timestamps and durations.
 type timeRange struct {
-	first, last int64 // seconds of a timestamp
-	duration    int64 // seconds of a duration, in either direction
+	first, last int64 // timestamp bounds, in Unix seconds
+	duration    int64 // largest magnitude of a duration, in seconds
 	err         error
 }
 
@@ -115,7 +115,7 @@ func toDuration(f *frame, a []Value) (Value, error) {
 	if d, err := time.ParseDuration(s); err == nil {
 		return timeValue(Duration, 0, int64(d)), nil
 	}
-	if f.program.engine >= Decimals && s != "" { // it may be longer than a time.Duration can be
+	if f.program.engine >= Decimals && s != "" { // the duration may exceed the range of time.Duration
 		n, err := strconv.ParseInt(s[:len(s)-1], 10, 48)
 		if unit := map[byte]int64{'h': 3600, 'm': 60, 's': 1}[s[len(s)-1]]; err == nil && unit > 0 {
 			return f.inRange(timeValue(Duration, n*unit, 0))
@@ -198,7 +198,7 @@ func zoneOf(s string) (*time.Location, error) {
 // texts sort like the times.
 const timeForm = "2006-01-02T15:04:05.000000000Z"
 
-// timeText returns the text of a timestamp, in a form of package time, or of a duration.
+// timeText formats a timestamp with the time layout form, or a duration as seconds.
 func (v Value) timeText(form string) string {
 	if v.kind == Timestamp {
 		return v.time().Format(form)

@@ -42,7 +42,7 @@ type Value struct {
 // node holds the elements of a list, the members of a map in byte order of their names, or the
 // value of an optional, if it has one.
 type node struct {
-	names  []string // of a map only
+	names  []string // map keys; nil for lists and optionals
 	values []Value
 }
 

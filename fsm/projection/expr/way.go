@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// The functions here say what to write instead, at the end of messages of the compiler and of what people are shown. No
-// message of an evaluation may use them: its text is stored in rows.
+// This file builds the suggestions appended to compile errors and to failure reasons shown to users. Evaluation errors
+// must not include them, because their text is stored in rows and can never change.
 
-// ofSpan says how the length of a time span becomes a number.
+// ofSpan is the suggestion for converting a duration to a number.
 const ofSpan = "the length of a time span is a number with (b - a).getSeconds(), or getHours() / 24 for days"
 
-// wayToCall says how a function takes a value that is not of its kinds.
+// wayToCall suggests a conversion for a function argument of the wrong type, or returns "".
 func wayToCall(name string, arg compiled, want kinds) string {
 	x := arg.path
 	if x == "" {
@@ -29,7 +29,7 @@ func wayToCall(name string, arg compiled, want kinds) string {
 	return ""
 }
 
-// wayToCombine says how two values can be operands that can't be it as they are.
+// wayToCombine suggests a conversion for operands of incompatible types, or returns "".
 func wayToCombine(sign string, left, right compiled) string {
 	a, b := left.kinds, right.kinds
 	both, orders := a|b, strings.ContainsAny(sign, "<>")
@@ -57,21 +57,21 @@ func wayToCombine(sign string, left, right compiled) string {
 	return ""
 }
 
-// partsOfTimes are names that people try first for the parts of a time.
+// partsOfTimes maps names that users commonly guess for date and time accessors to their CEL equivalents.
 var partsOfTimes = map[string]string{
 	"year": "getFullYear()", "getYear": "getFullYear()", "month": "getMonth(), from 0 on", "day": "getDate()", "getDay": "getDate(), or getDayOfWeek()",
 	"date": "getDate()", "weekday": "getDayOfWeek(), from 0 on for Sunday", "hour": "getHours()", "hours": "getHours()", "minute": "getMinutes()", "minutes": "getMinutes()",
 	"second": "getSeconds()", "seconds": "getSeconds()", "days": "getHours() / 24 for the days of a time span", "getDays": "getHours() / 24 for the days of a time span",
 }
 
-// otherNames are names of functions in other languages.
+// otherNames maps function names from other languages to their CEL equivalents.
 var otherNames = map[string]string{
 	"length": "size()", "len": "size()", "count": "size()", "toLowerCase": "lowerAscii()", "lower": "lowerAscii()", "toUpperCase": "upperAscii()", "upper": "upperAscii()",
 	"includes": "contains()", "toString": "string(x)", "str": "string(x)", "substr": "substring(from, to)", "number": "double(x)", "float": "double(x)",
 	"date_trunc": "string(event.time).substring(0, 7) for the month", "strftime": "string(event.time).substring(0, 7) for the month", "coalesce": "a.?b.orValue(0)",
 }
 
-// wayToName says which function has another name here.
+// wayToName suggests the CEL equivalent of an unknown function or field name, or returns "".
 func wayToName(name string) string {
 	if way := partsOfTimes[name]; way != "" {
 		return "; write " + way
@@ -87,8 +87,7 @@ var (
 	lacksMember = regexp.MustCompile(`(?:^|: )([\w.]+) has no member "([A-Za-z_]\w*)"`)
 )
 
-// Way returns the reason for which an event could not be folded, as people should see it: with what to write instead.
-// What is stored stays as it is.
+// Way appends a suggested fix to a stored evaluation error, for display to users. The stored text is not changed.
 func Way(reason string) string {
 	if found := timeAndText.FindStringSubmatch(reason); found != nil {
 		return fmt.Sprintf("%s; write timestamp(%s), because a row keeps times as texts", reason, found[1])

@@ -79,7 +79,7 @@ func (w *writer) elements(v Value, depth int) error {
 			return err
 		}
 		if len(w.out) > w.most {
-			return nil // AppendJSON returns the error
+			return nil // stop early; AppendJSON reports that the size limit is exceeded
 		}
 	}
 	w.out = append(w.out, right)

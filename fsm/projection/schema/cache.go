@@ -23,7 +23,7 @@ type lazy[T interface{ size() int }] struct {
 type made[T any] struct {
 	value T
 	err   error
-	used  atomic.Bool // since the cache last checked
+	used  atomic.Bool // reference bit: set on access, cleared by the eviction scan
 }
 
 func (l *lazy[T]) get() (T, error) {
@@ -62,13 +62,13 @@ func (l *lazy[T]) evict() (unused bool) {
 	return true
 }
 
-// cache has the compiled schemas and upcasts of a registry and of all that With made from it. It
-// evicts by the second-chance algorithm.
+// cache bounds the memory of the compiled schemas and upcasts shared by a registry and the copies derived from it. It
+// uses second-chance eviction.
 type cache struct {
-	most  int // bytes
+	most  int // capacity in bytes
 	mu    sync.Mutex
-	items []cached // under mu; the first is checked next
-	size  int      // under mu
+	items []cached // eviction queue, next candidate first; guarded by mu
+	size  int      // current size in bytes; guarded by mu
 }
 
 type cached struct {

@@ -6,9 +6,8 @@ import (
 	"cairn/event"
 )
 
-// Check returns an error if a stored event can't be read in the form of the newest schema of its
-// type. Then its upcast fails or gives invalid data, or there is no upcast. It returns nil for
-// types without schemas.
+// Check returns an error if a stored event cannot be converted to the latest schema of its type, because the upcast is
+// missing, fails or produces invalid data. It returns nil for types without schemas.
 func (g *Registry) Check(e *event.Event) error {
 	if g.Newest(e.Type) == 0 || event.IsSystem(e.Stream) {
 		return nil

@@ -8,11 +8,11 @@ import (
 	"cairn/event"
 )
 
-// weigh computes the cost of a schema, and returns how many schemas it contains. The error says why
-// the schema can't be used.
+// weigh computes the worst-case validation cost of a schema and returns its number of subschemas. It returns an error
+// if the schema is unsupported or too expensive.
 //
-// A validation does not remember which schemas it has applied to a value. So two references to the
-// same schema cost twice. In a schema that refers to itself, the cost doubles with each level.
+// The validator does not memoize, so two references to the same subschema cost twice as much. In a recursive schema,
+// the cost can double with each level.
 func (d *document) weigh() (parts int, err error) {
 	w := make(weigher)
 	for depth := range d.cost {
@@ -28,13 +28,13 @@ func (d *document) weigh() (parts int, err error) {
 	return len(w), nil
 }
 
-// weigher has the weights that were computed so far.
+// weigher memoizes the validation cost of each subschema.
 type weigher map[*jsonschema.Schema]*weight
 
 type weight struct {
-	inPlace, all, either []*jsonschema.Schema // see the functions inPlace and within
+	inPlace, all, either []*jsonschema.Schema // subschemas, as returned by the functions inPlace and within
 	own                  float64
-	byDepth              [event.MaxDepth + 1]float32 // 0 = not computed yet
+	byDepth              [event.MaxDepth + 1]float32 // cost by nesting depth; 0 if not computed yet
 }
 
 // weighing marks a schema whose cost is being computed.
@@ -107,8 +107,8 @@ func inPlace(s *jsonschema.Schema) []*jsonschema.Schema {
 	return list
 }
 
-// within returns the schemas that s applies to an element or member of the value. It applies all of
-// the first, but only one of the others.
+// within returns the subschemas that s applies to an array element or object member. Every schema in all may apply to
+// the same child value, but at most one in either does.
 func within(s *jsonschema.Schema) (all, either []*jsonschema.Schema) {
 	additional, _ := s.AdditionalProperties.(*jsonschema.Schema)
 	for _, one := range []*jsonschema.Schema{s.PropertyNames, additional, s.UnevaluatedProperties, s.Contains, s.Items2020, s.UnevaluatedItems} {

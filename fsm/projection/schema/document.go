@@ -17,8 +17,8 @@ import (
 // document is a compiled JSON Schema.
 type document struct {
 	schema *jsonschema.Schema
-	// cost is the maximum number of times that schemas are applied on the way from the whole data
-	// to one value in it, by the depth of that value.
+	// cost[n] is the maximum number of subschema evaluations on the path from the root of the data to a value at depth
+	// n.
 	cost    [event.MaxDepth + 1]float64
 	matches bool // whether the schema has patterns
 	memory  int  // approximate, in bytes
@@ -26,8 +26,7 @@ type document struct {
 
 func (d *document) size() int { return d.memory }
 
-// The memory of a compiled schema, in bytes: for each schema in it, for each byte of its text, and
-// for each unit of weight of its patterns.
+// Estimated memory of a compiled schema, in bytes: per subschema, per byte of source, and per unit of pattern weight.
 const (
 	partMemory    = 1000
 	textMemory    = 20
@@ -37,8 +36,8 @@ const (
 // baseURL is the URL of a document without an "$id".
 const baseURL = "cairn://schema/"
 
-// maxCost limits how many times one Validate applies schemas. The number is estimated before. If a
-// schema applies itself twice to the same value, its cost doubles with each level of nesting.
+// maxCost limits the subschema evaluations of one Validate call, as estimated in advance. If a schema applies itself
+// twice to the same value, its cost doubles with each level of nesting.
 const maxCost = 2e7
 
 // closed is a loader that loads nothing. So the meaning of a schema never depends on the network.
@@ -48,8 +47,8 @@ var errOutside = errors.New("refers to another document")
 
 func (closed) Load(string) (any, error) { return nil, errOutside }
 
-// compile compiles a schema in canonical form. engine decides about the syntax of its patterns. If
-// formats is true, "format" is checked, and not only a description. The error is an *Error.
+// compile compiles a schema from canonical JSON. engine determines the regular expression syntax. If formats is true,
+// "format" is an assertion instead of an annotation. Any error is an *Error.
 func compile(engine int, source []byte, formats bool) (*document, error) {
 	const at = "schema"
 	doc, m, err := decode(source)
@@ -102,7 +101,7 @@ func compileError(err error) *Error {
 		return refusef("schema", "refers to %s, which is another document: copy that schema into \"$defs\"", clip(outside.URL))
 	case errors.As(err, &form) && errors.As(form.Err, &invalid):
 		if found := flatten(invalid); len(found) > 0 {
-			var texts []string // for a choice: one message for each alternative
+			var texts []string // anyOf and oneOf produce one message per alternative
 			for _, f := range found {
 				if f.Path == found[0].Path {
 					texts = append(texts, f.Message)
@@ -117,13 +116,12 @@ func compileError(err error) *Error {
 // measure describes a JSON value before it is validated.
 type measure struct {
 	values int    // number of values, including nested ones
-	depth  int    // of the most deeply nested value, from 0
+	depth  int    // maximum nesting depth; the root is 0
 	number string // the first number that is too long or large to calculate with; "" = none
 	path   []string
 }
 
-// The limits of numbers. Each is converted to a fraction of integers, which may have as many digits
-// as the exponent says.
+// Limits of JSON numbers. The validator converts each number to a big rational, whose size grows with the exponent.
 const (
 	maxDigits   = 1000
 	maxExponent = 1000
@@ -162,7 +160,7 @@ func (m *measure) visit(v any, path []string) {
 	}
 }
 
-// countable reports whether a number is within the limits.
+// countable reports whether a JSON number is within maxDigits and maxExponent.
 func countable(n string) bool {
 	digits, exponent := n, "0"
 	if i := strings.IndexAny(n, "eE"); i >= 0 {
@@ -172,7 +170,7 @@ func countable(n string) bool {
 	return err == nil && len(digits) <= maxDigits && -maxExponent <= e && e <= maxExponent
 }
 
-// work is the most that a validation takes: how many times schemas are applied.
+// work returns an upper bound on the subschema evaluations needed to validate the measured data.
 func (d *document) work(m *measure) float64 {
 	return float64(m.values) * d.cost[min(m.depth, event.MaxDepth)]
 }

@@ -7,14 +7,14 @@ import (
 	"cairn/event"
 )
 
-// down converts e from a later place on its line to a schema of a type. It reports whether that is
-// possible. Data from before the first schema of that type stays as it is.
+// down downcasts e in place to the given version of typ, undoing renames on the way, and reports whether it succeeded.
+// Data that predates the first schema of typ is left unchanged.
 func (g *Registry) down(e *event.Event, typ string, number uint32) bool {
 	for e.Type != typ || e.Schema > number {
 		switch {
 		case e.Schema > g.Newest(e.Type):
 			return false
-		case e.Schema == 0: // the schema that gave the type this name made such data
+		case e.Schema == 0: // version 0 of a new type name equals the last version of the old name
 			older := g.older[e.Type]
 			if older == "" {
 				return false
@@ -27,11 +27,11 @@ func (g *Registry) down(e *event.Event, typ string, number uint32) bool {
 	if e.Schema == 0 || e.Schema == number {
 		return true
 	}
-	return g.Upcast(e, number) == nil && e.Schema == number // a downcast went past it
+	return g.Upcast(e, number) == nil && e.Schema == number // a downcast skipped past the target version
 }
 
-// stepDown converts e to an older schema of its type, but not to one below least, unless a downcast
-// makes data of that one.
+// stepDown converts e to an older schema version of its type and reports whether it succeeded. It goes below version
+// least only if an explicit downcast targets such a version.
 func (g *Registry) stepDown(e *event.Event, least uint32) bool {
 	c := g.types[e.Type]
 	s := c.steps[e.Schema-1]
@@ -65,8 +65,8 @@ func (g *Registry) stepDown(e *event.Event, least uint32) bool {
 	return false
 }
 
-// givesAgain reports whether the data of e, read as data of an older schema, is upcast to what it is.
-// The upcast may leave members out, which the older program does not know.
+// givesAgain reports whether e's data can be served unchanged as version older, because upcasting it from that version
+// reproduces it. The upcast may drop fields, which an older client would ignore.
 func (g *Registry) givesAgain(e *event.Event, older uint32) bool {
 	again := *e
 	again.Schema = older

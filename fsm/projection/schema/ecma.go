@@ -20,11 +20,10 @@ import (
 // every node, whatever version of Go built the program.
 const unicodeVersion = "15.0.0"
 
-// errOnlyRE2 says that a pattern uses syntax that only RE2 has, such as (?i). Then the whole
-// pattern counts as one in RE2 syntax.
+// errOnlyRE2 signals that a pattern uses RE2-only syntax, such as (?i). The whole pattern is then compiled as RE2.
 var errOnlyRE2 = errors.New("this is not syntax of ECMA-262")
 
-// unboundedError says that a pattern uses syntax that can't be matched in bounded time.
+// unboundedError reports regular expression syntax that cannot be matched in bounded time.
 type unboundedError struct{ what, instead string }
 
 func (e *unboundedError) Error() string {
@@ -133,7 +132,7 @@ func (t *translation) class() error {
 			t.rest = t.rest[size:]
 		}
 	}
-	return nil // RE2 reports the missing end
+	return nil // RE2 reports the missing ']'
 }
 
 // escape translates the part after '\'.
@@ -261,7 +260,7 @@ func (t *translation) property(not, inClass bool) error {
 		return nil
 	}
 	var ranges strings.Builder
-	next := rune(0) // after the last range
+	next := rune(0) // first code point after the previous range
 	each(table, func(from, to rune) {
 		if !not {
 			fmt.Fprintf(&ranges, `\x{%x}-\x{%x}`, from, to)
@@ -297,7 +296,7 @@ func tableOf(name string) *unicode.RangeTable {
 	if short, ok := unicode.CategoryAliases[name]; ok {
 		name = short
 	}
-	if name == "C" || name == "Cn" { // they contain characters that are not assigned yet
+	if name == "C" || name == "Cn" { // these categories include unassigned code points, which vary by Unicode version
 		return nil
 	}
 	return unicode.Categories[name]

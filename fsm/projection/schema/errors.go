@@ -8,13 +8,13 @@ import (
 	"cairn/event"
 )
 
-// ErrUnchanged is the error of a registration that is already there with the same content.
+// ErrUnchanged is returned when a schema version is already registered with the same content.
 var ErrUnchanged = errors.New("is already registered with the same content")
 
-// Error says why a registration or a definition is refused.
+// Error reports why a schema registration or a definition was rejected.
 type Error struct {
-	Path         string // of the member, such as schema, when.FundsDeposited or examples[0].new
-	Line, Column int    // in its expression, from 1; 0 = not known
+	Path         string // path of the invalid field, such as schema, when.FundsDeposited or examples[0].new
+	Line, Column int    // 1-based location in the field's expression; 0 if unknown
 	Message      string
 }
 
@@ -32,7 +32,7 @@ func refusef(path, format string, args ...any) *Error {
 	return &Error{Path: path, Message: fmt.Sprintf(format, args...)}
 }
 
-// NumberError says that a registration does not have the next number.
+// NumberError reports that a registration is not the next schema version of its type, or that the type was renamed.
 type NumberError struct {
 	Type    string
 	Number  uint32
@@ -54,7 +54,7 @@ func (e *NumberError) Error() string {
 // maxViolations is how many errors a Violation has at most.
 const maxViolations = 20
 
-// Violation says where data does not conform to a schema.
+// Violation lists the places where data does not conform to a schema.
 type Violation struct {
 	Type   string
 	Schema uint32

@@ -9,7 +9,7 @@ import (
 	"cairn/event"
 )
 
-// checkExamples tests the expressions of s, which is the next schema, with its examples.
+// checkExamples tests the upcasts and the downcast of the new schema version s against its examples.
 func (g *Registry) checkExamples(s *step) error {
 	for i := range s.Examples {
 		ex, at := &s.Examples[i], fmt.Sprintf("examples[%d]", i)
@@ -43,7 +43,8 @@ func (g *Registry) checkUpcast(s *step, ex *Example, at string) error {
 	if err != nil {
 		return refusef(at+".old", "the upcast fails: %v", err)
 	}
-	// Apply decides this. A number beyond the limits has never been the same as another one.
+	// This runs in Apply, so the result must not change between releases: a number beyond the limits has always counted
+	// as a mismatch.
 	_, m, err := decode(got)
 	if err != nil || m.number != "" || !event.SameContent(&event.Event{Data: got}, &event.Event{Data: ex.New}) {
 		return refusef(at+".new", "is not the result of the upcast, which is %s", clip(string(got)))
@@ -72,14 +73,14 @@ func (g *Registry) checkDowncast(s *step, ex *Example, at string) error {
 	}
 	if older := s.downTo(); older > 0 {
 		if found := g.types[s.Type].steps[older-1].plain(got); found != nil {
-			return refusef("downcast", "makes %s of %s.new, which is %v", clip(string(got)), at, &Violation{s.Type, older, found})
+			return refusef("downcast", "produces %s from %s.new, which is %v", clip(string(got)), at, &Violation{s.Type, older, found})
 		}
 	}
 	return nil
 }
 
-// downTo returns the schema of the data that the downcast makes: the oldest one in From, because those
-// between may be wrong, or else the one before. 0 = from before the first schema.
+// downTo returns the schema version that the downcast produces. That is the oldest nonzero version in From, because the
+// versions in between may be faulty, and otherwise the previous version. 0 means the format before the first schema.
 func (r *Registration) downTo() uint32 {
 	for _, older := range slices.Sorted(maps.Keys(r.From)) {
 		if older > 0 {

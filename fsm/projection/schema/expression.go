@@ -13,7 +13,7 @@ import (
 // upcast is a compiled expression that converts old data to new data.
 type upcast struct {
 	program         *expr.Program
-	ofEvent, ofMeta bool // whether it may read members of the event, and its meta
+	ofEvent, ofMeta bool // whether the expression may read any event field, and event.meta in particular
 	memory          int  // approximate, in bytes
 }
 

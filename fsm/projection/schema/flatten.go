@@ -15,9 +15,9 @@ import (
 
 var english = message.NewPrinter(language.English)
 
-// flatten returns the errors of a validation, sorted by path, and at most maxViolations. It walks
-// over maps, so the errors come in any order. There may be as many errors as values. So it creates
-// a message only for errors that may be among the first.
+// flatten returns the first maxViolations validation errors, sorted by path. The validator iterates over maps, so its
+// errors come in random order, and there may be one per value. flatten therefore formats only the errors that may be
+// among the first.
 func flatten(e *jsonschema.ValidationError) []event.ViolationError {
 	first := make([]event.ViolationError, 0, maxViolations+1) // sorted
 	walkErrors(e, func(e *jsonschema.ValidationError) {
@@ -40,8 +40,8 @@ func flatten(e *jsonschema.ValidationError) []event.ViolationError {
 	return first
 }
 
-// walkErrors calls each with the errors that are specific: the leaves. Errors about names and
-// "contains" count as leaves too, because the errors below them are about other values.
+// walkErrors calls each for the leaves of a validation error tree. "propertyNames" and "contains" errors count as
+// leaves, because their causes refer to other values.
 func walkErrors(e *jsonschema.ValidationError, each func(*jsonschema.ValidationError)) {
 	leaf := len(e.Causes) == 0
 	switch e.ErrorKind.(type) {

@@ -12,9 +12,9 @@ import (
 
 // The limits of the patterns of one schema.
 const (
-	maxPattern  = 512                  // bytes of each
-	maxPatterns = 64                   // different ones
-	maxWeight   = 4 * expr.MaxPatterns // of all together
+	maxPattern  = 512                  // bytes per pattern
+	maxPatterns = 64                   // distinct patterns per schema
+	maxWeight   = 4 * expr.MaxPatterns // total weight (complexity) of a schema's patterns
 )
 
 // patterns compiles the patterns of one schema. When they are too many or too complex, it refuses
@@ -23,8 +23,8 @@ type patterns struct {
 	engine int // with engine 1, patterns have the syntax of RE2
 	known  map[string]*expr.Pattern
 	weight int
-	fault  *Error // why this package refuses a pattern; nil = it does not
-	bad    string // the pattern that fault is about; "" = all
+	fault  *Error // why a pattern was rejected, or nil
+	bad    string // the pattern that caused fault; "" if a limit on all patterns did
 }
 
 // compile is the regular expression engine of the schema's compiler.
@@ -40,8 +40,8 @@ func (p *patterns) compile(source string) (jsonschema.Regexp, error) {
 	}
 	re, err := p.translated(source)
 	if err != nil {
-		// For invalid syntax, the schema's compiler reports the path. Patterns come here in any
-		// order, so the error is about the first one in alphabetical order.
+		// The schema compiler reports syntax errors itself, with their path. Patterns arrive in random order, so report
+		// the alphabetically first bad one to stay deterministic.
 		var syntaxError *syntax.Error
 		if !errors.As(err, &syntaxError) && (p.bad == "" || source < p.bad) {
 			p.bad, p.fault = source, refusef("schema", "has the pattern %q: %v", clip(source), err)
@@ -81,9 +81,8 @@ func (p *patterns) refuse(format string, args ...any) (jsonschema.Regexp, error)
 // pattern.
 const maxMatching = 3e7
 
-// matching estimates the work for the patterns of a schema with some data, before any pattern is
-// matched. It visits all schemas that a validation may apply, and some more. Their number is
-// limited (maxCost).
+// matching estimates the cost of regular expression matching before a validation runs, and tracks the remaining budget.
+// It visits a superset of the subschemas that the validation would apply; maxCost bounds their number.
 type matching struct{ left float64 }
 
 func (m *matching) affords(s *jsonschema.Schema, v any) bool {
@@ -122,7 +121,7 @@ func (m *matching) affords(s *jsonschema.Schema, v any) bool {
 	return m.left >= 0
 }
 
-// member is affords for one member of an object.
+// member charges the pattern matching cost of one object member, and reports whether the budget suffices.
 func (m *matching) member(s *jsonschema.Schema, name string, member any) bool {
 	if s.PropertyNames != nil && !m.affords(s.PropertyNames, name) {
 		return false

@@ -8,49 +8,46 @@ import (
 	"cairn/event"
 )
 
-// Programs and events of different times
+// The schema versions of an event type form a chain. Upcasts convert data forward along it, and downcasts convert it
+// backward. A rename can continue the chain (Registration.Continues), in which case events with the new name count as
+// later versions.
 //
-// The schemas of a type are a line. On it data is converted up by upcasts, and down by downcasts. A
-// new name continues the line of its type (Registration.Continues): events with the new name count as
-// events of later schemas.
+// A client reads all events of a chain at one target version:
 //
-// A program reads every event of a line in one form, which is its place on the line:
+//   - the latest version that the client specifies;
+//   - otherwise, the latest default that a registration sets with "unnamed";
+//   - otherwise, the latest version.
 //
-//   - the latest schema that the program names;
-//   - if it names none, the latest that a schema says with "unnamed";
-//   - if none says it, the newest.
-//
-// An event from before that place is upcast. A later event is converted down from schema to schema, by
-// the downcast, or as it is if the upcast gives the same data again. If that is not possible from its own
-// schema, it may be from the newest, which can mend the ones before. Otherwise the program must not go
-// on: what it has read would look whole. The error is a *BeyondError.
+// An older event is upcast. A newer event is converted down one version at a time, by a downcast, or unchanged if
+// upcasting its data reproduces it. If that fails, the conversion is retried by way of the latest version, which may
+// repair earlier ones. If that fails too, the read ends with a *BeyondError, because skipping the event would give the
+// client an incomplete history that looks complete.
 
-// Reader converts events for one program. It is immutable, and goroutines may share it.
+// Reader converts events to the schema versions that one client expects. It is immutable and safe for concurrent use.
 type Reader struct {
 	registry *Registry
-	named    map[string]uint32 // by type; not 0
+	named    map[string]uint32 // schema version that the client requested, by event type; never 0
 }
 
-// BeyondError says that a program can't read an event, because the event has a later schema than the
-// program knows.
+// BeyondError reports that an event cannot be downcast to the older schema version that a client reads.
 type BeyondError struct {
-	Type     string // of the event, as stored
-	Schema   uint32 // of the event
+	Type     string // stored type of the event
+	Schema   uint32 // stored schema version of the event
 	Position uint64
-	Known    string // the type that the program knows
-	Number   uint32 // its schema
+	Known    string // type name that the client expects
+	Number   uint32 // schema version that the client expects
 }
 
 func (e *BeyondError) Error() string {
 	return fmt.Sprintf("the event at position %d has schema %d of type %s, and its data can't be converted to schema %d of type %s, "+
-		"which the program reads: run a newer program that names a later schema, or register a schema with a downcast and \"from\" for schema %d", e.Position, e.Schema, e.Type, e.Number, e.Known, e.Number)
+		"which the client reads: update the client to request a later schema, or register a schema with a downcast and \"from\" for schema %d", e.Position, e.Schema, e.Type, e.Number, e.Known, e.Number)
 }
 
-// MissingError says that a program names a schema that is not in force.
+// MissingError reports that a client requested a schema version that is not active, or one that renamed its type.
 type MissingError struct {
 	Type    string
 	Schema  uint32
-	Renamed string // that schema gave the type this name; "" = there is no such schema
+	Renamed string // new type name set by that version; "" if the version does not exist
 }
 
 func (e *MissingError) Error() string {
@@ -60,7 +57,7 @@ func (e *MissingError) Error() string {
 	return fmt.Sprintf("type %s has no schema %d", e.Type, e.Schema)
 }
 
-// Reader returns the Reader of a program that names these schemas, by type. The error is a
+// Reader returns a Reader for a client that requests the given schema versions, by event type. Any error is a
 // *MissingError.
 func (g *Registry) Reader(named map[string]uint32) (*Reader, error) {
 	for typ, number := range named {
@@ -78,12 +75,12 @@ func (g *Registry) Reader(named map[string]uint32) (*Reader, error) {
 // Registry returns the schemas that the reader uses.
 func (r *Reader) Registry() *Registry { return r.registry }
 
-// Unaware returns the Reader of programs that name no schema. It is nil while they read the newest
-// form of all types, which Registry.Upcast gives. A Registry always returns the same Reader.
+// Unaware returns the Reader for clients that specify no schema versions. It is nil if they read the latest version of
+// every type, for which Registry.Upcast suffices. A Registry always returns the same Reader.
 func (g *Registry) Unaware() *Reader { return g.unaware }
 
-// Widen returns a query that also matches the other names on the lines of its types. So who asks for
-// the old name of a type gets the events with the new one, and the other way round.
+// Widen extends a query to all names of its renamed event types, so that a query for the old name also matches the new
+// name, and vice versa.
 func (g *Registry) Widen(q event.Query) event.Query {
 	if len(g.older) == 0 {
 		return q
@@ -104,8 +101,8 @@ func (g *Registry) Widen(q event.Query) event.Query {
 	return wide
 }
 
-// Names returns all names on the line of a type, from the first on. Only names that continue the line
-// count, so most types have one.
+// Names returns all names of an event type, oldest first. Only renames with Registration.Continues count, so most types
+// have one name.
 func (g *Registry) Names(typ string) []string {
 	names := []string{g.first(typ)}
 	for {
@@ -124,7 +121,8 @@ func (g *Registry) first(typ string) string {
 	return typ
 }
 
-// place returns the place of the reader on the line of a type. typ = "" means the newest.
+// place returns the type name and schema version to which the reader converts events of the given type. An empty typ
+// means the latest version.
 func (r *Reader) place(of string) (typ string, number uint32) {
 	first := r.registry.first(of)
 	for name := first; name != ""; name, _ = r.registry.Renamed(name) {
@@ -143,8 +141,7 @@ func (r *Reader) place(of string) (typ string, number uint32) {
 	return typ, number
 }
 
-// NeedsUpcast reports whether the reader may get events of a type and schema in another form than the
-// stored one.
+// NeedsUpcast reports whether events with this stored type and schema version may need conversion for the reader.
 func (r *Reader) NeedsUpcast(typ string, schema uint32) bool {
 	known, number := r.place(typ)
 	if known == "" {
@@ -153,8 +150,8 @@ func (r *Reader) NeedsUpcast(typ string, schema uint32) bool {
 	return typ != known || schema != number
 }
 
-// Upcast converts e, a copy of a stored event, to the form of the reader. After an error e is unchanged.
-// It is a *BeyondError, or that of Registry.Upcast. Data that schemas don't describe stays as it is.
+// Upcast converts e, a copy of a stored event, up or down to the reader's schema version. Non-JSON and erased data is
+// left unchanged. On failure e is not modified, and the error is a *BeyondError or comes from Registry.Upcast.
 func (r *Reader) Upcast(e *event.Event, _ uint32) error {
 	g := r.registry
 	known, number := r.place(e.Type)
@@ -183,7 +180,7 @@ func (r *Reader) Upcast(e *event.Event, _ uint32) error {
 		return err
 	}
 	if g.leads(now.Type, known) && now.Type != known {
-		return nil // from before the first schema: it stays as it is
+		return nil // the event predates the first schema and has no upcast, so leave it unchanged
 	}
 	if stored := now; !g.down(&now, known, number) {
 		now = stored
@@ -195,7 +192,7 @@ func (r *Reader) Upcast(e *event.Event, _ uint32) error {
 	return nil
 }
 
-// leads reports whether a type is another one, or was renamed to it.
+// leads reports whether typ equals to, or was renamed to it directly or indirectly.
 func (g *Registry) leads(typ, to string) bool {
 	for typ != to && typ != "" {
 		typ, _ = g.Renamed(typ)

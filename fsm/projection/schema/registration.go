@@ -15,24 +15,25 @@ import (
 
 // The limits of a registration, in bytes.
 const (
-	MaxSchema   = 32 << 10  // the JSON Schema, in canonical form
-	MaxUpcast   = 4 << 10   // the expression
-	MaxBody     = 512 << 10 // the whole request body
+	MaxSchema   = 32 << 10  // size of the JSON Schema in canonical form
+	MaxUpcast   = 4 << 10   // size of one upcast or downcast expression
+	MaxBody     = 512 << 10 // size of the whole request body
 	maxExamples = 64
 )
 
-// Registration is one schema of a type. It must not be changed. The members with a name in JSON are
-// in the order of the canonical form, which is part of events.
+// Registration is one schema version of an event type. It must not be modified. The order of the JSON fields determines
+// the canonical encoding that is stored in the log.
 type Registration struct {
 	Type   string `json:"-"`
-	Number uint32 `json:"-"` // from 1 on
-	Engine int    `json:"-"` // number of the expression engine that it uses
-	// Version and Continues are those of event.SchemaRegistered.
+	Number uint32 `json:"-"` // schema version, starting at 1
+	Engine int    `json:"-"` // version of the expression engine
+	// Version is the cluster version whose rules apply. Continues means that events with the name Renamed count as
+	// later versions of Type. Both come from event.SchemaRegistered.
 	Version   uint32 `json:"-"`
 	Continues bool   `json:"-"`
 
 	Schema jsontext.Value `json:"schema"` // canonical JSON: an object
-	// AssertFormat makes "format" a rule for data. Otherwise it is only a description.
+	// AssertFormat enables validation of the "format" keyword, which is otherwise only an annotation.
 	AssertFormat bool `json:"assert_format,omitzero"`
 	// Upcast is a CEL expression that converts data of the previous schema to data of this one.
 	// Only the first schema may have none ("").
@@ -41,14 +42,14 @@ type Registration struct {
 	// Examples test the upcast.
 	Examples []Example `json:"examples,omitempty"`
 
-	// Downcast is a CEL expression that converts data of this schema for programs that know only an
-	// older one; see Reader. "" = there is none.
+	// Downcast is an optional CEL expression that converts data of this version for clients that read an older one; see
+	// Reader.
 	Downcast string `json:"downcast,omitzero"`
-	// Unnamed is the schema that programs write and read which name none. 0 = what the schema before
-	// says, or the newest.
+	// Unnamed is the schema version used for clients that do not specify one. Zero keeps the previous registration's
+	// setting, which defaults to the latest version.
 	Unnamed uint32 `json:"unnamed,omitzero"`
-	// From has upcasts that convert data of older schemas directly to this one. 0 is data from before
-	// the first schema.
+	// From maps older schema versions to upcasts that convert their data directly to this version. Key 0 is for data
+	// that predates the first schema.
 	From map[uint32]string `json:"from,omitempty"`
 }
 
@@ -56,7 +57,7 @@ type Registration struct {
 type Example struct {
 	Old jsontext.Value `json:"old"`
 	New jsontext.Value `json:"new"`
-	// Schema is the number of the schema that Old has; nil = the one before.
+	// Schema is the schema version of Old. nil means the previous version.
 	Schema *uint32 `json:"schema,omitempty"`
 }
 
@@ -72,7 +73,7 @@ func (r *Registration) upcastFrom(older uint32) (path, source string) {
 	return fmt.Sprintf("from.%d", older), source
 }
 
-// Restored returns the registration in an event of the log.
+// Restored decodes the registration stored in a SchemaRegistered event.
 func Restored(body *event.SchemaRegistered) (*Registration, error) {
 	r, err := Parse(body.Type, body.Number, body.Body)
 	if err == nil {
@@ -187,9 +188,8 @@ func (r *Registration) addExample(d *event.Decoder) error {
 	return nil
 }
 
-// canonical reads a value with take and converts it to canonical form: sorted members, no white
-// space, no unnecessary escapes. Numbers stay unchanged, because a schema may contain numbers that
-// no float64 can hold.
+// canonical reads a JSON value with read and stores it in canonical form: sorted members, no white space and no
+// unnecessary escapes. Numbers stay unchanged, because a schema may contain numbers that a float64 cannot represent.
 func canonical(to *jsontext.Value, read func(*[]byte) error) error {
 	var raw []byte
 	if err := read(&raw); err != nil {
@@ -235,10 +235,10 @@ func (r *Registration) checkForm() error {
 	return nil
 }
 
-// checkOlder checks the members that are for older programs and older data.
+// checkOlder validates the backward compatibility fields: Downcast, Unnamed, From and Example.Schema.
 func (r *Registration) checkOlder() error {
 	forms := r.Downcast != "" || r.Unnamed != 0 || r.From != nil || slices.ContainsFunc(r.Examples, func(ex Example) bool { return ex.Schema != nil })
-	if forms && r.Version < event.ClusterVersionForms { // older programs refuse these members
+	if forms && r.Version < event.ClusterVersionForms { // older nodes reject these fields
 		return refusef("", `"downcast", "unnamed", "from" and "schema" of an example need cluster version %d: see 'cairn cluster upgrade'`, event.ClusterVersionForms)
 	}
 	size := len(r.Downcast)
@@ -260,7 +260,7 @@ func (r *Registration) checkOlder() error {
 			continue
 		}
 		if _, source := r.upcastFrom(*ex.Schema); source == "" || *ex.Schema >= r.Number {
-			return refusef(fmt.Sprintf("examples[%d].schema", i), `must be the schema before, or one in "from"`)
+			return refusef(fmt.Sprintf("examples[%d].schema", i), `must be the previous schema, or one in "from"`)
 		}
 	}
 	return nil
@@ -293,7 +293,7 @@ func formError(err error) error {
 func (r *Registration) Canonical() []byte {
 	b, err := json.Marshal(r, json.Deterministic(true))
 	if err != nil {
-		panic(fmt.Sprintf("schema: a registration that was parsed: %v", err))
+		panic(fmt.Sprintf("schema: encode a parsed registration: %v", err))
 	}
 	return b
 }

@@ -9,37 +9,37 @@ import (
 	"cairn/event"
 )
 
-// Registry has the schemas of all types. It is immutable: With returns the next one.
+// Registry holds the schemas of all event types. It is immutable: With returns an updated copy.
 type Registry struct {
 	types map[string]*chain
-	// older has, by the name that a schema gave a type, the name before, if events with the new name
-	// count as events of later schemas (Registration.Continues).
+	// older maps the new name of a renamed type to its previous name, for renames with Registration.Continues.
 	older   map[string]string
-	unaware *Reader // see Unaware
-	count   uint32  // of schemas
+	unaware *Reader // reader for clients that specify no schema version; see Unaware
+	count   uint32  // total number of schemas
 	cache   *cache
 }
 
-// chain has the schemas of one type.
+// chain holds the schema versions of one event type.
 type chain struct {
 	steps []*step // schema number n is steps[n-1]
-	// from is the first schema from which upcasts may lead to the newest: 0 or 1. See bring.
+	// from is the lowest version that may be upcast: 0 if that includes events that predate the first schema, and 1
+	// otherwise.
 	from uint32
-	// unnamed is the schema of who names none; 0 = the newest.
+	// unnamed is the schema version used for clients that do not specify one. Zero means the latest version.
 	unnamed uint32
-	// renamed is the new name of the type, and entry the schema of that type at which its events
-	// continue.
+	// renamed is the type's new name, or "". entry is the schema version of the new type that the renaming upcast
+	// produces.
 	renamed string
 	entry   uint32
 }
 
-// step is a registration. Its schema and upcast are compiled when they are needed.
+// step is one schema version in a chain. Its schema and expressions are compiled on first use.
 type step struct {
 	*Registration
 	document lazy[*document]
-	formats  lazy[*document]           // checks "format" too; only if the registration asserts it
-	upcasts  map[uint32]*lazy[*upcast] // by the schema that they convert directly to this one
-	downcast *lazy[*upcast]            // nil = there is none
+	formats  lazy[*document]           // variant that also validates "format"; used only with AssertFormat
+	upcasts  map[uint32]*lazy[*upcast] // upcasts to this version, by source version
+	downcast *lazy[*upcast]            // nil if this version has no downcast
 }
 
 func newStep(r *Registration, on *cache) *step {
@@ -101,7 +101,7 @@ func (g *Registry) CheckNewest(next *Registry, typ string) error {
 		return err
 	}
 	if further, _ := g.Renamed(s.Renamed); further != "" {
-		// This prevents cycles.
+		// Rejecting a rename to an already renamed type prevents cycles.
 		return refusef("renamed", "type %s was itself renamed to %s: use that name", s.Renamed, further)
 	}
 	return g.checkExamples(s)
@@ -179,15 +179,15 @@ func (g *Registry) Types() []string { return slices.Sorted(maps.Keys(g.types)) }
 // Any reports whether there is any schema.
 func (g *Registry) Any() bool { return len(g.types) > 0 }
 
-// Count returns how many schemas there are. Schemas are never removed, so registries of one log with the
-// same number are equal.
+// Count returns the total number of schemas. Schemas are never removed, so two registries of the same log with equal
+// counts are equal.
 func (g *Registry) Count() uint32 { return g.count }
 
 // Newest returns the number of the newest schema of a type, 0 if it has none.
 func (g *Registry) Newest(typ string) uint32 { return g.types[typ].newest() }
 
-// Renamed returns the new name of a type, and the schema of the new type at which its events
-// continue. name is "" if the type was not renamed.
+// Renamed returns the new name of a type, and the schema version of the new type that the renaming upcast produces.
+// name is "" if the type was not renamed.
 func (g *Registry) Renamed(typ string) (name string, number uint32) {
 	if g.types[typ] == nil {
 		return "", 0
@@ -195,8 +195,7 @@ func (g *Registry) Renamed(typ string) (name string, number uint32) {
 	return g.types[typ].renamed, g.types[typ].entry
 }
 
-// IsNew reports whether no schema has anything to do with a name: the name has no schemas, and no type
-// was renamed to it.
+// IsNew reports whether a type name is unused in the registry: it has no schemas, and no type was renamed to it.
 func (g *Registry) IsNew(name string) bool {
 	for _, c := range g.types {
 		if c.renamed == name {
@@ -206,8 +205,8 @@ func (g *Registry) IsNew(name string) bool {
 	return g.types[name] == nil
 }
 
-// KeepsOldest reports whether events from before the first schema of a type may stay as they are. Then
-// they keep the old name of a type that was renamed.
+// KeepsOldest reports whether a type has no upcast for events that predate its first schema. Such events may be read
+// unchanged, under the old name if the type was renamed.
 func (g *Registry) KeepsOldest(typ string) bool {
 	c := g.types[typ]
 	return c != nil && c.next(0, c.newest()) == nil

@@ -20,11 +20,11 @@ func rounded(value []byte) []byte {
 	from, to := jsontext.NewDecoder(bytes.NewReader(value)), jsontext.NewEncoder(&b)
 	for {
 		token, err := from.ReadToken()
-		if err != nil { // io.EOF: the value is valid
+		if err != nil { // must be io.EOF, because value is valid JSON
 			return bytes.TrimSpace(b.Bytes())
 		}
 		if number := token.String(); token.Kind() == '0' && !isInteger(number) {
-			short, _ := strconv.ParseFloat(number, 64) // too large a number was refused then
+			short, _ := strconv.ParseFloat(number, 64) // old releases rejected numbers that overflow a float64
 			token = jsontext.Float(short)
 		}
 		if err := to.WriteToken(token); err != nil {

@@ -3,8 +3,8 @@ package schema
 // Every node has the text of all schemas in memory, and compiles each when it is needed. These
 // limits are checked only before a schema is proposed. Schemas in the log are always accepted.
 const (
-	maxTotal = 64 << 20 // bytes of all registrations
-	maxParts = 4000     // schemas inside one schema
+	maxTotal = 64 << 20 // total size of all registrations, in bytes
+	maxParts = 4000     // subschemas per schema
 )
 
 // CheckTotal returns an error if a registration is too large, or if all registrations together would be.
@@ -39,7 +39,8 @@ func (r *Registration) size() int {
 	return n
 }
 
-// parts returns the maximum number of schemas in a document: all objects and booleans that are not data.
+// parts returns an upper bound on the number of subschemas in a document. It counts all objects and booleans outside
+// data keywords such as "enum".
 func parts(v any) int {
 	n := 0
 	switch v := v.(type) {

@@ -2,7 +2,7 @@ package schema
 
 import "cairn/event"
 
-// Unnamed returns the schema that programs write which name none, 0 if the type has none.
+// Unnamed returns the default schema version for clients that do not specify one, or 0 if the type has no schemas.
 func (g *Registry) Unnamed(typ string) uint32 {
 	if c := g.types[typ]; c != nil && c.unnamed != 0 {
 		return c.unnamed
@@ -10,12 +10,12 @@ func (g *Registry) Unnamed(typ string) uint32 {
 	return g.Newest(typ)
 }
 
-// Choose returns the schema of a new event whose program names none: that of Unnamed, or else the
-// newest that the data fits and can be upcast from. The second begins with the first schema of the
-// type that was registered under event.ClusterVersionForms.
+// Choose selects the schema version for a new event whose client did not specify one. It prefers the default version
+// (Unnamed), and falls back to the latest version that the data conforms to and can be upcast from. The fallback
+// applies only if the type has a schema registered at event.ClusterVersionForms or later.
 //
-// It is event.BeforeSchemas if the type was renamed before it had a schema. The error is that of
-// Validate.
+// If no version fits and the type's first schema renamed it, the result may be event.BeforeSchemas. Otherwise Choose
+// returns the error from validating against the default version.
 func (g *Registry) Choose(e *event.Event) (uint32, error) {
 	unnamed := g.Unnamed(e.Type)
 	err := g.Validate(e.Type, unnamed, e.Data)

@@ -7,8 +7,8 @@ import (
 	"cairn/event"
 )
 
-// NeedsUpcast reports whether events of a type that were stored with that schema may be read in
-// another form. It only looks into a map.
+// NeedsUpcast reports whether events stored with this type and schema version may need an upcast. It costs one map
+// lookup.
 func (g *Registry) NeedsUpcast(typ string, schema uint32) bool {
 	c := g.types[typ]
 	return c != nil && schema >= c.from && schema < c.newest()
@@ -24,22 +24,20 @@ func (g *Registry) Upcasting() bool {
 	return false
 }
 
-// Upcast converts e, a copy of a stored event, from the schema in e.Schema to another. It sets Data
-// and Schema, and Type if the type was renamed in between.
+// Upcast converts e, a copy of a stored event, from version e.Schema to version to of its type. It sets Data and
+// Schema, and also Type if one of the steps renames the type.
 //
-// to is a schema of e's type, and the last one that is applied. If it renames the type, e gets the
-// new name. 0 means the newest schema, also of the types that e's type was renamed to. Upcast does
-// not change events that already have that schema, that have no upcast, whose data is not JSON, or
-// that are in the store's own streams.
+// If to is 0, the target is the latest version, following renames. Upcast does not change system events, events with
+// non-JSON data, events already at the target version, or events for which there is no upcast.
 //
-// The error says which step failed. Then e is unchanged. The text is stored in rows of projections,
-// so it must never change.
+// On failure e is unchanged, and the error identifies the failing step. Its text is stored in projection rows, so it
+// must never change.
 func (g *Registry) Upcast(e *event.Event, to uint32) error {
 	_, err := g.upcastThrough(e, math.MaxInt, func(typ string, newest uint32) uint32 {
 		if to == 0 {
 			return newest
 		}
-		if typ != e.Type { // the number is not of this type
+		if typ != e.Type { // to refers to the original type, so stop after a rename
 			return 0
 		}
 		return min(to, newest)
@@ -53,12 +51,11 @@ func (g *Registry) UpcastTo(e *event.Event, numbers map[string]uint32, steps int
 	return g.upcastThrough(e, steps, func(typ string, newest uint32) uint32 { return min(numbers[typ], newest) })
 }
 
-// upcastThrough upcasts e, also through types that it is renamed to. goal returns the last schema for each type.
+// upcastThrough upcasts e, following renames. goal returns the target version for each type.
 //
-// Each step goes from a schema to the latest one that has an upcast for it. Data from before the first
-// schema counts as data of that schema if it fits it, unless that schema has an upcast. This holds
-// from the first schema that was registered under event.ClusterVersionForms on: Apply must fold a
-// generation that was built for an earlier schema by the rules of its time.
+// Each step jumps to the latest version that has an upcast from the current one. Data that predates the first schema is
+// treated as version 1 if it conforms and version 1 has no upcast. That rule applies only if the target version was
+// registered at event.ClusterVersionForms or later, because existing projections must keep producing the same rows.
 func (g *Registry) upcastThrough(e *event.Event, steps int, goal func(typ string, newest uint32) uint32) (took int, err error) {
 	if e.ContentType != "" || event.IsSystem(e.Stream) {
 		return 0, nil
@@ -101,7 +98,7 @@ func (g *Registry) upcastThrough(e *event.Event, steps int, goal func(typ string
 	return took, nil
 }
 
-// next returns the latest schema, up to last, that has an upcast for data of an older one, or nil.
+// next returns the latest schema version, up to last, that has an upcast from version older, or nil.
 func (c *chain) next(older, last uint32) *step {
 	for n := last; n > older; n-- {
 		if s := c.steps[n-1]; s.upcasts[older] != nil {
