@@ -9,21 +9,22 @@ import (
 	eventlog "cairn/log"
 )
 
-// Deletions has the deleted events, as of the '$deletions' stream. It is immutable: With returns the next one. nil is
-// for a log without deletions. It takes one bit of memory for each event.
+// Deletions is the set of deleted events, derived from the '$deletions' stream. It is immutable: With returns an
+// updated copy. A nil value represents a log without deletions. It uses one bit of memory per event.
 //
-// No reader gets a deleted event: an fsm.View leaves it out of every kind of read. Decisions about ids and erasures still need such
-// events, and use View.WithDeleted. A projection leaves out the events that were deleted before its definition.
+// An fsm.View omits deleted events from all reads. ID checks and erasures still need them, and use View.WithDeleted. A
+// projection omits the events that were deleted before it was defined.
 //
-// A deletion is released when no projection needs its payloads any more. From then on they count as gone.
+// A deletion is released once no projection needs its payloads. The payloads are then treated as gone, and may be
+// overwritten.
 type Deletions struct {
 	events      *positions.Set // the deleted events
-	streamEnds  *positions.Set // of these, the last ones of streams that were deleted whole
-	deletions   *positions.Set // the events that delete
-	released    *positions.Set // of these, the ones that are released
-	gone        *positions.Set // the events that the released ones delete
-	lastRelease uint64         // position of the newest release; 0 = there is none
-	newest      uint64         // position of the last event that deletes
+	streamEnds  *positions.Set // last event of each fully deleted stream
+	deletions   *positions.Set // the system events that record deletions
+	released    *positions.Set // the deletions whose payloads may be overwritten
+	gone        *positions.Set // the events deleted by released deletions
+	lastRelease uint64         // position of the latest event that released deletions, or 0
+	newest      uint64         // position of the latest deletion event
 	names       *namesSeen     // streams with deleted events; shared with earlier values, so only Apply may use it
 }
 
@@ -41,7 +42,8 @@ func (s *Deletions) Newest() uint64 {
 	return s.newest
 }
 
-// LastRelease returns the position of the last event that released deletions, 0 if there is none.
+// LastRelease returns the position of the latest event that released deleted payloads for overwriting, or 0 if there is
+// none.
 func (s *Deletions) LastRelease() uint64 {
 	if s == nil {
 		return 0
@@ -49,7 +51,7 @@ func (s *Deletions) LastRelease() uint64 {
 	return s.lastRelease
 }
 
-// AnyGone reports whether the payload of any deleted event counts as gone.
+// AnyGone reports whether any deleted payload has been released for overwriting.
 func (s *Deletions) AnyGone() bool { return s != nil && s.gone != nil }
 
 // MayInclude reports whether a stream may have deleted events. If it returns false, the stream surely has none. Only the
@@ -75,10 +77,10 @@ func (s *Deletions) Next(from uint64) (position uint64, ok bool) {
 // IsDeletion reports whether the event at a position deletes streams.
 func (s *Deletions) IsDeletion(position uint64) bool { return s != nil && s.deletions.Has(position) }
 
-// EndsStream reports whether the event at a position was the last one of a stream that was deleted whole.
+// EndsStream reports whether the event at a position was the last event of a fully deleted stream.
 func (s *Deletions) EndsStream(position uint64) bool { return s != nil && s.streamEnds.Has(position) }
 
-// With returns the deletions after one more event that deletes.
+// With returns a copy of s with the deletion event e applied.
 func (s *Deletions) With(e *event.Event) (*Deletions, error) {
 	body, err := event.DecodeDeletion(e)
 	if err != nil {
@@ -98,19 +100,19 @@ func (s *Deletions) With(e *event.Event) (*Deletions, error) {
 		if next.events = next.events.With(all); d.Whole {
 			next.streamEnds = next.streamEnds.With(all[len(all)-1:])
 		}
-		next.names.add(d.Stream) // also if only first versions are deleted: a restored log may have no later ones
+		next.names.add(d.Stream) // also for a truncated stream, because a restored log may lack its later events
 	}
 	next.deletions, next.newest = next.deletions.With([]uint64{e.Position}), e.Position
 	return &next, nil
 }
 
-// Gone reports whether the payload of a deleted event counts as gone.
+// Gone reports whether the event at a position is deleted and its payload has been released for overwriting.
 func (s *Deletions) Gone(position uint64) bool { return s != nil && s.gone.Has(position) }
 
-// Released reports whether the deletion at a position is released.
+// Released reports whether the payloads of the deletion at a position may be overwritten.
 func (s *Deletions) Released(position uint64) bool { return s != nil && s.released.Has(position) }
 
-// WithRelease returns the deletions after an event that releases some of them.
+// WithRelease returns a copy of s in which the deletions listed in e are released for overwriting.
 func (s *Deletions) WithRelease(log *eventlog.Log, e *event.Event) (*Deletions, error) {
 	if s == nil {
 		return nil, fmt.Errorf("%s at position %d releases no deletion: %w", e.Type, e.Position, event.ErrMalformed)

@@ -1,9 +1,9 @@
-// Package removed says which events are erased or deleted, and which rules let streams expire.
+// Package removed tracks erased events, deleted events and stream expiry rules.
 //
-// Erasures, Deletions and Expiry are immutable values. Each is folded from the events of '$erasures' or '$deletions': With returns
-// the value after one more event, and nil is the value of a log without any. So any goroutine may read them, and a reader that keeps
-// one has it as of one position.
+// Erasures, Deletions and Expiry are immutable values derived from the '$erasures' and '$deletions' streams. With
+// returns a copy with one more event applied, and nil represents a log without such events. They are safe for
+// concurrent reads, and each value is a snapshot as of one position.
 //
-// The package decides nothing and removes no byte. Package fsm decides whether such an event is accepted, and package removal plans
-// erasures and deletions and carries them out.
+// The package only keeps this state. Package fsm accepts or rejects the events, and package removal plans erasures and
+// deletions and carries them out.
 package removed

@@ -11,19 +11,19 @@ import (
 	"cairn/internal/positions"
 )
 
-// Erasures has the erased events, as of the '$erasures' stream. It is immutable: With returns the
-// next one, and takes no longer if much was erased before. nil is for a log without erasures. It takes
-// some 25 bytes of memory for each erased event.
+// Erasures is the set of events with erased payloads, derived from the '$erasures' stream. It is immutable: With
+// returns an updated copy that shares most of its memory, and stays fast as the set grows. A nil value represents a log
+// without erasures. It uses about 25 bytes per erased event.
 type Erasures struct {
 	events   *positions.Set // the erased events
-	neverHad *positions.Set // of these, the ones whose payloads this log never had
-	// marks says which erasure erased each of the other events. It consists of runs. Each run is sorted by position, and is more
-	// than twice as long as the next one.
+	neverHad *positions.Set // the erased events whose payloads were never stored in this log
+	// marks maps each erased event not in neverHad to its first erasure. It consists of runs sorted by position, each
+	// more than twice as long as the next.
 	marks [][]mark
-	// parts has the events that erase, in chunks of at most partsTogether, so that With has to copy few of them.
+	// parts holds the erasure events in chunks of at most partsTogether, so that With copies only the last chunk.
 	parts [][]ErasedPart
-	// released is the position of the newest erasure whose payloads may be overwritten. releasedAt is the position of the event
-	// that says so. releasedBefore is the value that released had before that event.
+	// released is the position of the latest erasure whose payloads may be overwritten. releasedAt is the position of
+	// the event that allowed it, and releasedBefore is the previous value of released.
 	released, releasedAt, releasedBefore uint64
 }
 
@@ -69,7 +69,7 @@ func (s *Erasures) Positions() []uint64 {
 // Through returns the positions of all events that were erased up to a position, ascending.
 func (s *Erasures) Through(position uint64) []uint64 { return s.Between(0, position) }
 
-// Parts returns the events after a position that erase payloads, in order.
+// Parts iterates over the erasure events after a position, in log order.
 func (s *Erasures) Parts(after uint64) iter.Seq[ErasedPart] {
 	return func(yield func(ErasedPart) bool) {
 		if s == nil {
@@ -97,8 +97,8 @@ func (s *Erasures) Newest() uint64 {
 	return last[len(last)-1].Position
 }
 
-// Released returns the position of the newest erasure whose payloads may be overwritten, and the
-// position of the event that says so. Both are 0 if there is none.
+// Released returns the position of the latest erasure whose payloads may be overwritten, and the position of the event
+// that allowed it. Both are 0 if there is none.
 func (s *Erasures) Released() (through, since uint64) {
 	if s == nil {
 		return 0, 0
@@ -106,12 +106,12 @@ func (s *Erasures) Released() (through, since uint64) {
 	return s.released, s.releasedAt
 }
 
-// LastReleased returns the positions of the events whose payloads the newest release has released, ascending. It must not be called
-// on nil.
+// LastReleased returns, in ascending order, the positions of the payloads that the latest release event allowed to be
+// overwritten. s must not be nil.
 func (s *Erasures) LastReleased() []uint64 { return s.Between(s.releasedBefore, s.released) }
 
-// Between returns the positions of events whose first erasure is after one position and up to another, ascending. If after is 0,
-// they include the events whose payloads this log never had.
+// Between returns, in ascending order, the positions of the events whose first erasure lies in (after, through]. If
+// after is 0, it includes the events whose payloads were never stored in this log.
 func (s *Erasures) Between(after, through uint64) []uint64 {
 	if s == nil {
 		return nil
@@ -134,7 +134,7 @@ func (s *Erasures) Between(after, through uint64) []uint64 {
 	return all
 }
 
-// With returns the erasures after one more event of the stream.
+// With returns a copy of s with the '$erasures' event e applied.
 func (s *Erasures) With(e *event.Event) (*Erasures, error) {
 	next := Erasures{}
 	if s != nil {
@@ -170,22 +170,22 @@ func (s *Erasures) With(e *event.Event) (*Erasures, error) {
 
 const partsTogether = 256
 
-// mark is an erased event.
+// mark links an erased event to the erasure that first erased it.
 type mark struct {
 	position uint64
-	by       uint64 // position of the first erasure of it
+	by       uint64 // position of the erasure event
 }
 
 func byPosition(m mark, p uint64) int { return cmp.Compare(m.position, p) }
 
-// ErasedPart is one event of an erasure.
+// ErasedPart describes one erasure event. A large erasure is split across several such events.
 type ErasedPart struct {
 	ID       string // shared by all parts of the erasure
-	Position uint64 // of this event
-	Time     int64  // of this event, in nanoseconds
+	Position uint64 // position of the erasure event
+	Time     int64  // time of the erasure event, in Unix nanoseconds
 	Events   int    // number of events it erases
 
-	erased []uint64 // those that were not erased before, ascending; nil if this log never had the payloads
+	erased []uint64 // newly erased positions, ascending; nil if this log never stored the payloads
 }
 
 // withMarks adds a run of marks. It merges the new run with the last ones until each run is more than twice as long as the next. So

@@ -9,24 +9,24 @@ import (
 	"cairn/event"
 )
 
-// Expiry has the rules that end streams some time after their last event, as of the '$deletions' stream. It is immutable:
-// With returns the next one. nil is for a log without rules.
+// Expiry holds the retention rules that delete streams a fixed time after their last event, derived from the
+// '$deletions' stream. It is immutable: With returns an updated copy. A nil value represents a log without rules.
 type Expiry struct {
 	rules            map[string]ExpiryRule // by category
-	passed           map[string]uint64     // ExpiryRule.Passed by category; it stays when a rule ends
-	clocks           []clockNote           // the notes that still count (steadytime.go), in order; none without a rule
-	stoppedByRestore bool                  // the log was restored, and nobody has resumed the work since
+	passed           map[string]uint64     // ExpiryRule.Passed by category; kept when a rule is removed
+	clocks           []clockNote           // recent leader clock readings, oldest first (see steadytime.go); empty without rules
+	stoppedByRestore bool                  // expiry is paused after a restore, until an operator resumes it
 }
 
-// ExpiryRule ends the streams of a category some time after their last event.
+// ExpiryRule deletes each stream of a category a fixed time after its last event.
 type ExpiryRule struct {
 	Category string
-	After    time.Duration // how long after its last event a stream ends
-	Position uint64        // of the event that set it
-	Set      int64         // when it was set, in nanoseconds
-	ByNumber uint64        // who set it, as in event.Event
-	// Passed is the position up to which the rule has done its work. Every stream of the category whose last event is at or before
-	// it is deleted.
+	After    time.Duration // time from a stream's last event to its deletion
+	Position uint64        // position of the event that set the rule
+	Set      int64         // when the rule was set, in Unix nanoseconds
+	ByNumber uint64        // caller that set the rule; see event.Event.ByNumber
+	// Passed is the rule's progress: every stream of the category whose last event is at or before this position has
+	// been deleted.
 	Passed uint64
 }
 
@@ -62,11 +62,12 @@ func (x *Expiry) Rules() []ExpiryRule {
 	return all
 }
 
-// StoppedByRestore reports whether the rules are paused. They are after a restore or a recovery, until somebody resumes the work.
+// StoppedByRestore reports whether expiry is paused after a restore or recovery. It stays paused until an operator
+// resumes it.
 func (x *Expiry) StoppedByRestore() bool { return x != nil && x.stoppedByRestore }
 
-// With returns the rules after an event for which event.IsExpiry is true. An *event.InvalidError says that the event is not
-// valid.
+// With returns a copy of x with e applied; event.IsExpiry(e) must be true. It returns an *event.InvalidError if e is
+// invalid.
 func (x *Expiry) With(e *event.Event) (*Expiry, error) {
 	body, err := event.DecodeExpiry(e)
 	if err != nil {
@@ -95,14 +96,14 @@ func (x *Expiry) With(e *event.Event) (*Expiry, error) {
 	return next, err
 }
 
-// CheckCategory returns an *event.InvalidError if a category can't have a rule.
+// CheckCategory returns an *event.InvalidError if a category cannot have an expiry rule.
 func CheckCategory(category string) error {
 	reason := ""
 	switch {
 	case category == "":
 		reason = "is missing"
 	case event.IsSystem(category):
-		reason = "is one of the store's own, whose streams can't be deleted"
+		reason = "is a system category, whose streams can't be deleted"
 	case event.Category(category) != category:
 		reason = fmt.Sprintf("has a '-': the category of the stream %q is %q", category, event.Category(category))
 	default:

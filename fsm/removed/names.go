@@ -2,14 +2,13 @@ package removed
 
 import "hash/maphash"
 
-// namesSeen is a set of names that takes two bytes for each. If it says that it lacks a name, that is certain. If it says that it
-// has one, it is wrong in a few percent of the cases. With it, Apply looks up only the streams that may have been deleted.
-//
-// It is a Bloom filter. When it is full, one of twice the size is put beside it.
+// namesSeen is a Bloom filter of stream names, with two bytes per name and a false positive rate of a few percent. It
+// lets Apply skip the deletion lookup for streams that were never deleted. When the filter is full, a layer of twice
+// the size is added.
 type namesSeen struct {
 	seed   maphash.Seed
-	layers [][]uint64 // bits
-	free   int        // how many names the last layer still takes
+	layers [][]uint64 // one bit array per layer
+	free   int        // remaining capacity of the last layer, in names
 }
 
 const (

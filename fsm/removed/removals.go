@@ -9,37 +9,40 @@ import (
 	eventlog "cairn/log"
 )
 
-// Removals is what erasures and deletions have taken away, as of a position. It is immutable, and its zero value has nothing.
+// Removals combines the erased and the deleted events as of one position. It is immutable, and its zero value is empty.
 //
-// Both take the same steps. An event hides the data, the leader releases the payloads (feature/removal/release.go), and each node
-// overwrites them (fsm/wipe.go). They are two sets because projections treat them differently:
+// Both kinds of removal take the same steps: an event hides the data, the leader releases the payloads
+// (feature/removal/release.go), and each node overwrites them (fsm/wipe.go). They are separate sets because projections
+// treat them differently:
 //
-//   - An erased event leaves all rows. Its payload is hidden at once, and released when the projections are built again without it.
-//     They are built again as a whole, so erasures are released in their order.
-//   - A deleted event stays in the rows that have counted it. Its payload is only hidden by the release, which waits until the log
-//     has what these rows need of it (fsm/fold/extracts.go). That may be never, so deletions are released one by one.
+//   - An erased event is removed from all rows. Its payload is hidden immediately, and released once the projections
+//     have been rebuilt without it. A rebuild covers all earlier erasures, so erasures are released in order.
+//   - A deleted event keeps its effect on existing rows. Its payload stays available to projections until the release,
+//     which waits until the log holds an extract of the fields they read (fsm/fold/extracts.go). That may never happen,
+//     so deletions are released individually.
 type Removals struct {
-	Erasures  *Erasures  // nil = there are none
-	Deletions *Deletions // nil = there are none
+	Erasures  *Erasures  // nil if nothing is erased
+	Deletions *Deletions // nil if nothing is deleted
 }
 
-// Hidden reports whether the payload at a position counts as gone, even if a file still has it. Pass it to eventlog.Log.Hide.
+// Hidden reports whether the payload at a position must be treated as removed, even if it is still on disk. Pass it to
+// eventlog.Log.Hide.
 func (r Removals) Hidden(position uint64) bool {
 	return r.Erasures.Erased(position) || r.Deletions.Gone(position)
 }
 
-// IsRemoval reports whether an event erases payloads, or releases erasures or deletions.
+// IsRemoval reports whether e erases payloads, or releases erased or deleted payloads for overwriting.
 func IsRemoval(e *event.Event) bool { return e.Stream == event.StreamErasures || IsRelease(e) }
 
-// IsRelease reports whether an event releases deletions.
+// IsRelease reports whether e releases the payloads of deleted events for overwriting.
 func IsRelease(e *event.Event) bool {
 	return e.Stream == event.StreamDeletions && e.Type == event.TypeDeletionsReleased
 }
 
-// ReadRemovals returns the removals in the log of a stopped node or of a copy. If the log is damaged, it returns all that can be
-// read, and an *eventlog.CorruptError.
+// ReadRemovals reads the removals from the log of a stopped node or from a copy of a log. If the log is corrupt, it
+// returns the readable removals and an *eventlog.CorruptError.
 func ReadRemovals(log *eventlog.Log) (r Removals, err error) {
-	var failed error // the first event that could not be applied; the search goes on, because a release may name a damaged deletion
+	var failed error // first error; the scan continues, because a release may refer to a corrupt deletion event
 	err = log.EachOf([]string{event.StreamErasures, event.StreamDeletions}, func(e *event.Event) (err error) {
 		next := r
 		switch {
@@ -58,8 +61,8 @@ func ReadRemovals(log *eventlog.Log) (r Removals, err error) {
 	return r, errors.Join(err, failed)
 }
 
-// WithRemoved returns events plus those whose payloads e takes away: the events that an erasure names, or those of the deletions
-// that a release names. It reads these deletions from the log. Any other e adds nothing.
+// WithRemoved returns events plus the positions of the payloads that e removes. An erasure lists them directly. A
+// release lists deletion events, which are read from log. Any other event adds nothing.
 func WithRemoved(events *positions.Set, log *eventlog.Log, e *event.Event) (*positions.Set, error) {
 	if event.IsErasure(e) {
 		body, err := event.DecodeErasure(e)
@@ -81,7 +84,7 @@ func WithRemoved(events *positions.Set, log *eventlog.Log, e *event.Event) (*pos
 	return events, err
 }
 
-// EachReleased calls visit with the deletions that an event releases. Other events release none.
+// EachReleased calls visit for each deletion that e releases for overwriting. It does nothing unless IsRelease(e).
 func EachReleased(log *eventlog.Log, e *event.Event, visit func(*event.StreamsDeleted) error) error {
 	if !IsRelease(e) {
 		return nil

@@ -7,32 +7,33 @@ import (
 	"cairn/event"
 )
 
-// A deleted stream can't be brought back. So a clock that jumps ahead must not make rules end streams before somebody can notice
-// it. For that, the leader writes its clock into the log from time to time, with how long nodes have run since the last such note
+// Deletion is irreversible, so a clock that jumps forward must not expire streams before an operator can notice. The
+// leader therefore periodically writes a clock reading to the log, with the uptime elapsed since the previous reading
 // (event.ExpiryClock).
 //
-// Each note gives an estimate of the present time: its clock, plus the time that nodes have run since. The steady time is the
-// lowest estimate from the notes of the last day. So a clock that has jumped ahead counts only after nodes have run with it for a
-// day. Restarts and changes of the leader don't shorten that day.
+// Each reading gives an estimate of the current time: its clock value plus the uptime since then. Expiry uses the
+// steady time, the lowest estimate from the last day's readings. A forward jump thus takes effect only after a day of
+// uptime. Restarts and leader changes do not shorten that day.
 //
-// Time in which no node ran looks like a jump, and also counts only after a day. So rules may be late. They are never early.
+// Downtime of the whole cluster looks like a jump, and also takes effect only after a day. This can delay expiry, but
+// never makes it early.
 
 const (
-	// steadyFor is how long nodes must run with a clock that has jumped ahead, until it counts as right.
+	// steadyFor is the uptime after which a clock that jumped forward is trusted.
 	steadyFor = 24 * time.Hour
-	// steadyWithin is how far a clock may be ahead of the steady time and still count at once.
+	// steadyWithin is the largest forward clock jump that is trusted immediately.
 	steadyWithin = time.Minute
-	// noteClockEvery is how often the leader notes its clock.
+	// noteClockEvery is how often the leader writes a clock reading to the log.
 	noteClockEvery = time.Hour
 )
 
-// clockNote is an event.ExpiryClock.
+// clockNote is a reading of the leader's clock, decoded from an event.ExpiryClock.
 type clockNote struct {
-	clock int64         // nanoseconds
-	ran   time.Duration // how long nodes have run since the note before, at least
+	clock int64         // wall-clock time, in Unix nanoseconds
+	ran   time.Duration // lower bound on the uptime since the previous reading
 }
 
-// Noted returns the clock in the newest note, 0 if there is none.
+// Noted returns the latest leader clock reading in the log, or 0 if there is none.
 func (x *Expiry) Noted() int64 {
 	if x == nil || len(x.clocks) == 0 {
 		return 0
@@ -40,8 +41,8 @@ func (x *Expiry) Noted() int64 {
 	return x.clocks[len(x.clocks)-1].clock
 }
 
-// SteadyTime returns the time by which rules end streams. now is what the clocks show, and ran how long the leader has run since the
-// newest note, as far as it knows.
+// SteadyTime returns the current time for stream expiry, ignoring recent forward clock jumps. now is the wall-clock
+// time, and ran is the leader's known uptime since the latest clock reading in the log.
 func (x *Expiry) SteadyTime(now int64, ran time.Duration) int64 {
 	steady := now
 	for _, n := range slices.Backward(x.clocks) {
@@ -54,8 +55,8 @@ func (x *Expiry) SteadyTime(now int64, ran time.Duration) int64 {
 	return steady
 }
 
-// SteadyTimeNow is SteadyTime for a node that doesn't know how long the leader has run since the newest note. It takes that from
-// its own clock, up to noteClockEvery. So if that clock is ahead, the result may be too late by up to an hour.
+// SteadyTimeNow is SteadyTime for a node that does not know the leader's uptime since the latest clock reading. It
+// estimates the uptime from now, capped at noteClockEvery, so a fast clock can put the result up to an hour ahead.
 func (x *Expiry) SteadyTimeNow(now int64) int64 {
 	if x == nil || len(x.clocks) == 0 {
 		return now
@@ -63,8 +64,8 @@ func (x *Expiry) SteadyTimeNow(now int64) int64 {
 	return x.SteadyTime(now, min(time.Duration(now-x.clocks[len(x.clocks)-1].clock), noteClockEvery))
 }
 
-// MustNote reports whether the leader must note its clock before it ends streams. It must do so if there is no note yet, every
-// noteClockEvery, and after the clock was set back. ran is as in SteadyTime.
+// MustNote reports whether the leader must log a clock reading before it expires streams. It must if there is no
+// reading yet, every noteClockEvery, and after the clock was set back. ran is as in SteadyTime.
 func (x *Expiry) MustNote(now int64, ran time.Duration) bool {
 	if x == nil || len(x.clocks) == 0 || ran >= noteClockEvery {
 		return true
@@ -73,7 +74,7 @@ func (x *Expiry) MustNote(now int64, ran time.Duration) bool {
 	return newest.clock-now > int64(steadyWithin)
 }
 
-// withClock adds a note, and leaves out those that no longer count.
+// withClock returns the clock readings with b added and outdated ones dropped.
 func (x *Expiry) withClock(b *event.ExpiryClock) ([]clockNote, error) {
 	ran, err := time.ParseDuration(b.Ran)
 	if err != nil || ran < 0 {
@@ -84,7 +85,7 @@ func (x *Expiry) withClock(b *event.ExpiryClock) ([]clockNote, error) {
 	}
 	clocks := append(slices.Clone(x.clocks), clockNote{b.Clock.UnixNano(), ran})
 	first := len(clocks) - 1
-	// Go back from the newest note until nodes have run for steadyFor since the one that is reached.
+	// Keep just enough recent readings to span steadyFor of uptime.
 	for since := time.Duration(0); first > 0 && since < steadyFor; first-- {
 		since += clocks[first].ran
 	}
