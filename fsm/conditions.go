@@ -14,8 +14,8 @@ import (
 	"cairn/fsm/removed"
 )
 
-// versions has what is needed to decide conditions. It is the index in Apply, and a view of it
-// elsewhere.
+// versions provides the index lookups needed to evaluate append conditions. Apply uses the index itself; other
+// goroutines use a view of it.
 type versions interface {
 	// Version returns a stream's version, 0 if it has no event.
 	Version(stream string) (uint64, error)
@@ -23,15 +23,15 @@ type versions interface {
 	Conflict(q event.Query, after uint64) (position uint64, ok bool, err error)
 }
 
-// conflict returns the first condition that does not hold, or nil. The leader has checked queries
-// up to the position verifiedTo.
+// conflict returns the first append condition that is violated, or nil. The leader has already checked query conditions
+// up to position verifiedTo, so only later events are searched.
 func (m *Machine) conflict(conditions []event.Condition, verifiedTo uint64) (*event.Conflict, error) {
 	if verifiedTo < m.state.catalog.Changed() {
-		verifiedTo = 0 // the leader may have looked for another name of a type
+		verifiedTo = 0 // an event type may have been renamed since the leader's check
 	}
 	var on versions = m.image.index
 	if m.state.Deletions != nil {
-		on = living{m.image.index, m.state.Deletions}
+		on = undeletedIndex{m.image.index, m.state.Deletions}
 	}
 	for i := range conditions {
 		c, err := violation(on, m.state.catalog.Types(), &conditions[i], verifiedTo)
@@ -68,14 +68,14 @@ func violation(on versions, types *schema.Registry, c *event.Condition, verified
 	return &event.Conflict{Kind: c.Kind, Stream: c.Stream, Expected: c.Version, Actual: version}, nil
 }
 
-// Precheck evaluates the query conditions of an append as of the last applied entry, so that Apply
-// needs to check only later events. It returns the position up to which no query matches, or a
-// refusal. A refusal is true only as of that entry, because a later one may delete the conflicting event.
-// So the caller must know that the machine is current before it passes a refusal on. If the append is a
-// retry, only Apply decides: its own events must not refuse it.
+// Precheck evaluates the query conditions of an append as of the last applied entry, so that Apply needs to check only
+// later events. It returns the position up to which no query matches, or a rejection. A rejection is valid only as of
+// that entry, because a later entry may delete the conflicting event, so the caller must confirm that the machine is up
+// to date before returning it to the client. A retried append is left to Apply, because it must not conflict with its
+// own events.
 //
-// Precheck also refuses an event that compensates an event which does not exist here, and an append
-// whose conditions would take too many steps in the index.
+// Precheck also rejects an event that compensates an event unknown to this node, and an append whose conditions exceed
+// Options.ConditionSteps.
 func (m *Machine) Precheck(ctx context.Context, a *event.Append) (verifiedTo uint64, refusal *event.Outcome, err error) {
 	if len(a.Events) == 1 && isCatalog(a.Events[0].Stream) {
 		return 0, nil, projection.CheckEvent(&a.Events[0])
@@ -124,14 +124,14 @@ func (m *Machine) Precheck(ctx context.Context, a *event.Append) (verifiedTo uin
 
 var errConditions = errors.New("too many events would have to be checked: set \"after\" to a later position, or use a rarer tag")
 
-// living is the index as the conditions of appends see it: without deleted events.
-type living struct {
+// undeletedIndex wraps the index to hide deleted events, which append conditions must ignore.
+type undeletedIndex struct {
 	index     *index.Index
 	deletions *removed.Deletions
 }
 
 // Version returns a stream's version, 0 if it has no event or was deleted.
-func (x living) Version(stream string) (uint64, error) {
+func (x undeletedIndex) Version(stream string) (uint64, error) {
 	version, err := x.index.Version(stream)
 	if err != nil || version == 0 || !x.deletions.MayInclude(stream) {
 		return version, err
@@ -146,7 +146,7 @@ func (x living) Version(stream string) (uint64, error) {
 }
 
 // Conflict is index.Conflict without the deleted events.
-func (x living) Conflict(q event.Query, after uint64) (position uint64, ok bool, err error) {
+func (x undeletedIndex) Conflict(q event.Query, after uint64) (position uint64, ok bool, err error) {
 	v := x.index.View(math.MaxUint64)
 	defer v.Close()
 	v.Hide(x.deletions.Events())

@@ -7,11 +7,12 @@ import (
 	"cairn/fsm/access"
 )
 
-// Access returns the tokens and rights as of the last applied entry, or a later one.
+// Access returns the registry of tokens and permissions as of the last applied entry, or a later one.
 func (m *Machine) Access() *access.Registry { return m.published.get().access }
 
-// AsksCallers reports whether callers need a token: because the cluster asks for tokens, or because
-// this node was told to and the cluster is about to. Below ClusterVersionAccess nobody could have one.
+// AsksCallers reports whether clients must authenticate. They must if the cluster requires tokens, or if this node is
+// configured to require them (told) and the cluster is about to. The node's setting is ignored below
+// ClusterVersionAccess, where tokens cannot exist.
 func (m *Machine) AsksCallers(told bool) bool {
 	if m.Access().Required() {
 		return true
@@ -20,8 +21,8 @@ func (m *Machine) AsksCallers(told bool) bool {
 	return told && (version == 0 || version >= event.ClusterVersionAccess)
 }
 
-// mayAppend reports whether the caller may still append, as of this entry. The node that accepted
-// the request may not have known of a revoked token.
+// mayAppend reports whether the command's caller is still authenticated as of this entry. The node that received the
+// request may not yet have known that the token was revoked.
 func (m *Machine) mayAppend(c *event.Command) bool {
 	switch by := c.Append.ByNumber; {
 	case by != 0:
@@ -32,17 +33,18 @@ func (m *Machine) mayAppend(c *event.Command) bool {
 	return !m.state.access.Required() || !slices.ContainsFunc(c.Append.Events, m.isAsked)
 }
 
-// isAsked reports whether an event of a '$' stream is only ever appended at the request of a caller.
-// Nodes define projections again by themselves, without a change.
+// isAsked reports whether a system event can only result from a client request, and therefore needs an authenticated
+// caller. An unchanged projection definition does not, because nodes resubmit definitions on their own to rebuild a
+// projection.
 func (m *Machine) isAsked(e event.Event) bool {
 	if e.Type == event.TypeProjectionDefined {
 		return m.state.version < event.ClusterVersionOwnDefinitions || !m.state.catalog.Repeats(&e)
 	}
-	o, _ := ownEvent(&e)
+	o, _ := systemTypeOf(&e)
 	return o.sender == caller
 }
 
-// decideAccess accepts an event of '$access' if it changes something.
+// decideAccess validates an '$access' event and accepts it if it changes the access registry.
 func (m *Machine) decideAccess(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position, e.Time, e.ByNumber = m.next(), now, c.Append.ByNumber

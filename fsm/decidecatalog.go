@@ -10,7 +10,7 @@ import (
 	"cairn/fsm/projection/schema"
 )
 
-// isCatalog reports whether a stream has the definitions of projections or schemas.
+// isCatalog reports whether stream is one of the system streams that store projection definitions and schemas.
 func isCatalog(stream string) bool {
 	return stream == event.StreamProjections || stream == event.StreamTypes
 }
@@ -18,7 +18,7 @@ func isCatalog(stream string) bool {
 // Catalog returns the projections and schemas as of the last applied entry.
 func (m *Machine) Catalog() *projection.Catalog { return m.published.get().catalog }
 
-// decideCatalog accepts an event of '$projections' or '$types' if the catalog does.
+// decideCatalog validates a '$projections' or '$types' event against the catalog and applies it if it is valid.
 func (m *Machine) decideCatalog(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position = m.next()
@@ -48,8 +48,8 @@ func (m *Machine) decideCatalog(c *event.Command, now int64) (event.Outcome, err
 	return m.accept(c, now, pairs)
 }
 
-// builtTo returns the position up to which generations are built, as stated in the event that puts
-// them in force.
+// builtTo returns the "built" field of an event that makes projection generations live: the log position up to which
+// they had been built when it was proposed.
 func builtTo(e *event.Event) (position uint64, ok bool) {
 	var body struct {
 		Built *uint64 `json:"built"`
@@ -60,9 +60,9 @@ func builtTo(e *event.Event) (position uint64, ok bool) {
 	return *body.Built, true
 }
 
-// checkKeeps checks an event that puts a schema in force and says that some projections keep their rows. They can only do that if
-// the schema's upcast changes none of their events. The proposing node has checked the events up to position built, and checkKeeps
-// checks the later ones. It returns the reason for a refusal, or "".
+// checkKeeps validates a schema activation event that lets some projections keep their rows without a rebuild. That is
+// correct only if the schema's upcast changes none of their events. The proposing node has checked the events up to
+// position built, and checkKeeps checks the later ones. It returns the reason for a rejection, or "".
 func (m *Machine) checkKeeps(e *event.Event, built uint64) (refusal string, err error) {
 	var body event.SchemaLiveKeeps
 	if e.Type != event.TypeSchemaLive {
@@ -113,8 +113,9 @@ func (m *Machine) checkKeeps(e *event.Event, built uint64) (refusal string, err 
 	return "", nil
 }
 
-// checkContinues checks the registration of a schema that renames its type and says that no event has the new name yet. Such an
-// event may have been appended since the schema was proposed. It returns the reason for a refusal, or "".
+// checkContinues validates a schema registration that renames an event type and asserts that no event uses the new name
+// yet. Such an event may have been appended since the schema was proposed. It returns the reason for a rejection, or
+// "".
 func (m *Machine) checkContinues(e *event.Event) (refusal string, err error) {
 	var body event.SchemaRegistered
 	if e.Type != event.TypeSchemaRegistered {

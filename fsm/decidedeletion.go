@@ -15,8 +15,8 @@ import (
 // Deletions returns the deleted events as of the last applied entry.
 func (m *Machine) Deletions() *removed.Deletions { return m.published.get().Deletions }
 
-// decideDeletion accepts an event that deletes streams, if nothing was appended to them since it was planned. From then
-// on no read on this node returns the events, and the rows of streams that are deleted whole have ended.
+// decideDeletion accepts a stream deletion if it still matches the streams as they were when it was planned. From then
+// on reads on this node omit the deleted events, and the guarded per-stream rows of fully deleted streams are removed.
 func (m *Machine) decideDeletion(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position, e.Time = m.next(), now
@@ -46,7 +46,7 @@ func (m *Machine) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 	return m.accept(c, now, rows.Changes.Pairs)
 }
 
-// deletionCheck checks that a deletion is still what was planned.
+// deletionCheck verifies that a planned deletion still matches the current state of its streams.
 type deletionCheck struct {
 	deletions *removed.Deletions
 	index     *index.View
@@ -62,7 +62,7 @@ func (s *deletionCheck) validate(e *event.Event) error {
 		return event.Refuse("%v", err)
 	}
 	if s.body = body; body.Log != "" && body.Log != s.log {
-		return event.Refuse("the deletion is of log %s, and this is log %s", body.Log, s.log)
+		return event.Refuse("the deletion was planned for log %s, but this is log %s", body.Log, s.log)
 	}
 	if len(body.Streams) == 0 || len(body.Streams) > event.MaxDeletedStreams {
 		return event.Refuse("a deletion needs 1 to %d streams", event.MaxDeletedStreams)
@@ -75,9 +75,9 @@ func (s *deletionCheck) validate(e *event.Event) error {
 		case err != nil:
 			return event.Refuse("%v", err)
 		case events > event.MaxDeleted:
-			return event.Refuse("a deletion has %d events at most", event.MaxDeleted)
+			return event.Refuse("a deletion can cover at most %d events", event.MaxDeleted)
 		case event.IsSystem(d.Stream):
-			return event.Refuse("stream %s is one of the store's own, which can't be deleted", d.Stream)
+			return event.Refuse("stream %s is a system stream and can't be deleted", d.Stream)
 		case len(all) == 0 || uint64(len(all)) > d.Through || seen[d.Stream]:
 			return event.Refuse("the deletion of stream %q is malformed", d.Stream)
 		}
@@ -96,7 +96,8 @@ func (s *deletionCheck) validate(e *event.Event) error {
 	return nil
 }
 
-// isRepeated reports whether an earlier deletion had the same effect on a stream. all are the positions of the events to delete.
+// isRepeated reports whether an earlier deletion already had the same effect on a stream. all holds the positions of
+// the events to delete.
 func (s *deletionCheck) isRepeated(d *event.DeletedStream, all []uint64) bool {
 	for _, position := range all {
 		if !s.deletions.Deleted(position) {
@@ -112,7 +113,7 @@ func (s *deletionCheck) validateStream(d *event.DeletedStream, all []uint64) err
 	if err != nil {
 		return err
 	}
-	fits := d.Through < head.Version // the deletion of first versions leaves at least one
+	fits := d.Through < head.Version // truncating a stream must leave at least one event
 	if d.Whole {
 		fits = d.Through == head.Version
 	}
@@ -137,13 +138,14 @@ func (s *deletionCheck) validateStream(d *event.DeletedStream, all []uint64) err
 	return nil
 }
 
-// decideExtracts accepts extracts of deleted events.
+// decideExtracts accepts an event that stores extracts: the fields of deleted events that projections still read. Every
+// extracted event must be deleted and not erased.
 func (m *Machine) decideExtracts(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position = m.next()
 	all, err := event.DecodeExtraction(e)
 	if err != nil {
-		return refused(err.Error()), nil //nolint:nilerror // whoever proposed it gets the reason
+		return refused(err.Error()), nil //nolint:nilerror // the outcome reports the error to the proposer
 	}
 	for _, x := range all {
 		if !m.state.Deletions.Deleted(x.Position) || m.state.Erasures.Erased(x.Position) {
@@ -153,19 +155,20 @@ func (m *Machine) decideExtracts(c *event.Command, now int64) (event.Outcome, er
 	return m.accept(c, now, fold.ExtractPairs(all))
 }
 
-// decideRelease accepts an event that releases deletions.
+// decideRelease accepts an event that releases earlier deletions, which allows the payloads of the deleted events to be
+// overwritten.
 func (m *Machine) decideRelease(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position, e.Time = m.next(), now
 	body, err := event.DecodeRelease(e)
 	if err != nil || !isValidRelease(body.Deletions) {
 		reason := fmt.Sprintf("a release names 1 to %d deletions, in ascending order", event.MaxErased)
-		return refused(reason), nil //nolint:nilerror // whoever proposed it gets the reason
+		return refused(reason), nil //nolint:nilerror // the outcome reports the error to the proposer
 	}
 	v := m.image.index.View(math.MaxUint64)
 	schemas, err := v.Head(event.StreamTypes)
 	v.Close()
-	if err != nil || schemas.Last > body.Through && body.Through > 0 { // with a newer schema, the extracts may lack what projections read
+	if err != nil || schemas.Last > body.Through && body.Through > 0 { // under a newer schema, the extracts may lack fields that projections read
 		return notNow("a schema was registered at the same time"), err
 	}
 	known := true
@@ -184,7 +187,8 @@ func (m *Machine) decideRelease(c *event.Command, now int64) (event.Outcome, err
 	return m.acceptRemoval(c, now)
 }
 
-// isValidRelease reports whether a release names an allowed number of deletions, in ascending order.
+// isValidRelease reports whether a release event lists between 1 and event.MaxErased deletion positions, in ascending
+// order.
 func isValidRelease(deletions []uint64) bool {
 	return len(deletions) > 0 && len(deletions) <= event.MaxErased && slices.IsSorted(deletions)
 }

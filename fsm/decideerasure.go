@@ -8,7 +8,8 @@ import (
 	"cairn/fsm/removed"
 )
 
-// decideErasure accepts an event of '$erasures'.
+// decideErasure validates and applies an '$erasures' event, which either erases payloads or releases earlier erasures
+// for overwriting.
 func (m *Machine) decideErasure(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position, e.Time = m.next(), now
@@ -40,7 +41,7 @@ func (m *Machine) checkErasure(e *event.Event) (refusal string, err error) {
 		return fmt.Sprintf("position %d is after the position up to which the erasure was planned", last), nil
 	}
 	if log := body.Log; log != "" && log != m.state.logID && m.state.version >= event.ClusterVersionNamedErasures {
-		return fmt.Sprintf("the erasure is of log %s, and this is log %s", log, m.state.logID), nil
+		return fmt.Sprintf("the erasure was planned for log %s, but this is log %s", log, m.state.logID), nil
 	}
 	return "", nil
 }

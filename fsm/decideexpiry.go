@@ -8,18 +8,18 @@ import (
 	"cairn/fsm/removed"
 )
 
-// Expiry returns the rules as of the last applied entry, nil if there never was one.
+// Expiry returns the stream expiry rules as of the last applied entry, or nil if no rule was ever set.
 func (m *Machine) Expiry() *removed.Expiry { return m.published.get().expiry }
 
-// Resting reports whether groups, timers or the rules of expiry are paused. They are after a restore or a recovery, until somebody
-// resumes the work.
+// Resting reports whether consumer groups, timers or stream expiry are paused after a restore or recovery. They stay
+// paused until an operator runs 'cairn resume'.
 func (m *Machine) Resting() bool {
 	now := m.published.get()
 	return now.groups.StoppedByRestore() || now.expiry.StoppedByRestore()
 }
 
-// withGroups applies an event for which group.Concerns is true. The events that pause and resume groups after a restore do the same
-// to the rules of expiry.
+// withGroups applies an event for which group.Concerns is true. The events that pause and resume consumer groups after
+// a restore also pause and resume stream expiry.
 func (s *state) withGroups(e *event.Event) error {
 	next, err := s.groups.With(e)
 	if e.Type == event.TypeWorkResumed && s.expiry.StoppedByRestore() && errors.As(err, new(*event.Unchanged)) {
@@ -38,13 +38,13 @@ func (s *state) withGroups(e *event.Event) error {
 	return nil
 }
 
-// decideExpiry accepts an event about a rule, if it changes something.
+// decideExpiry validates a stream expiry event and accepts it if it changes the expiry state.
 func (m *Machine) decideExpiry(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position, e.Time, e.ByNumber = m.next(), now, c.Append.ByNumber
 	next, err := m.state.expiry.With(e)
 	if err != nil {
-		return refused(err.Error()), nil //nolint:nilerror // whoever proposed it gets the error
+		return refused(err.Error()), nil //nolint:nilerror // the outcome reports the error to the proposer
 	}
 	if known := m.state.expiry.SameAs(next); known {
 		return event.Outcome{Code: event.Duplicate, Time: now}, nil
@@ -53,15 +53,15 @@ func (m *Machine) decideExpiry(c *event.Command, now int64) (event.Outcome, erro
 	return m.accept(c, now, nil)
 }
 
-// checkExpired returns an *event.Refusal unless a rule allows it to delete the streams of a deletion now. last is the position of
-// the newest event in these streams.
+// checkExpired returns an *event.Refusal unless an expiry rule allows the streams in body to be deleted at time now.
+// last is the position of the newest event in those streams.
 func (m *Machine) checkExpired(body *event.StreamsDeleted, last uint64, now int64) error {
 	rule, ok := m.state.expiry.Rule(body.Expired)
 	switch {
 	case !ok:
-		return event.Refuse("no rule ends the streams of category %q", body.Expired)
+		return event.Refuse("category %q has no expiry rule", body.Expired)
 	case m.state.expiry.StoppedByRestore():
-		return event.Refuse("the log was restored, and rules rest until 'cairn resume'")
+		return event.Refuse("the log was restored, and expiry is paused until you run 'cairn resume'")
 	}
 	for i := range body.Streams {
 		if stream := body.Streams[i].Stream; event.Category(stream) != rule.Category {
@@ -72,7 +72,7 @@ func (m *Machine) checkExpired(body *event.StreamsDeleted, last uint64, now int6
 	if err != nil || now-e.Time >= int64(rule.After) {
 		return err
 	}
-	return event.RefuseForNow("a stream of category %q has got events", rule.Category)
+	return event.RefuseForNow("a stream of category %q has received new events", rule.Category)
 }
 
 // newestOf returns the position of the newest event in the streams of a deletion.

@@ -10,10 +10,10 @@ import (
 	"cairn/fsm/group"
 )
 
-// Groups returns all groups as of the last applied entry, or a later one.
+// Groups returns the registry of consumer groups as of the last applied entry, or a later one.
 func (m *Machine) Groups() *group.Registry { return m.published.get().groups }
 
-// decideGroups accepts an event that defines or changes groups, if it changes something.
+// decideGroups accepts an event that defines or modifies consumer groups, unless it is invalid or changes nothing.
 func (m *Machine) decideGroups(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position, e.Time = m.next(), now
@@ -23,8 +23,8 @@ func (m *Machine) decideGroups(c *event.Command, now int64) (event.Outcome, erro
 	return m.accept(c, now, nil)
 }
 
-// decideWork accepts what a group hands out, and results of workers. All events of the command are of one
-// group.
+// decideWork validates and applies a consumer group's leases and worker results. All events of the command must belong
+// to the same group.
 func (m *Machine) decideWork(c *event.Command, now int64) (event.Outcome, error) {
 	if err := m.dropReasons(c, 0); err != nil {
 		return event.Outcome{}, err
@@ -48,7 +48,7 @@ func (m *Machine) decideWork(c *event.Command, now int64) (event.Outcome, error)
 			return event.Outcome{}, err
 		}
 		if !ok {
-			return notNow("the group has gone on"), nil
+			return notNow("the state of the group has changed"), nil
 		}
 		settled = append(settled, statuses...)
 	}
@@ -59,8 +59,8 @@ func (m *Machine) decideWork(c *event.Command, now int64) (event.Outcome, error)
 	return o.WithSettled(settled), err
 }
 
-// dropReasons removes from a command the reasons of failures that are about erased events, because a reason may quote the payload.
-// That payload is at the position which the reason names, plus offset.
+// dropReasons removes from c every 'failed' event that refers to an erased event, because its failure reason may quote
+// the erased payload. That payload is at the position in the 'failed' event plus offset.
 func (m *Machine) dropReasons(c *event.Command, offset uint64) (err error) {
 	c.Append.Events = slices.DeleteFunc(c.Append.Events, func(e event.Event) bool {
 		var body event.Failed
@@ -79,9 +79,9 @@ func allOpen(all []event.SettleStatus) bool {
 	return !slices.ContainsFunc(all, func(status event.SettleStatus) bool { return status != event.SettleOK })
 }
 
-// workOf applies an event to the records of groups and timers. The event is in one of their own streams, or its append settles
-// something. ok is false if the event comes too late, and must not be accepted. An event with a worker's results is accepted even
-// if only some of them count. Apply and Fold both use it.
+// workOf applies e to the index records of consumer groups and timers. e is either in a group or timer stream, or
+// belongs to an append that acknowledges deliveries or fires a timer. ok is false if e is stale and must be rejected.
+// An event with worker results is accepted even if only some of them are still valid. Apply and Fold both use workOf.
 func workOf(work *group.Rules, e *event.Event) (statuses []event.SettleStatus, ok bool, err error) {
 	switch {
 	case e.Stream == event.StreamTimers:
@@ -119,7 +119,8 @@ func workOf(work *group.Rules, e *event.Event) (statuses []event.SettleStatus, o
 	return nil, false, unknownEvent(e)
 }
 
-// settleAll settles the deliveries and timers that an append names. by is the position of the append, and now its time.
+// settleAll acknowledges the deliveries and completes the timers listed in an append. by is the position of the append,
+// and now is its time.
 func settleAll(work *group.Rules, all []event.Settlement, by uint64, now int64) (statuses []event.SettleStatus, err error) {
 	for _, s := range all {
 		status := event.AlreadySettled
@@ -138,7 +139,8 @@ func settleAll(work *group.Rules, all []event.Settlement, by uint64, now int64) 
 	return statuses, nil
 }
 
-// settle settles the deliveries and timers that a new append names. The outcome is nil, or the refusal of the append.
+// settle acknowledges the deliveries and completes the timers listed in a new append. It returns nil on success, or the
+// outcome that rejects the append.
 func (m *Machine) settle(a *event.Append, now int64) (*event.Outcome, error) {
 	if m.state.version < event.ClusterVersionGroups {
 		o := notNow(versionNeeded(tooOldForWork.what, event.ClusterVersionGroups, m.state.version))
@@ -156,10 +158,10 @@ func (m *Machine) settle(a *event.Append, now int64) (*event.Outcome, error) {
 	return nil, nil
 }
 
-// settleRepeated settles the deliveries and timers that a repeated append names. Its events are already in the log. A worker may
-// have appended them during an earlier delivery, and then failed to settle that one.
+// settleRepeated acknowledges the deliveries and completes the timers listed in a duplicate append, whose events are
+// already in the log. A worker may have appended them during an earlier delivery that it then failed to acknowledge.
 func (m *Machine) settleRepeated(c *event.Command, again *event.Outcome, now int64) error {
-	if again.Code != event.Duplicate { // the log has another event with an id of the answer
+	if again.Code != event.Duplicate { // not a retry: a different event already uses one of the append's IDs
 		return nil
 	}
 	by := event.Append{ByNumber: c.Append.ByNumber}
@@ -186,7 +188,8 @@ func (m *Machine) settleRepeated(c *event.Command, again *event.Outcome, now int
 	return err
 }
 
-// settlingEvent returns the event that records a settlement of a repeated append, which adds no event of its own.
+// settlingEvent returns a system event that records the acknowledgement s. A duplicate append needs one because it
+// writes no event that could carry s.
 func (m *Machine) settlingEvent(s event.Settlement) (e event.Event, err error) {
 	if s.Group == event.StreamTimers {
 		e.Stream, e.Type = event.StreamTimers, event.TypeTimerEnded

@@ -8,7 +8,7 @@ import (
 	"cairn/event"
 )
 
-// This file decides about the events of '$log' and '$members', and applies them to the state.
+// This file validates '$log' and '$members' events and applies them to the state.
 
 // bodyOf decodes the data of an event.
 func bodyOf[B any](e *event.Event) (*B, error) {
@@ -19,7 +19,7 @@ func bodyOf[B any](e *event.Event) (*B, error) {
 	return body, nil
 }
 
-// decideBirth creates the log. Its event has position 1; later ones are duplicates.
+// decideBirth applies the event that creates the log, at position 1. Any later creation event is a duplicate.
 func (m *Machine) decideBirth(c *event.Command, now int64) (event.Outcome, error) {
 	if m.state.logID != "" {
 		return event.Outcome{Code: event.Duplicate, First: 1, Last: 1}, nil
@@ -36,7 +36,7 @@ func (m *Machine) decideBirth(c *event.Command, now int64) (event.Outcome, error
 	}
 	m.published.setMembers(m.state.membership)
 	if err := m.opts.OnBirth(m.state.logID); err != nil {
-		return event.Outcome{}, fmt.Errorf("note the log's id: %w", err)
+		return event.Outcome{}, fmt.Errorf("record the log id: %w", err)
 	}
 	return m.accept(c, now, nil)
 }
@@ -50,11 +50,11 @@ func (s *state) create(e *event.Event) error {
 	return supports(s.version)
 }
 
-// supports returns an error if this program does not know a cluster version. It would not know what
-// later entries mean.
+// supports returns an error if this binary does not support a cluster version, because it could not interpret the
+// entries that follow.
 func supports(version uint32) error {
 	if version == 0 || version > SupportedVersion {
-		return fmt.Errorf("the log has cluster version %d, and this program only knows versions up to %d: start a newer cairn-node",
+		return fmt.Errorf("the log has cluster version %d, but this binary only supports versions up to %d: start a newer cairn-node",
 			version, SupportedVersion)
 	}
 	return nil
@@ -115,7 +115,8 @@ func (s *state) setSize(e *event.Event) error {
 	return err
 }
 
-// changeMembership accepts an event about the cluster. If known is true, the event would change nothing, and is a duplicate.
+// changeMembership accepts an event that changes the cluster version, the cluster size or the removed members. If known
+// is true, the event would change nothing and is reported as a duplicate.
 func (m *Machine) changeMembership(c *event.Command, now int64, known bool, apply func(*state, *event.Event) error) (event.Outcome, error) {
 	if known {
 		return event.Outcome{Code: event.Duplicate}, nil

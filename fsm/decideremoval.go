@@ -7,8 +7,8 @@ import (
 	eventlog "cairn/log"
 )
 
-// applyFrom is apply for an event that is in a log. A release names deletions by their positions, so it has to read them from the
-// log.
+// applyFrom is like apply, but also handles events that release deletions. Those refer to deletion events by position,
+// so it must read them from log.
 func (s *state) applyFrom(log *eventlog.Log, e *event.Event) error {
 	if removed.IsRelease(e) {
 		return s.withRelease(log, e)
@@ -24,13 +24,14 @@ func (s *state) withRelease(log *eventlog.Log, e *event.Event) error {
 	return err
 }
 
-// acceptRemoval accepts an event for which removed.IsRemoval is true, after it was applied to the state. From then on no read on
-// this node returns the payloads.
+// acceptRemoval accepts an event that makes payloads unreadable (removed.IsRemoval) and has already been applied to the
+// state. From then on no read on this node returns those payloads.
 func (m *Machine) acceptRemoval(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	m.image.log.Hide(m.state.Hidden)
 	out, err := m.accept(c, now, fold.DroppedExtracts(m.state.Removals, e))
-	// A release restarts the checksum of the rows. Somebody who knows all other events could use the old one to guess a payload.
+	// Reset the row checksum when payloads are released for overwriting. An attacker who knows all other events could
+	// otherwise use it to confirm a guess at a removed payload.
 	if err == nil && !event.IsErasure(e) {
 		m.state.rowSum = rowSum{At: e.Position, Known: true}
 		m.rowSums.begin(m.state.rowSum)

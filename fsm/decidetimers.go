@@ -8,7 +8,7 @@ import (
 	"cairn/fsm/group"
 )
 
-// decideTimer accepts a new timer, or the end of one.
+// decideTimer validates and applies a command that creates or ends a timer (a scheduled append).
 func (m *Machine) decideTimer(c *event.Command, now int64) (event.Outcome, error) {
 	if err := m.dropReasons(c, 1); err != nil {
 		return event.Outcome{}, err
@@ -43,11 +43,12 @@ func (m *Machine) decideTimer(c *event.Command, now int64) (event.Outcome, error
 	return o, err
 }
 
-// TimerBound returns the time before which no timer is due. Apply lowers it, and searches raise it.
+// TimerBound returns the lower bound on the due times of pending timers. Apply lowers it, and scans for due timers
+// raise it.
 func (m *Machine) TimerBound() *group.TimerBound { return &m.timerBound }
 
-// noteDue lowers the TimerBound for a new timer that is due before the log's time, so that searches find it. The log's time may be
-// ahead of the clocks.
+// noteDue lowers the TimerBound if a new timer is due before the log's time, so that the next scan for due timers finds
+// it. The log's time may be ahead of the wall clocks.
 func (m *Machine) noteDue(set *event.Event, now int64) error {
 	var body event.TimerSet
 	err := json.Unmarshal(set.Data, &body)
@@ -57,7 +58,7 @@ func (m *Machine) noteDue(set *event.Event, now int64) error {
 	return err
 }
 
-// timerWork applies an event of the stream of timers to their records.
+// timerWork applies a '$timers' event to the timer records in the index.
 func timerWork(work *group.Rules, e *event.Event) ([]event.SettleStatus, error) {
 	switch e.Type {
 	case event.TypeTimerAppend, event.TypeFailed:
@@ -80,13 +81,14 @@ func timerWork(work *group.Rules, e *event.Event) ([]event.SettleStatus, error) 
 	return nil, unknownEvent(e)
 }
 
-// fires reports whether a command is the append of a timer.
+// fires reports whether c is a scheduled append, proposed because its timer is firing.
 func fires(c *event.Command) bool {
 	return len(c.Append.Settles) > 0 && c.Append.Settles[0].Group == event.StreamTimers
 }
 
-// mayFire reports whether the timer of an append is due, and was not erased since the leader read the append. A leader whose clock
-// is ahead may propose it too early. It must not be decided then, because its conditions can still change.
+// mayFire reports whether the timer of a scheduled append is due and its payload has not been erased since the leader
+// read it. A leader with a fast clock may propose the append early. Its conditions must not be evaluated then, because
+// their result can still change before the due time.
 func (m *Machine) mayFire(c *event.Command, now int64) (bool, error) {
 	position := c.Append.Settles[0].Position
 	if m.state.Erasures.Erased(position + 1) {

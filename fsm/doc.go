@@ -1,38 +1,46 @@
-// Package fsm is Cairn's deterministic state machine. It applies Raft entries to the event log and
-// its index, and decides every condition. Savepoints make log and index durable, and Apply does not
-// wait for them.
+// Package fsm is Cairn's deterministic Raft state machine. It evaluates append conditions and applies Raft entries to
+// the event log and its index. Savepoints (local checkpoints) make the log and the index durable in the background, so
+// Apply does not wait for an fsync.
 //
-// Two machines that apply the same entries have the same bytes in their logs and the same outcomes,
-// regardless of when they take savepoints, restart, or receive entries together. The machine does
-// not make a single entry durable. Raft's log must keep an entry until a savepoint covers it.
-// Entries up to the machine's Durable index may be applied again, and are skipped.
+// Two machines that apply the same entries produce identical log bytes and outcomes, regardless of when they take
+// savepoints or restart and of how the entries are batched. Applying an entry does not make it durable: the Raft log
+// must keep it until a savepoint covers it. Raft may replay entries up to the Durable index, and the machine skips
+// them.
 //
-// Raft's state machine goroutine calls Apply, ApplyBatch, Snapshot and Restore. Everything else may
-// be called from any goroutine. No clock, random number, goroutine or map order decides anything
-// here.
+// Raft's state machine goroutine calls Apply, ApplyBatch, Snapshot and Restore. Everything else may be called from any
+// goroutine. No outcome depends on a clock, a random number, goroutine scheduling or map iteration order.
 //
-// The package has what decides, stores and shows the log. What only reads the log or proposes to it
-// is a feature, in a folder of feature/. Features read through a View, which can't write.
+// Code that only reads the log or proposes commands belongs in feature/, and reads through a read-only View.
 //
-// # Where to find what
+// # Terms
 //
-//	apply.go                      an entry of Raft: what is decided about each command
-//	conditions.go, retry.go       whether an append may happen, and whether it did before
-//	schemacheck.go                whether its data fit their schemas
-//	own.go, decide*.go            the store's own events: tokens, definitions, groups, timers, removals
-//	view*.go                      reads as of one position; id*.go find events by their ids
-//	fold*.go, takeover.go         when projections are folded: beside Apply, or in it
-//	savepoint.go, snapshot*.go    how the state becomes durable, and gets to other nodes
-//	image*.go, wipe.go            the files of log and state, and how payloads are overwritten there
-//	rebuild.go, state*.go         the state that a log gives, and whether a stored one is the same
-//	tree*.go                      the Merkle tree, and proofs from it
+//   - A frame holds the events that one Raft entry added to the event log.
+//   - An image is a directory with an event log and the state derived from it.
+//   - A generation is one build of a projection (a read model). It is live while it serves reads.
+//   - To fold an event is to apply it to a projection's rows.
+//   - A guard is a projection invariant that is enforced at append time.
+//   - An extract holds the fields of a deleted event that projections still read.
+//   - Releasing an erasure or deletion allows its payloads to be overwritten (wiped) on disk.
 //
-// The folders have rules and values that need no machine:
+// # Files
 //
-//	index/                        how events are found
-//	projection/, fold/            definitions, expressions and schemas; how events become rows
-//	group/                        leases and timers
-//	removed/                      what is erased or deleted
-//	access/                       tokens and rights
-//	fsmtest/                      the harness for tests
+//	apply.go                      applying a Raft entry, command by command
+//	conditions.go, retry.go       append conditions and deduplication of retries
+//	schemacheck.go                schema validation of event data
+//	own.go, decide*.go            system events: tokens, definitions, consumer groups, timers, removals
+//	view*.go, id*.go              point-in-time reads and lookup by event ID
+//	fold*.go, takeover.go         folding projections, in the background or in Apply
+//	savepoint.go, snapshot*.go    local checkpoints and Raft snapshots
+//	image*.go, wipe.go            log and state files, and overwriting payloads in them
+//	rebuild.go, state*.go         rebuilding the state from a log and verifying a stored state
+//	tree*.go                      the Merkle tree and its proofs
+//
+// # Subpackages
+//
+//	index/                        the event index
+//	projection/, fold/            definitions, expressions and schemas; applying events to rows
+//	group/                        consumer group leases and timers
+//	removed/                      the sets of erased and deleted events
+//	access/                       tokens and permissions
+//	fsmtest/                      the test harness
 package fsm

@@ -5,21 +5,22 @@ import (
 	"cairn/fsm/projection"
 )
 
-// rowCache has rows of a generation, and says as of when they are.
+// rowCache caches the rows of one projection generation, together with the image and log position for which they are
+// valid.
 type rowCache struct {
 	*fold.Cache
 	of      *image
 	through uint64 // position up to which the generation is folded
 }
 
-// cacheBytes limits the rows that are remembered for all generations together, in bytes.
+// cacheBytes limits the total size of the row caches of all generations.
 const cacheBytes = 16 << 20
 
-// cached returns the rows of a generation that is folded up to a position. Those of one that is being built are remembered from batch
-// to batch.
+// cached returns a row cache for g that is valid at position from. The cache is kept between batches only while g is
+// being built.
 func (f *folds) cached(of *image, g *projection.Generation, from uint64) *rowCache {
 	c := f.caches[g.ID]
-	if c == nil || c.of != of || c.through != from { // Apply has folded it in the meantime
+	if c == nil || c.of != of || c.through != from { // missing or stale, for example because Apply has advanced g
 		c = &rowCache{Cache: fold.NewCache(of.index, from == 0), of: of}
 		if g.Live == 0 {
 			f.caches[g.ID] = c

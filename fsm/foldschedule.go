@@ -2,21 +2,21 @@ package fsm
 
 import "cairn/fsm/projection"
 
-// urgency says how soon a generation should be folded.
+// urgency is the scheduling priority of a projection generation.
 type urgency int
 
 const (
 	upToDate urgency = iota
 	building
 	live
-	awaited // a reader waits for it
+	awaited // a reader is waiting for the generation to catch up
 )
 
 // schedule decides which generation is folded next. It takes the most urgent one, and among equals
 // the one that was not folded for the longest time. Every shareOf-th time it ignores urgency, so
 // that all generations make progress.
 type schedule struct {
-	order []*projection.Generation // the one that was not folded for the longest time is first
+	order []*projection.Generation // least recently folded first
 	taken int
 }
 

@@ -8,13 +8,13 @@ import (
 	"cairn/fsm/projection"
 )
 
-// FoldStatus is the progress of a generation on this node.
+// FoldStatus reports how far a projection generation has processed the log on this node.
 type FoldStatus struct {
-	Position uint64 // of the last folded event
-	Head     uint64 // of the last applied event
+	Position uint64 // position of the last event that the generation has processed
+	Head     uint64 // position of the last event in the log
 }
 
-// Progress returns the folded part, from 0 to 1.
+// Progress returns the fraction of the log that has been processed, from 0 to 1.
 func (s FoldStatus) Progress() float64 {
 	if s.Position >= s.Head {
 		return 1
@@ -22,35 +22,34 @@ func (s FoldStatus) Progress() float64 {
 	return float64(s.Position) / float64(s.Head)
 }
 
-// Folded returns the progress of a generation.
+// Folded returns how far the background goroutine has advanced a projection generation.
 func (m *Machine) Folded(generation uint64) FoldStatus {
 	head := m.published.get().position
 	position, _ := m.folds.reached(generation)
-	return FoldStatus{Position: min(position, head), Head: head} // it may have advanced since head was read
+	return FoldStatus{Position: min(position, head), Head: head} // the generation may have advanced since head was read
 }
 
-// ErrSuperseded says that a generation is no longer in force.
-var ErrSuperseded = errors.New("another generation is in force")
+// ErrSuperseded is returned when a projection generation is no longer the live one.
+var ErrSuperseded = errors.New("another generation of the projection is live")
 
-// InForce reports whether a generation answers the reads of its projection.
+// InForce reports whether g is the live generation of its projection, the one that serves reads.
 func InForce(c *projection.Catalog, g *projection.Generation) bool {
 	live, _ := c.Find(g.Name)
 	return live != nil && live.ID == g.ID
 }
 
-// WaitFolded waits until a generation is folded up to a position on this node. The error is ErrSuperseded if another generation
-// came into force.
+// WaitFolded waits until g has processed the log up to position on this node. It returns ErrSuperseded if g is no
+// longer the live generation.
 func (m *Machine) WaitFolded(ctx context.Context, g *projection.Generation, position uint64) error {
 	if !g.Guarding() {
-		// At positions before it went live, its rows may include only a part of an append.
+		// Before the position at which g went live, its rows may reflect only part of an append.
 		position = max(position, g.Live)
 	}
 	for waits := false; ; {
 		applied := m.Changed()
 		_, folded := m.folds.reached(g.ID)
 		reached := m.IsFolded(g, position)
-		// This must be checked last. Then the generation was still in force when it was folded up
-		// to the position.
+		// Check this last, so that success proves that g was still live when it reached the position.
 		if !InForce(m.Catalog(), g) {
 			return ErrSuperseded
 		}
@@ -73,16 +72,16 @@ func (m *Machine) WaitFolded(ctx context.Context, g *projection.Generation, posi
 	}
 }
 
-// IsFolded reports whether a generation in force is folded up to a position.
+// IsFolded reports whether the live generation g has processed the log up to position.
 func (m *Machine) IsFolded(g *projection.Generation, position uint64) bool {
 	reached, _ := m.folds.reached(g.ID)
-	if g.Guarding() { // Apply folds it
+	if g.Guarding() { // Apply updates generations with guards synchronously
 		_, reached = m.Applied()
 	}
 	return reached >= position
 }
 
-// FoldedIn returns a position up to which a generation is folded in v.State(), at least. It returns 0 if that is not known.
+// FoldedIn returns a lower bound on the position that g has processed in v.State(), or 0 if none is known.
 func (m *Machine) FoldedIn(v *View, g *projection.Generation) uint64 {
 	position, _ := m.folds.foldedTo(v.image, g)
 	return position
@@ -92,7 +91,7 @@ func (m *Machine) FoldedIn(v *View, g *projection.Generation) uint64 {
 // in the catalog. Otherwise its rows may already be deleted.
 func (m *Machine) Pin(generation uint64) { m.folds.count(m.folds.readers, generation, 1) }
 
-// Unpin ends one Pin.
+// Unpin undoes one call to Pin.
 func (m *Machine) Unpin(generation uint64) { m.folds.count(m.folds.readers, generation, -1) }
 
 // LargeRows returns the count of rows that are near their size limit, for each generation.

@@ -9,50 +9,51 @@ import (
 	"cairn/fsm/removed"
 )
 
-// Idle is what earlier searches on this node have found out about a group. With it, the next search looks only at what is new. The
-// zero value means that nothing is known.
+// Idle caches the results of this node's earlier searches for events to deliver to a consumer group, so that the next
+// search covers only new events. The zero value means that nothing is cached.
 type Idle struct {
-	match uint64 // the group's Matched when this was found; a group with another match starts again
-	// Through is the position up to which the log was searched. Between the group's cursor and here, no event is for the group.
+	match uint64 // Group.Matched when this was cached; a changed filter invalidates the cache
+	// Through is the position up to which the log was searched. No event between the group's cursor and Through matches
+	// the group.
 	Through uint64
-	// Since is a time before which nothing of the group falls due. Without it, a search would have to skip the deleted records of
-	// everything that was due since the last savepoint.
+	// Since is a lower bound on the due times of the group's leases and retries. Without it, a search would have to
+	// skip the tombstones of everything that fell due since the last savepoint.
 	Since int64
-	// When the log ended at position At, there was nothing to hand out, and nothing falls due before the time Next. Ahead is how
-	// far into the future the search looked to find that out.
+	// At is the log's last position when a search found nothing to deliver and nothing due before the time Next. Ahead
+	// is how far into the future that search looked.
 	At    uint64
 	Next  int64
 	Ahead time.Duration
-	// Looked says that a search has checked the group's parked and delayed events, and found none of them deleted. Kept are the
-	// deletions that it checked against. The check is repeated when there are new deletions.
+	// Looked is true if a search found that none of the group's parked or delayed events is deleted. Kept is the set of
+	// deletions that it checked against. New deletions cause the check to be repeated.
 	Kept   *removed.Deletions
 	Looked bool
-	// Attended says who has worked for the group.
+	// Attended is the group's most recent worker activity.
 	Attended Attended
 }
 
-// Attended is what the stream of a group says about its workers, up to an event of the log.
+// Attended summarizes the worker activity recorded in a consumer group's stream, up to a log position.
 type Attended struct {
 	Through uint64 // the stream was read up to this position
-	Worker  string // the last worker that gave its name; "" = there is none
-	At      int64  // when that worker last got or settled an event
-	Last    int64  // when any worker last did
+	Worker  string // name of the most recent named worker, or ""
+	At      int64  // when Worker last leased an event or reported a result
+	Last    int64  // when any worker last leased an event or reported a result
 }
 
-// idleGroups has what is known of each group. Any goroutine may use it.
+// idleGroups holds the cached search results of each consumer group. It is safe for concurrent use.
 type idleGroups struct {
 	mu sync.Mutex
-	of map[uint64]Idle // under mu; by group.Group.Begin
+	of map[uint64]Idle // guarded by mu; keyed by group.Group.Begin
 }
 
-// Idle returns what this node knows about a group.
+// Idle returns this node's cached search results for a consumer group.
 func (m *Machine) Idle(g *group.Group) Idle {
 	m.idle.mu.Lock()
 	defer m.idle.mu.Unlock()
 	return m.idle.about(g)
 }
 
-// about returns what is known of a group with its present match. mu must be held.
+// about returns the cached search results for g, or an empty value if g's event filter has changed. mu must be held.
 func (i *idleGroups) about(g *group.Group) Idle {
 	if known := i.of[g.Begin]; known.match == g.Matched {
 		return known
@@ -60,8 +61,8 @@ func (i *idleGroups) about(g *group.Group) Idle {
 	return Idle{match: g.Matched}
 }
 
-// NoteIdle calls note for each of the groups, to change what this node knows about it. note runs under a lock. Groups that were
-// deleted are skipped, and so are those for which a newer match is known.
+// NoteIdle calls note under a lock to update the cached search results of each given consumer group. It skips deleted
+// groups, and groups whose cache entry belongs to a newer event filter.
 func (m *Machine) NoteIdle(note func(*Idle), some ...*group.Group) {
 	groups := m.Groups()
 	m.idle.mu.Lock()

@@ -13,25 +13,25 @@ import (
 	eventlog "cairn/log"
 )
 
-// idSlack is the largest expected difference between the time in an id and the time of its event.
-// The append may have waited, and clocks differ. It is for ids that don't contain a position.
+// idSlack is the largest expected difference between the timestamp in an ID and the time of its event, caused by
+// queueing and clock skew. It bounds the search for legacy IDs, which contain no position.
 const idSlack = time.Minute
 
-// ids finds events by their ids. Ids that clients chose are in the index. Other ids contain the
-// position of their event.
+// ids looks up events by ID. Client-supplied IDs are in the index, and server-generated IDs encode the position of
+// their event.
 type ids struct {
 	lineage
 	index interface {
 		Lookup(id, stream string) (position uint64, ok bool, err error)
 	}
-	read      func(position uint64) (event.Event, error) // also deleted ones
+	read      func(position uint64) (event.Event, error) // also returns deleted events
 	deletions *removed.Deletions
 }
 
 func (v *View) ids() ids { return ids{v.lineage, v.index, v.Stored, v.Deletions} }
 
-// ids is for Apply. Before event.ClusterVersionPlaceIDs no id contains a position, so entries from
-// that time are decided as before.
+// ids returns the ID lookup for use in Apply. IDs generated before event.ClusterVersionPlaceIDs contain no position, so
+// replaying entries from that time yields their original outcomes.
 func (m *Machine) ids() ids {
 	return ids{lineage{m.state.logID, m.state.ancestors}, m.image.index, m.stored, m.state.Deletions}
 }
@@ -49,7 +49,7 @@ func (s ids) find(id, stream string) (uint64, error) {
 	return e.Position, nil
 }
 
-// atPosition returns the event at the position in an id, if it has that id.
+// atPosition returns the event at the position encoded in id. ok is false unless that event has this ID.
 func (s ids) atPosition(id string) (e event.Event, ok bool, err error) {
 	position := s.positionIn(id)
 	if position == 0 {
@@ -62,7 +62,7 @@ func (s ids) atPosition(id string) (e event.Event, ok bool, err error) {
 	return e, err == nil && e.ID == id, err
 }
 
-// maxSearched is up to how many events of a stream are searched for an id that may be anywhere in it.
+// maxSearched is the length of the longest stream that EventByID scans in full for a legacy ID.
 const maxSearched = 100_000
 
 // EventByID returns the event with an id in a stream, or eventlog.ErrNotFound.

@@ -9,8 +9,8 @@ import (
 	"cairn/event"
 )
 
-// maxIDScan limits how many events are read for one append, in all its streams together. So the
-// check takes a few milliseconds at most. Other appends may wait for it.
+// maxIDScan limits the events that an idScan reads for one append, across all streams. It keeps the scan to a few
+// milliseconds, because other appends may be waiting for it.
 const maxIDScan = 256
 
 // streamID is an event's id, which is unique in its stream.
@@ -20,13 +20,13 @@ type streamID struct{ stream, id string }
 // cluster versions, it reads streams backwards. It reads each event only once.
 type idScan struct {
 	view  *View
-	left  uint64            // how many more events may be read from other streams
+	left  uint64            // remaining budget of events, for streams not yet scanned
 	known map[streamID]bool // ids that were read or that the caller added
-	next  map[string]uint64 // by stream: the version to read next; 0 = all were read
+	next  map[string]uint64 // next version to read in each stream; 0 once the stream is fully read
 }
 
-// has reports whether an event has an id. If a server may have created the id under an older
-// cluster version, and the stream is too long to be read, it returns true.
+// has reports whether the stream contains an event with the ID. It assumes true if the ID could be a legacy
+// server-generated one and the stream is too long to scan.
 func (s *idScan) has(id streamID) (bool, error) {
 	if s.known[id] {
 		return true, nil

@@ -18,8 +18,8 @@ import (
 	"cairn/snapshot"
 )
 
-// image is an open image of the node's data: a directory with the log and the state derived
-// from it. Views hold it. It is closed when the machine and all views have released it.
+// image is an open directory that holds the event log and the state derived from it. It is reference-counted, and is
+// closed once the machine and all views have released it.
 type image struct {
 	dir    string
 	logDir string
@@ -27,17 +27,17 @@ type image struct {
 	index  *index.Index
 
 	commits sync.Mutex // held while the index commits or creates a checkpoint
-	upper   upper      // of the Merkle tree
+	upper   upper      // cached upper levels of the Merkle tree
 
-	replacing sync.Mutex    // held while a segment is replaced, and while NoteWiped compares replaced and writes
-	replaced  atomic.Uint64 // what Machine.Replaced returns while this image is in force
+	replacing sync.Mutex    // serializes segment replacement with NoteWiped's check and write
+	replaced  atomic.Uint64 // value of Machine.Replaced while this image is current
 
 	refs       atomic.Int64
 	superseded atomic.Bool // a snapshot replaced it; its directory is removed when it is closed
 	fs         vfs.FS
 	images     *snapshot.Images
 	logger     *slog.Logger
-	closed     chan struct{} // closed when all files are; err is set before
+	closed     chan struct{} // closed after all files are closed and err is set
 	err        error
 }
 
@@ -58,7 +58,7 @@ func (m *Machine) openImage() (*image, state, index.Savepoint, error) {
 		OnError:      func(err error) { _ = m.fail(fmt.Errorf("index: %w", err)) },
 	})
 	if err != nil {
-		return fail(fmt.Errorf("open the state in %s: %w (if it is damaged, 'cairn rebuild' rebuilds it from the log)", dir, err))
+		return fail(fmt.Errorf("open the state in %s: %w (if it is corrupt, 'cairn rebuild' rebuilds it from the log)", dir, err))
 	}
 	if saved.Index < noted.Index || saved.Position < noted.Position {
 		return fail(errors.Join(fmt.Errorf("%s: the state ends at position %d, but its savepoint was at %d, so a part of it was lost: "+
@@ -107,7 +107,7 @@ func readSavepoint(fs vfs.FS, dir string) (index.Savepoint, error) {
 // checkIdentity checks that the log's segments have the id and the segment size that the state has.
 func checkIdentity(dir string, log *eventlog.Log, st *state) error {
 	if st.position == 0 {
-		return nil // anything in the log is cut before it is used
+		return nil // the state is empty, so the whole log is truncated before use
 	}
 	id, size, ok := log.Identity()
 	want, err := toLogID(st.logID)
@@ -120,14 +120,14 @@ func checkIdentity(dir string, log *eventlog.Log, st *state) error {
 	return nil
 }
 
-// LostFile returns the path of the segment that is being written, if somebody has removed it. Otherwise it returns "". A sealed
-// segment that is missing can be repaired while the node runs.
+// LostFile returns the path of the active segment, or of the log directory, if it has been deleted from disk, and ""
+// otherwise. It ignores missing sealed segments, which can be repaired while the node runs.
 func (m *Machine) LostFile() string {
 	v := m.View(0)
 	defer v.Close()
 	img := v.image
 	name, _, err := img.log.ActiveAt(v.position)
-	if err != nil || name == "" { // whoever reads the event reports damage
+	if err != nil || name == "" { // corruption is reported by the read that encounters it
 		return ""
 	}
 	missing := func(path string) bool {
@@ -160,10 +160,10 @@ func (img *image) checkpoint(dir string) error {
 	return img.index.Checkpoint(dir)
 }
 
-// acquire adds a reference to an image that is surely still open.
+// acquire adds a reference. The caller must know that the image is still open.
 func (img *image) acquire() { img.refs.Add(1) }
 
-// tryAcquire is acquire for an image that may be closed. Then it returns false.
+// tryAcquire adds a reference, or returns false if the image is already closed.
 func (img *image) tryAcquire() bool {
 	for {
 		refs := img.refs.Load()

@@ -10,18 +10,18 @@ import (
 	"cairn/snapshot"
 )
 
-// LogFiles are the files of the log as of a position, which ends an entry.
+// LogFiles describes the log's segment files as of Position, which is the last event of a Raft entry.
 type LogFiles struct {
 	LogID      string
 	Position   uint64
 	Sealed     []snapshot.Segment
-	Active     string // name of the file with Position; "" = the log is empty
-	ActiveBase uint64 // position of its first event
-	ActiveSize int64  // its size up to and including Position, in bytes
-	ActiveHash string // the hash of these bytes
+	Active     string // name of the segment that contains Position; "" if the log is empty
+	ActiveBase uint64 // position of the active segment's first event
+	ActiveSize int64  // bytes of the active segment up to and including Position
+	ActiveHash string // hash of the first ActiveSize bytes
 }
 
-// LogFiles returns the files as of the last applied entry.
+// LogFiles returns the log's segment files as of the last applied entry.
 func (m *Machine) LogFiles() (LogFiles, error) {
 	img, err := m.acquireImage()
 	if err != nil {
@@ -123,9 +123,8 @@ func manifestSegments(infos []eventlog.SegmentInfo) []snapshot.Segment {
 	return list
 }
 
-// VerifySegment reads and checks a whole segment, which must be sealed and durable. It reads
-// through fs, another view of the machine's file system. If the segment is damaged, the error is an
-// *eventlog.CorruptError.
+// VerifySegment reads and verifies a whole segment, which must be sealed and durable. It reads through fs, which must
+// expose the same files as the machine's file system. It returns an *eventlog.CorruptError if the segment is corrupt.
 func (m *Machine) VerifySegment(fs vfs.FS, name string) error {
 	img, err := m.acquireImage()
 	if err != nil {
@@ -135,7 +134,7 @@ func (m *Machine) VerifySegment(fs vfs.FS, name string) error {
 	return img.log.VerifySealed(fs, name)
 }
 
-// ReplaceSegment replaces a damaged segment with the file at path, which must be an intact copy.
+// ReplaceSegment replaces a corrupt segment with the file at path, which must be an intact copy.
 func (m *Machine) ReplaceSegment(name, path string) error {
 	img, err := m.acquireImage()
 	if err != nil {
@@ -148,13 +147,13 @@ func (m *Machine) ReplaceSegment(name, path string) error {
 	return img.log.Replace(name, path)
 }
 
-// Replaced returns a number that grows when a segment was replaced or a snapshot was installed. The new files may have payloads
-// that were removed from the old ones.
+// Replaced returns a counter that increases whenever a segment is replaced or a snapshot is installed. The new files
+// may contain payloads that were already overwritten in the old ones.
 func (m *Machine) Replaced() uint64 {
 	m.imageMu.RLock()
 	defer m.imageMu.RUnlock()
 	return m.image.replaced.Load()
 }
 
-// noteReplaced gives an image a number for Replaced that no image has had.
+// noteReplaced advances the Replaced counter and stores the new value in img.
 func (m *Machine) noteReplaced(img *image) { img.replaced.Store(m.stats.replaced.Add(1)) }

@@ -8,14 +8,15 @@ import (
 	eventlog "cairn/log"
 )
 
-// Pack packs the first sealed segment that the newest savepoint covers and that may be worth it: see
-// eventlog.Log.Pack. It returns the name of the segment, "" if there is none, and how many bytes that freed.
+// Pack compresses the oldest eligible sealed segment that the latest savepoint covers; see eventlog.Log.Pack. It
+// returns the segment's name, or "" if there is none, and the number of bytes freed.
 func (m *Machine) Pack(ctx context.Context, pace eventlog.Pace) (name string, freed int64, err error) {
 	return m.packFirst(ctx, pace, (*eventlog.Log).Unpacked)
 }
 
-// Repack is Pack for a segment that has the large blocks of an earlier cluster version. It takes the newest one, because
-// that is read most. Its file grows by up to a third, so Repack does nothing unless a quarter of the log's size is spare.
+// Repack recompresses a segment that still uses the large blocks of an earlier cluster version. It picks the newest
+// such segment, because recent events are read most. The file grows by up to a third, so Repack does nothing unless the
+// free space (spare) is at least a quarter of the log's size.
 func (m *Machine) Repack(ctx context.Context, pace eventlog.Pace, spare int64) (name string, freed int64, err error) {
 	return m.packFirst(ctx, pace, func(log *eventlog.Log, through uint64) []string {
 		if s := log.Stats(); spare < (s.Bytes-s.Saved)/4 {
@@ -41,14 +42,14 @@ func (m *Machine) packFirst(ctx context.Context, pace eventlog.Pace, of func(*ev
 	freed, err = img.log.Pack(ctx, names[0], pace)
 	switch {
 	case errors.Is(err, eventlog.ErrInterrupted):
-		err = nil // the next call packs it
+		err = nil // the next call retries this segment
 	case err != nil && img.log.Poisoned():
 		err = m.fail(err)
 	}
 	return names[0], freed, err
 }
 
-// Packed returns how many bytes packing has freed, and how many segments Pack and Repack have yet to look at.
+// Packed returns the bytes saved by compression, and the number of segments that Pack and Repack have yet to process.
 func (m *Machine) Packed() (saved int64, left int) {
 	img, err := m.acquireImage()
 	if err != nil {

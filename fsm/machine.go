@@ -20,33 +20,32 @@ import (
 	"cairn/snapshot"
 )
 
-// SupportedVersion is the highest cluster version that this program supports.
+// SupportedVersion is the highest cluster version that this binary supports.
 const SupportedVersion = event.ClusterVersionNewest
 
 // Options configures a Machine.
 type Options struct {
 	FS     vfs.FS
 	Images *snapshot.Images
-	// SavepointBytes is the size of the overlay in memory at which a savepoint is taken. 0 means 40
-	// MiB. With events of about 300 bytes, a snapshot is usually due earlier, and its savepoint
-	// serves for both.
+	// SavepointBytes is the size of the in-memory index changes that triggers a savepoint (a local checkpoint). 0 means
+	// 40 MiB. With events of about 300 bytes, a Raft snapshot usually triggers a savepoint before this limit is
+	// reached.
 	SavepointBytes int64
-	// SavepointEvents is the number of events after which a savepoint is taken. 0 means 400,000. A
-	// restart applies that many events again in one or two seconds.
+	// SavepointEvents is the number of events that triggers a savepoint. 0 means 400,000, which a restart replays in
+	// one or two seconds.
 	SavepointEvents uint64
-	// ConditionSteps is how many steps in the index the conditions of one append may take. 0 means
-	// 2^27, which take some seconds. Two tags that no event has together, with ten million events
-	// each, take 20 million.
+	// ConditionSteps limits the index steps spent on the query conditions of one append. 0 means 2^27, which takes a
+	// few seconds. For scale, intersecting two disjoint tags of ten million events each takes 20 million steps.
 	ConditionSteps int
 	// CacheBytes limits the memory of the index's block cache. 0 means 128 MiB.
 	CacheBytes int64
 	// OpenFiles limits how many tables of the index are open at the same time. 0 means 500.
 	OpenFiles int
-	// OpenSegments is how many segments stay open while nobody reads them. 0 means 256.
+	// OpenSegments is the number of idle segment files that are kept open. 0 means 256.
 	OpenSegments int
 	Logger       *slog.Logger
-	// OnFatal is called once, with the first error after which the machine can't continue. The
-	// process should then end, because nothing more is applied.
+	// OnFatal is called once, with the first unrecoverable error. The process should then exit, because the machine
+	// applies no more entries.
 	OnFatal func(error)
 	// OnBirth is called when the log's id is known: at the start, or when the log is created.
 	// Nothing more is applied before it returns.
@@ -77,7 +76,7 @@ func (o *Options) setDefaults() {
 	}
 }
 
-// ErrClosed says that the machine was closed, or stopped by a fatal error.
+// ErrClosed is returned after the machine has been closed or stopped by a fatal error.
 var ErrClosed = errors.New("the state machine is closed")
 
 // Machine is the state machine of one node. It implements raft.BatchingFSM.
@@ -86,24 +85,24 @@ type Machine struct {
 	logger *slog.Logger
 	stats  stats
 
-	// image is the current image. Only Restore replaces it, and holds imageMu. The goroutine that
-	// applies reads image without the lock.
+	// imageMu guards image, the current log and index. Only Restore replaces image, so the Apply goroutine reads it
+	// without the lock.
 	imageMu sync.RWMutex
 	image   *image
 
-	state   state       // owned by the goroutine that applies
-	frame   entryFrame  // owned by the goroutine that applies
-	guarded fold.Append // owned by the goroutine that applies
-	work    group.Rules // owned by the goroutine that applies
+	state   state       // owned by the Apply goroutine
+	frame   entryFrame  // owned by the Apply goroutine
+	guarded fold.Append // owned by the Apply goroutine
+	work    group.Rules // owned by the Apply goroutine
 
 	published  published
 	rowSums    rowSums
 	savepoint  *savepointer
 	folds      *folds
-	largeRows  fold.LargeRows // for metrics
+	largeRows  fold.LargeRows // rows near the size limit, for metrics
 	idle       idleGroups
 	timerBound group.TimerBound
-	tailIndex  uint64 // found at Open
+	tailIndex  uint64 // result of TailIndex, set by Open
 	loaded     <-chan struct{}
 	durable    atomic.Pointer[index.Savepoint] // the newest savepoint
 
@@ -115,8 +114,8 @@ type Machine struct {
 	unfolded atomic.Bool // FoldToSnapshot had a write error
 }
 
-// Open opens the current image as of its newest savepoint. The log may have later frames
-// (TailIndex). Cut removes them before Raft starts.
+// Open opens the current log and index as of their latest savepoint. The log may contain later frames (see TailIndex),
+// which the caller must truncate with Cut before starting Raft.
 func Open(o Options) (*Machine, error) {
 	o.setDefaults()
 	m := &Machine{opts: o, logger: o.Logger}
@@ -177,13 +176,14 @@ func (m *Machine) Applied() (index, position uint64) {
 	return now.index, now.position
 }
 
-// Time returns the time of the newest event, in nanoseconds; 0 = there is no event.
+// Time returns the time of the newest event in Unix nanoseconds, or 0 if the log is empty.
 func (m *Machine) Time() int64 { return m.published.get().time }
 
 // LogID returns the id of the log, or "" before it is created.
 func (m *Machine) LogID() string { return m.published.get().lineage.log }
 
-// Ancestors returns the logs that this one continues, oldest first. They are known as soon as its id is.
+// Ancestors returns the logs from which this one was restored or recovered, oldest first. They are available as soon as
+// LogID is.
 func (m *Machine) Ancestors() []event.Ancestor { return m.published.get().lineage.ancestors }
 
 // WaitIndex returns nil once the entry at that Raft index is applied.
@@ -203,7 +203,7 @@ func (m *Machine) Changed() <-chan struct{} { return m.published.changed() }
 // ClusterVersion returns the cluster version, or 0 before the log is created.
 func (m *Machine) ClusterVersion() uint32 { return m.published.get().member.version }
 
-// Size returns how many voters the cluster wants, or 0 if that was never set.
+// Size returns the cluster's target number of voters, or 0 if it was never set.
 func (m *Machine) Size() int { return m.published.get().member.size }
 
 // RemovedServers returns the servers that were permanently removed from the cluster, sorted.
@@ -214,8 +214,7 @@ func (m *Machine) Removed(server string) bool {
 	return slices.Contains(m.published.get().member.removed, server)
 }
 
-// Overloaded reports whether Apply may soon have to wait for a savepoint. Then the leader refuses
-// appends, to prevent that.
+// Overloaded reports whether Apply may soon block on a savepoint. The leader then rejects appends as backpressure.
 func (m *Machine) Overloaded() bool { return m.savepoint.pressed() }
 
 // fail stops the machine permanently. Only the first error is reported.
@@ -228,17 +227,16 @@ func (m *Machine) fail(err error) error {
 	return err
 }
 
-// giveUp stops the machine in the middle of an entry because it is being closed. This is not an
-// error. The next start continues from the newest savepoint, and Raft applies the entry again.
-func (m *Machine) giveUp() {
+// abortEntry stops the machine in the middle of an entry during shutdown. This is not an error: the next start resumes
+// from the latest savepoint, and Raft replays the entry.
+func (m *Machine) abortEntry() {
 	m.failing.Do(func() {
 		m.failed.Store(&ErrClosed)
 		m.published.close()
 	})
 }
 
-// ended returns an error if folding must stop. Unlike stopped, it also does so when the machine
-// will be closed soon.
+// ended returns an error if work on projections must stop. Unlike Err, it also fails once End has announced a shutdown.
 func (m *Machine) ended() error {
 	if m.ending.Load() {
 		return ErrClosed
@@ -257,10 +255,9 @@ func (m *Machine) Err() error {
 	return nil
 }
 
-// End must be called before Raft is shut down, when Close will follow. Entries are still applied,
-// but projections are no longer folded. If Apply must fold a projection for an entry, it stops
-// there. That could take hours on a node that is far behind, and the shutdown of Raft would wait
-// for it.
+// End announces a shutdown. Call it before shutting down Raft and calling Close. Entries are still applied, but
+// projections no longer catch up, and Apply stops at an entry that requires them to. Catching up could take hours on a
+// node that is far behind, and would block Raft's shutdown.
 func (m *Machine) End() { m.ending.Store(true) }
 
 // Close takes a last savepoint, unless the machine has failed, and closes all files. Raft must have
@@ -294,7 +291,7 @@ func toLogID(id string) (eventlog.LogID, error) {
 	return eventlog.LogID(u), nil
 }
 
-// logStats returns figures of the current generation's log.
+// logStats returns the statistics of the current event log.
 func (m *Machine) logStats() eventlog.Stats {
 	m.imageMu.RLock()
 	defer m.imageMu.RUnlock()

@@ -48,11 +48,11 @@ func (m *Machine) Collectors() []prometheus.Collector {
 			_, position := m.Applied()
 			return float64(position)
 		}),
-		gauge("cairn_durable_position", "Position up to which the newest savepoint reaches.", func() float64 {
+		gauge("cairn_durable_position", "Position of the last event covered by the latest savepoint.", func() float64 {
 			_, position := m.Durable()
 			return float64(position)
 		}),
-		gauge("cairn_pending_schemas", "Schemas that are registered and not in force: they wait for projections.", func() float64 {
+		gauge("cairn_pending_schemas", "Schemas that are registered but not yet active, because they are waiting for projections to be rebuilt.", func() float64 {
 			if pending, _, _ := m.Catalog().Pending(); pending != nil {
 				return 1
 			}
@@ -62,11 +62,11 @@ func (m *Machine) Collectors() []prometheus.Collector {
 	}
 }
 
-// ProjectionCost is how long this node has worked for a projection since it started, over all its definitions.
+// ProjectionCost is the time that this node has spent on a projection since it started, summed over all generations.
 type ProjectionCost struct {
 	Name    string
-	Folding time.Duration // beside Apply
-	Guards  time.Duration // in Apply
+	Folding time.Duration // time spent in the background goroutine
+	Guards  time.Duration // time spent in Apply
 }
 
 // ProjectionCosts returns the costs of all projections.
@@ -80,13 +80,13 @@ func (m *Machine) ProjectionCosts() []ProjectionCost {
 	return costs
 }
 
-// indexCollector reads all figures of the index together, because reading them takes some work.
+// indexCollector exports all index metrics from one call to Stats, because that call is expensive.
 type indexCollector struct {
 	m       *Machine
 	figures []indexFigure
 }
 
-// indexFigure is one figure of the index.
+// indexFigure describes one index metric.
 type indexFigure struct {
 	desc  *prometheus.Desc
 	kind  prometheus.ValueType
@@ -97,19 +97,18 @@ func figure(name, help string, kind prometheus.ValueType, value func(*index.Stat
 	return indexFigure{prometheus.NewDesc("cairn_index_"+name, help, nil, nil), kind, value}
 }
 
-// indexFigures returns all figures of the index. Counters restart from 0 when a snapshot from
-// another node is installed.
+// indexFigures returns all index metrics. Counters restart from 0 when a snapshot from another node is installed.
 func indexFigures() []indexFigure {
 	return []indexFigure{
 		figure("disk_bytes", "Size of the index on disk.", prometheus.GaugeValue, func(s *index.Stats) float64 { return float64(s.DiskBytes) }),
-		figure("overlay_bytes", "Changes of the index that are only in memory.", prometheus.GaugeValue, func(s *index.Stats) float64 { return float64(s.OverlayBytes + s.FrozenBytes) }),
+		figure("overlay_bytes", "Size of the index changes that are held only in memory.", prometheus.GaugeValue, func(s *index.Stats) float64 { return float64(s.OverlayBytes + s.FrozenBytes) }),
 		figure("cache_bytes", "Size of the index's block cache.", prometheus.GaugeValue, func(s *index.Stats) float64 { return float64(s.CacheBytes) }),
 		figure("compaction_debt_bytes", "Bytes that compactions of the index have yet to write.", prometheus.GaugeValue, func(s *index.Stats) float64 { return float64(s.CompactionDebt) }),
 		figure("open_views", "Readers that hold a view of the index.", prometheus.GaugeValue, func(s *index.Stats) float64 { return float64(s.OpenViews) }),
 		figure("cache_hits_total", "Blocks of the index found in its cache.", prometheus.CounterValue, func(s *index.Stats) float64 { return float64(s.CacheHits) }),
 		figure("cache_misses_total", "Blocks of the index read from disk.", prometheus.CounterValue, func(s *index.Stats) float64 { return float64(s.CacheMisses) }),
-		figure("commits_total", "Savepoints that the index has taken in.", prometheus.CounterValue, func(s *index.Stats) float64 { return float64(s.Commits) }),
-		figure("commit_bytes_total", "Bytes of the tables they were written as.", prometheus.CounterValue, func(s *index.Stats) float64 { return float64(s.CommitBytes) }),
+		figure("commits_total", "Savepoints committed to the index.", prometheus.CounterValue, func(s *index.Stats) float64 { return float64(s.Commits) }),
+		figure("commit_bytes_total", "Bytes of index tables written by savepoints.", prometheus.CounterValue, func(s *index.Stats) float64 { return float64(s.CommitBytes) }),
 		figure("flushes_total", "Memtables of the index written to disk.", prometheus.CounterValue, func(s *index.Stats) float64 { return float64(s.Flushes) }),
 		figure("compactions_total", "Compactions of the index.", prometheus.CounterValue, func(s *index.Stats) float64 { return float64(s.Compactions) }),
 		figure("write_stalls_total", "Commits that waited for a flush or a compaction.", prometheus.CounterValue, func(s *index.Stats) float64 { return float64(s.WriteStalls) }),

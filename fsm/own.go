@@ -7,33 +7,34 @@ import (
 	"cairn/event"
 )
 
-// own is all that the store has to know about a type of its own events, which are those of '$' streams. A new type
-// is a row of ownEvents, and its form in package event.
-type own struct {
+// systemType describes how the machine handles one type of system event (an event in a '$' stream). To add a type, add
+// a row to systemTypes and define its payload in package event.
+type systemType struct {
 	sender sender
-	grows  bool   // it may not use the reserve of a full disk
-	since  uint32 // the cluster version that brings it, 0 = the first
-	tooOld tooOld // the refusal below that version
+	grows  bool   // if true, the event may not use the space reserved on a full disk
+	since  uint32 // cluster version that introduced the type; 0 if it has always existed
+	tooOld tooOld // how a cluster below that version rejects the event
 
-	// decide accepts or refuses a command with such an event. nil = nothing proposes it: only tools write it.
+	// decide accepts or rejects a command with such an event. It is nil for types that only offline tools write.
 	decide func(m *Machine, c *event.Command, now int64) (event.Outcome, error)
-	// apply applies an accepted event to the state, in Apply and in Fold. nil = it changes nothing there.
+	// apply applies an accepted event to the in-memory state, in both Apply and Fold. It is nil if there is nothing to
+	// update.
 	apply func(s *state, e *event.Event) error
 }
 
-// sender is who may propose an event.
+// sender specifies which party may propose a system event.
 type sender uint8
 
 const (
-	leader sender = iota // only the leader, by itself
-	node                 // also other nodes, which send it to the leader
-	caller               // nodes, at the request of a caller, who needs a token if the cluster asks for tokens
+	leader sender = iota // only the leader, on its own initiative
+	node                 // any node; followers forward the event to the leader
+	caller               // any node on behalf of a client, which needs a token if authentication is required
 )
 
-// tooOld says how a cluster refuses an event that needs a newer version.
+// tooOld specifies how to reject an event that needs a newer cluster version.
 type tooOld struct {
-	what   string // begins the reason
-	notNow bool   // a new cluster has the version a moment after its start, so clients should try again
+	what   string // prefix of the rejection message
+	notNow bool   // clients should retry, because a new cluster reaches the version shortly after it starts
 }
 
 var (
@@ -45,13 +46,13 @@ var (
 	tooOldToSignIn       = tooOld{"providers need", false}
 )
 
-// ownEvents has all types of the store's own events, by stream and type. All groups share the rows of
-// event.StreamGroupPrefix.
-var ownEvents = map[[2]string]own{
+// systemTypes lists all system event types, keyed by stream and type. The streams of all consumer groups share the
+// entries for event.StreamGroupPrefix.
+var systemTypes = map[[2]string]systemType{
 	{event.StreamLog, event.TypeLogCreated}:     {leader, false, 0, tooOld{}, (*Machine).decideBirth, (*state).create},
 	{event.StreamLog, event.TypeLogRestored}:    {leader, false, 0, tooOld{}, nil, (*state).restore},
 	{event.StreamLog, event.TypeClusterVersion}: {leader, false, 0, tooOld{}, (*Machine).decideVersion, (*state).setVersion},
-	{event.StreamLog, event.TypeBackupMade}:     {caller, false, event.ClusterVersionBackupMade, tooOld{what: "noting backups needs"}, (*Machine).decideBackup, nil},
+	{event.StreamLog, event.TypeBackupMade}:     {caller, false, event.ClusterVersionBackupMade, tooOld{what: "recording backups needs"}, (*Machine).decideBackup, nil},
 	{event.StreamLog, event.TypeWorkResumed}:    {caller, false, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideGroups, (*state).withGroups},
 
 	{event.StreamMembers, event.TypeMemberRemoved}: {leader, false, 0, tooOld{}, (*Machine).decideRemoval, (*state).remove},
@@ -78,12 +79,12 @@ var ownEvents = map[[2]string]own{
 	{event.StreamErasures, event.TypeErasuresReleased}: {leader, false, event.ClusterVersionErasure, tooOldToErase, (*Machine).decideErasure, (*state).withErasure},
 
 	{event.StreamDeletions, event.TypeStreamsDeleted}:    {node, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideDeletion, (*state).withDeletion},
-	{event.StreamDeletions, event.TypeDeletionsReleased}: {leader, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideRelease, nil}, // it needs the log: applyFrom
+	{event.StreamDeletions, event.TypeDeletionsReleased}: {leader, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideRelease, nil}, // applied by applyFrom, because it reads the log
 	{event.StreamDeletions, event.TypeExpirySet}:         {caller, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideExpiry, (*state).withExpiry},
 	{event.StreamDeletions, event.TypeExpiryEnded}:       {caller, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideExpiry, (*state).withExpiry},
 	{event.StreamDeletions, event.TypeExpiryPassed}:      {node, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideExpiry, (*state).withExpiry},
 	{event.StreamDeletions, event.TypeExpiryClock}:       {node, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideExpiry, (*state).withExpiry},
-	{event.StreamExtracts, event.TypeEventsExtracted}:    {leader, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideExtracts, nil}, // it needs the index: extractPairs
+	{event.StreamExtracts, event.TypeEventsExtracted}:    {leader, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideExtracts, nil}, // stored in the index: see fold.ExtractPairs
 
 	{event.StreamGroups, event.TypeGroupDefined}: {caller, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideGroups, (*state).withGroups},
 	{event.StreamGroups, event.TypeGroupPaused}:  {caller, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideGroups, (*state).withGroups},
@@ -91,7 +92,7 @@ var ownEvents = map[[2]string]own{
 	{event.StreamGroups, event.TypeGroupDeleted}: {caller, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideGroups, (*state).withGroups},
 	{event.StreamGroups, event.TypeTimersUsed}:   {node, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideGroups, (*state).withGroups},
 
-	// What workers and timers do is in the index, not in the state: workOf.
+	// These types have no apply function, because workOf stores leases and timers in the index.
 	{event.StreamGroupPrefix, event.TypeLeased}:  {node, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideWork, nil},
 	{event.StreamGroupPrefix, event.TypeSettled}: {node, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideWork, nil},
 	{event.StreamGroupPrefix, event.TypeFailed}:  {node, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideWork, nil},
@@ -101,13 +102,13 @@ var ownEvents = map[[2]string]own{
 	{event.StreamTimers, event.TypeFailed}:       {node, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideTimer, nil},
 }
 
-// ownEvent returns what is known about an event of a '$' stream.
-func ownEvent(e *event.Event) (own, error) {
+// systemTypeOf returns the systemTypes entry for e, or an error if its type is unknown.
+func systemTypeOf(e *event.Event) (systemType, error) {
 	stream := e.Stream
 	if event.IsGroup(stream) {
 		stream = event.StreamGroupPrefix
 	}
-	o, ok := ownEvents[[2]string{stream, e.Type}]
+	o, ok := systemTypes[[2]string{stream, e.Type}]
 	if !ok {
 		return o, unknownEvent(e)
 	}
@@ -118,14 +119,15 @@ func unknownEvent(e *event.Event) error {
 	return fmt.Errorf("unknown system event of stream %s and type %q: start a newer cairn-node: %w", e.Stream, e.Type, event.ErrMalformed)
 }
 
-// Own says of an event of a '$' stream whether nodes may send it to the leader, and whether it may use the reserve of a full disk.
+// Own reports whether followers may forward the system event e to the leader, and whether e may use the space reserved
+// on a full disk.
 func (*Machine) Own(e *event.Event) (forwarded, reserve bool) {
-	o, err := ownEvent(e)
+	o, err := systemTypeOf(e)
 	return err == nil && o.sender != leader, err == nil && !o.grows
 }
 
-// early returns the outcome in a cluster whose version is too old for the event.
-func (o *own) early(version uint32) event.Outcome {
+// early returns the rejection for an event that the given cluster version does not support yet.
+func (o *systemType) early(version uint32) event.Outcome {
 	reason := versionNeeded(o.tooOld.what, o.since, version)
 	if o.tooOld.notNow {
 		return notNow(reason)
@@ -147,14 +149,14 @@ func TooOldToDelete(version uint32) string {
 	return versionNeeded(tooOldToDelete.what, event.ClusterVersionDeletions, version)
 }
 
-// decideSystem accepts an append of the cluster itself to one of its '$' streams, and applies its event to the state. An
-// event that changes nothing is a duplicate, because two leaders may have proposed the same.
+// decideSystem validates an append to a system stream and applies its event to the state. An event that changes nothing
+// is reported as a duplicate, because successive leaders may propose the same event.
 func (m *Machine) decideSystem(c *event.Command, now int64) (event.Outcome, error) {
 	events := c.Append.Events
 	if len(events) == 0 || len(events) > 1 && !event.IsWork(events[0].Stream) {
 		return event.Outcome{}, fmt.Errorf("a system command of %d events: %w", len(events), event.ErrMalformed)
 	}
-	o, err := ownEvent(&events[0])
+	o, err := systemTypeOf(&events[0])
 	switch {
 	case m.state.logID == "" && events[0].Type != event.TypeLogCreated:
 		return notNow(notBorn), nil
@@ -169,13 +171,13 @@ func (m *Machine) decideSystem(c *event.Command, now int64) (event.Outcome, erro
 	return o.decide(m, c, now)
 }
 
-// apply applies an accepted event to the state. Events of other streams don't change it. Apply and Fold both use it, so
-// they come to the same state.
+// apply applies an accepted system event to the in-memory state and ignores all other events. Apply and Fold share its
+// handlers, so they reach the same state.
 func (s *state) apply(e *event.Event) error {
 	if !event.IsSystem(e.Stream) || event.IsWork(e.Stream) {
 		return nil
 	}
-	o, err := ownEvent(e)
+	o, err := systemTypeOf(e)
 	if err != nil || o.apply == nil {
 		return err
 	}
@@ -222,7 +224,7 @@ func (s *state) withExpiry(e *event.Event) error {
 	return err
 }
 
-// restore begins another log, which goes on from the events before this one.
+// restore applies the event that marks a restore: the log keeps its earlier events and continues under a new ID.
 func (s *state) restore(e *event.Event) error {
 	body, err := bodyOf[event.LogRestored](e)
 	if err != nil {

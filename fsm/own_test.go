@@ -39,7 +39,7 @@ func TestOwn(t *testing.T) {
 // Each type that package event declares has its row.
 func TestOwn_Complete(t *testing.T) {
 	known := map[string]bool{}
-	for key, o := range ownEvents {
+	for key, o := range systemTypes {
 		known[key[1]] = true
 		if o.since > event.ClusterVersionFirst && o.tooOld.what == "" {
 			t.Errorf("%v: nothing says what needs cluster version %d", key, o.since)
@@ -62,7 +62,7 @@ func TestOwn_Complete(t *testing.T) {
 		typ, _ := strconv.Unquote(value.Value)
 		found++
 		if !known[typ] {
-			t.Errorf("%s (%s) has no row in ownEvents", spec.Names[0].Name, typ)
+			t.Errorf("%s (%s) has no row in systemTypes", spec.Names[0].Name, typ)
 		}
 		return true
 	}

@@ -10,7 +10,7 @@ import (
 	"cairn/fsm/removed"
 )
 
-// published is what other goroutines may read of the machine's state.
+// published is the copy of the machine's state that goroutines other than Apply may read.
 type published struct {
 	mu     sync.Mutex // guards all below
 	now    progress
@@ -24,7 +24,7 @@ type published struct {
 type progress struct {
 	index    uint64
 	position uint64
-	time     int64 // of the last event
+	time     int64 // time of the last event
 	member   membership
 	catalog  *projection.Catalog
 	access   *access.Registry
@@ -34,7 +34,7 @@ type progress struct {
 	removed.Removals
 }
 
-// membership is what the '$' streams say about the cluster.
+// membership is the cluster configuration recorded in the system streams.
 type membership struct {
 	version uint32
 	size    int

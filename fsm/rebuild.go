@@ -23,26 +23,27 @@ type FoldOptions struct {
 	FS       vfs.FS
 	LogDir   string // segments that are intact up to Position; Fold does not read what follows
 	StateDir string // a state as of an earlier savepoint of the same log, or empty
-	// Index and Position are (A, P): the entry and the event as of which Fold builds the state.
-	// Position is the last event of a frame, and no frame up to it belongs to an entry after Index.
+	// Index and Position are the Raft index (A) and event position (P) as of which Fold builds the state. Position must
+	// be the last event of a frame, and no frame up to it may belong to an entry after Index.
 	Index, Position uint64
-	// Agreed says that other nodes continue from the same entry with a state that they built by
-	// applying entries. Then it is an error if this state can't be the same.
+	// Agreed requires the result to equal the state that other nodes built by applying the entries. Fold fails if
+	// overwritten payloads make that impossible.
 	Agreed bool
-	// Explained says that nothing but the events up to Position may have taken payloads away. Otherwise the error is ErrOverwritten.
+	// Explained, together with Agreed, requires every missing payload to be accounted for by an erasure or deletion at
+	// or before Position. Otherwise Fold returns ErrOverwritten.
 	Explained bool
-	// Wiped has events without a payload that Explained covers, too. Fold itself only finds those after the state in StateDir.
+	// Wiped lists additional events with missing payloads for the Explained check. Fold itself finds only those after
+	// the savepoint in StateDir.
 	Wiped *positions.Set
 	// SavepointBytes is how much memory the state may take before it is written, in bytes. While it
 	// is written, up to twice as much is used. 0 means 64 MiB.
 	SavepointBytes int64
 	CacheBytes     int64        // limits the index's block cache; 0 means 128 MiB
-	Logger         *slog.Logger // nil = discard
-	// OnError is called once if writing the state fails. Then some goroutines and files of the
-	// store remain until the process ends. Fold returns the error too. nil = nothing.
+	Logger         *slog.Logger // nil discards log messages
+	// OnError, if not nil, is called once if writing the state fails. Fold also returns the error. Some of the index's
+	// goroutines and files then leak until the process exits.
 	OnError func(error)
-	// Progress is called with the current position after every few thousand events, on the
-	// goroutine of Fold. nil = nothing.
+	// Progress, if not nil, is called on Fold's goroutine with the current position every few thousand events.
 	Progress func(position uint64)
 }
 
@@ -53,21 +54,19 @@ type Folded struct {
 	Events  uint64 // number of events that were folded
 }
 
-// Fold builds the state as of (A, P) from the events of a log. It starts from the savepoint in
-// StateDir, or from an empty state. It is used to rebuild a state, and by a node that has fetched
-// segments and lacks the entries from which they were written.
+// Fold rebuilds the state as of Raft index o.Index (A) and position o.Position (P) by replaying the event log. It
+// starts from the savepoint in StateDir, or from an empty state. It is used for offline rebuilds, and by a node that
+// has fetched segments without the Raft entries that produced them.
 //
-// When it returns nil, StateDir has a savepoint at (A, P). It is the same as that of a Machine
-// which applied every entry up to A, and a Machine that opens it continues with the next entry. The
-// savepoint is durable, except for the name of StateDir in its parent directory. Fold has read
-// every record up to P that was not folded before, and checked its CRCs, its digest and its frame.
-// It does not write to the log.
+// On success, StateDir holds a savepoint at (A, P) identical to that of a Machine that applied every entry up to A, and
+// a Machine that opens it continues with the next entry. The savepoint is durable, but the parent directory of StateDir
+// is not synced. Fold verifies the CRCs, digest and frame of every record that it replays. It does not write to the
+// log.
 //
-// If Fold ends early, because of a crash, an error or ctx, StateDir has an earlier savepoint. It is
-// exact too, and another Fold continues from there. If the log is damaged, the error is an
-// *eventlog.CorruptError. It is also an error if the state is after (A, P) or belongs to another
-// log, and if this program does not know an event. Then the state is not changed. After a write
-// error, parts of the store may have stopped, and the process should end.
+// If a crash, an error or ctx interrupts Fold, StateDir holds an earlier consistent savepoint from which another call
+// resumes. A corrupt log yields an *eventlog.CorruptError. Fold also fails, without changing the state, if the state is
+// ahead of (A, P) or belongs to another log, or if this binary does not recognize an event. After a write error, parts
+// of the index may have stopped, and the process should exit.
 //
 // Nothing else may use StateDir during Fold, and nothing may change the segments up to P.
 func Fold(ctx context.Context, o FoldOptions) (Folded, error) {
@@ -89,16 +88,16 @@ func Fold(ctx context.Context, o FoldOptions) (Folded, error) {
 // progressEvery is the number of events between two calls of Progress.
 const progressEvery = 4096
 
-// stateFold folds events into a state. It belongs to one goroutine.
+// stateFold holds the working state of one call to Fold. It is not safe for concurrent use.
 type stateFold struct {
 	options *FoldOptions
 	log     *eventlog.Log
 	index   *index.Index
 	state   state
-	saving  chan error     // receives the result of the savepoint that is being written; nil = none
-	missing []uint64       // events with overwritten payloads that a generation with guards should fold
-	ahead   bool           // the index has all extracts of the log (Row)
-	wiped   *positions.Set // events without a payload, if all must be explained
+	saving  chan error     // receives the result of the savepoint in flight; nil if there is none
+	missing []uint64       // positions of overwritten payloads that a projection with guards needed
+	ahead   bool           // Row has already loaded all of the log's extracts into the index
+	wiped   *positions.Set // events without a payload, collected for FoldOptions.Explained
 }
 
 func (f *stateFold) noteMissing(position uint64) error {
@@ -106,16 +105,16 @@ func (f *stateFold) noteMissing(position uint64) error {
 	return nil
 }
 
-// ErrOverwritten says that a state can't be built from a log that lacks an erased payload.
+// ErrOverwritten is returned when rebuilding the state needs a payload that has been erased and overwritten.
 var ErrOverwritten = errors.New("it was erased and overwritten")
 
-// complete returns ErrOverwritten if rows with guards lack an event that other nodes have folded. That
-// happens if payloads were overwritten for erasures that are after the state, or after the
-// definition of one of its generations.
+// complete returns ErrOverwritten if a projection with guards lacks an event that other nodes have applied to it. That
+// happens if payloads were overwritten for an erasure that comes after the target position, or after the definition of
+// one of the state's generations.
 func (f *stateFold) complete() error {
 	for p, ok := f.wiped.Next(1); ok; p, ok = f.wiped.Next(p + 1) {
 		if !f.state.Hidden(p) {
-			return fmt.Errorf("%s: nothing up to position %d says why position %d has no payload: %w", f.options.LogDir, f.state.position, p, ErrOverwritten)
+			return fmt.Errorf("%s: no erasure or deletion up to position %d explains why position %d has no payload: %w", f.options.LogDir, f.state.position, p, ErrOverwritten)
 		}
 	}
 	for _, position := range f.missing {
@@ -157,8 +156,8 @@ func openStateFold(o *FoldOptions) (*stateFold, error) {
 	return f, nil
 }
 
-// Row returns an extract. When the first one is needed, it adds those that follow in the log, because payloads may be gone before
-// their extracts come.
+// Row looks up an extract (the retained fields of a deleted event). The first call loads all extracts from the rest of
+// the log, because the replay reaches an overwritten event before the later event that holds its extract.
 func (f *stateFold) Row(key []byte) (value []byte, position uint64, err error) {
 	if !f.ahead {
 		f.ahead = true
@@ -175,7 +174,7 @@ func (f *stateFold) Row(key []byte) (value []byte, position uint64, err error) {
 	return f.index.Row(key)
 }
 
-// fold folds the frames after the state. It takes a savepoint when the memory limit is reached.
+// fold replays the frames after the state's position, and takes a savepoint whenever the memory limit is reached.
 func (f *stateFold) fold(ctx context.Context) error {
 	progress := f.options.Progress
 	if progress == nil {
@@ -189,7 +188,8 @@ func (f *stateFold) fold(ctx context.Context) error {
 	})
 }
 
-// finish takes the savepoint at (A, P). The entries between the last frame and A have no events.
+// finish takes the final savepoint at options.Index and options.Position. The Raft entries between the last frame and
+// that index produced no events.
 func (f *stateFold) finish() error {
 	o := f.options
 	switch {
@@ -234,7 +234,7 @@ func (f *stateFold) close() error {
 	return errors.Join(f.awaitSave(), f.index.Close(), f.log.Close())
 }
 
-// sink receives what a fold adds to the index. It is an index, or a digest of one.
+// sink receives the index writes of a replay. It is either a real index or a digest used to verify one.
 type sink interface {
 	// Add adds the next event.
 	Add(e *event.Event)
@@ -242,11 +242,12 @@ type sink interface {
 	Put(key, value []byte)
 }
 
-// rowFold folds an event into the projections with guards. nil = rows are not folded.
+// rowFold applies an event to the projections with guards. A nil rowFold skips projection rows.
 type rowFold func(st *state, e *event.Event) error
 
-// rows returns a function that folds rows like Apply. At the event that puts a generation in force,
-// it folds all earlier events. Later it folds each event before the event is added to the index.
+// rows returns a function that updates projection rows and consumer group records as Apply does. At the event that
+// makes a generation with guards live, it folds all earlier events into that generation. From then on it folds one
+// event at a time.
 func (f *stateFold) rows(ctx context.Context) rowFold {
 	var rows fold.Append
 	var work group.Rules
@@ -260,7 +261,7 @@ func (f *stateFold) rows(ctx context.Context) rowFold {
 		if event.IsDeletion(e) {
 			return f.endRows(&rows, st, e)
 		}
-		if event.IsExtraction(e) && !f.ahead { // else a later one may have the same events in another form
+		if event.IsExtraction(e) && !f.ahead { // once Row has preloaded the extracts, this could overwrite a newer one
 			return f.addExtracts(e)
 		}
 		if event.IsSystem(e.Stream) {
@@ -291,7 +292,7 @@ func (f *stateFold) rows(ctx context.Context) rowFold {
 	}
 }
 
-// endRows ends the rows of deleted streams, like decideDeletion.
+// endRows removes the guarded rows of deleted streams, as decideDeletion does.
 func (f *stateFold) endRows(rows *fold.Append, st *state, e *event.Event) error {
 	body, err := event.DecodeDeletion(e)
 	if err != nil {
@@ -327,7 +328,7 @@ func (f *stateFold) takeOver(ctx context.Context, st *state, e *event.Event) err
 	return nil
 }
 
-// foldFrames folds the events of a log after st, and calls complete after each frame.
+// foldFrames replays the events after st.position into st, and calls complete after each frame.
 func foldFrames(ctx context.Context, log *eventlog.Log, st *state, into sink, rows rowFold, progress func(position uint64), complete func() error) error {
 	s := log.ScanFrames(st.position + 1)
 	defer s.Close()
@@ -347,7 +348,7 @@ func foldFrames(ctx context.Context, log *eventlog.Log, st *state, into sink, ro
 		if removed.IsRemoval(e) {
 			log.Hide(st.Hidden)
 		}
-		if e.Stream == event.StreamLog { // a restored log had another id at first
+		if e.Stream == event.StreamLog { // the early events of a restored log carry its ancestor's ID
 			named, st.logID = st.logID, id
 		}
 		if e.Position%progressEvery == 0 {

@@ -9,10 +9,9 @@ import (
 	eventlog "cairn/log"
 )
 
-// Recover makes the log a new one with the id in r. r is its next event. l is the Raft entry that
-// the event replaces; only its index and term are used. No other node may ever apply that entry.
-// Recover is for a stopped node that continues without the others. now is the time by the caller's
-// clock.
+// Recover gives the log the new ID in r and appends r as its next event. It is used on a stopped node that is to
+// continue without the rest of its cluster. l is the Raft entry that the event replaces; only its index and term are
+// used, and no other node may ever apply it. now is the caller's wall-clock time.
 func (m *Machine) Recover(l *raft.Log, now int64, r event.LogRestored) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()

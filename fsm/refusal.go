@@ -6,8 +6,8 @@ import (
 	"cairn/event"
 )
 
-// RefusedError is why the state machine did not accept a command of a '$' stream, such as a
-// definition or a schema. Nothing was written.
+// RefusedError reports why the state machine rejected a system command, such as a projection definition or a schema.
+// Nothing was written.
 type RefusedError struct {
 	Reason    string
 	Transient bool // the same command may be accepted a moment later
@@ -15,10 +15,10 @@ type RefusedError struct {
 
 func (e *RefusedError) Error() string { return e.Reason }
 
-// ErrRevoked says that a command was refused because its caller's token was revoked.
+// ErrRevoked is returned when a command is rejected because its caller's token was revoked.
 var ErrRevoked = errors.New("the token was revoked")
 
-// Refusal returns why a command that was decided is not in the log, or nil if it is.
+// Refusal converts the outcome of a rejected command to an error. It returns nil if the command is in the log.
 func Refusal(o *event.Outcome) error {
 	switch {
 	case o.OK():
@@ -31,7 +31,8 @@ func Refusal(o *event.Outcome) error {
 	return &RefusedError{Reason: o.Reason}
 }
 
-// unaccepted returns the outcome of an event of the store's own with which a registry did not agree.
+// unaccepted converts the error from validating a system event to an outcome: a rejection for *event.Refusal and a
+// duplicate for *event.Unchanged. It returns any other error unchanged.
 func unaccepted(err error, now int64) (event.Outcome, error) {
 	if refusal, ok := errors.AsType[*event.Refusal](err); ok {
 		if refusal.NotNow {

@@ -10,20 +10,19 @@ import (
 	eventlog "cairn/log"
 )
 
-// repetition is what is known of an append if an event with one of its ids exists.
+// repetition is the result of deduplicating an append that uses an event ID already in the log.
 type repetition struct {
 	// outcome is Duplicate if an earlier append had the same events, and IDReused if not.
 	outcome event.Outcome
-	// certain is true if the outcome counts whatever the conditions: they were decided when the
-	// earlier attempt was accepted. Otherwise the conditions are decided first. Without that, two
-	// programs that append the same event, each if it is the first, would both learn that they were.
+	// certain is true if outcome applies regardless of the append conditions, which were already evaluated when the
+	// earlier attempt was accepted. If it is false, the conditions are evaluated first. Otherwise two clients that
+	// append the same event, each on condition of being first, would both see success.
 	certain bool
 }
 
-// repetition returns nil if no event has one of the append's ids. Otherwise it looks for an earlier
-// append that had the same number of events, with the same ids and the same content in the same
-// order. If both appends have keys, and these differ, the earlier one is not another attempt of this
-// one.
+// repetition deduplicates an append by its event IDs. It returns nil if none of the IDs is in use. Otherwise it looks
+// for an earlier append with the same IDs and content in the same order. If both appends have keys (event.Append.Key)
+// and the keys differ, they are separate requests and not retries of one.
 func (s ids) repetition(a *event.Append, version uint32) (*repetition, error) {
 	first, known, err := s.firstOf(a, version)
 	if err != nil || !known {
@@ -50,8 +49,8 @@ func (s ids) repetition(a *event.Append, version uint32) (*repetition, error) {
 	return &repetition{outcome: o, certain: key == "" || a.Key == "" || key == a.Key}, nil
 }
 
-// firstOf reports whether an event has one of an append's ids. If so, it returns the position at
-// which the earlier append begins, provided that both are the same; 0 = they can't be.
+// firstOf reports whether any client-supplied event ID in a is already in use. If so, first is the position at which
+// the original append would start if a is a retry, or 0 if a cannot be one.
 func (s ids) firstOf(a *event.Append, version uint32) (first uint64, known bool, err error) {
 	for i := range a.Events {
 		e := &a.Events[i]
@@ -69,8 +68,8 @@ func (s ids) firstOf(a *event.Append, version uint32) (first uint64, known bool,
 	return 0, false, nil
 }
 
-// findChosen returns the position of the event with the id that a client chose for the event at a place
-// of its append, 0 if there is none. An id made of an idempotency key may have the key's other spelling.
+// findChosen returns the position of the stored event with e's client-supplied ID, or 0. place is e's index in its
+// append. An ID derived from an idempotency key is looked up for both the quoted and the unquoted form of the key.
 func (s ids) findChosen(e *event.Event, place int, version uint32) (uint64, error) {
 	position, err := s.find(e.ID, e.Stream)
 	if other := idempotency.Other(e.ID, place); err == nil && position == 0 && other != "" && version >= event.ClusterVersionQuotedKeys {
@@ -79,7 +78,8 @@ func (s ids) findChosen(e *event.Event, place int, version uint32) (uint64, erro
 	return position, err
 }
 
-// earlier returns the events of the append with that size at position first, or nil.
+// earlier returns the events of the stored append that starts at position first, or nil unless there is one with
+// exactly size events.
 func (s ids) earlier(first uint64, size int) ([]event.Event, error) {
 	if first == 0 {
 		return nil, nil
@@ -110,24 +110,25 @@ func (m *Machine) stored(position uint64) (event.Event, error) {
 	return m.image.log.Read(position)
 }
 
-// repeats reports whether sent is the same event as stored. If the client sent no id, the event may
-// have a new one with every attempt, and only the content counts. Or the client has read the event
-// and sends the id that it got. The schema number does not count, because a retry gets the newest
-// one. Of an erased event, all that is left must be the same.
+// repeats reports whether sent is a retry of stored. If the client supplied no ID, only the content is compared,
+// because each attempt may get a new ID. A client may also resend an event with the ID that the server generated for
+// it. The schema version is ignored, because a retry gets the latest one. For an erased event, the fields that survive
+// erasure must match.
 func (s ids) repeats(stored, sent *event.Event, version uint32) bool {
 	known := stored.IDChosen || sent.IDChosen && s.positionIn(stored.ID) == stored.Position
 	sameID := stored.ID == sent.ID || version >= event.ClusterVersionQuotedKeys && idempotency.Other(sent.ID, int(stored.AppendPlace)) == stored.ID
 	switch {
 	case known != sent.IDChosen || sent.IDChosen && !sameID:
 		return false
-	case stored.Erased && version < event.ClusterVersionKeys: // the id alone counted
+	case stored.Erased && version < event.ClusterVersionKeys: // older cluster versions compare only the ID
 		return true
 	}
-	return event.SameContent(stored, sent) && (version >= event.ClusterVersionRepeats || sameSpelling(stored, sent))
+	return event.SameContent(stored, sent) && (version >= event.ClusterVersionRepeats || sameBytes(stored, sent))
 }
 
-// sameSpelling is the rule of older cluster versions: all bytes must be equal.
-func sameSpelling(a, b *event.Event) bool {
+// sameBytes compares tags, content type and payload byte for byte, as deduplication does before
+// ClusterVersionRepeats.
+func sameBytes(a, b *event.Event) bool {
 	return slices.Equal(a.Tags, b.Tags) && a.ContentType == b.ContentType && bytes.Equal(a.Data, b.Data) && bytes.Equal(a.Meta, b.Meta)
 }
 
@@ -138,7 +139,8 @@ func (v *View) Reused(a *event.Append, version uint32) ([]event.IDAt, error) {
 	return o.Reused, err
 }
 
-// reused returns the refusal with the ids of an append and the positions of the events that have them.
+// reused returns an IDReused outcome that lists the append's client-supplied IDs and the positions of the events that
+// already use them.
 func (s ids) reused(a *event.Append, version uint32) (event.Outcome, error) {
 	o := event.Outcome{Code: event.IDReused}
 	for i := range a.Events {

@@ -9,13 +9,13 @@ import (
 	"cairn/fsm/index"
 )
 
-// rowSum is a checksum of the records that Apply has changed in projections with guards. It
-// restarts in each window of 2^16 positions. So a node that did not apply all entries itself soon
-// has the same sum as the others. It also restarts when erased payloads are released, because the
-// sum depends on them.
+// rowSum is a checksum of the records that Apply has changed in projections with guards, consumer groups and timers.
+// Nodes compare it to detect divergence. It resets every 2^16 positions (a window), so a node that did not apply all
+// entries itself soon has a comparable sum. It also resets when erased payloads are released for overwriting, because
+// it is derived from them.
 type rowSum struct {
-	At    uint64 `json:"at"`    // position of the last append in it
-	Known bool   `json:"known"` // this node has applied all of the window
+	At    uint64 `json:"at"`    // position of the last append included in Sum
+	Known bool   `json:"known"` // Sum is valid, because this node has applied the whole window
 	Sum   uint32 `json:"sum"`
 }
 
@@ -42,14 +42,14 @@ func (s rowSum) until(position uint64) rowSum {
 	return s
 }
 
-// rowSums has the sums after recent appends.
+// rowSums keeps the row checksum after each recent append, so that nodes can compare checksums at the same position.
 type rowSums struct {
 	mu   sync.Mutex
 	last []rowSum // ascending; under mu
 }
 
-// maxRowSums is how many sums are kept. They cover some hundredths of a second. Nodes that compare
-// their sums differ by less.
+// maxRowSums is how many recent checksums are retained. At full load they cover tens of milliseconds, which exceeds the
+// lag between nodes that compare them.
 const maxRowSums = 4096
 
 func (s *rowSums) begin(now rowSum) {

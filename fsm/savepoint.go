@@ -11,23 +11,24 @@ import (
 	"cairn/snapshot"
 )
 
-// savepointer makes the machine's state durable while Apply continues. Apply freezes the overlay in
-// O(1) and continues with an empty one. One goroutine writes the frozen overlay:
+// savepointer writes savepoints (durable local checkpoints) while Apply continues. Apply freezes the overlay, which
+// holds the in-memory index changes, in O(1) and continues with an empty one. For a savepoint at Raft index A and
+// position P, a background goroutine takes these steps:
 //
 //  1. fsync the segments up to P, and their directory
-//  2. commit postings, heads, ids, tree and (A, P) as tables, which Pebble ingests atomically
+//  2. commit the frozen overlay and (A, P) as tables, which Pebble ingests atomically
 //  3. write (A, P) to the file SAVEPOINT
 //
-// After a crash before step 2, the previous savepoint is valid. The log's tail is cut, and Raft
-// applies the entries again. After a crash between 2 and 3, the file SAVEPOINT is older than the
-// state, which is allowed. If the state is older than the file, the state has lost data.
+// After a crash before step 2, the previous savepoint is valid: the log's tail is truncated, and Raft replays the
+// entries. After a crash between steps 2 and 3, SAVEPOINT is older than the state, which is allowed. A state that is
+// older than SAVEPOINT has lost data.
 type savepointer struct {
 	m       *Machine
-	jobs    chan *frozen // the goroutine receives one at a time; closed by stop
-	current *frozen      // newest job, or nil; owned by the goroutine that applies
-	yields  bool         // a snapshot is waiting for the next savepoint; owned by the goroutine that applies
-	pushing atomic.Bool  // the second overlay is almost full
-	raised  uint32       // highest cluster version with a savepoint; owned by the goroutine
+	jobs    chan *frozen // savepoints for run to write, one at a time; closed by stop
+	current *frozen      // latest job, or nil; owned by the Apply goroutine
+	yields  bool         // a Raft snapshot is waiting to take the next savepoint; owned by the Apply goroutine
+	pushing atomic.Bool  // backpressure: unsaved changes are near their limit while a savepoint is in flight
+	raised  uint32       // highest cluster version passed to RaiseVersion; owned by run
 	done    sync.WaitGroup
 }
 
@@ -41,7 +42,7 @@ type frozen struct {
 	wantManifest bool
 	manifest     snapshot.Manifest
 	manifestErr  error         // why there is no manifest; the savepoint is durable nevertheless
-	done         chan struct{} // closed when it is durable or has failed
+	done         chan struct{} // closed when the savepoint is durable or has failed
 	err          error         // set before done is closed
 }
 
@@ -70,19 +71,19 @@ func (s *savepointer) run() {
 		}
 		f.image.release()
 		close(f.done)
-		s.pushing.Store(false) // after done: see consider
+		s.pushing.Store(false) // must follow close(f.done), or consider could leave the flag set
 	}
 }
 
-// pressed reports whether Apply may soon have to wait.
+// pressed reports whether Apply may soon block on the savepoint in flight.
 func (s *savepointer) pressed() bool { return s.pushing.Load() }
 
-// consider is called by Apply after each entry. It takes a savepoint when the overlay is full. It
-// waits only if the previous savepoint is still being written and the overlay has twice its normal
-// size. While Apply waits, Raft and its heartbeats soon stop.
+// consider starts a savepoint if the overlay of in-memory index changes is full. Apply calls it after each entry. It
+// blocks only if the previous savepoint is still being written and the overlay has reached twice its limit, because
+// blocking Apply soon stalls Raft and its heartbeats.
 //
-// Under constant load, one savepoint follows the other. If a snapshot had to wait, it gets the next
-// savepoint, unless the overlay is too full.
+// Under sustained load, savepoints run back to back. To avoid starving Raft snapshots, consider leaves the next
+// savepoint to a waiting snapshot, unless the overlay is at twice its limit.
 func (s *savepointer) consider() error {
 	x, o := s.m.image.index, &s.m.opts
 	fill := max(float64(x.OverlayBytes())/float64(o.SavepointBytes), float64(x.OverlayEvents())/float64(o.SavepointEvents))
@@ -125,7 +126,7 @@ func (s *savepointer) freeze(wantManifest bool) *frozen {
 	return f
 }
 
-// last takes the last savepoint, after the last entry was applied.
+// last takes the final savepoint at shutdown and waits until it is durable.
 func (s *savepointer) last() error {
 	if s.current != nil {
 		<-s.current.done
@@ -141,7 +142,7 @@ func (s *savepointer) last() error {
 	return f.err
 }
 
-// AwaitSavepoint waits until no savepoint is being written. Only the goroutine that applies may call it.
+// AwaitSavepoint waits until no savepoint is being written. Only the Apply goroutine may call it.
 func (m *Machine) AwaitSavepoint() { m.savepoint.await() }
 
 // await waits until no savepoint is being written.
@@ -171,7 +172,7 @@ func (s *savepointer) write(f *frozen) error {
 func (s *savepointer) writeSteps(f *frozen) error {
 	if f.version > s.raised {
 		if err := s.m.opts.RaiseVersion(f.version); err != nil {
-			return fmt.Errorf("note cluster version %d: %w", f.version, err)
+			return fmt.Errorf("record cluster version %d: %w", f.version, err)
 		}
 		s.raised = f.version
 	}

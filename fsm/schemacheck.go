@@ -44,29 +44,27 @@ func (v *View) checkCompensates(a *event.Append) (*event.Outcome, error) {
 	return nil, nil
 }
 
-// Check checks the data of an append's events against the schemas of their types. Unless it refuses
-// the append, it sets the schema number of each event: the one that the event names, or the one that
-// the schemas of its type say; see schema.Registry.Choose.
+// Check validates the data of an append's events against the schemas of their types. Unless it rejects the append, it
+// sets each event's schema version to the one that the client specified or that schema.Registry.Choose selects.
 //
-// A node may do this with the schemas it knows, even if they are not the newest. Apply makes sure
-// that an event of a type with schemas has a schema number, unless the event has the form from
-// before the first schema, and that no number was chosen by outdated schemas. An append with a known
-// id may be a retry, and is not refused.
+// The node's schemas may be out of date. Apply verifies that every event of a type with schemas has a schema version or
+// is marked event.BeforeSchemas, and that no version was selected from outdated schemas. An append with an existing
+// event ID may be a retry, and is not rejected.
 //
-// Events without an id get one here if the cluster may have nodes that can't create ids when they
-// apply events. The append's key is removed if there may be nodes that can't read it.
+// For older cluster versions, Check also generates missing event IDs and removes fields that older nodes cannot decode,
+// such as the append's key.
 func (m *Machine) Check(a *event.Append) (*event.Outcome, error) {
 	catalog, version := m.Catalog(), m.ClusterVersion()
 	if version < event.ClusterVersionNamedStreams && slices.ContainsFunc(a.Conditions, func(c event.Condition) bool { return c.Query.NamesStreams() }) {
 		return &event.Outcome{Code: event.Refused, Reason: fmt.Sprintf("conditions whose query names streams or a category need cluster version %d, and this cluster has version %d. "+
 			"The version rises an hour after all nodes were upgraded, or at once with 'cairn cluster upgrade'", event.ClusterVersionNamedStreams, version)}, nil
 	}
-	for _, i := range a.Unnamed { // they were checked before
+	for _, i := range a.Unnamed { // clear the schema versions that an earlier Check selected
 		a.Events[i].Schema = 0
 	}
 	a.Unnamed, a.Schemas = nil, 0
 	for i := range a.Events {
-		if version < event.ClusterVersionErasedCopies { // not all nodes can store one
+		if version < event.ClusterVersionErasedCopies { // older nodes cannot store an event that arrives already erased
 			a.Events[i].Erased = false
 		}
 		if version < event.ClusterVersionTraces {
@@ -95,7 +93,7 @@ func (m *Machine) Check(a *event.Append) (*event.Outcome, error) {
 	for i := range a.Events {
 		e := &a.Events[i]
 		if e.Schema == 0 {
-			e.Schema = catalog.Types().Unnamed(e.Type) // of a retry, for which it does not matter
+			e.Schema = catalog.Types().Unnamed(e.Type) // only a retry can still lack its version, and deduplication ignores it
 		}
 		switch {
 		case e.ID != "" || version >= event.ClusterVersionPlaceIDs:
@@ -108,18 +106,18 @@ func (m *Machine) Check(a *event.Append) (*event.Outcome, error) {
 	return nil, nil
 }
 
-// notBorn is the refusal of appends before the log's first event.
+// notBorn is the reason for rejecting appends that arrive before the log is created.
 const notBorn = "the log is not created yet"
 
-// conforms checks an event's data against the schema that it names. If it names none, conforms sets the
-// one that it has.
+// conforms validates an event's data against its schema version. If the event specifies no version, conforms selects
+// one and sets e.Schema.
 func (m *Machine) conforms(c *projection.Catalog, e *event.Event, place int) (*event.Outcome, error) {
 	if e.Schema == event.BeforeSchemas {
 		return m.fromBefore(c, e, place), nil
 	}
 	types := c.Types()
 	var v *schema.Violation
-	if e.Schema == 0 && e.Erased { // there are no data that would tell
+	if e.Schema == 0 && e.Erased { // an erased event has no data from which to infer the version
 		e.Schema = types.Unnamed(e.Type)
 	}
 	if e.Schema == 0 {
@@ -134,11 +132,11 @@ func (m *Machine) conforms(c *projection.Catalog, e *event.Event, place int) (*e
 	}
 	if newest := types.Newest(e.Type); e.Schema > newest {
 		if p, _, _ := c.Pending(); p != nil && p.Type == e.Type && p.Number == e.Schema {
-			return &event.Outcome{Code: event.NotNow, Reason: fmt.Sprintf("schema %d of type %q is not in force yet", p.Number, p.Type)}, nil
+			return &event.Outcome{Code: event.NotNow, Reason: fmt.Sprintf("schema %d of type %q is not active yet", p.Number, p.Type)}, nil
 		}
 		return schemaUnknown(e, place, newest), nil
 	}
-	if e.Erased { // there is nothing to check
+	if e.Erased { // an erased event has no data to validate
 		return nil, nil
 	}
 	switch err := types.Validate(e.Type, e.Schema, e.Data); {
@@ -149,10 +147,9 @@ func (m *Machine) conforms(c *projection.Catalog, e *event.Event, place int) (*e
 	}
 }
 
-// fromBefore checks an event that has the form from before the schemas of its type. It refuses the
-// event if a guarding projection has rules only for the type's new name. It refuses all such events
-// while the cluster may have nodes that can't store them. If the type has no schemas, the event is
-// an ordinary one.
+// fromBefore validates an event whose data format predates the first schema of its type. It rejects the event if the
+// type has been renamed and a projection with guards has rules only for the new name, or if the cluster version cannot
+// store such events. If the type has no schemas, the event is treated as an ordinary one.
 func (m *Machine) fromBefore(c *projection.Catalog, e *event.Event, place int) *event.Outcome {
 	if m.ClusterVersion() < event.ClusterVersionImports {
 		if c.Types().Newest(e.Type) > 0 {
@@ -191,8 +188,8 @@ func violated(place int, typ string, number uint32, errors []event.ViolationErro
 	return &event.Outcome{Code: event.SchemaViolation, Violation: &event.Violation{Event: place, Type: typ, Schema: number, Errors: errors}}
 }
 
-// stale reports whether an append was checked against schemas that are no longer in force, or has a
-// stream in common with an earlier append of the entry that was. It is for Apply.
+// stale reports whether an append was validated against outdated schemas, or shares a stream with an earlier stale
+// append in the same entry. Only Apply may call it.
 func (m *Machine) stale(a *event.Append) bool {
 	types := m.state.catalog.Types()
 	if outdated := a.Schemas != 0 && a.Schemas != types.Count(); !outdated && !slices.ContainsFunc(a.Events, func(e event.Event) bool {
@@ -210,12 +207,12 @@ func (m *Machine) stale(a *event.Append) bool {
 	return true
 }
 
-// tooEarly returns why an event can't be appended yet, or "": its type is the new name of another one,
-// but the schema that says so is not in force.
+// tooEarly returns a rejection reason if an event uses a type name that a pending schema introduces by renaming a type.
+// Otherwise it returns "".
 func (m *Machine) tooEarly(a *event.Append) string {
 	for i := range a.Events {
 		if p := m.state.catalog.Awaits(a.Events[i].Type); p != nil {
-			return fmt.Sprintf("schema %d of type %q, which gives it the name %q, is not in force yet", p.Number, p.Type, a.Events[i].Type)
+			return fmt.Sprintf("schema %d of type %q, which gives it the name %q, is not active yet", p.Number, p.Type, a.Events[i].Type)
 		}
 	}
 	return ""

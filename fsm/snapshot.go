@@ -11,11 +11,11 @@ import (
 	"cairn/snapshot"
 )
 
-// ErrSavepointBusy says that a snapshot can't be taken now. The caller should try again.
+// ErrSavepointBusy is returned by Snapshot while another savepoint is being written. The caller should retry.
 var ErrSavepointBusy = errors.New("a savepoint is still being written")
 
-// Snapshot freezes the state before it returns. So the snapshot's savepoint covers every entry up
-// to the index that Raft notes for the snapshot. Raft removes its entries up to that index.
+// Snapshot implements raft.FSM. It freezes the state before it returns, so the snapshot's savepoint covers every entry
+// up to the index that Raft records for the snapshot. Raft may then compact its log up to that index.
 func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 	m.applying.Lock()
 	defer m.applying.Unlock()
@@ -86,16 +86,15 @@ func (m *Machine) checkpoint(f *frozen) (snapshot.Manifest, error) {
 	}
 	man.Segments = manifestSegments(f.image.log.Sealed(sp.Position))
 	active, length, err := f.image.log.ActiveAt(sp.Position)
-	if err == nil && active != "" { // other nodes must not get damaged data
+	if err == nil && active != "" { // do not send corrupt data to other nodes
 		err = f.image.log.VerifyPrefix(active, length)
 	}
 	man.Active = snapshot.File{Name: active, Size: length}
 	return man, err
 }
 
-// Restore switches to the image that was staged for a snapshot. The snapshot store has received and
-// checked its files before. Restore puts the image in force by one rename. If the machine is being
-// closed, the next start does that.
+// Restore implements raft.FSM. It switches, with one rename, to the directory in which the snapshot store has already
+// staged and verified the snapshot's files. If the machine is shutting down, the next start performs the switch.
 func (m *Machine) Restore(source io.ReadCloser) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()
@@ -115,16 +114,16 @@ func (m *Machine) Restore(source io.ReadCloser) error {
 	return nil
 }
 
-// checkNothingLost returns an error if a staged image lacks the last event that this node has
-// applied. That event was acknowledged, but the cluster continues without it. If this node can't
-// read its own event, there is no error, because the snapshot replaces the damaged data.
+// checkNothingLost returns an error if a staged snapshot lacks the last event that this node applied, which means that
+// the cluster has lost an acknowledged event. It returns nil if this node cannot read its own copy of the event,
+// because the snapshot then replaces corrupt data.
 func (m *Machine) checkNothingLost(manifest *snapshot.Manifest) error {
 	if m.state.position == 0 {
 		return nil
 	}
 	own, err := m.image.log.Read(m.state.position)
 	if err != nil {
-		return nil //nolint:nilerror // see above
+		return nil //nolint:nilerror // the snapshot replaces the unreadable event
 	}
 	staged, err := eventlog.Open(eventlog.Options{FS: m.opts.FS, Dir: m.opts.Images.Staged(manifest.Image).LogDir(), Through: manifest.Position, Logger: m.logger})
 	if err != nil {
@@ -143,7 +142,7 @@ func (m *Machine) install(manifest *snapshot.Manifest) error {
 	if manifest.Image == m.opts.Images.Current() {
 		return fmt.Errorf("its image %s is already in use", manifest.Image)
 	}
-	// An older program must stop before it opens files that it can't read.
+	// An older binary must stop before it opens files that it cannot read.
 	if err := supports(manifest.Version); err != nil {
 		return err
 	}
@@ -151,7 +150,7 @@ func (m *Machine) install(manifest *snapshot.Manifest) error {
 		return err
 	}
 	if err := m.opts.RaiseVersion(manifest.Version); err != nil {
-		return fmt.Errorf("note cluster version %d: %w", manifest.Version, err)
+		return fmt.Errorf("record cluster version %d: %w", manifest.Version, err)
 	}
 	if _, err := m.opts.Images.Promote(manifest.Image); err != nil {
 		return err
@@ -183,7 +182,7 @@ func (m *Machine) install(manifest *snapshot.Manifest) error {
 	}
 	m.published.advance(&st)
 	m.rowSums.begin(st.rowSum)
-	m.timerBound.Lower(0) // the snapshot may have timers that this node did not see set
+	m.timerBound.Lower(0) // the snapshot may contain timers that are due before the current bound
 	m.stats.installs.Add(1)
 	old.superseded.Store(true)
 	old.release()

@@ -10,28 +10,27 @@ import (
 	"cairn/snapshot"
 )
 
-// foldShare limits how much a node folds: at most a quarter of the log. If more is missing, it
-// fetches the state.
+// foldShare limits catch-up by replay to a quarter of the log. A node that is further behind downloads the snapshot's
+// state.
 const foldShare = 4
 
-// Memory of a fold while the machine runs, in bytes.
+// Memory limits, in bytes, for a replay that runs concurrently with the machine.
 const (
 	catchupSavepointBytes = 16 << 20
-	// catchupCacheBytes has room for blocks beside two memtables of 16 MiB: Pebble takes the one that
-	// it fills and the one that it flushes, or keeps for reuse, from the cache's size.
+	// catchupCacheBytes leaves room for cached blocks in addition to two 16 MiB memtables. Pebble charges the active
+	// memtable, and the one being flushed or kept for reuse, against the cache size.
 	catchupCacheBytes = 48 << 20
 )
 
-// FoldToSnapshot builds the state for a snapshot from this machine's own state. It links the tables
-// of its newest savepoint into stateDir, which must not exist, and folds the events that the log in
-// logDir has after that.
+// FoldToSnapshot builds the state for an incoming snapshot locally, to avoid downloading it. It hard-links the tables
+// of the machine's latest savepoint into stateDir, which must not exist, and replays the later events from the log in
+// logDir. It may run concurrently with Apply.
 //
-// It returns false if too many events are missing, or if the log in logDir does not have this
-// machine's last event. Then a part of stateDir may exist. It may be called while the machine
-// applies entries.
+// It returns false if too many events would have to be replayed, or if the log in logDir lacks this machine's last
+// durable event. A partial stateDir may then remain.
 //
-// A write error does not stop the machine. But the failed fold keeps resources until the process
-// ends, so later snapshots are not folded, and their states are fetched.
+// A write error does not stop the machine. However, the failed replay leaks resources until the process exits, so later
+// calls return false.
 func (m *Machine) FoldToSnapshot(ctx context.Context, man *snapshot.Manifest, logDir, stateDir string) (bool, error) {
 	img, err := m.acquireImage()
 	if err != nil {

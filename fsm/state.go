@@ -14,19 +14,19 @@ import (
 	eventlog "cairn/log"
 )
 
-// state is the machine's state besides the log and its index. It is owned by the goroutine that
-// applies, and stored with each savepoint.
+// state is the machine's in-memory state, excluding the log and its index. It is owned by the Apply goroutine and
+// stored with each savepoint.
 type state struct {
-	index    uint64 // of the last applied entry: A
-	position uint64 // of the last event: P
-	time     int64  // of the last event, nanoseconds
+	index    uint64 // Raft index of the last applied entry
+	position uint64 // position of the last event
+	time     int64  // time of the last event, in Unix nanoseconds
 
 	logID       string
 	segmentSize int64
 	membership
 	tree    tree
 	rowSum  rowSum
-	catalog *projection.Catalog // not stored, but read from its events; likewise the next four
+	catalog *projection.Catalog // this and the next four fields are not stored; load replays them from system events
 	access  *access.Registry
 	groups  *group.Registry
 	removed.Removals
@@ -44,7 +44,7 @@ type savedState struct {
 	Size        int      `json:"cluster_size,omitempty"`
 	Removed     []string `json:"removed,omitempty"`
 	Frontier    [][]byte `json:"tree_frontier,omitempty"`
-	RowSum      rowSum   `json:"row_sum,omitzero"` // older programs don't store it
+	RowSum      rowSum   `json:"row_sum,omitzero"` // absent in states written by older binaries
 }
 
 const savedStateFormat = 1
@@ -59,7 +59,7 @@ func (s *state) encode() []byte {
 		Removed: s.removed, Frontier: s.tree.frontier(), RowSum: s.rowSum,
 	})
 	if err != nil {
-		panic(fmt.Sprintf("encode the state: %v", err)) // all its values can be encoded
+		panic(fmt.Sprintf("encode the state: %v", err)) // savedState contains nothing that can fail to marshal
 	}
 	return b
 }
@@ -75,10 +75,10 @@ func decodeState(index, position uint64, b []byte) (state, error) {
 		return state{}, fmt.Errorf("decode the saved state: %w", err)
 	}
 	if saved.Format != savedStateFormat {
-		return state{}, fmt.Errorf("the saved state has format %d, but this program only knows format %d: start a newer cairn-node", saved.Format, savedStateFormat)
+		return state{}, fmt.Errorf("the saved state has format %d, but this binary only supports format %d: start a newer cairn-node", saved.Format, savedStateFormat)
 	}
 	if s.rowSum = saved.RowSum; s.rowSum == (rowSum{}) {
-		s.rowSum.At = position // it is known from the next window on
+		s.rowSum.At = position // no checksum was stored, so it is unknown until its next periodic reset
 	}
 	s.time, s.logID, s.segmentSize = saved.Time, saved.LogID, saved.SegmentSize
 	s.membership = membership{saved.Version, saved.Size, saved.Removed}
@@ -87,10 +87,11 @@ func decodeState(index, position uint64, b []byte) (state, error) {
 	return s, err
 }
 
-// load reads from the log, up to the state's position, what a savepoint does not store.
+// load rebuilds the parts of the state that a savepoint does not store, by replaying system events up to the state's
+// position.
 func (s *state) load(x *index.Index, log *eventlog.Log) error {
-	var own []event.Event  // of the log itself
-	replayed := newState() // s.logID stays: until a restored log is folded completely, its events have another id
+	var own []event.Event  // events of the '$log' stream
+	replayed := newState() // a separate state preserves s.logID: a partly replayed restored log yields its ancestor's ID
 	err := eachOf(x, log, s.position, func(e *event.Event) error {
 		if e.Stream == event.StreamLog {
 			own = append(own, *e)
@@ -107,7 +108,7 @@ func (s *state) load(x *index.Index, log *eventlog.Log) error {
 	return err
 }
 
-// eachOf calls take for the events of some '$' streams up to a position, in order.
+// eachOf calls take for each event of the given system streams up to position through, in log order.
 func eachOf(x *index.Index, log *eventlog.Log, through uint64, take func(*event.Event) error, streams ...string) error {
 	v := x.View(through)
 	defer v.Close()
@@ -136,17 +137,18 @@ func eachOf(x *index.Index, log *eventlog.Log, through uint64, take func(*event.
 	return nil
 }
 
-// A restore of an earlier moment has the projections of then. The extracts that were written later have what the projections read
-// that there were when they were written.
-
-// Definitions follows the projections and schemas of a log, without the log. Its zero value is not valid.
+// Definitions tracks projections and schemas from their system events alone, without an open log. Its zero value is not
+// valid.
+//
+// A point-in-time restore needs it because extracts of deleted events hold only the fields read by the projections that
+// existed when the extracts were written, which may differ from the projections at the restore point.
 type Definitions struct{ state }
 
-// NewDefinitions returns those of an empty log.
+// NewDefinitions returns the Definitions of an empty log.
 func NewDefinitions() *Definitions { return &Definitions{newState()} }
 
 // Add applies the next event of '$projections', '$types', '$erasures' or '$deletions'.
 func (d *Definitions) Add(e *event.Event) error { return d.apply(e) }
 
-// Catalog returns the projections and schemas as of the last event. It never changes.
+// Catalog returns the projections and schemas as of the last added event. The result is immutable.
 func (d *Definitions) Catalog() *projection.Catalog { return d.catalog }

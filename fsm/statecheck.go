@@ -37,7 +37,7 @@ func OpenState(fs vfs.FS, dir string) (*StateCheck, error) {
 	return &StateCheck{fs: fs, index: x, state: st}, nil
 }
 
-// Savepoint returns (A, P), the entry and the event as of which the state is.
+// Savepoint returns the Raft index and event position at which the state was saved.
 func (s *StateCheck) Savepoint() (index, position uint64) { return s.state.index, s.state.position }
 
 // LogID returns the id of the log that the state belongs to, or "" if the log is not created yet.
@@ -46,14 +46,13 @@ func (s *StateCheck) LogID() string { return s.state.logID }
 // Close closes the state.
 func (s *StateCheck) Close() error { return s.index.Close() }
 
-// Compare folds the log from its beginning to P and returns how the state differs from the result.
-// It compares members, version, time and tree, and every record of the index except rows of
-// projections, which CompareRows compares.
+// Compare replays the log up to the savepoint and returns how the stored state differs from the result. It compares the
+// members, cluster version, time, Merkle tree and every index record except projection rows, which CompareRows covers.
 //
-// It needs little memory, however long the log is. It reads the log once and the index once, each
-// in its own order, and compares fingerprints of both (index.Digest).
+// It needs little memory regardless of the log's length: it reads the log and the index once, each in its own order,
+// and compares their fingerprints (index.Digest).
 //
-// The error says that the log is damaged or does not reach P.
+// It returns an error if the log is corrupt or ends before the savepoint.
 func (s *StateCheck) Compare(ctx context.Context, logDir string, progress func(stage string, done, total uint64)) ([]string, error) {
 	log, err := eventlog.Open(eventlog.Options{FS: s.fs, Dir: logDir, Through: s.state.position})
 	if err != nil {
@@ -76,7 +75,7 @@ func (s *StateCheck) Compare(ctx context.Context, logDir string, progress func(s
 	return append(differences, found...), err
 }
 
-// differences compares the state without its index with the state that the log gives.
+// differences compares the stored state, excluding the index, with want, the state replayed from the log.
 func (s *StateCheck) differences(want *state) (found []string) {
 	differ := func(what string, got, want any) {
 		found = append(found, fmt.Sprintf("%s: %v, but the log gives %v", what, got, want))

@@ -11,28 +11,28 @@ import (
 	eventlog "cairn/log"
 )
 
-// compareWork folds everything that groups and timers did, into the index anew, and returns how the stored
+// compareWork replays all consumer group and timer events into an empty scratch index, and returns how the stored
 // records differ from the result.
-func (s *StateCheck) compareWork(ctx context.Context, log *eventlog.Log, anew *index.Index, progress func(stage string, done, total uint64)) (found []string, err error) {
+func (s *StateCheck) compareWork(ctx context.Context, log *eventlog.Log, rebuilt *index.Index, progress func(stage string, done, total uint64)) (found []string, err error) {
 	groups := s.state.groups
 	if len(groups.All()) == 0 && !groups.Timers() {
 		return nil, nil
 	}
 	var work group.Rules
 	st := newState()
-	err = foldFrames(ctx, log, &st, discard{}, func(st *state, e *event.Event) error { return foldWork(&work, st, e, anew, anew.WriteRows) },
+	err = foldFrames(ctx, log, &st, discard{}, func(st *state, e *event.Event) error { return foldWork(&work, st, e, rebuilt, rebuilt.WriteRows) },
 		func(position uint64) { progress("folding groups and timers", position, s.state.position) }, func() error { return nil })
 	if err != nil {
 		return nil, err
 	}
 	compare := func(name string, begin uint64) error {
 		n := 0
-		return fold.CompareRecords(ctx, s.index, anew, fold.Keys{Generation: begin}, func(byte) bool { return true }, func(has, should *index.Pair) bool {
+		return fold.CompareRecords(ctx, s.index, rebuilt, fold.Keys{Generation: begin}, func(byte) bool { return true }, func(has, should *index.Pair) bool {
 			one := has
 			if one == nil {
 				one = should
 			}
-			found = append(found, fmt.Sprintf("%s: the record %q is not the one that folding the log gives", name, one.Key[8:]))
+			found = append(found, fmt.Sprintf("%s: the record %q differs from the result of replaying the log", name, one.Key[8:]))
 			n++
 			return n < fold.MaxRowDifferences
 		})
@@ -45,9 +45,9 @@ func (s *StateCheck) compareWork(ctx context.Context, log *eventlog.Log, anew *i
 	return found, compare("timers", group.TimersBegin)
 }
 
-// foldWork applies an event of the log to the records of groups and timers, which put stores in x. st has the
-// groups as of that event. So an event of a group that was deleted or begun anew since applies too, to records
-// that nobody uses any more. One that does not apply was accepted with other records than those of the fold.
+// foldWork replays one event into the consumer group and timer records, which put stores in x. st holds the groups as
+// of that event, so events of a group that was later deleted or reset still apply, to records that are now unused. An
+// event that does not apply is an error: Apply must have accepted it against different records.
 func foldWork(work *group.Rules, st *state, e *event.Event, x *index.Index, put func([]index.Pair) error) error {
 	if !event.IsWork(e.Stream) && len(e.Settles) == 0 {
 		return nil
@@ -56,8 +56,8 @@ func foldWork(work *group.Rules, st *state, e *event.Event, x *index.Index, put 
 	switch statuses, ok, err := workOf(work, e); {
 	case err != nil:
 		return err
-	case !ok || len(statuses) > 0 && !anyOpen(statuses): // Apply refuses results of which none counts
-		return fmt.Errorf("the event %s of stream %s was accepted, but what it hands out or settles is not open in the state that the earlier events give", e.Type, e.Stream)
+	case !ok || len(statuses) > 0 && !anyOpen(statuses): // Apply rejects worker results if all of them are stale
+		return fmt.Errorf("the event %s of stream %s was accepted, but the delivery or timer that it refers to is not open after replaying the earlier events", e.Type, e.Stream)
 	}
 	return put(work.Changes.Pairs)
 }

@@ -32,17 +32,17 @@ func (s *StateCheck) CompareRows(ctx context.Context, logDir, scratch string, pr
 	if len(catalog.Generations()) == 0 && len(groups.All()) == 0 && !groups.Timers() {
 		return nil, nil
 	}
-	anew, _, err := index.Open(index.Options{FS: s.fs, Dir: scratch})
+	rebuilt, _, err := index.Open(index.Options{FS: s.fs, Dir: scratch})
 	if err != nil {
 		return nil, errors.Join(err, s.fs.RemoveAll(scratch))
 	}
-	defer func() { err = errors.Join(err, anew.Close(), s.fs.RemoveAll(scratch)) }()
+	defer func() { err = errors.Join(err, rebuilt.Close(), s.fs.RemoveAll(scratch)) }()
 	for _, g := range catalog.Generations() {
 		if catalog.HasErased(g) {
-			continue // it may have folded payloads that are now erased
+			continue // its stored rows may include payloads that have since been erased
 		}
 		if g.ByStream() && s.state.Deletions.AnyGone() {
-			continue // likewise of rows that have ended
+			continue // the history of its deleted rows may depend on removed payloads
 		}
 		folded := through
 		if g.Live == 0 || !g.Guarding() {
@@ -53,16 +53,16 @@ func (s *StateCheck) CompareRows(ctx context.Context, logDir, scratch string, pr
 			folded = min(cursor, through)
 		}
 		reached := func(position uint64) { progress("folding projection "+g.Name, position, folded) }
-		batch := fold.Batch{Catalog: catalog, Generation: g, Store: anew, Stop: ctx.Err, Removals: s.state.Removals, Log: log, Extracts: s.index}
+		batch := fold.Batch{Catalog: catalog, Generation: g, Store: rebuilt, Stop: ctx.Err, Removals: s.state.Removals, Log: log, Extracts: s.index}
 		if err := batch.FoldUpTo(log, folded, reached); err != nil {
 			return nil, err
 		}
-		different, err := fold.CompareGeneration(ctx, g, s.index, anew, folded)
+		different, err := fold.CompareGeneration(ctx, g, s.index, rebuilt, folded)
 		if err != nil {
 			return nil, err
 		}
 		found = append(found, different...)
 	}
-	different, err := s.compareWork(ctx, log, anew, progress)
+	different, err := s.compareWork(ctx, log, rebuilt, progress)
 	return append(found, different...), err
 }

@@ -9,12 +9,13 @@ import (
 	"cairn/fsm/projection"
 )
 
-// maxTakeOver is how many events Apply folds at most when a generation goes live. A node that is
-// behind the others may have to fold more.
+// maxTakeOver limits how far a projection build may lag behind the log when it goes live, because Apply must fold the
+// remaining events synchronously. A node that is behind the others may have to fold more.
 const maxTakeOver = 10_000
 
-// takeOverAll folds the generations with guards that go live with one event, and returns the changes that belong into the overlay.
-// If one of them is blocked, it returns a refusal, and gives all of them back to the goroutine that builds generations.
+// takeOverAll calls takeOver for the generations with guards that one event makes live, and returns the row changes to
+// store with that event. If any of them is blocked (see fold.IsBlocked), it returns a rejection and hands all of them
+// back to the background goroutine.
 func (m *Machine) takeOverAll(c *projection.Catalog, all []*projection.Generation) (pairs []index.Pair, refusal string, err error) {
 	for _, g := range all {
 		more, err := m.takeOver(c, g)
@@ -35,12 +36,11 @@ func (m *Machine) takeOverAll(c *projection.Catalog, all []*projection.Generatio
 	return nil, refusal, nil
 }
 
-// takeOver folds a generation with guards up to the event before the one that puts it in force.
-// From then on Apply folds it.
+// takeOver moves a generation with guards from the background goroutine to Apply, and catches it up to just before the
+// event that makes it live.
 //
-// For events of earlier entries, the rows are written directly to the store, like those of a
-// generation that is being built. For events of the entry that is being applied, the changes are
-// returned. They belong into the overlay.
+// Row changes from earlier entries are written directly to the store, as during a build. Changes from the current entry
+// are returned, and must go into the index's in-memory overlay.
 func (m *Machine) takeOver(c *projection.Catalog, g *projection.Generation) ([]index.Pair, error) {
 	m.folds.takeOver(g.ID)
 	s := fold.Batch{
@@ -90,15 +90,16 @@ func (m *Machine) takeOverProgress(g *projection.Generation) func(position uint6
 	}
 }
 
-// errMissingPayload says that this node can't fold a generation like the other nodes did.
+// errMissingPayload returns the error for a node that cannot build the same rows as its peers, because a payload that
+// they used has been overwritten.
 func errMissingPayload(position uint64, g *projection.Generation) error {
 	return fmt.Errorf("the payload at position %d is erased from this node's disk, "+
 		"but other nodes folded generation %d of projection %s with it. "+
 		"This node is too far behind to continue: start it with an empty data directory", position, g.ID, g.Name)
 }
 
-// firstBlocked returns the first of the generations that is blocked, or nil. Apply has just folded them, and pairs are their
-// changes that are not in the store yet.
+// firstBlocked returns the first generation that must not go live (see fold.IsBlocked), or nil. pairs holds the row
+// changes from takeOver that are not stored yet.
 func (m *Machine) firstBlocked(all []*projection.Generation, pairs []index.Pair) (*projection.Generation, error) {
 	if m.state.version < event.ClusterVersionBlocked {
 		return nil, nil

@@ -73,8 +73,7 @@ func (v *View) Inclusion(position, size uint64) (leaf []byte, hashes [][]byte, e
 	return leaf, hashes, err
 }
 
-// Consistency returns the hashes that prove that the log with to events begins with the same first
-// from events.
+// Consistency returns the RFC 6962 proof that the Merkle tree of size from is a prefix of the tree of size to.
 func (v *View) Consistency(from, to uint64) ([][]byte, error) {
 	if err := v.holds(to); err != nil {
 		return nil, err
@@ -179,9 +178,8 @@ func (v *View) compute(id compact.NodeID) ([]byte, error) {
 	return root, nil
 }
 
-// BlockChanged reports whether the log's 256 events up to position end differ from those that were
-// applied. end must be a multiple of 256. It also finds changes after which all checksums in the
-// files were corrected.
+// BlockChanged reports whether the 256 events up to position end no longer match the Merkle subtree root that Apply
+// stored. end must be a multiple of 256. It detects tampering even if the file checksums were recomputed.
 func (m *Machine) BlockChanged(end uint64) (bool, error) {
 	v := m.View(0)
 	defer v.Close()
@@ -193,7 +191,7 @@ func (m *Machine) BlockChanged(end uint64) (bool, error) {
 		return false, err
 	}
 	now := treeFactory.NewEmptyRange(0)
-	scan := v.image.log.Scan(end - 1<<subtreeLevel + 1) // much faster than one Leaf after the other
+	scan := v.image.log.Scan(end - 1<<subtreeLevel + 1) // much faster than calling Leaf for each event
 	defer scan.Close()
 	for range 1 << subtreeLevel {
 		if !scan.Next() {

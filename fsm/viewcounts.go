@@ -7,16 +7,16 @@ import (
 	"cairn/fsm/index"
 )
 
-// Count is the number of events in a part of the time.
+// Count is the number of events in one time bucket of a histogram.
 type Count struct {
-	From   int64  // nanoseconds; when the part begins
-	After  uint64 // its events come after this position
+	From   int64  // start of the bucket, in Unix nanoseconds
+	After  uint64 // last position before the bucket
 	Events uint64
 }
 
-// Counts cuts the time of a filter into equal parts and counts the events that match in each. A filter without
-// times is from the first event to the newest. until is when the last part ends; it is 0 if there are no parts,
-// because the log has no events then. It reads no events, except to find the times.
+// Counts divides the filter's time range into equal buckets and counts the matching events in each. The range defaults
+// to the whole log. until is the end of the last bucket, or 0 if the log or the range is empty. Counts uses the index,
+// and reads events only to locate the bucket boundaries.
 func (v *View) Counts(ctx context.Context, f event.Filter, parts int) (counts []Count, until int64, err error) {
 	from, until, err := v.span(&f)
 	if err != nil || until <= from {
@@ -45,7 +45,7 @@ func (v *View) Counts(ctx context.Context, f event.Filter, parts int) (counts []
 	return counts, until, nil
 }
 
-// span returns the times that a filter asks for: the first one, and the first one after it.
+// span returns the filter's time range [from, until). Missing bounds default to those of the log.
 func (v *View) span(f *event.Filter) (from, until int64, err error) {
 	if v.position == 0 {
 		return 0, 0, nil
@@ -67,5 +67,5 @@ func (v *View) span(f *event.Filter) (from, until int64, err error) {
 	return from, until, nil
 }
 
-// ErrManyNames says that too many streams have the prefix of a filter.
+// ErrManyNames is returned when a filter's prefix matches too many streams.
 var ErrManyNames = index.ErrManyNames

@@ -15,28 +15,28 @@ import (
 // Cursor returns the events of a selection one after the other. One goroutine may use it at a time,
 // while its view is open.
 type Cursor struct {
-	first, last uint64 // bounds of the positions, both included
+	first, last uint64 // inclusive position bounds
 	backward    bool
 	filter      event.Filter
 
-	candidates index.Iter     // positions that may match; nil = all but
-	hidden     *positions.Set // these
+	candidates index.Iter     // positions that may match; nil means every position not in hidden
+	hidden     *positions.Set // positions of deleted events
 	exact      bool           // every candidate matches
 	ahead      []uint64       // candidates that were already read from the index
-	taken      int            // how many of ahead were used
+	taken      int            // number of entries of ahead already consumed
 
 	scan   *eventlog.Scanner // used while positions are close to each other
 	at     uint64            // the next position of scan
 	points eventlog.Points   // reads single events
-	one    event.Event       // the last single event
-	now    *event.Event      // the current event: that of scan, or one
+	one    event.Event       // last event read through points
+	now    *event.Event      // current event; points into scan or to c.one
 	names  *access.Registry  // has the names of the callers that appended the events
 	err    error
 
 	erasures *removed.Erasures
 }
 
-// scanGap is up to how many unwanted events a cursor reads instead of seeking to the next wanted one.
+// scanGap is the largest number of unwanted events that a cursor scans past instead of seeking.
 const scanGap = 16
 
 // Next goes to the next event and reports whether there is one.
@@ -61,7 +61,7 @@ func (c *Cursor) position() (uint64, bool) {
 		return 0, false
 	}
 	if c.candidates == nil {
-		if c.hidden != nil && !c.pass() {
+		if c.hidden != nil && !c.skipHidden() {
 			return 0, false
 		}
 		if c.backward {
@@ -78,8 +78,8 @@ func (c *Cursor) position() (uint64, bool) {
 	return c.ahead[c.taken-1], true
 }
 
-// pass goes past hidden events, and reports whether there are others.
-func (c *Cursor) pass() bool {
+// skipHidden advances past deleted events and reports whether any positions remain.
+func (c *Cursor) skipHidden() bool {
 	if c.backward {
 		c.last = c.hidden.Before(c.last)
 	} else {
@@ -162,7 +162,7 @@ func (c *Cursor) readOne(position uint64) bool {
 	return c.err == nil
 }
 
-// expect notes the position that follows directly.
+// expect records the position that a sequential scan would read next.
 func (c *Cursor) expect(position uint64) {
 	if c.backward {
 		c.at = position - 1
@@ -174,7 +174,7 @@ func (c *Cursor) expect(position uint64) {
 // Event returns the current event. It is valid until Next.
 func (c *Cursor) Event() *event.Event { return c.now }
 
-// Err returns what ended the cursor early, or nil.
+// Err returns the error that stopped the iteration, or nil.
 func (c *Cursor) Err() error { return c.err }
 
 // Close releases the cursor's resources.

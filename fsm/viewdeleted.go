@@ -10,28 +10,28 @@ import (
 	eventlog "cairn/log"
 )
 
-// ErrDeleted says that an event is deleted. It is an eventlog.ErrNotFound, too.
+// ErrDeleted is returned for a deleted event. It wraps eventlog.ErrNotFound.
 var ErrDeleted = fmt.Errorf("the event was deleted: %w", eventlog.ErrNotFound)
 
-// DeletedError says that a program can't continue to read a stream from a version, because events were deleted. Either the stream
-// that the program knew has ended, or the program would miss the deleted events. It must drop its state of the stream.
+// DeletedError reports that a client cannot resume reading a stream at a version. Either the stream it was reading has
+// been deleted, or it would miss deleted events. The client must discard the state it derived from the stream.
 type DeletedError struct {
 	Stream string
-	From   uint64 // the version from which it wanted to go on
-	// First is the first version that the stream still has; 0 = it has no event.
+	From   uint64 // version at which the client tried to resume
+	// First is the stream's first remaining version, or 0 if no event remains.
 	First uint64
 }
 
 // Error implements error.
 func (e *DeletedError) Error() string {
 	if e.First == 0 {
-		return fmt.Sprintf("stream %q was deleted, and has no event since", e.Stream)
+		return fmt.Sprintf("stream %q was deleted and has no newer events", e.Stream)
 	}
-	return fmt.Sprintf("events of stream %q before version %d were deleted: begin anew with that version", e.Stream, e.First)
+	return fmt.Sprintf("events of stream %q before version %d were deleted: start again from that version", e.Stream, e.First)
 }
 
-// Continue checks that a program which has read a stream up to the version before from can continue with from. If not, the error is
-// a *DeletedError. Reading from version 1 is always possible.
+// Continue returns a *DeletedError if deletions prevent a client from resuming a stream at version from. Reading from
+// version 1 is always possible.
 func (v *View) Continue(stream string, from uint64) error {
 	hidden := v.index.Hidden()
 	if hidden == nil || from <= 1 {
@@ -86,15 +86,15 @@ func (v *View) WithDeleted() *View {
 	return v
 }
 
-// SeenBy makes the view show the events that a generation folds. These include the events that were deleted after its definition.
-// It changes v and returns it.
+// SeenBy makes the view show the events that the projection generation g processes, including those deleted after g was
+// defined. It modifies and returns v.
 func (v *View) SeenBy(g *projection.Generation) *View {
 	v.index.Hide(g.Unseen)
 	return v
 }
 
-// CountUnseen returns how many events a generation lacks because they were deleted before its definition. If it selects by a prefix
-// that very many streams have, they can't be counted. Then the result is the number of all events that were deleted before.
+// CountUnseen returns how many matching events g lacks because they were deleted before it was defined. If g's stream
+// prefix matches too many streams to count, the result is an upper bound: all events deleted by then.
 func (v *View) CountUnseen(g *projection.Generation) (uint64, error) {
 	if g.Unseen == nil {
 		return 0, nil

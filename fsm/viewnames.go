@@ -11,17 +11,17 @@ import (
 	"cairn/fsm/index"
 )
 
-// Name is a type, tag or category that events have.
+// Name is an event type, tag or category that occurs in the log.
 type Name = index.Name
 
-// NameKind finds the names of one kind. Types and tags are not those of the store's own events.
+// NameKind looks up one kind of name: event types, tags or categories. Types and tags of system events are excluded.
 type NameKind struct {
 	list func(v *index.View, prefix, after string, limit int) ([]Name, error)
 	find func(v *index.View, text string) (Name, error)
 	of   func(e *event.Event) []string
 }
 
-// Names has the kinds of names by what the API calls them.
+// Names maps the API's word for each kind of name to its NameKind.
 var Names = map[string]*NameKind{
 	"type": {(*index.View).Types, (*index.View).Type, func(e *event.Event) []string {
 		if event.IsSystem(e.Stream) {
@@ -42,24 +42,25 @@ var Names = map[string]*NameKind{
 
 // NamesQuery selects names of one kind.
 type NamesQuery struct {
-	Among         []access.Names         // looks only at these
-	May           func(name string) bool // whether the caller may know one of them
+	Among         []access.Names         // name ranges to search
+	May           func(name string) bool // reports whether the caller is permitted to see a name
 	Prefix, After string
 	Limit         int
 }
 
-// NamesPage has names in byte order. It may have fewer than Limit, or none, and Next.
+// NamesPage is a page of names in byte order. A page can be short or empty and still have a successor.
 type NamesPage struct {
 	Names []Name
-	Next  string // After of the next page; "" = there is none
+	Next  string // NamesQuery.After for the next page; "" on the last page
 }
 
-// maxLooked is how many names one page looks at. Some may have only events from after the view's position.
+// maxLooked limits the names examined for one page. Names whose events all follow the view's position are examined but
+// not returned.
 const maxLooked = 10_000
 
-// List returns a page of names. Next is never a name that the caller may not know.
+// List returns a page of names. Next never reveals a name that the caller is not permitted to see.
 func (k *NameKind) List(ctx context.Context, v *View, q *NamesQuery) (page NamesPage, err error) {
-	due, visited, last := PageEnd(ctx), 0, "" // last is the last name that the caller may know
+	due, visited, last := PageEnd(ctx), 0, "" // last is the latest name that the caller is permitted to see
 	err = k.each(ctx, v, q, func(n *Name) (more bool) {
 		if visited++; !q.May(n.Text) {
 			return true
@@ -114,13 +115,13 @@ func (k *NameKind) each(ctx context.Context, v *View, q *NamesQuery, visit func(
 const (
 	// maxRanked is how many names Largest counts one by one.
 	maxRanked = 1000
-	// samples is how many events it reads when there are more. One of a hundred events is then missed in one
-	// case of seven, one of twenty in one of 30,000.
+	// samples is how many events Largest samples if there are more than maxRanked names. A name used by 1% of the
+	// events is then missed with probability 1/7, and one used by 5% with probability 1/30,000.
 	samples = 200
 )
 
-// Largest returns up to q.Limit names: those that most events have, the most frequent first. If there are more
-// than maxRanked, it knows the first ones and those of events all over the log. q has no Prefix and no After.
+// Largest returns up to q.Limit of the most frequent names, most frequent first. If there are more than maxRanked
+// names, it ranks only the first maxRanked and those found by sampling the log. q.Prefix and q.After must be empty.
 func (k *NameKind) Largest(ctx context.Context, v *View, q NamesQuery) ([]Name, error) {
 	limit := q.Limit
 	q.Limit = maxRanked

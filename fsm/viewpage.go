@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// pageTime is the time after which a page ends early. Otherwise a read that takes too long would begin
-// at the same place again and again, and never get further.
+// pageTime is how long a paginated read runs before it returns a partial page. Without it, a slow read would time out,
+// be retried from the same place and never make progress.
 const pageTime = 5 * time.Second
 
 // PageEnd returns a function that reports whether a page that begins now should end: after pageTime, or

@@ -7,10 +7,9 @@ import (
 	eventlog "cairn/log"
 )
 
-// This file has what features need of a View besides its events. None of it can write.
+// This file gives feature packages read-only access to the components behind a View.
 
-// StateReader reads the records that are stored beside the index: rows of projections, groups and timers. The methods are those of
-// *index.Index.
+// StateReader reads the records of projections, consumer groups and timers. *index.Index implements it.
 type StateReader interface {
 	group.Reader
 	Values(keys ...[]byte) (values [][]byte, position uint64, err error)
@@ -20,8 +19,7 @@ type StateReader interface {
 // snapshot was installed between them.
 func (v *View) State() StateReader { return v.image.index }
 
-// LogReader reads the files of the log. It knows nothing of a view's position, or of deleted streams. The methods are those of
-// *eventlog.Log.
+// LogReader reads the event log directly, ignoring a view's position and deletions. *eventlog.Log implements it.
 type LogReader interface {
 	Read(position uint64) (event.Event, error)
 	ReadStored(position uint64) (event.Event, error)
@@ -34,7 +32,7 @@ func (v *View) Log() LogReader { return v.image.log }
 // Index returns the index as of the view's position. It is closed with the view.
 func (v *View) Index() *index.View { return v.index }
 
-// History returns the id of the log, and the logs that it continues.
+// History returns the log's ID and the logs from which it was restored or recovered.
 func (v *View) History() event.History { return event.History{Log: v.log, Ancestors: v.ancestors} }
 
 // HasType reports whether the view has any event of a type.

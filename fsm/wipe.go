@@ -18,14 +18,16 @@ import (
 // DropEnded, PurgeRows, NoteWiped. A snapshot may be installed or a segment replaced at any time in between. Then NoteWiped
 // refuses, and all steps must be done again.
 
-// ErrFilesReplaced says that the node's files were replaced while payloads were removed. The new files may still have them.
+// ErrFilesReplaced is returned when the node's files were replaced while payloads were being overwritten. The new files
+// may still contain those payloads.
 var ErrFilesReplaced = errors.New("a snapshot was installed or a segment was replaced meanwhile")
 
-// Removable returns the position through of the newest erasure, or release of deletions, whose payloads may be removed from all
-// files. Before they are removed, a savepoint must have reached the position since. Both are 0 if there is nothing to remove.
+// Removable returns in through the position of the latest erasure, or release of deletions, whose payloads may be
+// overwritten on disk. A savepoint must cover position since before they are overwritten. Both are 0 if there is
+// nothing to remove.
 //
-// NoteWiped stores one position for erasures and deletions. So released deletions wait until all erasures before their release are
-// released too.
+// NoteWiped stores a single watermark for erasures and deletions, so released deletions wait until all earlier erasures
+// are released too.
 func (m *Machine) Removable() (through, since uint64) {
 	now := m.published.get()
 	through, since = now.Erasures.Released()
@@ -43,9 +45,8 @@ func (m *Machine) Removable() (through, since uint64) {
 	return max(through, release), since
 }
 
-// Wipe removes the payloads of erasures and of released deletions from the segments, up to the position through that Removable has
-// returned. It skips what NoteWiped has already noted. Deletions are not urgent, so pace limits how fast their payloads are
-// removed.
+// Wipe overwrites erased and deleted payloads in the segments, up to the position through that Removable returned. It
+// skips removals that NoteWiped has already recorded. Deletions are not urgent, so pace throttles them.
 func (m *Machine) Wipe(ctx context.Context, through uint64, pace eventlog.Pace) error {
 	img, err := m.acquireImage()
 	if err != nil {
@@ -91,8 +92,8 @@ func (m *Machine) wipeError(img *image, err error) error {
 	return err // the scrubber repairs a segment that can't be read
 }
 
-// Wiped returns the position for which NoteWiped was called last. It is 0 again after a snapshot was installed or a segment
-// was replaced.
+// Wiped returns the position up to which erasures and deletions have been overwritten on this node, as recorded by
+// NoteWiped. It resets to 0 when a snapshot is installed or a segment is replaced.
 func (m *Machine) Wiped() uint64 {
 	img, err := m.acquireImage()
 	if err != nil {
@@ -102,8 +103,9 @@ func (m *Machine) Wiped() uint64 {
 	return img.log.Wiped()
 }
 
-// NoteWiped notes durably that this node's files have no payload left of the erasures and released deletions up to the position
-// through. replaced is what Replaced returned before the first step. If that has changed, the error is ErrFilesReplaced.
+// NoteWiped durably records that this node's files contain no payloads of the erasures and released deletions up to
+// position through. replaced is the value of Replaced before Wipe was called. If it has changed, NoteWiped returns
+// ErrFilesReplaced.
 func (m *Machine) NoteWiped(through, replaced uint64) error {
 	img, err := m.acquireImage()
 	if err != nil {
@@ -116,13 +118,12 @@ func (m *Machine) NoteWiped(through, replaced uint64) error {
 		return ErrFilesReplaced
 	}
 	if err := img.log.NoteWiped(through); err != nil {
-		return m.fail(fmt.Errorf("note that erased payloads are overwritten: %w", err))
+		return m.fail(fmt.Errorf("record that erased payloads are overwritten: %w", err))
 	}
 	return nil
 }
 
-// Dropped reports whether the rows of all ended generations that were defined before a position are
-// deleted.
+// Dropped reports whether the rows of all obsolete projection generations defined before a position have been deleted.
 func (m *Machine) Dropped(before uint64) (bool, error) {
 	img, err := m.acquireImage()
 	if err != nil {
@@ -155,8 +156,8 @@ func (m *Machine) PurgeRows(ctx context.Context, before uint64) error {
 	return img.index.Purge(ctx, fold.Keys{}.All(), fold.Keys{Generation: before}.All())
 }
 
-// DropEnded deletes the kept states of rows that have ended with their streams, for the deletions that were released up to position
-// through. It returns false if a projection is not folded that far yet. Then it must be called again.
+// DropEnded deletes the historical states of projection rows whose streams were deleted, for the deletions released up
+// to position through. It returns false, and must be called again, if a projection has not reached that position yet.
 func (m *Machine) DropEnded(ctx context.Context, through uint64) (done bool, err error) {
 	img, err := m.acquireImage()
 	if err != nil {
@@ -185,10 +186,11 @@ func (m *Machine) DropEnded(ctx context.Context, through uint64) (done bool, err
 	return done && err == nil, err
 }
 
-// Unneeded returns the newest erasure that is not released yet, although no projection needs its payloads any more. A node that
-// goes back to a state from before the position needed may still need them. needed is 0 if there is no such erasure.
+// Unneeded returns the latest erasure that can be released for overwriting because no projection needs its payloads any
+// more. A node that restarts from a state before position needed may still need them. needed is 0 if there is no such
+// erasure.
 func (m *Machine) Unneeded() (last removed.ErasedPart, needed uint64) {
-	now := m.published.get() // read once, because an older catalog would not know that it needs the payloads of a newer erasure
+	now := m.published.get() // read the catalog and the erasures together: an older catalog would not account for a newer erasure
 	before := now.catalog.ErasedBefore()
 	released, _ := now.Erasures.Released()
 	for part := range now.Erasures.Parts(released) {
@@ -200,9 +202,9 @@ func (m *Machine) Unneeded() (last removed.ErasedPart, needed uint64) {
 	return last, needed
 }
 
-// Removals returns the events whose payloads were taken away by the events of a stream after one position and up to another. The
-// stream is event.StreamErasures or event.StreamDeletions. Once Wiped has reached through, these payloads are gone from this node's
-// files.
+// Removals returns the events whose payloads were removed by the events of stream in the position range (after,
+// through]. stream is event.StreamErasures or event.StreamDeletions. Once Wiped reaches through, these payloads are no
+// longer in this node's files.
 func (m *Machine) Removals(ctx context.Context, stream string, after, through uint64) (events *positions.Set, err error) {
 	img, err := m.acquireImage()
 	if err != nil {
