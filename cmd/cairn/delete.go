@@ -102,7 +102,7 @@ func printDeletion(w io.Writer, p *client.DeletionPlan) bool {
 		fmt.Fprintf(w, "projections that keep their totals: %s\n", printable(strings.Join(p.Keeping, ", ")))
 	}
 	if len(p.Groups) > 0 {
-		fmt.Fprintf(w, "consumer groups that have not processed all of these events: %s\n", printable(strings.Join(p.Groups, ", ")))
+		fmt.Fprintf(w, "consumer groups that have not handled all of these events: %s\n", printable(strings.Join(p.Groups, ", ")))
 		fmt.Fprintln(w, "  these events will not be delivered; to avoid that, let the groups finish first: see 'cairn group show'")
 	}
 	printNeeding(w, p.Processes)

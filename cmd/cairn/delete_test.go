@@ -16,7 +16,7 @@ func TestDelete(t *testing.T) {
 	f.ok(t, `{"name":"types","key":"event.type","when":{"*":"{'n': 1}"}}`, "projection", "apply", "-f", "-")
 	f.ok(t, "", "group", "put", "mailer", "--category", "session", "--start", "beginning")
 	out := f.ok(t, "", "delete", "session-7", "--dry-run", "-o", "text")
-	for _, want := range []string{"5 events of stream session-7, with 35 B of data", "lose the stream's row: lengths\n", "have counted: types\n", "to do: mailer\n"} {
+	for _, want := range []string{"5 events of stream session-7, with 35 B of data", "lose the stream's row: lengths\n", "keep their totals: types\n", "not handled all of these events: mailer\n"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("a dry run says %q, not %q", out, want)
 		}

@@ -196,7 +196,7 @@ func printPlan(w io.Writer, p *client.ErasurePlan, whole bool) bool {
 		fmt.Fprintln(w, "their rows will no longer reflect these events: sums and other values change")
 	}
 	if len(p.Groups) > 0 {
-		fmt.Fprintf(w, "consumer groups that have not processed all of these events: %s\n", printable(strings.Join(p.Groups, ", ")))
+		fmt.Fprintf(w, "consumer groups that have not handled all of these events: %s\n", printable(strings.Join(p.Groups, ", ")))
 		fmt.Fprintln(w, "  their workers will get these events without data; to avoid that, let them finish first: see 'cairn group show'")
 	}
 	if row := p.Changed; row != nil {

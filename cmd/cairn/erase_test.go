@@ -42,7 +42,7 @@ func TestErase(t *testing.T) {
 	f, asked := newErasures(t)
 	out := f.ok(t, "", "erase", "--tag", "x:1", "--dry-run", "-o", "text")
 	for _, want := range []string{"2 events", "positions 3 to 9", "1 event is erased already", "names", "ann@mail.test", "which stay: order-1", "stay as they are: agent-7",
-		"will no longer reflect these events", "to do: mailer", `tea of stock: now {"left":3}, afterwards {"left":5}`,
+		"will no longer reflect these events", "not handled all of these events: mailer", `tea of stock: now {"left":3}, afterwards {"left":5}`,
 		"order-2 of orders, at position 5: no total; no further event is accepted"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("a dry run says %q, not %q", out, want)
