@@ -5,30 +5,32 @@ import (
 	"sync"
 )
 
-// cachedSize is from which size on blocks are kept. Smaller ones are quick to decompress again, and have few events.
+// cachedSize is the minimum size of a block that is cached after decompression. Smaller blocks hold few events and are
+// cheap to decompress again.
 const cachedSize = 16 << 10
 
-// decodedBlocks has the large blocks of packed files that were read last, whatever the number of open files.
+// decodedBlocks caches recently decompressed large blocks. All packed files share it, so memory use does not grow with
+// the number of open files.
 var decodedBlocks = blockCache{limit: 16 << 20}
 
-// blockCache keeps blocks, until newer ones need the memory or their file is closed. So nothing stays of
-// payloads that are gone from the files.
+// blockCache is an LRU cache of decompressed blocks. Closing a file evicts its blocks, so a payload that was erased
+// from disk does not remain in the cache.
 type blockCache struct {
-	limit int // bytes
+	limit int // capacity in bytes
 
 	mu    sync.Mutex
-	files map[*packedFile]map[int64]*list.Element // by number of the block
-	used  list.List                               // of *cachedBlock, the one used last at the front
+	files map[*packedFile]map[int64]*list.Element // cached blocks by file and block number
+	used  list.List                               // LRU list of *cachedBlock, most recently used first
 	bytes int
 }
 
 type cachedBlock struct {
 	file  *packedFile
 	i     int64
-	bytes []byte // never changed
+	bytes []byte // decompressed contents; immutable
 }
 
-// get returns block i of a file.
+// get returns the decompressed block i of f, reading and caching it on a miss.
 func (c *blockCache) get(f *packedFile, i int64) ([]byte, error) {
 	c.mu.Lock()
 	if e := c.files[f][i]; e != nil {
@@ -49,7 +51,7 @@ func (c *blockCache) get(f *packedFile, i int64) ([]byte, error) {
 func (c *blockCache) add(b *cachedBlock) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.files[b.file][b.i] != nil { // another reader was faster
+	if c.files[b.file][b.i] != nil { // a concurrent reader already cached this block
 		return
 	}
 	if c.files == nil {
@@ -64,7 +66,7 @@ func (c *blockCache) add(b *cachedBlock) {
 	}
 }
 
-// drop frees the blocks of a file.
+// drop evicts all cached blocks of f.
 func (c *blockCache) drop(f *packedFile) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,30 +13,31 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// runSize is how many bytes of a segment are read or packed together, if its blocks are smaller.
+// runSize is the number of uncompressed bytes that are read or compressed in one batch of small blocks.
 const runSize = 32 << 10
 
-// runBlocks returns how many blocks are read or packed together.
+// runBlocks returns the number of blocks that are read or compressed in one batch.
 func (h *packedHeader) runBlocks() int64 { return max(1, runSize/h.block) }
 
-// run is some consecutive parts of a packed file as they are stored: blocks, or the dictionary.
+// run holds consecutive parts of a packed file in their on-disk form, together with their block table entries. A part
+// is a compressed block or the dictionary.
 type run struct {
-	first   int64  // number of the first entry
-	begin   int64  // where its part begins in the file
-	entries []byte // from the first one on; in the memory of table
-	data    []byte // the parts
+	first   int64  // index of the run's first block table entry
+	begin   int64  // file offset of the first part
+	entries []byte // the run's block table entries; aliases table
+	data    []byte // on-disk bytes of the parts
 
-	table, plain []byte // buffers
+	table, plain []byte // reusable buffers for table entries and decompressed data
 }
 
 var runs = sync.Pool{New: func() any { return new(run) }}
 
-// end returns where the part of entry k ends in the file.
+// end returns the file offset of the end of the part that block table entry k describes.
 func (r *run) end(k int64) int64 {
 	return int64(binary.LittleEndian.Uint32(r.entries[(k-r.first)*blockEntry:]))
 }
 
-// part returns the bytes of entry k, and the CRC that they should have.
+// part returns the on-disk bytes and the expected CRC for block table entry k.
 func (r *run) part(k int64) (b []byte, sum uint32) {
 	from := r.begin
 	if k > r.first {
@@ -45,16 +46,16 @@ func (r *run) part(k int64) (b []byte, sum uint32) {
 	return r.data[from-r.begin : r.end(k)-r.begin], binary.LittleEndian.Uint32(r.entries[(k-r.first)*blockEntry+4:])
 }
 
-// lostBlock says that a part of a segment can't be read, because its block is damaged.
+// lostBlock is the error for a range of a segment that is unreadable because its compressed block is corrupt.
 type lostBlock struct {
 	formatError
-	end int64 // of the part
+	end int64 // segment offset at which the unreadable range ends
 }
 
-// Unwrap returns the reason, which makes it damage of the file.
+// Unwrap returns the underlying formatError, so that callers classify the error as corruption.
 func (e *lostBlock) Unwrap() error { return e.formatError }
 
-// lost returns the error for the part of entry k. Without the dictionary all blocks are lost.
+// lost returns a lostBlock error for block table entry k. If that entry is the dictionary, the error covers all blocks.
 func (p *packedFile) lost(k int64, reason string) error {
 	i := k - p.entry(0)
 	if i < 0 {
@@ -64,9 +65,9 @@ func (p *packedFile) lost(k int64, reason string) error {
 	return &lostBlock{formatError(fmt.Sprintf("block %d of the packed segment %s", i, reason)), end}
 }
 
-// readEntries reads the entries from first to before end.
+// readEntries reads the block table entries [first, end) into r and validates their offsets.
 func (p *packedFile) readEntries(r *run, first, end int64) error {
-	from := max(first-1, 0) // the entry before says where the first part begins
+	from := max(first-1, 0) // the preceding entry holds the start offset of the first part
 	r.table = resize(r.table, (end-from)*blockEntry)
 	if err := readFull(tables{p}, r.table, p.table+from*blockEntry); err != nil {
 		return err
@@ -78,14 +79,14 @@ func (p *packedFile) readEntries(r *run, first, end int64) error {
 	for before, k := r.begin, first; k < end; k++ {
 		next := r.end(k)
 		if next < before || next-before > 2*p.block+maxDictionary || next > p.table {
-			return p.lost(k, "has a place that makes no sense")
+			return p.lost(k, "has an invalid offset")
 		}
 		before = next
 	}
 	return nil
 }
 
-// readRun reads the entries from first to before end, and their parts. It compares no CRC.
+// readRun reads the block table entries [first, end) and the bytes they describe into r. It does not verify CRCs.
 func (p *packedFile) readRun(r *run, first, end int64) error {
 	if err := p.readEntries(r, first, end); err != nil {
 		return err
@@ -94,7 +95,7 @@ func (p *packedFile) readRun(r *run, first, end int64) error {
 	return readFull(p.File, r.data, r.begin)
 }
 
-// intactPart returns the bytes of entry k, if they have their CRC.
+// intactPart returns the on-disk bytes for block table entry k after verifying their CRC.
 func (p *packedFile) intactPart(r *run, k int64) ([]byte, error) {
 	b, sum := r.part(k)
 	if crc(0, b) != sum {
@@ -105,7 +106,8 @@ func (p *packedFile) intactPart(r *run, k int64) ([]byte, error) {
 
 func resize(b []byte, n int64) []byte { return slices.Grow(b[:0], int(n))[:n] }
 
-// readBlocks reads from the frames at offset at, and returns how much that was: at least one byte.
+// readBlocks decompresses frame data into b, starting at segment offset at. It returns the number of bytes read, which
+// is at least one but may be less than len(b).
 func (p *packedFile) readBlocks(b []byte, at int64) (int, error) {
 	b = b[:min(int64(len(b)), p.end-at)]
 	first, end := p.blockAt(at), p.blockAt(at+int64(len(b))-1)+1
@@ -118,7 +120,7 @@ func (p *packedFile) readBlocks(b []byte, at int64) (int, error) {
 			}
 			return copy(b, block[at-from:]), nil
 		}
-		// Only scans read whole blocks. They need each of them once, so it is not kept.
+		// Only scans read whole blocks, and they read each block once, so these reads bypass the cache.
 		if from, to := p.span(end - 1); to > at+int64(len(b)) {
 			b, end = b[:from-at], end-1
 		}
@@ -132,7 +134,7 @@ func (p *packedFile) readBlocks(b []byte, at int64) (int, error) {
 	})
 }
 
-// inParallel calls do with the numbers below count, on all processors.
+// inParallel calls do for each n in [0, count), using up to GOMAXPROCS goroutines.
 func inParallel(count int64, do func(n int64) error) error {
 	var workers errgroup.Group
 	var next atomic.Int64
@@ -149,7 +151,8 @@ func inParallel(count int64, do func(n int64) error) error {
 	return workers.Wait()
 }
 
-// decodeRun decompresses the blocks from first to before end. b is the segment from offset at on, and gets what they have of it.
+// decodeRun decompresses the blocks [first, end) and copies the bytes that overlap b into it. b[0] corresponds to
+// segment offset at.
 func (p *packedFile) decodeRun(b []byte, at, first, end int64) error {
 	d, err := p.loadDictionary()
 	if err != nil {
@@ -174,7 +177,7 @@ func (p *packedFile) decodeRun(b []byte, at, first, end int64) error {
 	return nil
 }
 
-// copyTable writes the block table with its CRC, and checks that.
+// copyTable copies the block table and its CRC to w, and returns an error if the CRC does not match.
 func (p *packedFile) copyTable(w io.Writer) error {
 	var stored [4]byte
 	if err := readFull(p.File, stored[:], p.footer()-4); err != nil {

@@ -8,24 +8,27 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// CheckOptions of Check.
+// CheckOptions configures Check.
 type CheckOptions struct {
 	FS      vfs.FS
 	Dir     string
 	Through uint64 // position of the savepoint; later events are not checked
-	// Found is called with each damage, a *CorruptError, or ErrFormat for a
-	// file of a later format.
+	// Found is called for each problem, with a *CorruptError, or with ErrFormat for a file in a newer format.
 	Found func(error)
-	// Read is called with how many bytes have been checked, file by file; nil =
-	// nothing. An error ends the check.
+	// Read, if not nil, is called after each file with the total number of bytes checked so far. If it returns an
+	// error, the check stops.
 	Read func(bytes int64) error
 }
 
-// Check reads a whole log up to a savepoint. After damage it continues with the next file. It
-// checks every checksum and digest, that positions have no gaps from 1 on, that all files have one
-// segment size and one log id (or the event that changes it), that times and Raft indexes ascend,
-// and that footers are where they must be. It returns the intact sealed segments. Its error is one
-// of reading. It changes nothing, and the log may be in use.
+// Check verifies the log up to position o.Through and returns the sealed segments that are intact. It verifies that:
+//   - all checksums and digests match;
+//   - positions start at 1 and have no gaps;
+//   - all files have the same segment size and log ID, unless a log-restored event changes the ID;
+//   - timestamps and Raft indexes ascend;
+//   - every segment that must be sealed has a footer.
+//
+// Check reports corruption to o.Found and continues with the next file. It returns an error only if a read or o.Read
+// fails. It modifies nothing and can run on a log that is in use.
 func Check(o CheckOptions) ([]SegmentInfo, error) {
 	c := checker{o: &o, next: 1}
 	bases, _, err := directory{o.FS, o.Dir}.list()
@@ -64,13 +67,13 @@ func Check(o CheckOptions) ([]SegmentInfo, error) {
 // checker is the state of a running Check.
 type checker struct {
 	o     *CheckOptions
-	next  uint64 // position with which the next file must begin; 0 = unknown
+	next  uint64 // expected first position of the next file; 0 if unknown
 	known *segmentHeader
-	time  int64  // of the last frame
-	index uint64 // of the last frame
+	time  int64  // timestamp of the last frame checked
+	index uint64 // Raft index of the last frame checked
 	read  int64
 	whole []SegmentInfo
-	torn  *wiping // what a crash has left half overwritten
+	torn  *wiping // payloads that a crash left partially overwritten
 }
 
 func (c *checker) path(base uint64) string { return c.o.FS.PathJoin(c.o.Dir, SegmentName(base)) }
@@ -79,7 +82,8 @@ func (c *checker) missing(position uint64) error {
 	return &CorruptError{File: c.path(position), Reason: fmt.Sprintf("the file with position %d is missing", position)}
 }
 
-// report passes damage to Found, and returns whether err is another kind of error.
+// report passes corruption and format errors to Found. It returns true for any other non-nil error, which must stop the
+// check.
 func (c *checker) report(err error) (stop bool) {
 	switch {
 	case err == nil:
@@ -91,7 +95,8 @@ func (c *checker) report(err error) (stop bool) {
 	return true
 }
 
-// follow checks that a file continues where the one before ended, as far as both could be read.
+// follow checks that segment s continues the previous segment in position, time and Raft index. It skips comparisons
+// that depend on a corrupt file.
 func (c *checker) follow(base uint64, s *segment, whole bool) {
 	damage := func(file uint64, format string, args ...any) {
 		c.o.Found(&CorruptError{File: c.path(file), Reason: fmt.Sprintf(format, args...)})
@@ -100,9 +105,9 @@ func (c *checker) follow(base uint64, s *segment, whole bool) {
 	case c.next != 0 && base > c.next:
 		c.o.Found(c.missing(c.next))
 	case c.next != 0 && base < c.next:
-		damage(base, "the file before ends with position %d", c.next-1)
+		damage(base, "the previous segment ends at position %d", c.next-1)
 	case whole && (s.firstTime < c.time || s.firstIndex <= c.index):
-		damage(base, "its first frame is of a time or an entry before the last one of the file before")
+		damage(base, "the timestamp or Raft index of its first frame does not follow the previous segment")
 	}
 	c.next = 0
 	if whole {
@@ -110,7 +115,7 @@ func (c *checker) follow(base uint64, s *segment, whole bool) {
 	}
 }
 
-// open opens a file and checks that it belongs to the same log as those before.
+// open opens a segment and checks that it belongs to the same log as the preceding segments.
 func (c *checker) open(base uint64) (*file, error) {
 	f, err := openFile(c.o.FS, c.path(base), base)
 	if err != nil {
@@ -126,7 +131,7 @@ func (c *checker) open(base uint64) (*file, error) {
 	return f, nil
 }
 
-// sealed checks a file that is followed by another one.
+// sealed verifies a segment that has a successor and must therefore be sealed.
 func (c *checker) sealed(base uint64) (segment, error) {
 	f, err := c.open(base)
 	if err != nil {
@@ -141,7 +146,7 @@ func (c *checker) sealed(base uint64) (segment, error) {
 	return *s, nil
 }
 
-// last checks the file with the savepoint, up to the savepoint.
+// last verifies the segment that contains the savepoint position, up to that position.
 func (c *checker) last(base uint64) (segment, error) {
 	f, err := c.open(base)
 	if err != nil {
@@ -150,7 +155,7 @@ func (c *checker) last(base uint64) (segment, error) {
 	defer f.Close()
 	t := newCheckedPart(f)
 	if err = t.extend(f, f.size, c.o.Through, new(decoder)); err != nil {
-		if footer, ferr := f.trailer(); ferr == nil && footer.footer == t.end { // sealed, so another one followed
+		if footer, ferr := f.trailer(); ferr == nil && footer.footer == t.end { // sealed before the savepoint, so the next file is missing
 			return t.segment, c.missing(t.last + 1)
 		}
 	}

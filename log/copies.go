@@ -5,18 +5,18 @@ import (
 	"encoding/binary"
 )
 
-// Other logs may have copies of this log's events, such as the log that it was restored from.
+// This file supports erasing copies of this log's events in other logs, such as the log it was restored from.
 
-// Header returns the record header of an event. It has the event's time and a salted digest of its payload,
-// so events of two logs with the same header are the same event, whether or not it was erased.
+// Header returns the record header of the event at position. The header includes the timestamp and a salted digest of
+// the payload, so equal headers in two logs identify the same event, even after erasure.
 func (l *Log) Header(position uint64) ([]byte, error) {
 	header, _, _, err := l.readHead(position)
 	return header, err
 }
 
-// WipeCopy overwrites payloads in a segment file that was read into memory, or in an Excerpt. erased says
-// of which events. It returns how many payloads were still there. After damage, which is a *CorruptError,
-// the frames before it are done.
+// WipeCopy zeroes the payloads for which erased returns true in b, an in-memory segment or Excerpt. It returns the
+// number of payloads that were not already zero. On corruption it returns a *CorruptError, having processed the
+// preceding frames.
 func WipeCopy(path string, b []byte, sealed bool, erased func(position uint64, header []byte) bool) (wiped int, err error) {
 	h, err := decodeSegmentHeader(b)
 	if err != nil {

@@ -7,18 +7,18 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// cut is what Open has found for Cut to do.
+// cut describes the recovery work that Open found and Cut must perform.
 type cut struct {
-	remove  []string // files that hold nothing up to P
-	rewrite bool     // the active segment has bytes after P
-	footer  bool     // P ends a sealed segment, whose footer may not be durable
+	remove  []string // files to delete because they hold no events up to the savepoint
+	rewrite bool     // the active segment must be truncated at the savepoint
+	footer  bool     // the savepoint ends a sealed segment whose footer may not be durable
 }
 
-// Cut durably removes everything after Options.Through and makes the log ready for writing. Nothing
-// can be written before it. A second call does nothing. After any error the log stops writing.
+// Cut durably truncates the log after Options.Through and makes it writable. It must be called before any write.
+// Further calls do nothing. After an error, the log rejects all writes.
 //
-// A crash may interrupt it at any step: what is left after P is removed the next time. Everything
-// is durable before the first Append, so that removed data can't reappear next to new data.
+// If a crash interrupts Cut, the next Cut removes whatever remains. The truncation is durable before the first Append,
+// so removed data cannot reappear next to new data.
 func (l *Log) Cut() error {
 	if err := l.writable(); err != nil || l.todo == nil {
 		return err
@@ -70,7 +70,7 @@ func (l *Log) cut() error {
 	return err
 }
 
-// rewrite makes the segment's file end with its frames.
+// rewrite truncates the file of s after its last retained frame, in place if possible and otherwise by copying.
 func (l *Log) rewrite(s *segment) error {
 	name := SegmentName(s.base)
 	if done, err := l.truncate(name, s.end); done || err != nil {
@@ -79,7 +79,7 @@ func (l *Log) rewrite(s *segment) error {
 	return l.replace(name, s)
 }
 
-// replace replaces the file by a copy that ends with the segment's frames.
+// replace atomically replaces the file with a copy that is truncated at s.end.
 func (l *Log) replace(name string, s *segment) error {
 	from := segmentReader{l.handles, s.base}
 	return l.dir.replace(name, func(to vfs.File) (err error) {
@@ -94,12 +94,11 @@ func (l *Log) replace(name string, s *segment) error {
 	})
 }
 
-// rewriteFooter writes the footer that Open has read again and syncs it. It may have been written
-// after the sync that made P durable, or the sync of an earlier process may have failed: then it is
-// in memory but not on disk.
+// rewriteFooter rewrites and syncs the footer of s. Although Open could read the footer, it may exist only in the page
+// cache: it may have been written after the savepoint's sync, or an earlier process may have failed to sync it.
 func (l *Log) rewriteFooter(s *segment) error {
 	f, err := l.dir.open(SegmentName(s.base))
-	if errors.Is(err, errPacked) { // it was synced before it got its name
+	if errors.Is(err, errPacked) { // a packed file is synced before it is renamed into place
 		return nil
 	}
 	if err != nil {

@@ -9,23 +9,23 @@ import (
 	"cairn/internal/uuidtext"
 )
 
-// span is a part of a header.
+// span is a byte range within a record header.
 type span struct{ from, to int }
 
 // decoder reads record headers. It reuses its buffers, so that most headers need no allocation.
 type decoder struct {
-	header []byte // parsed last; it belongs to the caller
+	header []byte // the most recently parsed header; owned by the caller
 	tags   []span
 	fields [lastField + 1]span
-	number [lastField + 1]uint64 // of varints and eight bytes
-	seen   uint64                // set of known fields
+	number [lastField + 1]uint64 // values of the varint and fixed64 fields
+	seen   uint64                // bitmask of the known fields present in the header
 
-	// texts is the block from which the strings of events are cut. Written bytes never change. One
-	// string keeps its whole block in memory.
+	// texts is an append-only arena that backs the strings of decoded events. Retaining one string keeps its whole
+	// arena in memory.
 	texts strings.Builder
-	block int // size of a block that several events share; 0 = each event has its own
+	block int // maximum size of a shared string arena; 0 allocates one per event
 
-	onWiped func(position uint64) // verify calls it for an event whose payload was overwritten; may be nil
+	onWiped func(position uint64) // optional; verify calls it for each event whose payload was zeroed
 }
 
 func (d *decoder) digest() []byte {
@@ -33,8 +33,8 @@ func (d *decoder) digest() []byte {
 	return d.header[s.from:s.to]
 }
 
-// text returns the last parsed header, followed by the texts of its UUIDs in the order of their
-// fields.
+// text returns one string that holds the most recently parsed header followed by its UUIDs in text form, in field
+// order. The event's string fields are sliced from it.
 func (d *decoder) text() string {
 	need := len(d.header) + uuidtext.Size*bits.OnesCount64(d.seen&uuidFields)
 	if d.texts.Cap()-d.texts.Len() < need {
@@ -52,8 +52,7 @@ func (d *decoder) text() string {
 	return d.texts.String()[start:]
 }
 
-// parse reads all fields of a header. It never panics and accepts one encoding
-// of each header only.
+// parse parses all fields of a record header. It accepts only the canonical encoding and does not panic on any input.
 func (d *decoder) parse(header []byte) error {
 	d.header = header
 	d.tags = d.tags[:0]
@@ -67,12 +66,12 @@ func (d *decoder) parse(header []byte) error {
 			tag, n = uvarint(header[off:])
 		}
 		if n == 0 {
-			return formatError("header: field number is cut short")
+			return formatError("header: field number is truncated")
 		}
 		off += n
 		field, wire := tag>>3, tag&7
 		if field == 0 || field < previous || field == previous && field <= lastField && field != fieldTag {
-			return formatError("header: fields do not ascend")
+			return formatError("header: fields are not in ascending order")
 		}
 		previous = field
 		if field <= lastField && wire != wireOf[formOf[field]] {
@@ -80,7 +79,7 @@ func (d *decoder) parse(header []byte) error {
 		}
 		n, number, s := value(header, off, wire)
 		if n == 0 {
-			return formatError("header: value is cut short")
+			return formatError("header: value is truncated")
 		}
 		off += n
 		if field > lastField {
@@ -96,8 +95,8 @@ func (d *decoder) parse(header []byte) error {
 	return nil
 }
 
-// value reads one value of header at off: how many bytes it takes, 0 if it is
-// cut short or of an unknown wire type, and the number or the bytes it is.
+// value decodes the field value at header[off:]. It returns the encoded length and either the numeric value or the span
+// of the bytes. n is 0 if the value is truncated or its wire type is unknown.
 func value(header []byte, off int, wire uint64) (n int, number uint64, s span) {
 	switch wire {
 	case wireVarint:
@@ -109,7 +108,7 @@ func value(header []byte, off int, wire uint64) (n int, number uint64, s span) {
 		}
 		return 8, binary.LittleEndian.Uint64(header[off:]), span{}
 	case wireBytes:
-		if off < len(header) && header[off] < 0x80 { // nearly always
+		if off < len(header) && header[off] < 0x80 { // fast path: a one-byte length
 			n, number = 1, uint64(header[off])
 		} else {
 			number, n = uvarint(header[off:])
@@ -133,7 +132,7 @@ func (d *decoder) set(field int, number uint64, s span) error {
 	switch formOf[field] {
 	case formNumber:
 		if number == 0 {
-			return formatError("header: position, version or who appended is zero")
+			return formatError("header: position, version or caller number is zero")
 		}
 	case formFlag:
 		if number != 1 {
@@ -158,11 +157,11 @@ func (d *decoder) set(field int, number uint64, s span) error {
 	case formOtherID:
 		_, short := uuidtext.Parse(d.header[s.from:s.to])
 		if d.seen&(1<<(field-1)) != 0 || size == 0 || short {
-			return formatError("header: id is not in its short form")
+			return formatError("header: id is not canonically encoded")
 		}
 	case formSomeText:
 		if size == 0 {
-			return formatError("header: a text is empty")
+			return formatError("header: text field is empty")
 		}
 	}
 	return nil

@@ -8,33 +8,35 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// A small block has too few events to learn from them what they have in common. So the blocks of a file refer to
-// a dictionary: some pieces from all over its segment, side by side.
+// A small block has too few events to compress well by itself, so the blocks of a file share a Zstandard dictionary,
+// made of samples from across the segment.
 //
-// The pieces may be parts of payloads. Whenever a file is written, they are taken from the segment as it will be then. So a
-// dictionary never has a byte that is gone from its segment. In memory it belongs to its open file.
+// Samples can include payload bytes. Each time a file is written, the samples are therefore taken after erasures are
+// applied, so a dictionary never retains bytes that were erased from its segment. The in-memory copy lives only as long
+// as the open file.
 const (
 	maxDictionary   = 16 << 10
 	dictionaryPiece = 1 << 10
-	dictionaryShare = 16 // of a small segment it has at most one byte in so many
+	dictionaryShare = 16 // a dictionary is at most 1/dictionaryShare of the segment size
 )
 
-// dictionary decompresses the blocks of one file. Any goroutine may use it.
+// dictionary decompresses the blocks of one packed file. It is safe for concurrent use.
 type dictionary struct {
-	content  []byte    // never changed; empty = the blocks refer to nothing
-	decoders sync.Pool // of *zstd.Decoder that know the content
+	content  []byte    // immutable; empty if the blocks use no dictionary
+	decoders sync.Pool // *zstd.Decoder values configured with this dictionary
 }
 
-// noDictionary decompresses the blocks of all files that have none.
+// noDictionary decompresses the blocks of files that have no dictionary.
 var noDictionary dictionary
 
-// decodeRoom is how many bytes behind a block the decompressor may write. With them it takes two thirds of the time.
+// decodeRoom is the spare capacity that the decompressor may write to past the end of a block. It cuts decompression
+// time by a third.
 const decodeRoom = 16
 
-// decompress returns a block, which must have the given size. It reuses the memory of buf.
+// decompress decompresses packed into buf's memory and checks that the result has the given size.
 func (d *dictionary) decompress(buf, packed []byte, size int64) (block []byte, err error) {
 	decoder, _ := d.decoders.Get().(*zstd.Decoder)
-	if decoder == nil { // without a stream it starts no goroutine, and needs no Close
+	if decoder == nil { // a non-streaming decoder starts no goroutine and needs no Close
 		options := []zstd.DOption{zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true)}
 		if len(d.content) > 0 {
 			options = append(options, zstd.WithDecoderDictRaw(0, d.content))
@@ -51,7 +53,7 @@ func (d *dictionary) decompress(buf, packed []byte, size int64) (block []byte, e
 	return block, err
 }
 
-// loadDictionary returns the dictionary of a file, which is read when the first block is.
+// loadDictionary returns the file's compression dictionary, reading it on first use.
 func (p *packedFile) loadDictionary() (*dictionary, error) {
 	if p.codec != codecSmall {
 		return &noDictionary, nil
@@ -71,8 +73,9 @@ func (p *packedFile) loadDictionary() (*dictionary, error) {
 	return p.dictionary.Load(), nil
 }
 
-// sampleDictionary returns the dictionary for the segment as it will be, without the payloads that are left out. earlier is
-// the content of its present one, or nil. It stands in for pieces in damaged blocks, so that these don't hold up an erasure elsewhere.
+// sampleDictionary builds a dictionary from the segment with the erased payloads zeroed. earlier is the content of the
+// file's current dictionary, or nil. Samples that fall in corrupt blocks are copied from earlier, so that corruption
+// does not block an erasure elsewhere in the file.
 func (p *packer) sampleDictionary(earlier []byte) (*dictionary, error) {
 	frames := p.end - segmentHeaderSize
 	size := min(frames/dictionaryShare, maxDictionary)
@@ -80,7 +83,8 @@ func (p *packer) sampleDictionary(earlier []byte) (*dictionary, error) {
 	content := make([]byte, size/pieces*pieces)
 	n := int64(0)
 	for piece := range slices.Chunk(content, int(size/pieces)) {
-		// From the middle of its share: trial blocks begin where the shares do, and must not find themselves here.
+		// Sample the middle of each interval. The trial blocks of packer.try start at interval boundaries, and would
+		// compress misleadingly well if the dictionary contained them.
 		at := segmentHeaderSize + (2*n+1)*frames/(2*pieces)
 		err := p.read(piece, at)
 		_, lost := errors.AsType[*lostBlock](err)

@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// directory creates, renames and removes all files of the log. None of this is durable before sync.
+// directory creates, renames and removes the log's files. These changes are not durable until sync is called.
 type directory struct {
 	fs   vfs.FS
 	path string
@@ -42,11 +42,12 @@ func (d directory) make(path string) error {
 
 func (d directory) join(name string) string { return d.fs.PathJoin(d.path, name) }
 
-// oldCatalogue is a list of the segments that releases up to 502c442 wrote. They can do without it.
+// oldCatalogue is an obsolete segment list written by releases up to commit 502c442. It is safe to delete, because
+// those releases also run without it.
 const oldCatalogue = "CATALOGUE"
 
-// list returns the bases of all segments, ascending, and the names of files that can be
-// removed: temporary ones of an interrupted replace, and oldCatalogue.
+// list returns the first position of each segment in ascending order, and the names of files that can be deleted:
+// oldCatalogue and temporary files left by an interrupted replace.
 func (d directory) list() (bases []uint64, left []string, err error) {
 	names, err := d.fs.List(d.path)
 	if err != nil {
@@ -107,7 +108,7 @@ func (d directory) replace(name string, write func(vfs.File) error) error {
 
 func (d directory) remove(name string) error { return d.fs.Remove(d.join(name)) }
 
-// sync makes the names in the directory durable.
+// sync fsyncs the directory, which makes file creations, renames and removals durable.
 func (d directory) sync() error {
 	f, err := d.fs.OpenDir(d.path)
 	if err != nil {

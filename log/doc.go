@@ -1,19 +1,28 @@
-// Package eventlog stores the accepted events of one history in segment files. They are a node's
-// only source of truth: everything else that a node knows about events can be computed from them
-// again.
+// Package eventlog stores accepted events in segment files. The segments are a node's source of truth: all other state
+// about events can be rebuilt from them.
 //
-// It guarantees that an event it returns is the one that was appended, or says that its payload is
-// erased: every read checks the record's CRCs, its digest and its position. It guarantees that the
-// bytes of all segments follow from the appended frames, the segment size and the log id alone, so
-// that all nodes hold the same files. After Sync(P) has returned, events up to P survive a crash.
-// What comes after P may survive whole, in part or not at all, and Cut removes it.
+// # Terms
 //
-// Append does not fsync: the Raft log holds what is not yet synced. The package does not decide
-// which events are accepted, and does not lock its directory.
+// A position is an event's sequence number in the log, starting at 1. A record is one encoded event, and a frame holds
+// the records of one Raft entry. A segment is a file of frames, named after its first position (its base). A full
+// segment is sealed with a footer and may later be packed (compressed). The savepoint is the position up to which the
+// node's state is durable without the Raft log. To wipe a payload is to overwrite it with zeros.
 //
-// Package fsm calls it. One goroutine at a time may call Append, and before that Open, Cut and
-// Create. Another one may call Sync meanwhile. Any goroutine may call the reading functions at any
-// time between Open and Close, except during Cut. A Scanner belongs to one goroutine.
+// # Guarantees
 //
-// DESIGN.md draws the files and lists what a crash at each step leaves behind.
+// A read returns the event as it was appended, or marks its payload as erased. Reads verify the record's CRCs, position
+// and digest; forward scans of packed segments verify a block CRC instead of the digest. Segment contents depend only
+// on the appended frames, the segment size and the log ID, so all nodes hold the same segments. After Sync(P) returns,
+// events up to position P survive a crash. Later events may survive fully, partly or not at all, and Cut removes them.
+//
+// Append does not fsync, because the Raft log holds the unsynced events. The package does not decide which events are
+// accepted, and does not lock its directory.
+//
+// # Concurrency
+//
+// Package fsm is the writer. Calls to Open, Cut, Create and Append must be serialized. Sync may run concurrently with
+// Append. Reads are safe from any goroutine between Open and Close, except during Cut. A Scanner is not safe for
+// concurrent use.
+//
+// DESIGN.md describes the files and crash recovery.
 package eventlog

@@ -10,13 +10,14 @@ import (
 	"cairn/event"
 )
 
-// Piece is a part of a segment file that Dump has found. One of the pointers is set.
+// Piece is one element of a segment file, as reported by Dump. Exactly one of Header, Frame, Record, Footer and Damage
+// is set.
 type Piece struct {
-	Offset int64 // where it begins
-	Size   int64 // in bytes; of a frame with its records; of damage up to where Dump continues
+	Offset int64 // start offset in the segment
+	Size   int64 // in bytes; a frame includes its records, and corruption extends to where Dump resumes
 
 	Header *SegmentHeader
-	Frame  *Frame // its records follow
+	Frame  *Frame // a frame header; its records follow as separate pieces
 	Record *DumpedRecord
 	Footer *SegmentInfo
 	Damage error
@@ -31,21 +32,21 @@ type SegmentHeader struct {
 
 // DumpedRecord is a record whose header is intact.
 type DumpedRecord struct {
-	Event   event.Event // without Data and Meta if the payload is damaged
-	Header  []byte      // as in the file; valid until visit returns
-	Digest  [32]byte    // from the header
+	Event   event.Event // Data and Meta are unset if the payload is corrupt
+	Header  []byte      // raw record header; valid until the Dump callback returns
+	Digest  [32]byte    // payload digest stored in the header
 	Salt    [16]byte
-	Payload error // what is wrong with the payload or the digest, or nil
+	Payload error // why the payload failed verification, or nil
 
-	length int // of the payload
+	length int // payload length in bytes
 }
 
-// Dump reads a segment file and calls visit with each part, in order. Damage is a part, too. After
-// a damaged payload Dump continues with the next record. After other damage it searches for the
-// next bytes that are a whole frame with later positions, and ends if there are none. Where it
-// searches, it may take data for a frame that a client made to look like one. An error is one of
-// reading, or that of visit, which must not be a *CorruptError. Data, Meta and Tags of an event are
-// valid until visit returns.
+// Dump reads a segment file and calls visit with each element in order, including corrupt ranges. After a corrupt
+// payload it continues with the next record. After other corruption it searches for the next intact frame with later
+// positions, and stops if there is none. This search can mistake client data that imitates a frame for a real frame.
+//
+// Dump returns read errors and errors from visit, which must not return a *CorruptError. An event's Data, Meta and Tags
+// are valid until visit returns.
 func Dump(fs vfs.FS, path string, visit func(Piece) error) error {
 	f, err := Unpacked(fs).Open(path)
 	if err != nil {
@@ -75,9 +76,9 @@ type dumper struct {
 	frameReader
 	visit   func(Piece) error
 	size    int64
-	footer  int64 // where the footer begins, if the file ends with a trailer; else -1
+	footer  int64 // offset of the footer, or -1 if the file has no valid trailer
 	trailer trailer
-	next    uint64 // lowest position that a frame found by searching may begin with
+	next    uint64 // lowest first position to accept when searching for a frame after corruption
 	decoder decoder
 }
 
@@ -107,7 +108,7 @@ func (d *dumper) header(f io.ReaderAt) error {
 	return d.visit(p)
 }
 
-// step reads what is at d.off: the footer, a frame or damage.
+// step reports the element at d.off: the footer, a frame or a corrupt range.
 func (d *dumper) step() error {
 	if d.off == d.footer {
 		s := sealedSegment(&d.trailer, d.size).info()
@@ -135,15 +136,15 @@ func (d *dumper) step() error {
 			return d.damaged(at, err)
 		}
 	}
-	// The frame's CRC does not cover payloads: it may be right although one is damaged.
+	// The frame CRC does not cover payloads, so it can match even if a payload is corrupt.
 	if d.off != start+h.length || frameCRC(d.records, d.raw[:]) != h.crc {
 		return d.visit(Piece{Offset: start, Damage: d.damage(start, "CRC or length of the frame does not match its records")})
 	}
 	return nil
 }
 
-// readRecord reads the record at d.off. It returns damage of lead or header, after which the start of the
-// next record is unknown.
+// readRecord reports the record at d.off to the visitor. It returns a *CorruptError if the record's lengths or header
+// are corrupt, because the start of the next record is then unknown.
 func (d *dumper) readRecord(position uint64) error {
 	at := d.off
 	b, err := d.at(at, leadSize, d.limit)
@@ -176,14 +177,14 @@ func (d *dumper) readRecord(position uint64) error {
 		err = d.decoder.record(raw, &r.Event)
 	}
 	if err == nil && r.Event.Position != position {
-		err = formatError(fmt.Sprintf("record of position %d where that of %d should be", r.Event.Position, position))
+		err = formatError(fmt.Sprintf("record has position %d, expected %d", r.Event.Position, position))
 	}
 	r.Payload = corrupt(d.path, at, err)
 	return d.visit(Piece{Offset: at, Size: int64(size), Record: &r})
 }
 
-// damaged reports damage at an offset and continues after it. A frame of a later version is intact
-// and has a known end.
+// damaged reports an unreadable range at offset at and seeks past it. A frame in a newer format is skipped by its
+// length. After corruption, the next intact frame has to be searched for.
 func (d *dumper) damaged(at int64, cause error) error {
 	if errors.Is(cause, ErrFormat) {
 		d.seek(at + d.frame.length)
@@ -200,7 +201,7 @@ func (d *dumper) damaged(at int64, cause error) error {
 	return d.visit(Piece{Offset: at, Size: resume - at, Damage: cause})
 }
 
-// search returns where the next whole frame or the footer begins, or the end of the file.
+// search returns the offset of the next intact frame or of the footer, or the file size if neither exists.
 func (d *dumper) search(from int64) (int64, error) {
 	end := d.size
 	if d.footer >= from {

@@ -9,9 +9,9 @@ import (
 	"cairn/event"
 )
 
-// EachOf calls visit with the events of some streams in a segment, in order, until visit returns an
-// error or a frame is damaged. It reads the first size bytes of the file, which must end with a
-// frame; 0 = all frames of a sealed segment. Events of other streams are not decoded.
+// EachOf calls visit, in log order, for each event in a segment that belongs to one of the streams. It stops if visit
+// returns an error or a frame is corrupt. It reads the first size bytes, which must end on a frame boundary; a size of
+// 0 reads all frames of a sealed segment. Events of other streams are not decoded.
 func EachOf(fs vfs.FS, path string, size int64, streams []string, visit func(*event.Event) error) error {
 	f, err := openSegment(fs, path)
 	if err != nil {
@@ -57,8 +57,8 @@ func EachOf(fs vfs.FS, path string, size int64, streams []string, visit func(*ev
 	return nil
 }
 
-// EachOf calls visit with the events of some streams, in order. Nothing may be appended meanwhile.
-// After damage it continues with the next segment, and returns the first damage at the end.
+// EachOf calls visit, in log order, for each event of the given streams. It must not run concurrently with Append. On
+// corruption it continues with the next segment and returns the first *CorruptError at the end.
 func (l *Log) EachOf(streams []string, visit func(*event.Event) error) error {
 	l.mu.RLock()
 	sizes := make(map[uint64]int64, len(l.segments))

@@ -16,25 +16,24 @@ import (
 	"cairn/event"
 )
 
-// An erasure removes the payload of an event. Hide makes readers omit it at once. Later Wipe
-// overwrites payload CRC, salt and payload by zeros and their CRC. A record is wiped if salt and
-// payload are zero and do not have the digest in its header, so a file can be checked without other
-// information.
+// An erasure removes an event's payload in two steps. Hide makes readers omit the payload immediately. Later, Wipe
+// overwrites the salt and payload with zeros and updates the payload CRC. A record counts as wiped if its salt and
+// payload are zero and do not match the digest in its header, so a file can be verified without external information.
 //
-// feature/removal/eraser.go calls both. It also clears what else holds the payload: rows, Raft's log and old
-// snapshots.
+// feature/removal/eraser.go calls both. It also clears the other copies of the payload: read model rows, the Raft log
+// and old snapshots.
 //
-// The file ERASED next to the segments records the progress:
+// The ERASED file in the segment directory records the progress:
 //
 //	0       8         12        20      24          24+8n
 //	+-------+---------+---------+-------+-----------+-----+
 //	| magic | version | through | count | positions | CRC |
 //	| 8     | u32     | u64     | u32   | n × u64   | u32 |
 //	+-------+---------+---------+-------+-----------+-----+
-//	through: what NoteWiped was told last. positions: those whose payloads are being
-//	overwritten, and may be anything. CRC: over all bytes before it.
+//	through: the last value passed to NoteWiped. positions: events whose payloads are
+//	being overwritten and may hold arbitrary bytes. CRC: covers all preceding bytes.
 //
-// Without the file nothing counts as wiped, and all erased payloads are checked again.
+// If the file is missing, no erasure counts as complete, and all erased payloads are checked again.
 const (
 	erasedName    = "ERASED"
 	erasedMagic   = "cairnera"
@@ -42,7 +41,7 @@ const (
 	erasedHead    = 24
 )
 
-// Erased reports whether the payload at a position is erased. nil = none is.
+// Erased reports whether the payload at a position is erased. A nil Erased means that no payload is.
 type Erased func(position uint64) bool
 
 func (e Erased) at(position uint64) bool { return e != nil && e(position) }
@@ -55,11 +54,11 @@ func hide(e *event.Event) {
 	}
 }
 
-// Hide sets which events are read without their payloads from now on. erased may be called by any
-// goroutine.
+// Hide sets the predicate that selects which events are returned without their payloads. erased must be safe for
+// concurrent use.
 func (l *Log) Hide(erased Erased) { l.hidden.Store(&erased) }
 
-// isErased reports whether a payload is hidden, or a crash left it half overwritten.
+// isErased reports whether a payload is hidden by Hide or was left partially overwritten by a crash.
 func (l *Log) isErased(position uint64) bool {
 	if e := l.hidden.Load(); e != nil && e.at(position) {
 		return true
@@ -67,10 +66,10 @@ func (l *Log) isErased(position uint64) bool {
 	return l.torn.at(position)
 }
 
-// wiping is the contents of ERASED.
+// wiping is the decoded ERASED file, which records the progress of overwriting erased payloads.
 type wiping struct {
 	through   uint64
-	positions []uint64 // ascending
+	positions []uint64 // events whose payloads are being overwritten, in ascending order
 }
 
 func (w *wiping) at(position uint64) bool {
@@ -96,16 +95,16 @@ func decodeWiping(b []byte) (*wiping, error) {
 	end := len(b) - 4
 	switch {
 	case end < erasedHead || string(b[:8]) != erasedMagic:
-		return nil, formatError("not a record of what is erased")
+		return nil, formatError("not an ERASED file")
 	case binary.LittleEndian.Uint32(b[end:]) != crc(0, b[:end]):
-		return nil, formatError("CRC of what is erased does not match")
+		return nil, formatError("CRC of the ERASED file does not match")
 	}
 	if v := binary.LittleEndian.Uint32(b[8:]); v != erasedVersion {
-		return nil, fmt.Errorf("version %d of what is erased: %w", v, ErrFormat)
+		return nil, fmt.Errorf("ERASED file version %d: %w", v, ErrFormat)
 	}
 	w := &wiping{through: binary.LittleEndian.Uint64(b[12:])}
 	if uint64(end-erasedHead) != 8*uint64(binary.LittleEndian.Uint32(b[20:])) {
-		return nil, formatError("positions of what is erased are cut short")
+		return nil, formatError("position list of the ERASED file has the wrong length")
 	}
 	for at := erasedHead; at < end; at += 8 {
 		w.positions = append(w.positions, binary.LittleEndian.Uint64(b[at:]))
@@ -113,8 +112,8 @@ func decodeWiping(b []byte) (*wiping, error) {
 	return w, nil
 }
 
-// readWiping reads ERASED in a directory. A damaged one is a *CorruptError, because it may name
-// payloads that are half overwritten.
+// readWiping reads the ERASED file in d. A corrupt file yields a *CorruptError and cannot be ignored, because it may
+// list partially overwritten payloads.
 func readWiping(d directory) (*wiping, error) {
 	path := d.join(erasedName)
 	f, err := d.fs.Open(path)
@@ -137,7 +136,8 @@ func readWiping(d directory) (*wiping, error) {
 	return w, corrupt(path, 0, err)
 }
 
-// tornIn returns the payloads that a crash left half overwritten in the directory of a file.
+// tornIn returns a predicate for the payloads that a crash left partially overwritten, according to the ERASED file
+// next to path.
 func tornIn(fs vfs.FS, path string) Erased {
 	w, err := readWiping(directory{fs, fs.PathDir(path)})
 	if err != nil || len(w.positions) == 0 {
@@ -146,9 +146,8 @@ func tornIn(fs vfs.FS, path string) Erased {
 	return w.at
 }
 
-// CarryTorn writes ERASED in the directory to, for segment files from the directory from, which may
-// be the same: nothing counts as wiped, and the payloads that a crash left half overwritten stay
-// listed.
+// CarryTorn writes the ERASED file in directory to, for segments taken from directory from (which may be the same). It
+// resets the wipe progress to zero but keeps the list of payloads that a crash left partially overwritten.
 func CarryTorn(fs vfs.FS, from, to string) error {
 	w, err := readWiping(directory{fs, from})
 	if err != nil || w.through == 0 && (len(w.positions) == 0 || from == to) {
@@ -168,15 +167,15 @@ func (w *wiping) write(d directory) error {
 	return err
 }
 
-// Wiped returns the last argument of NoteWiped, or 0 if files were added since that may contain
-// erased payloads.
+// Wiped returns the wipe progress last recorded by NoteWiped, or 0 if files that may contain erased payloads were added
+// since.
 func (l *Log) Wiped() uint64 {
 	l.wipes.Lock()
 	defer l.wipes.Unlock()
 	return l.noted.through
 }
 
-// NoteWiped records durably that the payloads of all erasures up to one are overwritten.
+// NoteWiped durably records that the payloads of all erasures up to and including through have been overwritten.
 func (l *Log) NoteWiped(through uint64) error {
 	return l.note(func(w *wiping) { w.through = through })
 }
@@ -186,7 +185,7 @@ func (l *Log) noteWiping(positions []uint64) error {
 	return l.note(func(w *wiping) { w.positions = positions })
 }
 
-// note writes ERASED after a change.
+// note applies change to the wipe progress and durably rewrites the ERASED file.
 func (l *Log) note(change func(*wiping)) error {
 	l.wipes.Lock()
 	defer l.wipes.Unlock()
@@ -196,16 +195,16 @@ func (l *Log) note(change func(*wiping)) error {
 	next := l.noted
 	change(&next)
 	if err := next.write(l.dir); err != nil {
-		return l.poison(fmt.Errorf("note what is wiped: %w", err))
+		return l.poison(fmt.Errorf("record erasure progress: %w", err))
 	}
 	l.noted = next
 	return nil
 }
 
-// Wipe removes payloads and salts. The positions must be ascending, hidden and durable. When it returns
-// nil the payloads are gone from the segments, also after a crash. They are overwritten in place: if a
-// crash interrupts that, Cut completes it. Packed segments are replaced by files without them. It may run
-// while others read and append.
+// Wipe durably removes the payloads and salts of the events at positions. The positions must be ascending, and the
+// events must be synced and already hidden by Hide. Payloads are overwritten in place; if a crash interrupts that, Cut
+// completes it. Packed (compressed) segments are rewritten without the payloads instead. Wipe may run concurrently with
+// reads and appends.
 func (l *Log) Wipe(positions []uint64) error {
 	l.rewrites.lock()
 	defer l.rewrites.files.Unlock()
@@ -235,8 +234,9 @@ func (l *Log) Wipe(positions []uint64) error {
 	return l.noteWiping(nil)
 }
 
-// WipeSlowly is Wipe for payloads that can wait, such as those of deleted streams. It works no faster than pace allows, and sealed
-// segments are packed while it is at it. Wipe and Replace interrupt it: then the error is ErrInterrupted, and some payloads are left.
+// WipeSlowly is a rate-limited Wipe for payloads whose removal is not urgent, such as those of deleted streams. It also
+// compresses the sealed segments that it touches. If Wipe or Replace interrupts it, it returns ErrInterrupted and some
+// payloads remain.
 func (l *Log) WipeSlowly(ctx context.Context, positions []uint64, pace Pace) error {
 	for some := range l.bySegment(positions) {
 		whole, err := l.unwiped(ctx, some, pace)
@@ -263,7 +263,7 @@ func (l *Log) WipeSlowly(ctx context.Context, positions []uint64, pace Pace) err
 	return nil
 }
 
-// bySegment yields positions, those of one segment at a time.
+// bySegment splits ascending positions into one slice per segment.
 func (l *Log) bySegment(positions []uint64) iter.Seq[[]uint64] {
 	return func(yield func([]uint64) bool) {
 		for len(positions) > 0 {
@@ -281,7 +281,8 @@ func (l *Log) bySegment(positions []uint64) iter.Seq[[]uint64] {
 	}
 }
 
-// wipePacked removes payloads of one segment if it is packed. l.rewrites is held.
+// wipePacked rewrites a packed segment without the payloads at positions, which must all be in that segment. It returns
+// false if the segment is not packed. The caller must hold l.rewrites.
 func (l *Log) wipePacked(positions []uint64) (packed bool, err error) {
 	if len(positions) == 0 {
 		return false, nil
@@ -296,7 +297,7 @@ func (l *Log) wipePacked(positions []uint64) (packed bool, err error) {
 	return true, err
 }
 
-// unwiped returns which of some payloads are not wiped. A nil pace does not wait.
+// unwiped returns the positions whose payloads are not yet fully zeroed. A nil pace disables rate limiting.
 func (l *Log) unwiped(ctx context.Context, positions []uint64, pace Pace) (whole []uint64, err error) {
 	for _, p := range positions {
 		x, err := l.locate(p)
@@ -319,10 +320,10 @@ func (l *Log) unwiped(ctx context.Context, positions []uint64, pace Pace) (whole
 	return whole, nil
 }
 
-// overwrite overwrites payloads by zeros and syncs each file.
+// overwrite zeroes the payloads at positions and syncs each affected file.
 func (l *Log) overwrite(positions []uint64) error {
 	for some := range l.bySegment(positions) {
-		packed, err := l.wipePacked(some) // a copy of another node may be packed
+		packed, err := l.wipePacked(some) // a segment copied from another node may be packed
 		if err == nil && !packed {
 			err = l.overwriteIn(some)
 		}
@@ -333,7 +334,7 @@ func (l *Log) overwrite(positions []uint64) error {
 	return nil
 }
 
-// overwriteIn overwrites payloads of one segment.
+// overwriteIn zeroes payloads in place and syncs the file. All positions must be in one segment.
 func (l *Log) overwriteIn(positions []uint64) (err error) {
 	x, err := l.locate(positions[0])
 	if err != nil {
@@ -365,24 +366,24 @@ func (l *Log) overwriteIn(positions []uint64) (err error) {
 		}
 	}
 	l.mu.Lock()
-	l.findLocked(positions[0]).dense = false // now packing may be worth it
+	l.findLocked(positions[0]).dense = false // the zeros may make compression worthwhile
 	l.mu.Unlock()
 	return f.Sync()
 }
 
-// finishWipe overwrites the payloads that a crash left half overwritten.
+// finishWipe zeroes the payloads that a crash left partially overwritten.
 func (l *Log) finishWipe() error {
 	if len(l.torn.positions) == 0 {
 		return nil
 	}
-	if err := l.overwrite(l.torn.positions); err != nil { // all were durable, so Cut has not removed them
+	if err := l.overwrite(l.torn.positions); err != nil { // these events were durable, so Cut has kept them
 		return err
 	}
 	return l.noteWiping(nil)
 }
 
-// ScanStored is Scan with erased payloads that are not overwritten yet. It is for folds that must
-// give the same result as before the erasure.
+// ScanStored is like Scan but also returns erased payloads that have not been overwritten yet. It is for projections
+// that must compute the same result as before the erasure.
 func (l *Log) ScanStored(from uint64) *Scanner {
 	s := l.Scan(from)
 	s.stored = true

@@ -9,22 +9,22 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Excerpt is a file with some consecutive frames of a segment. Its header has the position of its
-// first event as base, and it has no footer, unless it is a whole sealed segment. So it can be
-// checked by itself. It is read from the log's files, until the log is closed.
+// Excerpt presents consecutive frames of a segment as a file that can be verified by itself. The base position in its
+// header is that of its first event. It has a footer only if it is an entire sealed segment. It reads from the log's
+// files and is valid until the log is closed.
 type Excerpt struct {
 	*io.SectionReader
 	path   string
 	whole  bool
-	packed *storedSegment // it is the file of a packed segment; nil = it is not
+	packed *storedSegment // non-nil if the excerpt is the raw file of a compressed segment
 }
 
-// ErrInsideFrame means that a position does not begin or end a frame, as asked for.
+// ErrInsideFrame means that a position is not on a frame boundary where one is required.
 var ErrInsideFrame = errors.New("the position is inside a frame")
 
-// Excerpt returns the frames with the positions first to last, which must be in one segment. If whole
-// is true these must be all events of a sealed segment, and the result is the file as it is stored: perhaps packed.
-// Then nothing is read yet.
+// Excerpt returns the frames that hold positions first through last, which must be in one segment. If whole is true,
+// the range must cover an entire sealed segment. The result is then the file as stored, possibly compressed, and this
+// call performs no I/O.
 func (l *Log) Excerpt(first, last uint64, whole bool) (*Excerpt, error) {
 	l.mu.RLock()
 	s := l.findLocked(first)
@@ -67,14 +67,14 @@ func (l *Log) Excerpt(first, last uint64, whole bool) (*Excerpt, error) {
 	return &Excerpt{io.NewSectionReader(r, 0, end-r.skip), l.path(base), false, nil}, nil
 }
 
-// Packed reports whether it is the file of a packed segment.
+// Packed reports whether the excerpt is the raw file of a packed (compressed) segment.
 func (e *Excerpt) Packed() bool { return e.packed != nil }
 
-// behindHeader is a header, and a file from a place on.
+// behindHeader reads as a substitute segment header followed by a suffix of a segment file.
 type behindHeader struct {
 	header [segmentHeaderSize]byte
 	file   io.ReaderAt
-	skip   int64 // so much of the file is left out behind its own header
+	skip   int64 // number of bytes omitted after the file's original header
 }
 
 func (r *behindHeader) ReadAt(p []byte, off int64) (n int, err error) {
@@ -89,8 +89,8 @@ func (r *behindHeader) ReadAt(p []byte, off int64) (n int, err error) {
 	return n, err
 }
 
-// WriteTo writes exactly the bytes that it verifies. Damage of the disk, and a payload that is being
-// overwritten, is an error: then w has something that must not be used.
+// WriteTo writes the excerpt to w and verifies exactly the bytes that it writes. It returns an error on corruption or
+// if a payload is being overwritten; the caller must then discard the output.
 func (e *Excerpt) WriteTo(w io.Writer) (int64, error) {
 	if e.packed != nil {
 		return e.packed.WriteTo(w)
@@ -106,12 +106,13 @@ func (e *Excerpt) WriteTo(w io.Writer) (int64, error) {
 	return t.next, err
 }
 
-// inOrder passes on what is read in order. Frames are, and then the footer.
+// inOrder is a ReaderAt that copies sequential reads to a writer and does not copy other reads. Verification reads the
+// frames and then the footer sequentially, so the writer receives the whole file.
 type inOrder struct {
 	io.ReaderAt
 	to   io.Writer
 	next int64
-	err  error // of to
+	err  error // error returned by the destination writer
 }
 
 func (t *inOrder) ReadAt(p []byte, off int64) (int, error) {
@@ -126,8 +127,8 @@ func (t *inOrder) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// CheckExcerpt verifies an excerpt, or a whole sealed segment, and describes it. path is for
-// errors. Two excerpts with the same Hash have the same events, whether or not payloads were erased.
+// CheckExcerpt verifies an excerpt or an entire sealed segment and returns its summary. path is used only in errors.
+// Excerpts with the same Hash contain the same events, whether or not payloads were erased.
 func CheckExcerpt(path string, r io.ReaderAt, size int64, sealed bool) (Prefix, error) {
 	var b [segmentHeaderSize]byte
 	err := readFull(r, b[:], 0)
@@ -155,9 +156,9 @@ func CheckExcerpt(path string, r io.ReaderAt, size int64, sealed bool) (Prefix, 
 	return p, nil
 }
 
-// JoinExcerpts returns the excerpt with the events of all parts. Each part must begin at or before
-// the position after the previous ones. Frames that several parts have are taken once. A damaged
-// part is the last one, as it is: whoever reads the excerpt finds the damage.
+// JoinExcerpts merges excerpts into one and drops duplicate frames. Each part must overlap or directly follow the
+// preceding parts. At an invalid frame it appends the rest of that part unchanged and stops, so the reader of the
+// result detects the corruption.
 func JoinExcerpts(parts [][]byte) []byte {
 	var all []byte
 	last := uint64(0)
@@ -183,9 +184,9 @@ func JoinExcerpts(parts [][]byte) []byte {
 	return all
 }
 
-// readOnly is a file of which only bytes are read.
+// readOnly adapts an io.ReaderAt to vfs.File for code that only calls ReadAt.
 type readOnly struct {
-	vfs.File // nil: nothing else is called
+	vfs.File // always nil; only ReadAt is called
 	r        io.ReaderAt
 }
 

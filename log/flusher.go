@@ -5,17 +5,17 @@ import (
 	"sync"
 )
 
-// flusher syncs the segments in the background, each time so many bytes were written.
+// flusher syncs segments in the background each time Options.Flush bytes have been written.
 type flusher struct {
 	log   *Log
 	every int64
-	bytes int64 // written since it was last woken; owned by the appending goroutine
+	bytes int64 // bytes written since the last wake-up; owned by the appending goroutine
 	wake  chan struct{}
 	quit  chan struct{}
 	done  sync.WaitGroup
 }
 
-// startFlusher starts the goroutine; stop joins it.
+// startFlusher starts the background sync goroutine, unless Options.Flush is negative. stop waits for it to exit.
 func startFlusher(l *Log) *flusher {
 	f := &flusher{log: l, every: l.options.Flush, wake: make(chan struct{}, 1), quit: make(chan struct{})}
 	if f.every == 0 {
@@ -32,7 +32,7 @@ func (f *flusher) stop() {
 	f.done.Wait()
 }
 
-// wrote counts the bytes of Append and wakes the goroutine when it is time to sync.
+// wrote counts n appended bytes and wakes the sync goroutine when the threshold is reached.
 func (f *flusher) wrote(n int64) {
 	if f.every < 0 {
 		return
@@ -43,7 +43,7 @@ func (f *flusher) wrote(n int64) {
 	f.bytes = 0
 	select {
 	case f.wake <- struct{}{}:
-	default: // it is syncing already
+	default: // a wake-up is already pending
 	}
 }
 
@@ -68,7 +68,7 @@ func (f *flusher) flush() error {
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
 	if l.writable() != nil {
-		return nil // the failure was reported already
+		return nil // the log is closed, or its failure was already reported
 	}
 	if err := l.syncSegmentsLocked(l.Last()); err != nil {
 		return l.poison(fmt.Errorf("flush: %w", err))

@@ -35,15 +35,15 @@ const (
 )
 
 type trailer struct {
-	first, last           uint64 // positions
+	first, last           uint64 // positions of the segment's first and last event
 	firstTime, lastTime   int64
 	firstIndex, lastIndex uint64
 	hash                  [32]byte
-	footer                int64 // where the footer begins and the frames end
+	footer                int64 // offset at which the frames end and the footer begins
 	tableCRC              uint32
 }
 
-// appendFooter appends the footer of a segment to dst. It computes t.tableCRC.
+// appendFooter appends a segment footer to dst. It computes the CRC of the offset table and ignores t.tableCRC.
 func appendFooter(dst []byte, t *trailer, offsets []uint32) []byte {
 	start := len(dst)
 	for _, o := range offsets {
@@ -71,7 +71,7 @@ func decodeTrailer(b []byte, size int64) (trailer, error) {
 	var t trailer
 	switch {
 	case len(b) != trailerSize:
-		return t, formatError("footer is cut short")
+		return t, formatError("footer is truncated")
 	case string(b[104:]) != trailerMagic:
 		return t, formatError("no footer")
 	case binary.LittleEndian.Uint32(b[100:]) != crc(0, b[:100]):
@@ -95,7 +95,7 @@ func decodeTrailer(b []byte, size int64) (trailer, error) {
 	if t.first == 0 || t.last < t.first || t.firstTime > t.lastTime || !isZero(b[96:100]) ||
 		t.footer < segmentHeaderSize || table <= 0 || table%tableEntry != 0 ||
 		uint64(table/tableEntry) != t.last-t.first+1 {
-		return t, formatError("footer makes no sense")
+		return t, formatError("footer is invalid")
 	}
 	return t, nil
 }

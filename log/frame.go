@@ -7,7 +7,7 @@ import (
 	"cairn/event"
 )
 
-// Frame: what one Raft entry added. 48 bytes of header, then its records.
+// A frame holds the events of one Raft entry: a 48-byte header followed by one record per event.
 //
 //	0              4     8       16     24      32     40      44        48
 //	+--------------+-----+-------+------+-------+------+-------+---------+--------+-----+
@@ -15,16 +15,18 @@ import (
 //	| length       |     | index | term | pos.  |      |       |         |        |     |
 //	| u32          | u32 | u64   | u64  | u64   | i64  | u32   | u32     |        |     |
 //	+--------------+-----+-------+------+-------+------+-------+---------+--------+-----+
-//	length: of the whole frame. time: of every event in it.
-//	version: 0 stands for 1, which is drawn here. Frames of several versions may
-//	stand in one segment. A frame of a later version begins with the same 48 bytes,
-//	but its CRC covers only the other 44 of them, and no records. So a program that
-//	does not know the version can tell such a frame from a damaged one.
-//	CRC: over each record's first 12 bytes and header, in order, and then over
-//	the frame header without the CRC itself. Salts and payloads are left out,
-//	so that they can be erased in place.
-//	Bit 31 tells a frame from a record, whose first u32 has it clear: a reader
-//	that starts inside a frame sees where the next one begins.
+//
+// The length includes the header. The time is the timestamp of every event in the frame.
+//
+// The CRC covers each record's first 12 bytes and header, in order, and then the frame header without the CRC field. It
+// excludes salts and payloads so that they can be erased in place.
+//
+// A version field of 0 denotes version 1, shown here. A segment may mix frame versions. Later versions start with the
+// same 48 bytes, but their CRC covers only the other 44 header bytes, so a binary that does not know the version can
+// distinguish such a frame from a corrupt one.
+//
+// Bit 31 of the first u32 is set in a frame and clear in a record, so a reader that starts inside a frame can recognize
+// the next frame header.
 const (
 	frameHeaderSize = 48
 	frameBit        = 1 << 31
@@ -32,7 +34,7 @@ const (
 )
 
 type frameHeader struct {
-	length int64 // of the whole frame
+	length int64 // size of the frame in bytes, including the header
 	crc    uint32
 	index  uint64
 	term   uint64
@@ -40,13 +42,13 @@ type frameHeader struct {
 	time   int64
 	count  uint32
 
-	version uint32 // 0 = the one that this program writes
+	version uint32 // format version; this binary writes 0
 }
 
 func (h *frameHeader) last() uint64 { return h.first + uint64(h.count) - 1 }
 
-// putFrameHeader writes h to the first frameHeaderSize bytes of b. records is
-// the CRC over the records' leads and headers; h.crc is not looked at.
+// putFrameHeader encodes h into the first frameHeaderSize bytes of b. It ignores h.crc and computes the frame CRC from
+// records, the running CRC of the record headers.
 func putFrameHeader(b []byte, h *frameHeader, records uint32) {
 	binary.LittleEndian.PutUint32(b[0:], uint32(h.length)|frameBit)
 	binary.LittleEndian.PutUint64(b[8:], h.index)
@@ -58,13 +60,13 @@ func putFrameHeader(b []byte, h *frameHeader, records uint32) {
 	binary.LittleEndian.PutUint32(b[4:], frameCRC(records, b))
 }
 
-// decodeFrameHeader reads a frame header. What it says is not checked by a CRC
-// before all records of the frame have been read; that of a later version is, and
-// comes with ErrFormat.
+// decodeFrameHeader decodes a frame header. The result is unverified, because the CRC can be checked only after all
+// records have been read. For a frame in a newer format, it verifies the header CRC and returns the header with
+// ErrFormat.
 func decodeFrameHeader(b []byte) (frameHeader, error) {
 	var h frameHeader
 	if len(b) < frameHeaderSize {
-		return h, formatError("frame header is cut short")
+		return h, formatError("frame header is truncated")
 	}
 	length := binary.LittleEndian.Uint32(b)
 	h = frameHeader{
@@ -89,26 +91,26 @@ func decodeFrameHeader(b []byte) (frameHeader, error) {
 		h.first == 0,
 		h.last() < h.first,
 		h.version != 0:
-		return h, formatError("frame header makes no sense")
+		return h, formatError("frame header is invalid")
 	}
 	return h, nil
 }
 
-// FrameBuilder encodes the events of one Raft entry as a frame. It reuses its buffers. One
-// goroutine uses it.
+// FrameBuilder encodes the events of one Raft entry as a frame. It reuses its buffers and is not safe for concurrent
+// use.
 type FrameBuilder struct {
 	head    frameHeader
 	buf     []byte   // space for the frame header, then the records
-	offsets []uint32 // of each record in buf
-	records uint32   // CRC over the records' leads and headers so far
-	err     error    // returned by Append
+	offsets []uint32 // offset of each record in buf
+	records uint32   // running CRC of each record's first 12 bytes and header
+	err     error    // first encoding error; Log.Append returns it
 }
 
 // keepBuffer is the largest buffer that a FrameBuilder keeps for the next frame.
 const keepBuffer = 4 << 20
 
-// Reset begins a frame for the Raft entry at index. first is the position of its first event, time
-// that of all its events.
+// Reset starts a new frame for the Raft entry at index. first is the position of the frame's first event, and time is
+// the timestamp of all its events.
 func (b *FrameBuilder) Reset(index, term, first uint64, time int64) {
 	b.head = frameHeader{index: index, term: term, first: first, time: time}
 	if cap(b.buf) < frameHeaderSize || cap(b.buf) > keepBuffer {
@@ -120,40 +122,40 @@ func (b *FrameBuilder) Reset(index, term, first uint64, time int64) {
 	b.err = nil
 }
 
-// Add encodes e's record and returns its leaf of the Merkle tree. e must have the next position of
-// the frame and the frame's time. Add does not keep e. Append returns any error.
+// Add encodes e as the next record and returns its Merkle leaf hash. e must have the frame's next position and the
+// frame's timestamp. Add does not retain e. Errors are deferred to Log.Append.
 func (b *FrameBuilder) Add(e *event.Event, salt [16]byte) (leaf [32]byte) {
 	switch want := b.head.first + uint64(b.head.count); {
 	case b.err != nil:
 		return leaf
 	case len(b.buf) == 0:
-		b.err = formatError("frame was not begun")
+		b.err = formatError("frame builder was not reset before use")
 		return leaf
 	case e.Position != want:
-		b.err = formatError("position is not the next one of the frame")
+		b.err = formatError("event does not have the frame's next position")
 		return leaf
 	case e.Time != b.head.time:
-		b.err = formatError("time is not that of the frame")
+		b.err = formatError("event time differs from the frame's time")
 		return leaf
 	case e.Version == 0:
 		b.err = formatError("event has no version")
 		return leaf
 	}
 	buf, leaf, err := appendRecord(b.buf, e, salt)
-	return b.added(buf, leaf, err)
+	return b.finishRecord(buf, leaf, err)
 }
 
-// AddErased adds a record that Dump has read, with its payload wiped. It must be the next one of
-// the frame.
+// AddErased adds a record read by Dump, with its salt and payload zeroed. The record must have the frame's next
+// position.
 func (b *FrameBuilder) AddErased(r *DumpedRecord) (leaf [32]byte) {
 	if b.err != nil {
 		return leaf
 	}
-	return b.added(appendWiped(b.buf, r.Header, r.length), Leaf(r.Header), nil)
+	return b.finishRecord(appendWiped(b.buf, r.Header, r.length), Leaf(r.Header), nil)
 }
 
-// added takes over the buffer with one more record.
-func (b *FrameBuilder) added(buf []byte, leaf [32]byte, err error) [32]byte {
+// finishRecord adopts buf, which is b.buf plus one new record, and updates the frame's CRC, offsets and count.
+func (b *FrameBuilder) finishRecord(buf []byte, leaf [32]byte, err error) [32]byte {
 	start := len(b.buf)
 	if b.buf = buf; err != nil {
 		b.err = err
@@ -173,8 +175,7 @@ func (b *FrameBuilder) added(buf []byte, leaf [32]byte, err error) [32]byte {
 // Count returns how many events have been added since Reset.
 func (b *FrameBuilder) Count() int { return int(b.head.count) }
 
-// seal completes the frame header. The bytes belong to b and are good until
-// its next Reset.
+// seal writes the frame header and returns the encoded frame, which is valid until the next Reset.
 func (b *FrameBuilder) seal() []byte {
 	b.head.length = int64(len(b.buf))
 	putFrameHeader(b.buf, &b.head, b.records)

@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// A walk may end at any record, and what it has read beyond that was decompressed for nothing. So it reads at once only
-// 1/chunkShare of what it has read so far: at least firstChunk, and at most chunkSize.
+// A scan can stop at any record, which wastes the data that was read and decompressed beyond it. Each read is therefore
+// limited to 1/chunkShare of the bytes scanned so far, clamped to the range from firstChunk to chunkSize.
 const (
 	chunkSize  = 256 << 10
 	firstChunk = 16 << 10
@@ -19,21 +19,21 @@ const (
 
 var chunks = sync.Pool{New: func() any { return new([chunkSize]byte) }}
 
-// window is a part of a file in memory.
+// window is a sliding read buffer over a file.
 type window struct {
 	file   io.ReaderAt
-	buf    []byte // what the file holds at off
+	buf    []byte // file contents starting at off
 	off    int64
 	walked int64 // bytes read since the last release
 	pooled *[chunkSize]byte
 	ahead  readAhead
 }
 
-// at returns n bytes of the file at off, which must be below limit. They are valid until the next
-// call. It reads ahead up to limit.
+// at returns the n bytes at file offset off, which must not extend past limit. They are valid until the next call. It
+// may read ahead as far as limit.
 func (w *window) at(off int64, n int, limit int64) ([]byte, error) {
 	if int64(n) > limit-off {
-		return nil, formatError("ends too early")
+		return nil, formatError("unexpected end of data")
 	}
 	if off < w.off || off+int64(n) > w.off+int64(len(w.buf)) {
 		if !w.takeAhead(off, n) {
@@ -48,10 +48,10 @@ func (w *window) at(off int64, n int, limit int64) ([]byte, error) {
 	return w.buf[from : from+int64(n) : from+int64(n)], nil
 }
 
-// before is like at, but reads ahead downwards, to floor.
+// before is like at for reverse scans: it buffers the preceding bytes, down to offset floor.
 func (w *window) before(floor, off int64, n int) ([]byte, error) {
 	if off < floor {
-		return nil, formatError("begins too early")
+		return nil, formatError("offset is before the start of the data")
 	}
 	if off < w.off || off+int64(n) > w.off+int64(len(w.buf)) {
 		end := off + int64(n)
@@ -64,13 +64,13 @@ func (w *window) before(floor, off int64, n int) ([]byte, error) {
 	return w.buf[from : from+int64(n) : from+int64(n)], nil
 }
 
-// chunk returns how much to read now, at least n.
+// chunk returns the size of the next read, which is at least n.
 func (w *window) chunk(n int) int {
 	return max(n, firstChunk, int(min(w.walked/chunkShare, chunkSize)))
 }
 
-// fill reads n bytes at off. If the disk can't read some of them, or a packed file has lost them, it
-// reads only those that are needed: nobody may need the others.
+// fill buffers n bytes at off. On EIO or a corrupt compressed block, it retries with only the required range (need
+// bytes at from), because the caller may never need the unreadable bytes.
 func (w *window) fill(off int64, n int, from int64, need int) error {
 	err := w.read(off, n)
 	if _, lost := errors.AsType[*lostBlock](err); (lost || errors.Is(err, syscall.EIO)) && need < n {
@@ -87,7 +87,7 @@ func (w *window) read(off int64, n int) error {
 	if n > len(buf) {
 		buf = make([]byte, n)
 	}
-	kept := 0 // what follows on the last read is not read twice: see Excerpt.WriteTo
+	kept := 0 // reuse buffered bytes: Excerpt.WriteTo requires that sequential reads do not overlap
 	if from := off - w.off; from >= 0 && from < int64(len(w.buf)) {
 		kept = copy(buf[:n], w.buf[from:])
 	}
@@ -100,7 +100,7 @@ func (w *window) read(off int64, n int) error {
 	return nil
 }
 
-// release frees the memory. The window can be used again.
+// release returns the buffers to their pools. The window remains usable.
 func (w *window) release() {
 	w.ahead.release()
 	if w.pooled != nil {
@@ -109,35 +109,35 @@ func (w *window) release() {
 	w.pooled, w.buf, w.walked = nil, nil, 0
 }
 
-// readFull reads len(p) bytes at off. A file that ends before is damaged: callers only read bytes
-// that must exist.
+// readFull reads len(p) bytes at off. A short read indicates corruption, because callers only request bytes that must
+// exist.
 func readFull(f io.ReaderAt, p []byte, off int64) error {
 	n, err := f.ReadAt(p, off)
 	switch {
 	case n == len(p):
 		return nil
 	case err == nil || err == io.EOF:
-		return formatError("ends too early")
+		return formatError("unexpected end of data")
 	default:
 		return err
 	}
 }
 
-// frameReader reads the frames and records of a segment upwards and checks them. It may start at any
-// record. Of the frame in which it starts, only the records are checked.
+// frameReader reads and verifies the frames and records of a segment in ascending order. It can start at any record. If
+// it starts inside a frame, it verifies that frame's records but not the frame CRC.
 type frameReader struct {
 	window
-	path  string // for errors
-	off   int64  // of what comes next
-	limit int64  // no frame extends beyond it
+	path  string // file path for error messages
+	off   int64  // offset of the next frame or record
+	limit int64  // offset that no frame may extend past
 
 	frame   frameHeader
-	start   int64 // of frame
+	start   int64 // offset of the current frame
 	raw     [frameHeaderSize]byte
-	left    uint32    // records of frame not yet read; 0 outside
-	records uint32    // CRC over those read
-	hash    hash.Hash // if not nil, receives what the segment's hash covers
-	erased  Erased    // whose payloads may be anything
+	left    uint32    // unread records in the current frame; 0 if no frame was entered
+	records uint32    // running CRC of the record headers read in this frame
+	hash    hash.Hash // if not nil, receives the bytes that the segment hash covers
+	erased  Erased    // selects erased payloads, which are allowed to fail their CRC
 }
 
 // seek moves to the frame or record at off.
@@ -157,7 +157,7 @@ func (k *frameReader) enter() error {
 		return corrupt(k.path, k.off, err)
 	}
 	if head.length > k.limit-k.off {
-		return k.damage(k.off, "frame ends too early")
+		return k.damage(k.off, "unexpected end of data in a frame")
 	}
 	k.frame, k.start = head, k.off
 	if err != nil {
@@ -185,8 +185,8 @@ func (k *frameReader) atFrame() (bool, error) {
 	return b[3]&0x80 != 0, nil
 }
 
-// record reads the record at k.off and checks its CRCs; with the last one of a frame also the CRC
-// of the frame. The result is valid until the next call.
+// record reads the record at k.off and verifies its CRCs. After the last record of a frame it also verifies the frame
+// CRC. The result is valid until the next call.
 func (k *frameReader) record() (rawRecord, error) {
 	limit := k.limit
 	if k.left > 0 {
@@ -198,7 +198,7 @@ func (k *frameReader) record() (rawRecord, error) {
 	}
 	_, size, err := recordSizes(b)
 	if err == nil && int64(size) > limit-k.off {
-		err = formatError("record ends too late")
+		err = formatError("record extends past the end of its frame")
 	}
 	if err == nil {
 		b, err = k.at(k.off, size, k.limit)

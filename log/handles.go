@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// idleHandles is how many files stay open while nobody reads them, unless Options.OpenFiles says otherwise.
+// idleHandles is the default for Options.OpenFiles, the number of idle segment files kept open.
 const idleHandles = 256
 
 // handles holds the segment files that are open for reading. A log may have tens of thousands of
@@ -17,9 +17,9 @@ type handles struct {
 	limit int
 
 	mu     sync.Mutex
-	open   map[uint64]*handle // by base
-	idle   list.List          // of *handle with refs == 0, the one used last at the back
-	drops  uint64             // calls of drop
+	open   map[uint64]*handle // keyed by the segment's first position
+	idle   list.List          // LRU list of *handle with refs == 0, most recently used last
+	drops  uint64             // number of drop calls; lets adopt detect a concurrent file replacement
 	closed bool
 }
 
@@ -28,7 +28,7 @@ type handle struct {
 	file vfs.File
 	// refs, idle and dropped are guarded by handles.mu.
 	refs    int
-	idle    *list.Element // nil while refs > 0
+	idle    *list.Element // element of handles.idle; nil while refs > 0
 	dropped bool          // no longer in handles.open; closed when refs reaches 0
 }
 
@@ -43,7 +43,7 @@ func (c *handles) acquire(base uint64) (*handle, error) {
 		if h != nil || err != nil {
 			return h, err
 		}
-		// Opened without the lock: one slow open must not stop other readers.
+		// Open the file without holding the lock, so that a slow open does not block other readers.
 		f, err := c.dir.fs.Open(c.dir.join(SegmentName(base)))
 		if err != nil {
 			return nil, err
@@ -54,7 +54,8 @@ func (c *handles) acquire(base uint64) (*handle, error) {
 	}
 }
 
-// lookup returns the file if it is open, and how many drops there were.
+// lookup acquires the segment's handle if its file is already open. It also returns the current drop count, which the
+// caller passes to adopt.
 func (c *handles) lookup(base uint64) (*handle, uint64, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,9 +69,9 @@ func (c *handles) lookup(base uint64) (*handle, uint64, error) {
 	return h, c.drops, nil
 }
 
-// adopt takes over f, an open file of the segment, and returns a handle in use. If the segment has a
-// handle already, f is closed and that one is returned. If drop was called since drops was read, f
-// may be a file that was replaced: then it is closed and no handle is returned.
+// adopt takes ownership of f, a newly opened segment file, and returns an acquired handle. If the segment already has a
+// handle, adopt closes f and returns that handle. If drop was called since lookup returned drops, f may be a replaced
+// file, so adopt closes it and returns nil.
 func (c *handles) adopt(drops, base uint64, f vfs.File) (*handle, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -101,8 +102,7 @@ func (c *handles) useLocked(h *handle) {
 	h.refs++
 }
 
-// release ends one use. Errors of closing a file that was only read are ignored: nothing depends on
-// them.
+// release drops one reference to h. Close errors are ignored, because nothing was written through the handle.
 func (c *handles) release(h *handle) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -119,7 +119,7 @@ func (c *handles) release(h *handle) {
 	}
 }
 
-// drop removes the file of a segment, because another file replaces it.
+// drop evicts the cached handle of a segment whose file has been replaced.
 func (c *handles) drop(base uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -139,7 +139,7 @@ func (c *handles) dropLocked(h *handle) {
 	}
 }
 
-// close closes all files, those in use as soon as they are released.
+// close closes idle files immediately, and files in use when they are released.
 func (c *handles) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -149,7 +149,7 @@ func (c *handles) close() {
 	}
 }
 
-// segmentReader reads one segment through the handles. It keeps no file open between two reads.
+// segmentReader reads one segment through the file handle cache. It holds no handle between reads.
 type segmentReader struct {
 	handles *handles
 	base    uint64

@@ -12,6 +12,6 @@ func (l *Log) Leaf(position uint64) ([32]byte, error) {
 // Leaf returns the hash of an event in the Merkle tree of the log: SHA-256 over
 // a zero byte and the record's header.
 func Leaf(header []byte) [32]byte {
-	var usual [512]byte // headers are seldom longer; usual[0] is the prefix of a leaf
+	var usual [512]byte // stack buffer that fits most headers; usual[0] is the zero prefix of a leaf
 	return sum256(append(usual[:1], header...))
 }

@@ -14,30 +14,31 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Options of Open.
+// Options configures Open.
 type Options struct {
 	FS  vfs.FS
 	Dir string // the directory of the segments; created if it is missing
-	// Through is the position of the savepoint. Events up to it must be intact; later ones need not
-	// be. It must be the last position of a frame.
+	// Through is the savepoint position: the last position known to be durable. Events up to it must be intact; later
+	// ones need not be. It must be the last position of a frame.
 	Through uint64
-	// Flush is after how many bytes a background goroutine syncs the active segment, so that Sync
-	// has little left to do. 0 = 4 MiB, < 0 = never.
+	// Flush is the number of written bytes that triggers a background sync, which keeps Sync calls short. Zero means 4
+	// MiB, and a negative value disables background syncs.
 	Flush  int64
-	Logger *slog.Logger // nil = none
-	// OnError is called once, on a goroutine of the log, when that background sync fails. It must
-	// not call Close. nil = nothing.
+	Logger *slog.Logger // nil disables logging
+	// OnError, if not nil, is called once from the background goroutine when a background sync fails. It must not call
+	// Close.
 	OnError func(error)
-	// SmallBlocks reports whether segments may be packed in small blocks, which programs before
-	// event.ClusterVersionSmallBlocks can't read. Any goroutine may call it. nil = never.
+	// SmallBlocks reports whether segments may be compressed in small blocks, which binaries older than
+	// event.ClusterVersionSmallBlocks cannot read. It must be safe for concurrent use. If it is nil, only large blocks
+	// are used.
 	SmallBlocks func() bool
-	// OpenFiles is how many segments stay open while nobody reads them. 0 = 256.
+	// OpenFiles is the maximum number of idle segment files kept open. Zero means 256.
 	OpenFiles int
 }
 
 const defaultFlush = 4 << 20
 
-// Log is an event log. The package comment says which calls may run concurrently.
+// Log is an event log. See the package documentation for the concurrency rules.
 type Log struct {
 	options Options
 	logger  *slog.Logger
@@ -45,53 +46,55 @@ type Log struct {
 	handles *handles
 	flusher *flusher
 
-	// last is the last position that can be read. It is raised after mu is released with the events
-	// up to it in place, so a reader that has loaded it finds them.
+	// last is the highest readable position. It advances only after segments has been updated under mu, so a reader can
+	// find every event up to the value it loaded.
 	last     atomic.Uint64
-	identity atomic.Pointer[segmentHeader] // base is 0; nil = not created
-	failed   atomic.Pointer[error]         // the first error of writing
+	identity atomic.Pointer[segmentHeader] // log ID and segment size, with base 0; nil until the log is created
+	failed   atomic.Pointer[error]         // first write or sync error
 	closed   atomic.Bool
 
-	// mu guards the list and the fields of its segments.
+	// mu guards the segments slice and the fields of each segment.
 	mu       sync.RWMutex
 	segments []*segment // ascending, without gaps; only the last may be unsealed
 
-	// Only Open, Cut, Create and Append write these, hence one goroutine at a time.
+	// These fields need no lock: only Open, Cut, Create and Append write them, and those calls are serialized.
 	tailIndex uint64
-	applied   uint64    // last position before the first missing or torn frame, also after the savepoint
-	todo      *cut      // what Cut must do; nil when it is done
-	active    *segment  // the last of segments unless that is sealed, or a new one without a frame
-	file      vfs.File  // of active, for writing
-	hash      hash.Hash // of active, for its footer
+	applied   uint64    // last position before the first missing or torn frame; may exceed the savepoint
+	todo      *cut      // pending recovery work; nil once Cut has run
+	active    *segment  // the unsealed segment that receives appends, or nil; added to segments with its first frame
+	file      vfs.File  // write handle of the active segment
+	hash      hash.Hash // running hash of the active segment, stored in its footer
 	times     int64     // time of the last frame
-	footer    []byte    // buffer
+	footer    []byte    // reusable buffer for encoding footers
 
 	// syncMu is held while files are synced.
 	syncMu    syncLock
-	dirSynced uint64        // how many of the created files are durable in the directory; guarded by syncMu
-	created   atomic.Uint64 // files created
+	dirSynced uint64        // value of created at the last directory sync; guarded by syncMu
+	created   atomic.Uint64 // number of segment files created since Open
 
 	hashed hashed
 
-	hidden atomic.Pointer[Erased] // set by Hide
-	torn   *wiping                // payloads that a crash left half overwritten; set by Open
-	wipes  sync.Mutex             // held while ERASED is written
-	noted  wiping                 // under wipes: the contents of ERASED
+	hidden atomic.Pointer[Erased] // selects the payloads that reads omit; set by Hide
+	torn   *wiping                // payloads that a crash left partially overwritten; set by Open
+	wipes  sync.Mutex             // serializes writes of the ERASED file
+	noted  wiping                 // contents of the ERASED file; guarded by wipes
 
 	rewrites rewrites // held while files of sealed segments are changed or replaced
-	block    int64    // see packer.choose; 0, except in tests
+	block    int64    // compression block size forced by tests; 0 lets packer.choose decide
 
 	unsynced atomic.Int64
 	bytes    atomic.Int64
-	saved    atomic.Int64 // bytes that packing frees
+	saved    atomic.Int64 // bytes saved by compression
 	rolls    atomic.Uint64
 	syncs    atomic.Uint64
 }
 
-// Open opens the log in o.Dir and checks it: of segments before the one with o.Through only headers
-// and footers, of the others every frame. It changes nothing, except that it creates the directory.
-// Damage at or before o.Through, or a log that ends before it, is a *CorruptError. Events up to
-// o.Through can be read at once. Later ones stay invisible, and Cut removes them.
+// Open opens and verifies the log in o.Dir. It checks only the headers and footers of segments before the one that
+// contains o.Through, and every frame from that segment on. It modifies nothing, except that it creates a missing
+// directory.
+//
+// Open returns a *CorruptError if it finds corruption at or before o.Through, or if the log ends earlier. Events up to
+// o.Through are readable immediately. Later events are not visible, and Cut removes them.
 func Open(o Options) (*Log, error) {
 	l := &Log{options: o, logger: o.Logger, syncMu: make(syncLock, 1), rewrites: rewrites{files: make(syncLock, 1)}}
 	if l.logger == nil {
@@ -112,9 +115,8 @@ func Open(o Options) (*Log, error) {
 	return l, nil
 }
 
-// OpenApplied opens the log of a stopped node for reading, with all events that the node had
-// applied as far as they are on disk: up to o.Through, and after that up to the first frame that is
-// missing or torn.
+// OpenApplied opens the log of a stopped node for reading. Unlike Open, it also exposes the applied events after
+// o.Through, up to the first missing or torn frame.
 func OpenApplied(o Options) (*Log, error) {
 	savepoint := o.Through
 	l, err := Open(o)
@@ -131,8 +133,8 @@ func OpenApplied(o Options) (*Log, error) {
 		if !isCorrupt(err) || o.Through == savepoint {
 			return l, err
 		}
-		// A power failure may have left the frames of a file, but not the footer of the file
-		// before.
+		// A power failure can persist a segment's frames but lose the previous segment's footer. Retry without the last
+		// segment.
 		n, _ := slices.BinarySearch(bases, o.Through+1)
 		o.Through = max(savepoint, bases[n-1]-1)
 	}
@@ -159,16 +161,16 @@ func (l *Log) Last() uint64 { return l.last.Load() }
 // Unsynced returns how many appended bytes are not known to be durable.
 func (l *Log) Unsynced() int64 { return l.unsynced.Load() }
 
-// Stats are figures for metrics.
+// Stats holds the log's metrics.
 type Stats struct {
 	Segments int
-	Bytes    int64  // of all segments
-	Saved    int64  // of these, the bytes that take no space, because segments are packed
+	Bytes    int64  // total uncompressed size of all segments
+	Saved    int64  // bytes saved by compressing segments
 	Rolls    uint64 // segments sealed since Open
 	Syncs    uint64 // files synced since Open, in Sync and in the background
 }
 
-// Stats returns the figures as they are now.
+// Stats returns the current metrics.
 func (l *Log) Stats() Stats {
 	l.mu.RLock()
 	n := len(l.segments)
@@ -176,7 +178,7 @@ func (l *Log) Stats() Stats {
 	return Stats{Segments: n, Bytes: l.bytes.Load(), Saved: l.saved.Load(), Rolls: l.rolls.Load(), Syncs: l.syncs.Load()}
 }
 
-// findLocked returns the segment with the event at position. l.mu is held.
+// findLocked returns the segment that contains position, or nil. The caller must hold l.mu.
 func (l *Log) findLocked(position uint64) *segment {
 	i := sort.Search(len(l.segments), func(i int) bool { return l.segments[i].base > position })
 	if i == 0 || !l.segments[i-1].has(position) {
@@ -185,7 +187,7 @@ func (l *Log) findLocked(position uint64) *segment {
 	return l.segments[i-1]
 }
 
-// writable returns why nothing can be written, or nil.
+// writable returns an error if the log is closed or an earlier write or sync failed.
 func (l *Log) writable() error {
 	if l.closed.Load() {
 		return ErrClosed
@@ -196,10 +198,10 @@ func (l *Log) writable() error {
 	return nil
 }
 
-// Poisoned reports whether a write or sync has failed, after which nothing is written.
+// Poisoned reports whether a write or sync has failed, in which case the log rejects further writes.
 func (l *Log) Poisoned() bool { return l.failed.Load() != nil }
 
-// poison stops all writing because of err, and returns err.
+// poison makes the log reject all further writes, records the first cause, and returns err.
 func (l *Log) poison(err error) error {
 	l.failed.CompareAndSwap(nil, &err)
 	return err
@@ -222,7 +224,7 @@ func (l *Log) Close() error {
 		l.file = nil
 	}
 	l.handles.close()
-	if l.active != nil { // it is not in segments if its first write failed
+	if l.active != nil { // the active segment is not in l.segments if its first write failed
 		l.unpin(l.active)
 	}
 	l.mu.RLock()
@@ -233,7 +235,7 @@ func (l *Log) Close() error {
 	return err
 }
 
-// unpin allows the file of a segment to be closed. l.syncMu is held.
+// unpin releases the handle that keeps an unsynced segment open. The caller must hold l.syncMu.
 func (l *Log) unpin(s *segment) {
 	if s.pin != nil {
 		l.handles.release(s.pin)

@@ -10,21 +10,22 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A segment is packed if that frees a quarter of its file. Reads of packed events need more time, so
-// less is not worth it.
+// A segment is compressed only if that saves at least 1/worth of its file size. A smaller saving does not justify the
+// slower reads.
 const worth = 4
 
-// Pace is called before each piece of work on so many bytes. It may wait, to leave the processor and the
-// disk to others. An error ends the work.
+// Pace rate-limits background work. It is called before each step with the number of bytes to process, and may block to
+// limit CPU and disk use. If it returns an error, the work stops.
 type Pace func(ctx context.Context, bytes int) error
 
-// Pack stores a sealed and durable segment compressed, and without payloads that are wiped. It returns how many bytes that
-// freed. If it would free less than a quarter of the file, Pack changes nothing and returns 0.
+// Pack compresses a sealed, synced segment, which also reclaims the space of zeroed payloads, and returns the number of
+// bytes freed. If that would be less than a quarter of the file, Pack changes nothing and returns 0.
 //
-// A segment that Outdated returns is packed again, in small blocks. That takes up to a third more space, so freed is negative.
+// A segment listed by Outdated is recompressed in small blocks. That takes up to a third more space, so freed can be
+// negative.
 //
-// Afterwards everybody reads the same segment. A crash leaves the old file or the new one. Others may read, append and sync
-// meanwhile. Wipe and Replace interrupt it: then the error is ErrInterrupted.
+// Readers see the same bytes before and after. A crash leaves either the old file or the new one. Pack may run
+// concurrently with reads, appends and syncs. It returns ErrInterrupted if Wipe or Replace interrupts it.
 func (l *Log) Pack(ctx context.Context, name string, pace Pace) (freed int64, err error) {
 	freed, err = l.pack(ctx, name, nil, pace)
 	if errors.Is(err, errNotWorth) {
@@ -33,8 +34,8 @@ func (l *Log) Pack(ctx context.Context, name string, pace Pace) (freed int64, er
 	return freed, err
 }
 
-// pack is Pack that also leaves out the payloads at some positions. If it would free less than a quarter, the error is errNotWorth,
-// unless payloads are to go from a file that is packed already.
+// pack implements Pack and also zeroes the payloads at the positions in gone. It returns errNotWorth if it would free
+// less than a quarter of the file, unless it is removing payloads from an already packed file.
 func (l *Log) pack(ctx context.Context, name string, gone []uint64, pace Pace) (freed int64, err error) {
 	ctx, end := l.rewrites.begin(ctx)
 	defer end()
@@ -63,18 +64,19 @@ func (l *Log) pack(ctx context.Context, name string, gone []uint64, pace Pace) (
 		l.stored(s.base, s.stored, s.codec, true)
 		return 0, errNotWorth
 	case isCorrupt(err):
-		l.stored(s.base, s.stored, s.codec, true) // until it is repaired
+		l.stored(s.base, s.stored, s.codec, true) // do not retry compression until the segment is repaired
 	case ctx.Err() != nil:
 		return 0, context.Cause(ctx)
 	}
 	return 0, err
 }
 
-// Unpacked returns the names of sealed segments that end before a position and may be worth packing.
+// Unpacked returns the names of uncompressed, sealed segments that end before position through and may be worth
+// compressing.
 func (l *Log) Unpacked(through uint64) []string { return l.storedAs(codecNone, through) }
 
-// Outdated returns the names of sealed segments that end before a position and have large blocks, although
-// Options.SmallBlocks allows small ones.
+// Outdated returns the names of sealed segments that end before position through and are compressed in large blocks
+// although Options.SmallBlocks allows small ones.
 func (l *Log) Outdated(through uint64) []string {
 	if l.codec() != codecSmall {
 		return nil
@@ -95,7 +97,7 @@ func (l *Log) storedAs(c codec, through uint64) []string {
 	return names
 }
 
-// codec returns how segments are packed now.
+// codec returns the codec to use for newly packed segments.
 func (l *Log) codec() codec {
 	if small := l.options.SmallBlocks; small != nil && small() {
 		return codecSmall
@@ -103,11 +105,11 @@ func (l *Log) codec() codec {
 	return codecLarge
 }
 
-var errNotWorth = errors.New("packing does not free enough")
+var errNotWorth = errors.New("compression would not free enough space")
 
-// repack replaces the file of a segment by a packed one without the payloads at some positions. It
-// returns the size of the new file. If that would be larger than most, it is errNotWorth. After other
-// errors the old file is in place, too. l.rewrites is held.
+// repack replaces a segment's file with a compressed one in which the payloads at the positions in gone are zeroed. It
+// returns the new file size, or errNotWorth if the size would exceed most. After an error the old file remains in
+// place, unless only the final directory sync failed. The caller must hold l.rewrites.
 func (l *Log) repack(ctx context.Context, s segment, gone []uint64, pace Pace, most int64) (size int64, err error) {
 	name := SegmentName(s.base)
 	f, err := l.dir.fs.Open(l.path(s.base))
@@ -137,7 +139,7 @@ func (l *Log) repack(ctx context.Context, s segment, gone []uint64, pace Pace, m
 		return ctx.Err()
 	})
 	if err != nil {
-		// What was written may have payloads that are erased later.
+		// The temporary file must not remain, because later erasures would miss the payloads in it.
 		if left := l.dir.remove(name + tempSuffix); left != nil && !errors.Is(left, fs.ErrNotExist) {
 			return 0, l.poison(errors.Join(err, left))
 		}
@@ -151,8 +153,8 @@ func (l *Log) repack(ctx context.Context, s segment, gone []uint64, pace Pace, m
 	return p.off, nil
 }
 
-// verifyPaced checks a whole segment before it is packed, because scans of packed files compare no
-// digests.
+// verifyPaced verifies a whole segment, with rate limiting, before it is compressed. Scans of packed files rely on
+// this, because they do not verify digests.
 func (l *Log) verifyPaced(p *packer, s *segment) error {
 	f := &file{File: pacedFile{p.from, p}, path: l.path(s.base)}
 	if err := f.readHeader(s.base); err != nil {
@@ -161,12 +163,12 @@ func (l *Log) verifyPaced(p *packer, s *segment) error {
 	f.erased = l.isErased
 	got, err := f.verify()
 	if err == nil && got.info() != s.info() {
-		err = &CorruptError{File: f.path, Reason: "it is whole, but not the segment that was sealed"}
+		err = &CorruptError{File: f.path, Reason: "the file is intact, but is not the segment that was sealed"}
 	}
 	return err
 }
 
-// pacedFile is a file that is read no faster than a Pace allows.
+// pacedFile is a file whose reads are rate-limited by the packer's Pace.
 type pacedFile struct {
 	vfs.File
 	packer *packer
@@ -179,7 +181,7 @@ func (f pacedFile) ReadAt(b []byte, off int64) (int, error) {
 	return f.File.ReadAt(b, off)
 }
 
-// stored notes the size and the codec of a segment's file, and whether packing it again is useless.
+// stored records the on-disk size and codec of a segment. dense excludes the segment from further compression attempts.
 func (l *Log) stored(base uint64, size int64, c codec, dense bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

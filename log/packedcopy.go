@@ -7,8 +7,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// UnpackCopy returns the segment in a file that was read into memory, and whether it was packed. Damage is a
-// *CorruptError.
+// UnpackCopy returns the uncompressed contents of the in-memory segment file b, and whether b was compressed. It
+// returns a *CorruptError on corruption.
 func UnpackCopy(path string, b []byte) (segment []byte, packed bool, err error) {
 	f, err := unpack(vfs.NewMemFile(b))
 	if err != nil {
@@ -23,7 +23,8 @@ func UnpackCopy(path string, b []byte) (segment []byte, packed bool, err error) 
 	return segment, true, corrupt(path, 0, readFull(p, segment, 0))
 }
 
-// PackCopy returns the packed file of a sealed segment in memory. It has large blocks, which take the least space.
+// PackCopy compresses an in-memory sealed segment into the packed file format. It uses large blocks, which take the
+// least space.
 func PackCopy(path string, segment []byte) ([]byte, error) {
 	f := &file{File: vfs.NewMemFile(segment), path: path, size: int64(len(segment))}
 	h, err := decodeSegmentHeader(segment)

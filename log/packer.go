@@ -9,22 +9,24 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// syncPacked is after how many bytes a packed file is synced, so that no sync delays those of appends for long.
+// syncPacked is the number of bytes between syncs while a packed file is written. Frequent small syncs avoid stalling
+// the syncs of appends.
 const syncPacked = 4 << 20
 
-// packer writes the packed file of a segment. Before that, choose or keep decides how.
+// packer writes the packed (compressed) file of a segment. Call choose or keep first to select the compression
+// settings.
 type packer struct {
 	packedHeader
 	ctx     context.Context
 	pace    Pace
-	from    vfs.File    // the segment
-	old     *packedFile // the same, if its blocks that lose nothing can be copied as they are; else nil
-	size    int64       // of the segment
-	events  int64       // in it
-	holes   []hole      // ascending
+	from    vfs.File    // uncompressed view of the source segment
+	old     *packedFile // the source file if its unchanged blocks can be copied verbatim, otherwise nil
+	size    int64       // uncompressed segment size
+	events  int64       // number of events in the segment
+	holes   []hole      // payload ranges to zero, in ascending order
 	packing *packing
 
-	// The blocks that compress or copyBlocks was asked for last.
+	// Buffers for the batch of blocks that compress or copyBlocks processed last.
 	plain  []byte
 	packed []byte
 	parts  []packedPart
@@ -35,13 +37,13 @@ type packer struct {
 	entries []byte
 }
 
-// packedPart is a block in packer.packed.
+// packedPart holds the end offset and CRC of one compressed block in packer.packed.
 type packedPart struct {
 	end int
 	crc uint32
 }
 
-// hole is the place of a payload that is left out, with its CRC.
+// hole is the byte range of an erased payload, which is written as crc followed by zeros.
 type hole struct {
 	from, to int64
 	crc      [4]byte
@@ -52,7 +54,7 @@ func newPacker(ctx context.Context, f vfs.File, s *segment, pace Pace) *packer {
 	return &packer{packedHeader: packedHeader{end: s.end}, ctx: ctx, pace: pace, from: f, size: s.size, events: int64(s.last - s.base + 1)}
 }
 
-// wait returns when n more bytes may be processed.
+// wait blocks until the rate limit allows n more bytes.
 func (p *packer) wait(n int) error {
 	if p.pace == nil {
 		return p.ctx.Err()
@@ -60,7 +62,7 @@ func (p *packer) wait(n int) error {
 	return p.pace(p.ctx, n)
 }
 
-// leaveOut has the payloads at some positions replaced by zeros.
+// leaveOut marks the payloads at positions to be zeroed in the output.
 func (p *packer) leaveOut(l *Log, positions []uint64) error {
 	for _, position := range positions {
 		header, size, x, err := l.readHead(position)
@@ -86,7 +88,7 @@ func zerosCRC(n int64) (sum uint32) {
 	return sum
 }
 
-// apply puts a hole into b, which is the segment's part from off on.
+// apply overwrites the bytes of b that overlap the hole with its CRC and zeros. b[0] corresponds to segment offset off.
 func (h *hole) apply(b []byte, off int64) {
 	if from, to := max(h.from-off, 0), min(h.to-off, int64(len(b))); from < to {
 		clear(b[from:to])
@@ -98,13 +100,13 @@ func (h *hole) apply(b []byte, off int64) {
 	}
 }
 
-// holesIn returns the holes that overlap a part of the segment.
+// holesIn returns the erased payload ranges that overlap the segment range [from, to).
 func (p *packer) holesIn(from, to int64) []hole {
 	rest := p.holes[sort.Search(len(p.holes), func(i int) bool { return p.holes[i].to > from }):]
 	return rest[:sort.Search(len(rest), func(i int) bool { return rest[i].from >= to })]
 }
 
-// read reads from the segment as it will be.
+// read reads from the source segment with the erased payloads zeroed.
 func (p *packer) read(b []byte, off int64) error {
 	if err := readFull(p.from, b, off); err != nil {
 		return err
@@ -115,7 +117,8 @@ func (p *packer) read(b []byte, off int64) error {
 	return nil
 }
 
-// begin prepares for the blocks from first to before end, and returns which part of the segment they have.
+// begin resets the output buffers for the blocks [first, end), waits for the rate limit, and returns the blocks'
+// uncompressed byte range.
 func (p *packer) begin(first, end int64) (from, to int64, err error) {
 	from, _ = p.span(first)
 	_, to = p.span(end - 1)
@@ -123,7 +126,7 @@ func (p *packer) begin(first, end int64) (from, to int64, err error) {
 	return from, to, p.wait(int(to - from))
 }
 
-// compress puts the blocks from first to before end into p.packed.
+// compress compresses the blocks [first, end) into p.packed.
 func (p *packer) compress(first, end int64) error {
 	from, to, err := p.begin(first, end)
 	if err != nil {
@@ -132,7 +135,7 @@ func (p *packer) compress(first, end int64) error {
 	return p.addCompressed(from, to)
 }
 
-// addCompressed adds the blocks with a part of the segment to p.packed.
+// addCompressed compresses the segment range [from, to) block by block and appends the result to p.packed.
 func (p *packer) addCompressed(from, to int64) error {
 	p.plain = resize(p.plain, to-from)
 	err := p.read(p.plain, from)
@@ -145,7 +148,8 @@ func (p *packer) addCompressed(from, to int64) error {
 	return err
 }
 
-// copyBlocks is compress with the blocks of the old file, as far as they lose nothing. Damage is copied, and found as before.
+// copyBlocks is like compress, but copies blocks that contain no erased payload verbatim from the old file. A corrupt
+// block is copied with its original CRC, so it remains detectable.
 func (p *packer) copyBlocks(first, end int64) error {
 	_, _, err := p.begin(first, end)
 	if err == nil {
@@ -163,7 +167,7 @@ func (p *packer) copyBlocks(first, end int64) error {
 	return err
 }
 
-// writeParts writes p.packed, and adds its entries to the table.
+// writeParts writes the blocks in p.packed and adds their entries to the block table.
 func (p *packer) writeParts() error {
 	for _, part := range p.parts {
 		p.entries = binary.LittleEndian.AppendUint32(p.entries, uint32(p.off)+uint32(part.end))
@@ -232,7 +236,7 @@ func (p *packer) write(b []byte) error {
 	return p.to.SyncData()
 }
 
-// writeAt may change b, as files do.
+// writeAt writes all of b at off. Like vfs.File.WriteAt, it may modify b.
 func (p *packer) writeAt(b []byte, off int64) error {
 	size := len(b)
 	n, err := p.to.WriteAt(b, off)

@@ -8,28 +8,29 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Large blocks take the least space, but a read of one event decompresses a whole block. So a segment gets the
-// smallest blocks with which it takes less than a third more space than with large ones. Some blocks are tried to find out.
+// Large blocks compress best, but a point read has to decompress a whole block. A segment therefore uses the smallest
+// block size that takes less than a third more space than large blocks do. The sizes are estimated by compressing
+// samples.
 const (
-	// Blocks of quickBlock bytes only refer to what was there before. Larger ones also have short codes for frequent
-	// bytes, which helps with texts, and takes three times as long to decode.
+	// Blocks of up to quickBlock bytes are compressed with back-references only. Larger blocks also use entropy coding,
+	// which helps with text but takes three times as long to decode.
 	quickBlock = 1 << 10
 
-	minLarge      = 32 << 10 // bytes in a large block
-	maxLarge      = 1 << 13  // large blocks in one file; programs that know only those refuse more
-	eventsInLarge = 16       // so many events can be compressed together, within the limits of a block
+	minLarge      = 32 << 10 // minimum size of a large block in bytes
+	maxLarge      = 1 << 13  // maximum number of large blocks per file; binaries that predate small blocks reject more
+	eventsInLarge = 16       // target number of events per large block, subject to the block size limits
 	eventsInSmall = 3
 
-	triedBlocks    = 8  // large ones
-	percentGrowing = 28 // what small blocks may add; the rest of a third is for the error of the estimate
+	triedBlocks    = 8  // number of large blocks sampled to estimate the compressed size
+	percentGrowing = 28 // extra space allowed for small blocks; below 33 to allow for estimation error
 )
 
-// packing is one way to compress the blocks of a segment.
+// packing is a block compressor configured for one block size and dictionary.
 type packing struct {
 	dictionary *dictionary
-	encoder    *zstd.Encoder // without a stream it starts no goroutine, and needs no Close
+	encoder    *zstd.Encoder // non-streaming, so it starts no goroutine and needs no Close
 
-	again []byte // buffer
+	again []byte // buffer for the round-trip check in compress
 }
 
 func newPacking(block int64, d *dictionary) (*packing, error) {
@@ -40,28 +41,28 @@ func newPacking(block int64, d *dictionary) (*packing, error) {
 	if len(d.content) > 0 {
 		options = append(options, zstd.WithEncoderDictRaw(0, d.content))
 	}
-	if block <= quickBlock { // the fastest level also finds more in such blocks than the default
+	if block <= quickBlock { // on blocks this small, the fastest level also compresses better than the default
 		options = append(options, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithNoEntropyCompression(true))
 	}
 	e, err := zstd.NewWriter(nil, options...)
 	return &packing{dictionary: d, encoder: e}, err
 }
 
-// compress appends a block to dst, and checks that it can be read again.
+// compress appends the compressed form of plain to dst and verifies that it decompresses to the same bytes.
 func (k *packing) compress(dst, plain []byte) (with []byte, err error) {
 	with = k.encoder.EncodeAll(plain, dst)
 	k.again, err = k.dictionary.decompress(k.again, with[len(dst):], int64(len(plain)))
 	if err != nil || !bytes.Equal(k.again, plain) {
-		return nil, errors.Join(errors.New("a block is not what it was after decompression"), err)
+		return nil, errors.Join(errors.New("compressed block does not decompress to the original bytes"), err)
 	}
 	return with, nil
 }
 
-// blockFor returns the size of a block for at least so many bytes, within the limit.
+// blockFor rounds bytes up to a power-of-two block size, capped at maxBlock.
 func blockFor(bytes int64) int64 { return min(int64(1)<<bits.Len64(uint64(bytes-1)), maxBlock) }
 
-// choose decides how the segment is packed. The error is errNotWorth if its file would probably be larger than most.
-// If block is not 0, it is the only size that is tried.
+// choose selects the block size and dictionary. It returns errNotWorth if the estimated file size exceeds most. If
+// block is not 0, only that block size is tried.
 func (p *packer) choose(c codec, block, most int64) error {
 	event := p.end / p.events
 	large := blockFor(max(eventsInLarge*event, p.end/maxLarge+1, minLarge))
@@ -92,8 +93,8 @@ func (p *packer) choose(c codec, block, most int64) error {
 	return nil
 }
 
-// try makes the packer use a packing, and returns how large the file would probably be. For that it compresses parts
-// of the segment, which have so many bytes each.
+// try configures the packer with the given settings and returns the estimated file size. It estimates by compressing up
+// to triedBlocks samples of part bytes each.
 func (p *packer) try(c codec, block int64, d *dictionary, part int64) (size int64, err error) {
 	if err := p.use(c, block, d); err != nil {
 		return 0, err
@@ -113,8 +114,8 @@ func (p *packer) try(c codec, block int64, d *dictionary, part int64) (size int6
 	return rest + int64(float64(packed)/float64(read)*float64(frames)), nil
 }
 
-// keep makes the packer pack the segment as its file is packed already. The blocks of that file can be used again,
-// unless the dictionary has a payload that is left out.
+// keep configures the packer with the codec and block size of the existing packed file. That file's blocks are reused,
+// unless its dictionary contains bytes of an erased payload.
 func (p *packer) keep(old *packedFile) error {
 	earlier, err := old.loadDictionary()
 	d := earlier

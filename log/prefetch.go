@@ -11,31 +11,32 @@ import (
 	"cairn/event"
 )
 
-// slowRead is a duration that reads from a disk exceed. On a busy machine a read from the page cache does so
-// too now and then, and reading ahead would double the cost of the rest. So it takes some in a row.
+// A read that takes longer than slowRead probably went to disk. On a busy machine a page cache hit is occasionally that
+// slow too, and needless prefetching would double the cost of the remaining reads. Prefetching therefore starts only
+// after slowReads consecutive slow reads.
 const (
 	slowRead  = 50 * time.Microsecond
 	slowReads = 3
 )
 
-// Points reads single events, and several at once if they come from a cold disk. One goroutine uses
-// it and closes it.
+// Points performs point reads of events, and can prefetch them concurrently when they are not in the page cache. It is
+// not safe for concurrent use and must be closed.
 type Points struct {
 	Log     *Log
-	Stored  bool          // read as ReadStored does
-	slow    int           // reads in a row that were
-	ahead   []*prefetched // in the order in which they were requested
+	Stored  bool          // include erased payloads that are not yet overwritten, as ReadStored does
+	slow    int           // number of consecutive slow reads
+	ahead   []*prefetched // pending prefetch batches, in request order
 	readers sync.WaitGroup
-	ended   atomic.Bool // pending reads are no longer needed
+	ended   atomic.Bool // set by Close to cancel pending prefetches
 }
 
-// prefetched is the work of one goroutine that reads ahead.
+// prefetched is a batch of events that one goroutine prefetches.
 type prefetched struct {
-	positions []uint64         // not yet taken
-	events    chan event.Event // of positions, in the same order; closed early if Read must read the rest
+	positions []uint64         // positions that Read has not consumed yet
+	events    chan event.Event // events in the order of positions; closed early if Read must fetch the rest itself
 }
 
-// Read is Log.Read.
+// Read is like Log.Read, but returns the prefetched event if there is one.
 func (p *Points) Read(position uint64) (event.Event, error) {
 	if e, ok := p.take(position); ok {
 		return e, nil
@@ -55,7 +56,7 @@ func (p *Points) Read(position uint64) (event.Event, error) {
 	return e, err
 }
 
-// take returns the event at a position if it was read ahead, and drops those before it.
+// take returns the event at position if it was prefetched, and discards the prefetched events before it.
 func (p *Points) take(position uint64) (event.Event, bool) {
 	for ; len(p.ahead) > 0; p.ahead = p.ahead[1:] {
 		a := p.ahead[0]
@@ -70,21 +71,20 @@ func (p *Points) take(position uint64) (event.Event, bool) {
 	return event.Event{}, false
 }
 
-// Slow reports whether reads had to wait for the disk. Then it pays to call Prefetch with the next
+// Slow reports whether reads have been waiting for the disk. If so, the caller should call Prefetch with the upcoming
 // positions.
 func (p *Points) Slow() bool { return p.slow >= slowReads }
 
 const (
-	// prefetchMost limits the bytes that are read ahead of one record, and those that one goroutine
-	// keeps.
+	// prefetchMost limits both the bytes prefetched for one record and the total bytes that one goroutine buffers.
 	prefetchMost = 64 << 10
-	// prefetchTogether is how many records one goroutine reads. On a fast disk a request takes as
-	// much processor time as waiting for its result, so several goroutines send requests at once.
+	// prefetchTogether is the number of records that one goroutine prefetches. On a fast disk, issuing a request costs
+	// as much CPU time as waiting for it, so several goroutines issue requests in parallel.
 	prefetchTogether = 32
 )
 
-// Prefetch begins to read the events at some positions. The caller must then call Read for these
-// positions or some of them, in the same order, and for no others in between.
+// Prefetch starts reading the events at positions in the background. Subsequent Read calls must request these
+// positions, or a subset, in the same order and with no others in between.
 func (p *Points) Prefetch(positions []uint64) {
 	for some := range slices.Chunk(slices.Clone(positions), prefetchTogether) {
 		a := &prefetched{positions: some, events: make(chan event.Event, len(some))}
@@ -93,15 +93,15 @@ func (p *Points) Prefetch(positions []uint64) {
 	}
 }
 
-// Close waits until no goroutine of Prefetch uses the log.
+// Close cancels prefetching and waits for the prefetch goroutines to exit.
 func (p *Points) Close() {
 	p.ended.Store(true)
 	p.readers.Wait()
 }
 
-// prefetch first requests all offsets in the footers, which are on disk, too, before it waits for
-// the first one. It does the same with the block tables of packed files. Then it requests all records
-// and reads them. Records that fail or are too large are left to Read.
+// prefetch sends the events at positions to events. To overlap disk I/O, it issues all hints of a stage before it waits
+// for any: first for the footer offsets, then for the block tables of packed files, then for the records. It stops at a
+// record that fails or exceeds the buffer limit, and Read fetches the rest.
 func (p *Points) prefetch(positions []uint64, events chan<- event.Event) {
 	defer close(events)
 	l := p.Log
@@ -140,8 +140,8 @@ func (p *Points) prefetch(positions []uint64, events chan<- event.Event) {
 	}
 }
 
-// entry returns where a footer has the offset of a position's record; ok is false if its segment
-// has no footer yet.
+// entry locates the footer entry that stores the record offset for position. ok is false if the segment has no footer
+// yet.
 func (l *Log) entry(position uint64) (base uint64, at int64, ok bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -152,7 +152,8 @@ func (l *Log) entry(position uint64) (base uint64, at int64, ok bool) {
 	return s.base, s.end + int64(position-s.base)*tableEntry, true
 }
 
-// advise tells the disk what will be read of a segment. Errors are left to that read.
+// advise issues a prefetch hint for the segment starting at base. It ignores errors, because the subsequent read
+// reports them.
 func (l *Log) advise(base uint64, request func(vfs.File) error) {
 	h, err := l.handles.acquire(base)
 	if err != nil {

@@ -10,19 +10,18 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Prefix is the beginning of a segment, up to the end of a frame.
+// Prefix describes the leading part of a segment, up to a frame boundary.
 type Prefix struct {
-	Last uint64 // position of its last event; that before its first one if there is none
-	Time int64  // of its last event
+	Last uint64 // position of the last event, or the segment's first position minus 1 if the prefix is empty
+	Time int64  // timestamp of the last event
 	Size int64  // in bytes
-	// Hash is over header and frames, as in a footer. Two files with the same Hash have the same
-	// history up to Last.
+	// Hash covers the segment header and the frames, like the hash in a footer. Two files with the same Hash contain
+	// the same events up to Last.
 	Hash [32]byte
 }
 
-// PrefixTo checks a segment as VerifySegment does, but only up to the frame that ends with a
-// position. If that part is damaged, or the position is inside a frame, it returns a *CorruptError
-// and describes the intact part, without Hash.
+// PrefixTo verifies a segment like VerifySegment, but only through the frame that ends at position. If that range is
+// corrupt or position is inside a frame, it returns a *CorruptError and the intact prefix, with Hash unset.
 func PrefixTo(fs vfs.FS, path string, position uint64) (Prefix, error) {
 	f, err := openSegment(fs, path)
 	if err != nil {
@@ -38,10 +37,10 @@ func PrefixTo(fs vfs.FS, path string, position uint64) (Prefix, error) {
 	return p, err
 }
 
-// checkedPart is a segment whose beginning has been read and checked.
+// checkedPart tracks the prefix of a segment that has been verified so far.
 type checkedPart struct {
 	segment
-	sum hash.Hash // over header and frames, as a footer has it
+	sum hash.Hash // running segment hash, as stored in the footer
 }
 
 func newCheckedPart(f *file) *checkedPart {
@@ -51,7 +50,7 @@ func newCheckedPart(f *file) *checkedPart {
 	return t
 }
 
-// footer returns the footer of a segment that ends here, and seals it.
+// footer marks t as sealed and returns the footer that matches the frames verified so far.
 func (t *checkedPart) footer() []byte {
 	tr := t.trailer([32]byte(t.sum.Sum(nil)))
 	b := appendFooter(nil, &tr, t.offsets)
@@ -59,9 +58,9 @@ func (t *checkedPart) footer() []byte {
 	return b
 }
 
-// extend reads further frames: up to limit bytes, or up to the frame that ends with a position
-// (math.MaxUint64 = only limit counts). d checks digests too; without one the CRCs are enough. After
-// an error t holds the frames before it, but sum is no longer right.
+// extend verifies further frames, up to offset limit or through the frame that ends at position. Pass math.MaxUint64 as
+// position to stop only at limit. If d is nil, CRCs are verified but digests are not. After an error, t describes the
+// preceding frames, but t.sum is invalid.
 func (t *checkedPart) extend(f *file, limit int64, position uint64, d *decoder) error {
 	k := f.frames(limit)
 	defer k.release()
@@ -90,8 +89,8 @@ type hashed struct {
 	*checkedPart
 }
 
-// HashTo returns the hash of a segment from its beginning up to a position, which must end a frame:
-// see Prefix.
+// HashTo returns the Prefix.Hash of the segment that contains position, up to that position, which must be the last of
+// a frame.
 func (l *Log) HashTo(position uint64) (sum [32]byte, err error) {
 	l.mu.RLock()
 	s := l.findLocked(position)
@@ -115,7 +114,7 @@ func (l *Log) HashTo(position uint64) (sum [32]byte, err error) {
 	if err := t.extend(f, f.size, position, new(decoder)); err != nil {
 		return sum, fmt.Errorf("hash up to position %d: %w", position, err)
 	}
-	t.offsets = nil // only a footer needs them
+	t.offsets = nil // record offsets are needed only to build a footer
 	l.hashed.checkedPart = t
 	t.sum.Sum(sum[:0])
 	return sum, nil

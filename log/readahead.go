@@ -5,29 +5,30 @@ import (
 	"sync"
 )
 
-// readAhead is the next part of a window's file. A scan of packed segments decompresses it while the
-// caller uses the part before.
+// readAhead holds the chunk that follows a window. A scan of a packed segment decompresses it in the background while
+// the caller consumes the current chunk.
 type readAhead struct {
-	next []byte // is being filled until done is closed, behind room for the end of the part before; nil = none
-	off  int64  // of that part in the file
+	next []byte // filled until done is closed, or nil; the first aheadRoom bytes are reserved for the previous chunk's tail
+	off  int64  // segment offset of the chunk being read ahead
 	done chan struct{}
-	err  error // set before done is closed
+	err  error // result of the background read; set before done is closed
 
-	used []byte // has the window's bytes; nil = they are elsewhere
+	used []byte // the read-ahead buffer that currently backs the window, if any
 }
 
 const (
-	// aheadSize is how much a long scan reads ahead. The fewer parts there are, the less often it
-	// waits for another goroutine.
+	// aheadSize is the read-ahead size of a long scan. Larger chunks make the scan wait for the background goroutine
+	// less often.
 	aheadSize = 1 << 20
-	// aheadRoom is the size of the longest record that may begin in one part and end in the next. Others
-	// are read without reading ahead.
+	// aheadRoom is the maximum size of a record that can span two read-ahead chunks. Larger records fall back to a
+	// synchronous read.
 	aheadRoom = chunkSize
 )
 
 var aheadBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// readAhead begins to read what follows the window, if that is worth a goroutine.
+// readAhead starts decompressing the next chunk in the background, if the file is packed and the scan is long enough to
+// benefit.
 func (w *window) readAhead(limit int64) {
 	off := w.off + int64(len(w.buf))
 	want := min(w.walked/chunkShare, aheadSize)
@@ -38,7 +39,7 @@ func (w *window) readAhead(limit int64) {
 	if !packed || off >= h.end {
 		return
 	}
-	// Whole blocks are decompressed into the buffer at once, several at a time.
+	// Round up to a block boundary, because whole blocks bypass the cache and are decompressed in parallel.
 	_, end := h.span(h.blockAt(min(off+want, h.end) - 1))
 	size := aheadRoom + int(min(end, limit)-off)
 	buf := *aheadBuffers.Get().(*[]byte)
@@ -47,14 +48,14 @@ func (w *window) readAhead(limit int64) {
 	}
 	a := &w.ahead
 	a.next, a.off, a.done, a.err = buf[:size], off, make(chan struct{}), nil
-	go func() { // takeAhead or release waits for it
+	go func() { // takeAhead or release waits for this goroutine
 		defer close(a.done)
 		a.err = readFull(w.file, a.next[aheadRoom:], off)
 	}()
 }
 
-// takeAhead moves the window to what was read ahead. It returns false if that does not have the n bytes
-// at off.
+// takeAhead advances the window to the read-ahead chunk. It returns false if that chunk cannot supply the n bytes at
+// off.
 func (w *window) takeAhead(off int64, n int) bool {
 	a := &w.ahead
 	if a.next == nil {
@@ -90,7 +91,7 @@ func (a *readAhead) release() {
 	*a = readAhead{}
 }
 
-// packedIn returns the header of a packed file.
+// packedIn reports whether r reads a packed (compressed) file, and returns its header if so.
 func packedIn(r io.ReaderAt) (packedHeader, bool) {
 	var f io.ReaderAt
 	switch r := r.(type) {

@@ -10,21 +10,21 @@ import (
 	"cairn/event"
 )
 
-// extent is where a record is: it begins at off. The next record, or the end of the frames, is at
-// end. The header of the next frame may be between them.
+// extent locates a record in a segment. The record starts at off. end is the offset of the next record or the end of
+// the frames, so the range may include the next frame's header.
 type extent struct {
-	base     uint64 // of the segment
+	base     uint64 // first position of the segment
 	off, end int64
-	last     bool // no record of the segment follows
+	last     bool // true for the last record of the segment
 }
 
-// decoders are for single reads. Their results do not share their memory.
+// decoders pools the decoders for point reads. Decoded events remain valid after the decoder is reused.
 var decoders = sync.Pool{New: func() any { return new(decoder) }}
 
 func (l *Log) path(base uint64) string { return l.dir.join(SegmentName(base)) }
 
-// Read returns the event at a position, fully checked. Damage is a *CorruptError. A position beyond
-// Last is ErrNotFound.
+// Read returns the event at position after verifying its checksums. It returns a *CorruptError on corruption, and
+// ErrNotFound if position is beyond Last.
 func (l *Log) Read(position uint64) (event.Event, error) {
 	x, err := l.locate(position)
 	if err != nil {
@@ -33,7 +33,7 @@ func (l *Log) Read(position uint64) (event.Event, error) {
 	return l.eventAt(x, position, false)
 }
 
-// ReadStored is Read with erased payloads that are not overwritten yet: see ScanStored.
+// ReadStored is like Read but also returns an erased payload that has not been overwritten yet. See ScanStored.
 func (l *Log) ReadStored(position uint64) (event.Event, error) {
 	x, err := l.locate(position)
 	if err != nil {
@@ -42,7 +42,7 @@ func (l *Log) ReadStored(position uint64) (event.Event, error) {
 	return l.eventAt(x, position, true)
 }
 
-// eventAt reads the event at a position, whose record is at x.
+// eventAt reads the event at position from extent x. It omits an erased payload unless stored is true.
 func (l *Log) eventAt(x extent, position uint64, stored bool) (e event.Event, err error) {
 	r, err := l.recordAt(x, position)
 	if err != nil {
@@ -84,7 +84,7 @@ func (l *Log) ReadRecord(position uint64) (Record, error) {
 	return Record{Header: r.header(), Salt: [16]byte(r.salted), Payload: r.payload()}, nil
 }
 
-// recordAt reads the record of a position, which is at x, and checks its CRCs and its position.
+// recordAt reads the record at extent x and verifies its CRCs and its position.
 func (l *Log) recordAt(x extent, position uint64) (rawRecord, error) {
 	b := make([]byte, x.end-x.off)
 	if err := readFull(segmentReader{l.handles, x.base}, b, x.off); err != nil {
@@ -110,12 +110,12 @@ func checkPosition(header []byte, position uint64) error {
 
 func samePosition(got, want uint64) error {
 	if got != want {
-		return formatError(fmt.Sprintf("record of position %d where that of %d should be", got, want))
+		return formatError(fmt.Sprintf("record has position %d, expected %d", got, want))
 	}
 	return nil
 }
 
-// locate returns where the record of a position is.
+// locate returns the segment and byte range of the record at position.
 func (l *Log) locate(position uint64) (extent, error) {
 	if position == 0 || position > l.Last() {
 		return extent{}, ErrNotFound
@@ -150,12 +150,13 @@ func (l *Log) locate(position uint64) (extent, error) {
 		x.end = int64(binary.LittleEndian.Uint32(b[tableEntry:]))
 	}
 	if x.off < segmentHeaderSize+frameHeaderSize || x.end > table || x.end-x.off < recordOverhead {
-		return x, &CorruptError{File: l.path(x.base), Offset: at, Reason: "offsets of the footer make no sense"}
+		return x, &CorruptError{File: l.path(x.base), Offset: at, Reason: "record offsets in the footer are invalid"}
 	}
 	return x, nil
 }
 
-// readHead reads lead and header of a record without its payload.
+// readHead reads and verifies the header of the record at position, but not its payload. It also returns the record's
+// total size and its location.
 func (l *Log) readHead(position uint64) (header []byte, record int64, x extent, err error) {
 	if x, err = l.locate(position); err != nil {
 		return nil, 0, x, err
@@ -169,7 +170,7 @@ func (l *Log) readHead(position uint64) (header []byte, record int64, x extent, 
 	n, _, err := recordSizes(b)
 	if err == nil && n > len(b) {
 		if int64(n) > x.end-x.off {
-			err = formatError("record is cut short")
+			err = formatError("record is truncated")
 		} else {
 			b = slices.Grow(b, n-len(b))[:n]
 			err = readFull(f, b, x.off)
@@ -201,7 +202,8 @@ func (l *Log) SeekTime(t int64) (uint64, error) {
 	}
 	low, high := l.segments[i].base, l.segments[i].last
 	l.mu.RUnlock()
-	// The last event of the segment is at t or later, unless it is beyond end.
+	// Binary search within the segment. Its last event has a time of at least t, but may be newer than position end, so
+	// cap the upper bound.
 	for high = min(high, end+1); low < high; {
 		middle := low + (high-low)/2
 		header, _, _, err := l.readHead(middle)
@@ -221,10 +223,9 @@ func (l *Log) SeekTime(t int64) (uint64, error) {
 	return low, nil
 }
 
-// Sealed returns the segments that are sealed and end before through, ascending. Together with
-// ActiveAt it names all bytes up to through. Both results depend on through alone: a segment that
-// ends with through counts as the active one, whether or not it is sealed by now. After
-// Sync(through) all these bytes are durable.
+// Sealed returns the sealed segments that end before position through, in ascending order. Together with ActiveAt it
+// describes all bytes up to through. Both results depend only on through: a segment that ends exactly at through counts
+// as active even if it has since been sealed. All these bytes are durable after Sync(through).
 func (l *Log) Sealed(through uint64) []SegmentInfo {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -238,9 +239,8 @@ func (l *Log) Sealed(through uint64) []SegmentInfo {
 	return infos
 }
 
-// ActiveAt returns the file with position through, and the length of the file's beginning that
-// holds positions up to through. name is "" if through is 0. It is an error if through does not end
-// a frame.
+// ActiveAt returns the name of the segment that contains position through, and the length of its prefix up to and
+// including that event. name is "" if through is 0. It returns an error if through is not the last position of a frame.
 func (l *Log) ActiveAt(through uint64) (name string, length int64, err error) {
 	if through == 0 {
 		return "", 0, nil

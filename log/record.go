@@ -19,12 +19,12 @@ import (
 //	payload: u32 length of data, data, meta. Payload CRC: over salt and payload.
 //	The header holds the digest, SHA-256 over salt and payload.
 const (
-	leadSize       = 12 // two lengths and the header CRC
+	leadSize       = 12 // size of the lead, a record's fixed prefix: two lengths and the header CRC
 	saltSize       = 16
 	digestSize     = 32
-	recordOverhead = leadSize + 4 + saltSize // bytes besides header and payload
+	recordOverhead = leadSize + 4 + saltSize // bytes per record in addition to the header and payload
 
-	// Limits of the format. Those of package event are much lower.
+	// Size limits of the record format. Package event enforces much lower limits.
 	maxHeader  = 1 << 20
 	maxPayload = 1 << 26
 )
@@ -33,8 +33,8 @@ const (
 type Record struct {
 	Header  []byte
 	Salt    [16]byte
-	Payload []byte // u32 length of the data, data, meta
-	Erased  bool   // salt and payload are gone
+	Payload []byte // u32 data length, followed by the event's data and metadata
+	Erased  bool   // if true, Salt and Payload are unset
 }
 
 // Event decodes the record and checks the digest.
@@ -59,15 +59,15 @@ func appendPayload(dst, data, meta []byte) []byte {
 	return append(append(dst, data...), meta...)
 }
 
-// splitPayload returns data and meta of a payload, nil if they are empty. They share its memory.
+// splitPayload splits a payload into the event's data and metadata. Each result aliases b, or is nil if empty.
 func splitPayload(b []byte) (data, meta []byte, err error) {
 	if len(b) < 4 {
-		return nil, nil, formatError("payload is cut short")
+		return nil, nil, formatError("payload is truncated")
 	}
 	n := binary.LittleEndian.Uint32(b)
 	b = b[4:]
 	if uint64(n) > uint64(len(b)) {
-		return nil, nil, formatError("data are longer than the payload")
+		return nil, nil, formatError("data length exceeds the payload")
 	}
 	if n > 0 {
 		data = b[:n:n]
@@ -100,7 +100,7 @@ func appendRecord(dst []byte, e *event.Event, salt [16]byte) (record []byte, lea
 	binary.LittleEndian.PutUint32(dst[end:], crc(0, salted))
 	digest := sum256(salted)
 	copy(dst[digestAt:], digest[:])
-	// The byte before the header is still zero, which is the prefix of a leaf.
+	// The byte before the header is still zero, so it serves as the Merkle leaf prefix without a copy.
 	leaf = sum256(dst[start+leadSize-1 : end])
 	binary.LittleEndian.PutUint32(dst[start:], uint32(header))
 	binary.LittleEndian.PutUint32(dst[start+4:], uint32(payload))
@@ -108,7 +108,7 @@ func appendRecord(dst []byte, e *event.Event, salt [16]byte) (record []byte, lea
 	return dst, leaf, nil
 }
 
-// appendWiped appends a record without its payload, whose length stays.
+// appendWiped appends a record whose salt and payload are zeros. payload is the original payload length.
 func appendWiped(dst, header []byte, payload int) []byte {
 	start := len(dst)
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(header)))
@@ -121,37 +121,37 @@ func appendWiped(dst, header []byte, payload int) []byte {
 
 // rawRecord is a record whose CRCs match. It shares the memory of the buffer it was read into.
 type rawRecord struct {
-	head   []byte // lead and header
+	head   []byte // the record's 12-byte prefix and its header
 	salted []byte // salt and payload
-	torn   bool   // salt and payload are being overwritten and may hold anything
-	packed bool   // read from a packed file, so that the CRC of its block covers the payload, too
+	torn   bool   // an erasure is overwriting the salt and payload, so they may hold arbitrary bytes
+	packed bool   // read from a compressed file, so a block CRC also covered the payload
 }
 
 func (r *rawRecord) header() []byte  { return r.head[leadSize:] }
 func (r *rawRecord) payload() []byte { return r.salted[saltSize:] }
 
-// recordSizes returns the sizes in a record's lead: of lead and header, and of the whole record.
-// The CRC is not checked yet.
+// recordSizes decodes a record's 12-byte prefix. It returns the size of the prefix plus header, and the size of the
+// whole record. It does not verify the CRC.
 func recordSizes(lead []byte) (head, record int, err error) {
 	if len(lead) < leadSize {
-		return 0, 0, formatError("record is cut short")
+		return 0, 0, formatError("record is truncated")
 	}
 	header, payload := binary.LittleEndian.Uint32(lead), binary.LittleEndian.Uint32(lead[4:])
 	if header > maxHeader || payload > maxPayload || payload < 4 {
-		return 0, 0, formatError("lengths of the record make no sense")
+		return 0, 0, formatError("record lengths are invalid")
 	}
 	return leadSize + int(header), recordOverhead + int(header) + int(payload), nil
 }
 
-// decodeRecord reads the record at the beginning of b and checks its CRCs. An erased payload may
-// hold anything.
+// decodeRecord decodes the record at the start of b and verifies its CRCs. An erased payload may fail its CRC, because
+// it may be partially overwritten.
 func decodeRecord(b []byte, erased Erased) (rawRecord, error) {
 	head, record, err := checkHead(b)
 	if err != nil {
 		return rawRecord{}, err
 	}
 	if len(b) < record {
-		return rawRecord{}, formatError("record is cut short")
+		return rawRecord{}, formatError("record is truncated")
 	}
 	n := len(head)
 	salted := b[n+4 : record : record]

@@ -7,38 +7,38 @@ import (
 	"cairn/internal/uuidtext"
 )
 
-// A record header holds every field of an event except data and meta, in the wire format of
-// protocol buffers: field number<<3 | wire type as a varint, then the value. Wire types are 0
-// varint, 1 eight bytes, 2 length as varint and bytes.
+// A record header holds every field of an event except data and meta, in the protocol buffers wire format: field
+// number<<3 | wire type as a varint, then the value. The wire types are 0 (varint), 1 (eight bytes) and 2
+// (length-delimited).
 //
-//	number  wire    field                        left out when
+//	number  wire    field                         omitted when
 //	1       varint  position
 //	2       varint  version in its stream
 //	3       8 bytes time, nanoseconds (i64)
 //	4       bytes   stream
 //	5       bytes   type
-//	6       bytes   id, 16 bytes of a UUID       the id is none in canonical form
-//	7       bytes   id, any other text           empty, or field 6 stands
-//	8       varint  1: the client chose the id   it did not
-//	9       varint  events in its append         0
-//	10      varint  place among them, from 0     0
+//	6       bytes   id, 16 bytes of a UUID        the id is not a canonical UUID
+//	7       bytes   id, any other text            empty, or field 6 is present
+//	8       varint  1: the client chose the id    the server generated the id
+//	9       varint  event count of the append     0
+//	10      varint  index in the append, from 0   0
 //	11      bytes   digest, 32 bytes: SHA-256 over salt and payload
-//	12      bytes   tag; once for each           no tags
-//	13, 14  bytes   correlation id, as 6 and 7   none
-//	15, 16  bytes   causation id, as 6 and 7     none
-//	17, 18  bytes   id compensated, as 6 and 7   none
-//	19      varint  number of the type's schema  0
-//	20      bytes   content type                 JSON
-//	21      varint  number of the caller         no token needed
-//	22      bytes   key of its append            none, or not its first event
-//	23      varint  1: copy of an erased event   it is none
-//	24      bytes   what its append settles      nothing, or not its first event
-//	25      bytes   traceparent in binary form   no trace context
-//	26      bytes   tracestate                   none
+//	12      bytes   tag (repeated)                no tags
+//	13, 14  bytes   correlation id, as 6 and 7    empty
+//	15, 16  bytes   causation id, as 6 and 7      empty
+//	17, 18  bytes   compensated id, as 6 and 7    empty
+//	19      varint  schema version                0
+//	20      bytes   content type                  JSON
+//	21      varint  caller number                 no token was required
+//	22      bytes   idempotency key of the append empty, or not the append's first event
+//	23      varint  1: copy of an erased event    not such a copy
+//	24      bytes   consumer group settlements    empty, or not the append's first event
+//	25      bytes   traceparent in binary form    no trace context
+//	26      bytes   tracestate                    empty
 //
-// Each header has only one encoding: fields ascend, varints are as short as possible, and values
-// that can be left out are left out. So all nodes have the same bytes. Fields with higher numbers
-// are skipped, but remain part of the header where it is hashed or copied.
+// The encoding is canonical, so all nodes write the same bytes: fields are in ascending order, varints are minimal, and
+// optional fields are omitted whenever possible. The decoder skips fields with higher numbers, but they remain part of
+// the header when it is hashed or copied.
 const (
 	fieldPosition = 1 + iota
 	fieldVersion
@@ -80,7 +80,7 @@ const (
 type form uint8
 
 const (
-	formNumber   form = iota // a varint from 1 on
+	formNumber   form = iota // a non-zero varint
 	formSmall                // a varint from 1 to 2^32-1
 	formFlag                 // the varint 1
 	formFixed                // eight bytes
@@ -88,7 +88,7 @@ const (
 	formSomeText             // any bytes, at least one
 	formHash                 // digestSize bytes
 	formUUID                 // the 16 bytes of an id that is a UUID
-	formOtherID              // any other id, without the field before it
+	formOtherID              // a non-UUID id; mutually exclusive with the preceding UUID field
 )
 
 var wireOf = [...]uint64{
@@ -96,7 +96,7 @@ var wireOf = [...]uint64{
 	formText: wireBytes, formSomeText: wireBytes, formHash: wireBytes, formUUID: wireBytes, formOtherID: wireBytes,
 }
 
-// formOf is the form of each known field.
+// formOf maps each known header field to its encoding.
 var formOf = [lastField + 1]form{
 	fieldPosition: formNumber, fieldVersion: formNumber, fieldTime: formFixed, fieldStream: formText, fieldType: formText,
 	fieldIDUUID: formUUID, fieldID: formOtherID, fieldIDChosen: formFlag, fieldAppendSize: formSmall, fieldAppendPlace: formSmall,
@@ -251,7 +251,7 @@ func (d *decoder) event(header []byte, e *event.Event) error {
 	return nil
 }
 
-// uvarint is binary.Uvarint, but refuses encodings that are longer than necessary; n is then 0.
+// uvarint is like binary.Uvarint, but returns n == 0 for invalid or non-minimal encodings.
 func uvarint(b []byte) (v uint64, n int) {
 	v, n = binary.Uvarint(b)
 	if n <= 0 || n > 1 && b[n-1] == 0 {

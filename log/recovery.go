@@ -11,18 +11,17 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// What Open finds. P is the savepoint's position, Options.Through:
+// After a crash, Open expects the following layout. P is the savepoint position, Options.Through.
 //
 //	      sealed         sealed        holds P                      after P
 //	+---------------+ +----------+ +-----------+ - - - - - + + - - - - - - - +
 //	| header footer | |          | | frames    | frames?   | | frames?       | ...
 //	+---------------+ +----------+ +-----------+ - - - - - + + - - - - - - - +
-//	  must be intact and without gaps         P  torn, missing or whole: cut
+//	  must be intact and without gaps         P  torn, missing or intact: removed by Cut
 //
-// A segment that is followed by another one beginning at or before P was sealed before the sync
-// that made P durable. That sync covered its footer, so the footer must be there. The segment with
-// P may have a footer that was not synced, intact or torn. P may be its last position or an earlier
-// one.
+// If a segment's successor starts at or before P, the segment was sealed before the sync that made P durable, so its
+// footer must be present. The segment that contains P may have an unsynced footer, either intact or torn. P may be its
+// last position or an earlier one.
 
 // file is a segment file that is being checked.
 type file struct {
@@ -30,7 +29,7 @@ type file struct {
 	path   string
 	size   int64
 	header segmentHeader
-	erased Erased // whose payloads may be anything
+	erased Erased // selects erased payloads, which are allowed to fail their CRC
 }
 
 // openFile opens a segment and checks its header. The caller closes it.
@@ -47,7 +46,7 @@ func openFile(fs vfs.FS, path string, base uint64) (*file, error) {
 	return s, nil
 }
 
-// stored returns how much space the segment takes, and how it is packed.
+// stored returns the segment's on-disk size and compression codec.
 func (f *file) stored() (int64, codec) {
 	if p, packed := f.File.(*packedFile); packed {
 		return p.stored, p.codec
@@ -69,12 +68,12 @@ func (f *file) readHeader(base uint64) error {
 		return f.corrupt(0, err)
 	}
 	if f.header.base != base {
-		return f.corrupt(0, formatError("base position is not that of the file's name"))
+		return f.corrupt(0, formatError("base position does not match the file name"))
 	}
 	return nil
 }
 
-// corrupt adds the file to err.
+// corrupt adds the file's path to err, and converts it to a *CorruptError if it indicates corruption.
 func (f *file) corrupt(off int64, err error) error {
 	if err = corrupt(f.path, off, err); isCorrupt(err) {
 		return err
@@ -94,7 +93,7 @@ func (f *file) trailer() (trailer, error) {
 	}
 	t, err := decodeTrailer(b[:], f.size)
 	if err == nil && t.first != f.header.base {
-		err = formatError("footer is of another segment")
+		err = formatError("footer belongs to another segment")
 	}
 	if err != nil {
 		return trailer{}, f.corrupt(off, err)
@@ -107,7 +106,7 @@ func (f *file) frames(limit int64) *frameReader {
 	return &frameReader{window: window{file: f}, path: f.path, off: segmentHeaderSize, limit: limit, erased: f.erased}
 }
 
-// recover reads what is on disk.
+// recover rebuilds the in-memory segment list from disk and records in l.todo what Cut must remove.
 func (l *Log) recover() error {
 	bases, left, err := l.dir.list()
 	if err != nil {
@@ -118,7 +117,7 @@ func (l *Log) recover() error {
 	}
 	l.noted = *l.torn
 	through := l.options.Through
-	n, _ := slices.BinarySearch(bases, through+1) // segments that begin at or before through
+	n, _ := slices.BinarySearch(bases, through+1) // number of segments that start at or before the savepoint
 	next := uint64(1)
 	l.todo, l.applied = &cut{remove: left}, through
 	sealed := l.readSealed(bases[:max(n-1, 0)])
@@ -127,7 +126,7 @@ func (l *Log) recover() error {
 			return l.missing(next)
 		}
 		if base < next {
-			return &CorruptError{File: l.path(base), Reason: fmt.Sprintf("the file before ends with position %d", next-1)}
+			return &CorruptError{File: l.path(base), Reason: fmt.Sprintf("the previous segment ends at position %d", next-1)}
 		}
 		if i+1 < n {
 			err = l.recoverSealed(&sealed[i])
@@ -161,7 +160,7 @@ func (l *Log) missing(base uint64) error {
 	return &CorruptError{File: l.path(base), Reason: fmt.Sprintf("the file with position %d is missing", base)}
 }
 
-// open opens a segment that must belong to this log.
+// open opens a segment, checks that it continues this log, and adopts its log ID.
 func (l *Log) open(base uint64) (*file, error) {
 	f, err := openFile(l.dir.fs, l.path(base), base)
 	if err != nil {
@@ -177,13 +176,13 @@ func (l *Log) open(base uint64) (*file, error) {
 	return f, nil
 }
 
-// openParallel is how many sealed segments a start reads at a time: most of it is waiting for the disk.
+// openParallel is the number of sealed segments that Open reads concurrently. The work is I/O-bound.
 const openParallel = 16
 
-// sealedFile is what a start reads of a sealed segment.
+// sealedFile is the result of reading a sealed segment's header and trailer at startup.
 type sealedFile struct {
 	base    uint64
-	header  segmentHeader // with base 0
+	header  segmentHeader // base is zeroed so that headers of different segments can be compared
 	segment *segment
 	err     error
 }
@@ -221,8 +220,8 @@ func (s *sealedFile) read(l *Log) error {
 	return nil
 }
 
-// recoverSealed adds a segment that is followed by another one which begins at or before P. If
-// it has another log id than the segment before, its first event must say so.
+// recoverSealed adds a segment that precedes the one containing the savepoint. If its log ID differs from the previous
+// segment's, its first event must record that change.
 func (l *Log) recoverSealed(s *sealedFile) error {
 	if s.err != nil {
 		return s.err
@@ -241,9 +240,9 @@ func (l *Log) recoverSealed(s *sealedFile) error {
 	return nil
 }
 
-// recoverLast adds the segment with P. It is sealed only if exactly the footer that belongs to its
-// frames follows them. What merely looks like a footer at the end of the file may be the last
-// event's data, which a client chose.
+// recoverLast adds the segment that contains the savepoint. The segment counts as sealed only if its frames are
+// followed by exactly the footer computed from them. A valid-looking trailer is not enough, because it could be
+// client-supplied data of the last event.
 func (l *Log) recoverLast(base uint64) error {
 	f, err := l.open(base)
 	if err != nil {
@@ -259,7 +258,7 @@ func (l *Log) recoverLast(base uint64) error {
 	l.times = s.lastTime
 	if f.size > s.end {
 		sealed := *t
-		if ok, err := f.ends(s.end, sealed.footer()); err != nil {
+		if ok, err := f.endsWith(s.end, sealed.footer()); err != nil {
 			return err
 		} else if ok {
 			*s = sealed.segment
@@ -274,8 +273,8 @@ func (l *Log) recoverLast(base uint64) error {
 	return nil
 }
 
-// ends reports whether the file ends with b, beginning at off.
-func (f *file) ends(off int64, b []byte) (bool, error) {
+// endsWith reports whether the file's contents from off to the end equal b.
+func (f *file) endsWith(off int64, b []byte) (bool, error) {
 	if f.size-off != int64(len(b)) {
 		return false, nil
 	}
@@ -286,8 +285,8 @@ func (f *file) ends(off int64, b []byte) (bool, error) {
 	return bytes.Equal(got, b), nil
 }
 
-// scan reads all frames of the segment with P and checks them. What it returns ends with P; frames
-// after that raise tailIndex.
+// scan verifies the frames of the segment that contains the savepoint, and returns the prefix up to the savepoint.
+// Intact frames after it only advance l.tailIndex and l.applied.
 func (l *Log) scan(f *file) (*checkedPart, error) {
 	t := newCheckedPart(f)
 	t.lastTime = l.times
@@ -298,10 +297,10 @@ func (l *Log) scan(f *file) (*checkedPart, error) {
 	k := f.frames(f.size)
 	defer k.release()
 	k.seek(t.end)
-	return t, l.tail(k, t.last+1, t.lastTime)
+	return t, l.scanTail(k, t.last+1, t.lastTime)
 }
 
-// beforeSavepoint adds to damage how much is intact before it.
+// beforeSavepoint annotates a *CorruptError with the last intact position and the savepoint position.
 func beforeSavepoint(err error, last, savepoint uint64) error {
 	var c *CorruptError
 	if errors.As(err, &c) {
@@ -310,8 +309,8 @@ func beforeSavepoint(err error, last, savepoint uint64) error {
 	return err
 }
 
-// recoverTail looks for intact frames in a segment that begins after P. They count even if frames
-// before them are lost: their presence means that Raft had acknowledged them.
+// recoverTail scans a segment that starts after the savepoint for intact frames. They advance l.tailIndex even if
+// earlier frames are lost, because their presence proves that their Raft entries were committed.
 func (l *Log) recoverTail(base uint64) error {
 	f, err := openFile(l.dir.fs, l.path(base), base)
 	if isCorrupt(err) {
@@ -326,14 +325,14 @@ func (l *Log) recoverTail(base uint64) error {
 	}
 	k := f.frames(f.size)
 	defer k.release()
-	return l.tail(k, base, l.times)
+	return l.scanTail(k, base, l.times)
 }
 
-// tail raises tailIndex by the frames from k.off on, up to the first that is not intact, and
-// applied by those that nothing is missing before.
-func (l *Log) tail(k *frameReader, next uint64, time int64) error {
+// scanTail reads frames from k.off up to the first corrupt one. Each frame advances l.tailIndex, and also l.applied if
+// no earlier event is missing.
+func (l *Log) scanTail(k *frameReader, next uint64, time int64) error {
 	var offsets []uint32
-	joined := next == l.applied+1 // nothing is missing before
+	contiguous := next == l.applied+1
 	for k.off < k.limit {
 		var err error
 		if offsets, err = k.readFrame(next, time, offsets[:0], nil); isCorrupt(err) {
@@ -344,22 +343,22 @@ func (l *Log) tail(k *frameReader, next uint64, time int64) error {
 		}
 		next, time = k.frame.last()+1, k.frame.time
 		l.tailIndex = max(l.tailIndex, k.frame.index)
-		if joined {
+		if contiguous {
 			l.applied = k.frame.last()
 		}
 	}
 	return nil
 }
 
-// readFrame reads the frame at k.off with all its records. It must begin at position next and not
-// before time. The records' offsets, from the start of the frame, are appended to offsets. A
-// decoder also checks the digests of payloads; without one their CRCs are enough.
+// readFrame reads and verifies the frame at k.off. The frame must start at position next and have a timestamp of at
+// least time. It appends the record offsets, relative to the frame, to offsets. If d is nil, CRCs are verified but
+// payload digests are not.
 func (k *frameReader) readFrame(next uint64, time int64, offsets []uint32, d *decoder) ([]uint32, error) {
 	if err := k.enter(); err != nil {
 		return offsets, err
 	}
 	if k.frame.first != next || k.frame.time < time {
-		return offsets, k.damage(k.start, "frame does not follow the one before")
+		return offsets, k.damage(k.start, "frame does not follow the previous frame")
 	}
 	for k.left > 0 {
 		offsets = append(offsets, uint32(k.off-k.start))
@@ -371,7 +370,7 @@ func (k *frameReader) readFrame(next uint64, time int64, offsets []uint32, d *de
 		if d != nil {
 			err = d.verify(r, next, k.frame.time)
 		} else {
-			err = isPlaced(r.header(), next, k.frame.time)
+			err = checkPositionAndTime(r.header(), next, k.frame.time)
 		}
 		if err != nil {
 			return offsets, corrupt(k.path, at, err)
@@ -381,10 +380,10 @@ func (k *frameReader) readFrame(next uint64, time int64, offsets []uint32, d *de
 	return offsets, nil
 }
 
-const errNotNext = formatError("record is not the next one of its frame")
+const errNotNext = formatError("record position or time does not match its frame")
 
-// isPlaced checks position and time in a record's header.
-func isPlaced(header []byte, position uint64, time int64) error {
+// checkPositionAndTime verifies that a record header has the expected position and timestamp.
+func checkPositionAndTime(header []byte, position uint64, time int64) error {
 	p, err := peekHeader(header)
 	if err == nil && (p.position != position || p.time != time) {
 		err = errNotNext

@@ -361,8 +361,8 @@ func TestRecovery_Damage(t *testing.T) {
 		{"file in the middle is missing", without(1), end, 2, "is missing"},
 		{"file of the savepoint is missing", without(2), end, 2, "the savepoint is at"},
 		{"file of the savepoint and later are missing", without(2, 3, 4), end, 2, "the savepoint is at"},
-		{"file of the savepoint is empty", cutShort(2, 0), end, 2, "ends too early"},
-		{"file of the savepoint is torn", cutShort(2, 300), end, 2, "ends too early"},
+		{"file of the savepoint is empty", cutShort(2, 0), end, 2, "unexpected end of data"},
+		{"file of the savepoint is torn", cutShort(2, 300), end, 2, "unexpected end of data"},
 		{"file of the savepoint has its header only", cutShort(2, 64), end, 2, "the savepoint is at"},
 		{"footer is missing before the savepoint", shorten(1, 112), inside, 2, "no footer"},
 		{"trailer is zero before the savepoint", zero(1, -112, 112), inside, 2, "no footer"},
@@ -371,7 +371,7 @@ func TestRecovery_Damage(t *testing.T) {
 		{"a file of another log", otherLog(1), end, 2, "log id"},
 		{"first file of another log", otherLog(0), end, 2, "log id"},
 		{"a file under another name", func(s *scene) { s.all[s.names[1]] = s.all[s.names[2]] }, end, 2, "base position"},
-		{"a file that overlaps", func(s *scene) { s.all[SegmentName(2)] = s.all[s.names[1]] }, end, 2, "the file before ends"},
+		{"a file that overlaps", func(s *scene) { s.all[SegmentName(2)] = s.all[s.names[1]] }, end, 2, "the previous segment ends"},
 	} {
 		t.Run(strings.ReplaceAll(test.name, " ", "_"), func(t *testing.T) {
 			s := newScene(t)

@@ -6,9 +6,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// VerifySealed checks a sealed segment of the log as VerifySegment does, through another vfs.FS of
-// the same files, which may limit the speed. An intact file that is not the one that was sealed is
-// damage, too.
+// VerifySealed verifies one of the log's sealed segments like VerifySegment. It reads through fs, which must expose the
+// same files and may be rate-limited. A file that is intact but differs from the segment that was sealed also counts as
+// corrupt.
 func (l *Log) VerifySealed(fs vfs.FS, name string) error {
 	want, err := l.sealedInfo(name)
 	if err != nil {
@@ -17,9 +17,9 @@ func (l *Log) VerifySealed(fs vfs.FS, name string) error {
 	return verifyAs(fs, l.path(want.Base), want, l.isErased)
 }
 
-// Replace replaces a damaged sealed segment by the file at path, on the same file system. That file
-// must be the same segment, intact and synced; it is verified first. Readers of the damaged file
-// keep it open until they finish. Erased payloads must be wiped again afterwards.
+// Replace replaces a corrupt sealed segment with the file at path, which must be a synced copy of the same segment on
+// the same file system. It verifies the copy first. Reads in progress finish on the old file. The caller must wipe
+// erased payloads again afterwards.
 func (l *Log) Replace(name, path string) error {
 	want, err := l.sealedInfo(name)
 	if err != nil {
@@ -35,13 +35,13 @@ func (l *Log) Replace(name, path string) error {
 	}
 	l.rewrites.lock()
 	defer l.rewrites.files.Unlock()
-	if l.Wiped() > 0 { // the new file may have payloads that are erased here
+	if l.Wiped() > 0 { // the copy may contain payloads that this node had already wiped
 		if err := l.NoteWiped(0); err != nil {
 			return err
 		}
 	}
 	if err := fs.Rename(path, l.path(want.Base)); err != nil {
-		return fmt.Errorf("put %s in place: %w", name, err)
+		return fmt.Errorf("replace %s: %w", name, err)
 	}
 	l.handles.drop(want.Base)
 	if err := l.dir.sync(); err != nil {
@@ -75,7 +75,7 @@ func (l *Log) durableSegment(name string) (segment, error) {
 	return *s, nil
 }
 
-// storedSize returns how much space a segment takes, and how it is packed.
+// storedSize returns the on-disk size and compression codec of a segment file.
 func storedSize(fs vfs.FS, path string) (int64, codec, error) {
 	f, err := openSegment(fs, path)
 	if err != nil {
@@ -85,7 +85,7 @@ func storedSize(fs vfs.FS, path string) (int64, codec, error) {
 	return size, c, f.Close()
 }
 
-// verifyAs checks that a file is a certain segment.
+// verifyAs verifies the segment file at path and checks that it matches want.
 func verifyAs(fs vfs.FS, path string, want SegmentInfo, erased Erased) error {
 	f, err := openSegment(fs, path)
 	if err != nil {
@@ -98,7 +98,7 @@ func verifyAs(fs vfs.FS, path string, want SegmentInfo, erased Erased) error {
 		return err
 	}
 	if s.info() != want {
-		return &CorruptError{File: path, Reason: "it is whole, but not the segment that was sealed"}
+		return &CorruptError{File: path, Reason: "the file is intact, but is not the segment that was sealed"}
 	}
 	return nil
 }

@@ -6,20 +6,21 @@ import (
 	"sync"
 )
 
-// ErrInterrupted means that an erasure or a repair came first. Nothing has changed.
-var ErrInterrupted = errors.New("another change of the log's files came first")
+// ErrInterrupted means that a concurrent erasure, repair or other rewrite preempted an operation on a segment. The
+// operation left that segment unchanged.
+var ErrInterrupted = errors.New("interrupted by a concurrent change to the log's files")
 
-// rewrites lets one goroutine at a time change or replace files of sealed segments. Packing can take
-// long, so it gives way to the others.
+// rewrites serializes modifications of sealed segment files. Compression can take a long time, so erasures and repairs
+// preempt it.
 type rewrites struct {
 	files syncLock
 
 	mu      sync.Mutex
-	waiting int                     // under mu: how many wait for files in lock
-	stop    context.CancelCauseFunc // under mu: ends the packing; nil = none
+	waiting int                     // number of goroutines blocked in lock; guarded by mu
+	stop    context.CancelCauseFunc // cancels the running compression, if any; guarded by mu
 }
 
-// lock interrupts the packing of a segment. The caller must unlock files.
+// lock cancels any running compression and acquires r.files. The caller must unlock r.files.
 func (r *rewrites) lock() {
 	r.mu.Lock()
 	r.waiting++
@@ -33,7 +34,8 @@ func (r *rewrites) lock() {
 	r.mu.Unlock()
 }
 
-// begin is for packing, which must stop when the context is done, and then call end.
+// begin acquires r.files for a preemptible compression. The caller must stop when the returned context is canceled, and
+// must call end to release the lock.
 func (r *rewrites) begin(ctx context.Context) (_ context.Context, end func()) {
 	r.files.Lock()
 	r.mu.Lock()

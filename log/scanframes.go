@@ -2,32 +2,31 @@ package eventlog
 
 import "fmt"
 
-// Frame describes the Raft entry that added an event, and the other events of that entry.
+// Frame describes the events that one Raft entry added to the log.
 type Frame struct {
-	Index, Term uint64 // of the entry
-	First, Last uint64 // positions of its events
-	Time        int64  // of all of them, nanoseconds
+	Index, Term uint64 // Raft index and term of the entry
+	First, Last uint64 // positions of the frame's first and last event
+	Time        int64  // timestamp of all events in the frame, in nanoseconds
 }
 
-// ScanFrames is Scan for callers that read entry by entry. The event at position from must be the
-// first of its frame, else Next fails. Frame returns the frame of each event. When Next has
-// returned true for the last event of a frame, the whole frame was read and its CRC is right.
+// ScanFrames is like Scan, for callers that process one Raft entry at a time. from must be the first position of a
+// frame, or Next fails. Scanner.Frame returns each event's frame. Once Next returns true for the last event of a frame,
+// the frame's CRC has been verified.
 func (l *Log) ScanFrames(from uint64) *Scanner {
 	s := l.Scan(from)
 	s.frames = true
 	return s
 }
 
-// Frame returns the frame of the event that Next has read. Only a scanner of
-// ScanFrames has it.
+// Frame returns the frame of the current event. It is valid only on a Scanner created by ScanFrames.
 func (s *Scanner) Frame() Frame {
 	h := &s.reader.frame
 	return Frame{Index: h.index, Term: h.term, First: h.first, Last: h.last(), Time: h.time}
 }
 
-// frameAt returns the offset of the frame whose first event has the position, which is not the
-// first of its segment: the frame begins where the record before it ends. Data that a client chose
-// may look like a frame header, but between two records of one frame there are no other bytes.
+// frameAt returns the offset of the frame that starts at position, which must not be the first position of a segment.
+// It identifies the frame header by the gap after the previous record, since records within a frame are contiguous.
+// Matching on content would be unsafe, because client data can imitate a frame header.
 func (l *Log) frameAt(position uint64) (int64, error) {
 	_, size, x, err := l.readHead(position - 1)
 	if err != nil {

@@ -6,8 +6,7 @@ import (
 	"cairn/event"
 )
 
-// Scanner reads events in the order of their positions, or against it. It
-// belongs to one goroutine.
+// Scanner iterates over events in ascending or descending position order. It is not safe for concurrent use.
 //
 //	s := log.Scan(from)
 //	defer s.Close()
@@ -18,15 +17,15 @@ import (
 type Scanner struct {
 	log    *Log
 	back   bool
-	frames bool   // starts at the beginning of a frame
-	stored bool   // returns erased payloads, too, as long as they are not overwritten
+	frames bool   // the scan must start on a frame boundary
+	stored bool   // include erased payloads that are not yet overwritten
 	next   uint64 // position of the event that Next reads next
 
-	base     uint64      // of the current segment; 0 = none
-	readable uint64      // upwards: last position in this segment that can be read without asking the log again
-	reader   frameReader // upwards
-	packed   bool        // this segment is packed; upwards
-	table    table       // downwards
+	base     uint64      // first position of the current segment; 0 before the first read
+	readable uint64      // forward scans: cached last readable position of the current segment
+	reader   frameReader // used by forward scans
+	packed   bool        // forward scans: whether the current segment is compressed
+	table    table       // record offsets for reverse scans
 
 	decoder decoder
 	raw     rawRecord
@@ -35,24 +34,22 @@ type Scanner struct {
 	closed  bool
 }
 
-// textBlock is how many bytes of text the events of a scan share at most: about ten events, so that
-// not each one needs an allocation.
+// textBlock is the size of the arena that backs the strings of scanned events. About ten events share one allocation.
 const textBlock = 2 << 10
 
-// Scan returns a Scanner that reads upwards, beginning with the event at position from.
+// Scan returns a Scanner that reads forward, starting at position from.
 func (l *Log) Scan(from uint64) *Scanner {
 	return &Scanner{log: l, next: max(from, 1), decoder: decoder{block: textBlock}}
 }
 
-// ScanBack returns a Scanner that reads downwards to position 1, beginning with the event at
-// position from, or at Last if from is higher.
+// ScanBack returns a Scanner that reads backward to position 1, starting at position from, or at Last if from is
+// higher.
 func (l *Log) ScanBack(from uint64) *Scanner {
 	return &Scanner{log: l, back: true, next: min(from, l.Last()), decoder: decoder{block: textBlock}}
 }
 
-// Next reads the next event, and reports whether there is one. Upwards it returns false at the end
-// of the log; after more events were appended it can be called again. After an error it always
-// returns false.
+// Next advances to the next event and reports whether there is one. A forward scan returns false at the end of the log,
+// and can resume after more events are appended. After an error, Next always returns false.
 func (s *Scanner) Next() bool {
 	if s.err != nil || s.closed {
 		return false
@@ -69,9 +66,8 @@ func (s *Scanner) Next() bool {
 	return ok
 }
 
-// Event returns the event that Next has read. It is valid until the next call of Next, Release or
-// Close, which reuse the memory of Data, Meta and Tags. Its strings stay valid, but keeping one
-// keeps textBlock bytes in memory.
+// Event returns the current event. It is valid until the next call to Next, Release or Close, which reuse the memory of
+// Data, Meta and Tags. Its strings stay valid, but retaining one keeps textBlock bytes in memory.
 func (s *Scanner) Event() *event.Event { return &s.event }
 
 // Header returns the record header of the event that Next has read, valid as long as Event is.
@@ -80,11 +76,10 @@ func (s *Scanner) Header() []byte { return s.raw.header() }
 // Salt returns the salt of the event that Next has read.
 func (s *Scanner) Salt() [16]byte { return [16]byte(s.raw.salted[:saltSize]) }
 
-// Err returns the error that ended the scan, a *CorruptError for damage; nil at the end of the log.
+// Err returns the error that stopped the scan, or nil at the end of the log. Corruption is reported as a *CorruptError.
 func (s *Scanner) Err() error { return s.err }
 
-// Release frees the memory of data that was read ahead. It is for callers that may wait long before
-// they call Next again.
+// Release frees the read buffers without ending the scan. Call it before a long pause between calls to Next.
 func (s *Scanner) Release() {
 	s.reader.release()
 	s.table.window.release()
@@ -97,7 +92,7 @@ func (s *Scanner) Close() {
 	s.Release()
 }
 
-// up reads the event at s.next, going upwards.
+// up reads the event at s.next in a forward scan.
 func (s *Scanner) up() (bool, error) {
 	if s.next > s.readable {
 		if ok, err := s.extend(); !ok {
@@ -127,15 +122,15 @@ func (s *Scanner) up() (bool, error) {
 	return true, nil
 }
 
-// enter reads a frame header. Frames become readable as a whole. One that extended past the
-// readable part would never be checked to its end.
+// enter reads a frame header and checks its position range. Frames become readable atomically, so a frame that extends
+// past s.readable is corrupt. It must be rejected here, because the scan would never reach its CRC check.
 func (s *Scanner) enter() error {
 	k := &s.reader
 	if err := k.enter(); err != nil {
 		return err
 	}
 	if k.frame.first != s.next || k.frame.last() > s.readable {
-		return k.damage(k.start, "frame does not follow the one before")
+		return k.damage(k.start, "frame does not follow the previous frame")
 	}
 	return nil
 }
@@ -152,8 +147,8 @@ func (s *Scanner) take(r rawRecord) error {
 	return samePosition(s.event.Position, s.next)
 }
 
-// extend updates how far the scanner can read upwards, and moves to the next segment if necessary.
-// ok is false at the end of the log.
+// extend refreshes the readable range of a forward scan and moves to the next segment if necessary. ok is false at the
+// end of the log.
 func (s *Scanner) extend() (ok bool, err error) {
 	l := s.log
 	last := l.Last()
@@ -188,7 +183,7 @@ func (s *Scanner) extend() (ok bool, err error) {
 	return true, nil
 }
 
-// begin returns the offset at which to start reading upwards in the middle of a segment.
+// begin returns the start offset for a forward scan that starts in the middle of a segment.
 func (s *Scanner) begin() (int64, error) {
 	if s.frames {
 		return s.log.frameAt(s.next)
@@ -197,18 +192,18 @@ func (s *Scanner) begin() (int64, error) {
 	return x.off, err
 }
 
-// table holds a part of a segment's offsets, for a scan downwards.
+// table buffers a range of a segment's record offsets for a reverse scan.
 type table struct {
-	window  window // over the records
+	window  window // read buffer for the records
 	path    string
 	first   uint64   // position of offsets[0]
-	offsets []uint32 // one more than positions: the last is an upper bound for the end of the last record
+	offsets []uint32 // record offsets, plus a final upper bound for the end of the last record
 }
 
-// tablePart is how many offsets are read at once.
+// tablePart is the number of record offsets that a reverse scan loads in one read.
 const tablePart = 1024
 
-// down reads the event at s.next, going downwards.
+// down reads the event at s.next in a reverse scan.
 func (s *Scanner) down() (bool, error) {
 	if s.next == 0 {
 		return false, nil
@@ -222,7 +217,7 @@ func (s *Scanner) down() (bool, error) {
 	i := s.next - t.first
 	off, end := int64(t.offsets[i]), int64(t.offsets[i+1])
 	if off < segmentHeaderSize+frameHeaderSize || end-off < recordOverhead {
-		return false, &CorruptError{File: t.path, Offset: off, Reason: "offsets of the footer make no sense"}
+		return false, &CorruptError{File: t.path, Offset: off, Reason: "record offsets in the footer are invalid"}
 	}
 	b, err := t.window.before(segmentHeaderSize, off, int(end-off))
 	if err != nil {
@@ -254,7 +249,7 @@ func (s *Scanner) loadTable() error {
 		t.first = s.next - tablePart + 1
 	}
 	n := int(s.next - t.first + 1)
-	more := 1 // for the offset after that of s.next
+	more := 1 // also load the following offset, which bounds the record at s.next
 	if s.next == seg.last {
 		more = 0
 	}

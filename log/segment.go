@@ -54,7 +54,7 @@ func decodeSegmentHeader(b []byte) (segmentHeader, error) {
 	var h segmentHeader
 	switch {
 	case len(b) < segmentHeaderSize:
-		return h, formatError("segment header is cut short")
+		return h, formatError("segment header is truncated")
 	case string(b[:8]) != segmentMagic:
 		return h, formatError("not a segment")
 	case binary.LittleEndian.Uint32(b[60:]) != crc(0, b[:60]):
@@ -81,33 +81,33 @@ func decodeSegmentHeader(b []byte) (segmentHeader, error) {
 	return h, nil
 }
 
-// segment describes one segment file in memory. base never changes. The appending goroutine writes
-// the rest under Log.mu (synced: whichever goroutine syncs), and others read it under Log.mu.
+// segment is the in-memory state of one segment file. base, its first position, is immutable. The other fields, except
+// pin, are guarded by Log.mu.
 type segment struct {
 	base    uint64
 	last    uint64 // position of the last event; base-1 while there is none
 	end     int64  // where the frames end and the footer begins
-	size    int64  // bytes written, with the footer
-	synced  int64  // of them, bytes known to be durable
+	size    int64  // bytes written, including the footer
+	synced  int64  // bytes known to be durable
 	sealed  bool   // the footer is written
-	stored  int64  // size of its file once it is sealed; less than size if it is packed
-	codec   codec  // of that file
-	dense   bool   // packing it would not free enough
+	stored  int64  // on-disk size once sealed; less than size if compressed
+	codec   codec  // compression format of the file
+	dense   bool   // skip compression: it would save too little, or the file is corrupt
 	hash    [32]byte
-	offsets []uint32 // of each record; nil once sealed, the footer has them
+	offsets []uint32 // offset of each record; nil once sealed, when the footer stores them
 
 	firstTime, lastTime   int64
 	firstIndex, lastIndex uint64
 
-	pin *handle // kept open until everything is synced; guarded by Log.syncMu once the segment is in Log.segments
+	pin *handle // keeps the file open until it is sealed and synced; guarded by Log.syncMu once the segment is in Log.segments
 }
 
 // SegmentInfo describes a sealed segment.
 type SegmentInfo struct {
-	Name                string // of the file, without directory
+	Name                string // file name without the directory
 	Base, Last          uint64 // positions of its first and last event
-	Size                int64  // of the file
-	FirstTime, LastTime int64  // of the first and the last event, nanoseconds
+	Size                int64  // uncompressed size in bytes
+	FirstTime, LastTime int64  // timestamps of the first and last event, in nanoseconds
 	Hash                [32]byte
 }
 
@@ -121,7 +121,7 @@ func (s *segment) info() SegmentInfo {
 // has reports whether the segment contains a position.
 func (s *segment) has(position uint64) bool { return s.base <= position && position <= s.last }
 
-// add adds one frame. offsets are those of its records, from the start of the frame.
+// add updates the segment's state for one appended frame. offsets are the record offsets relative to the frame.
 func (s *segment) add(h *frameHeader, offsets []uint32) {
 	if s.last < s.base {
 		s.firstTime, s.firstIndex = h.time, h.index
@@ -135,7 +135,7 @@ func (s *segment) add(h *frameHeader, offsets []uint32) {
 	s.size = s.end
 }
 
-// seal ends the segment with a footer of size bytes.
+// seal marks the segment as sealed by a footer of size bytes.
 func (s *segment) seal(hash [32]byte, size int64) {
 	s.sealed, s.hash, s.offsets = true, hash, nil
 	s.size += size
@@ -150,7 +150,7 @@ func (s *segment) trailer(sum [32]byte) trailer {
 	}
 }
 
-// sealedSegment returns the segment that a file with this trailer and size holds.
+// sealedSegment builds the in-memory state of a sealed segment from its trailer and size.
 func sealedSegment(t *trailer, size int64) *segment {
 	return &segment{
 		base: t.first, last: t.last, end: t.footer, size: size, synced: size, stored: size, sealed: true, hash: t.hash,

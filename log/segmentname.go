@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// LogID names one history.
+// LogID identifies one event history. A restored or recovered log gets a new ID.
 type LogID [16]byte
 
 const (
@@ -14,14 +14,14 @@ const (
 	baseDigits    = 20
 )
 
-// SegmentName returns the name of the file whose first event stands at base.
+// SegmentName returns the file name of the segment whose first event has position base.
 func SegmentName(base uint64) string {
 	s := strconv.FormatUint(base, 10)
 	return strings.Repeat("0", baseDigits-len(s)) + s + segmentSuffix
 }
 
-// parseSegmentName reports the base that a file's name says, and whether it is
-// the name of a segment.
+// parseSegmentName returns the first position encoded in a segment file name. ok is false if name is not a segment
+// name.
 func parseSegmentName(name string) (base uint64, ok bool) {
 	digits, found := strings.CutSuffix(name, segmentSuffix)
 	if !found || len(digits) != baseDigits {

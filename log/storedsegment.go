@@ -6,13 +6,13 @@ import (
 	"io"
 )
 
-// storedSegment reads the file of a packed segment as it is stored. No file stays open between two reads. If the
-// segment was packed again meanwhile, that is an error.
+// storedSegment reads the raw, compressed bytes of a packed segment. It holds no handle between reads. Reads fail with
+// ErrInterrupted if a rewrite has changed the file's size.
 type storedSegment struct {
 	handles *handles
 	base    uint64
 	path    string
-	size    int64 // of the file
+	size    int64 // compressed file size
 }
 
 func (s *storedSegment) acquire() (*handle, *packedFile, error) {
@@ -37,7 +37,7 @@ func (s *storedSegment) ReadAt(b []byte, off int64) (int, error) {
 	return p.File.ReadAt(b, off)
 }
 
-// WriteTo writes the file after it has verified the whole segment. What it writes is compared with the same checksums
+// WriteTo verifies the whole segment and then copies the compressed file to w, checking the CRCs of the copied bytes
 // again.
 func (s *storedSegment) WriteTo(w io.Writer) (int64, error) {
 	h, p, err := s.acquire()
@@ -54,7 +54,7 @@ func (s *storedSegment) WriteTo(w io.Writer) (int64, error) {
 	return p.stored, nil
 }
 
-// copyTo writes the packed file.
+// copyTo copies the compressed file to w and verifies its CRCs.
 func (p *packedFile) copyTo(w io.Writer) error {
 	header := p.encode(p.segment)
 	if _, err := w.Write(header[:]); err != nil {

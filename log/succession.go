@@ -14,13 +14,12 @@ import (
 	"cairn/event"
 )
 
-// 'cairn recover' gives a log a new id. Its sealed files stay as they are, so the files of one log
-// may have different ids. A file with another id than the file before begins with an event that
-// names both ids: TypeLogRestored.
+// 'cairn recover' gives a log a new ID without rewriting its sealed segments, so the segments of one log can have
+// different IDs. A segment whose ID differs from its predecessor's starts with a TypeLogRestored event that records
+// both IDs.
 
-// Succeed seals the active segment and gives the log another id. The next frame begins a segment
-// with the new id. Its first event must be the one that names both ids: a log without it can't be
-// opened.
+// Succeed seals the active segment and changes the log ID. The next frame starts a segment with the new ID. Its first
+// event must be the TypeLogRestored event that records both IDs, or the log cannot be reopened.
 func (l *Log) Succeed(id LogID) error {
 	if err := l.writable(); err != nil {
 		return err
@@ -33,7 +32,7 @@ func (l *Log) Succeed(id LogID) error {
 	}
 	if l.active != nil {
 		if err := l.seal(); err != nil {
-			return l.poison(fmt.Errorf("end the log at position %d: %w", l.Last(), err))
+			return l.poison(fmt.Errorf("seal the log at position %d: %w", l.Last(), err))
 		}
 	}
 	h := *l.identity.Load()
@@ -52,9 +51,8 @@ func LogOf(fs vfs.FS, path string) (LogID, error) {
 	return f.header.logID, f.Close()
 }
 
-// follows checks that a segment continues the log of the segment before it. Its log id must be the
-// same, or its first event must say that the log has this new id now. before and the result have
-// base 0.
+// follows checks that f belongs to the same log as the previous segment, whose header is before. The log IDs must
+// match, or f's first event must record the change of ID. It returns f's header. The base field is 0 in both headers.
 func (f *file) follows(before *segmentHeader) (*segmentHeader, error) {
 	h := f.header
 	h.base = 0
@@ -64,7 +62,7 @@ func (f *file) follows(before *segmentHeader) (*segmentHeader, error) {
 	case *before == h:
 		return before, nil
 	}
-	foreign := f.corrupt(0, formatError("log id or segment size is not that of the files before"))
+	foreign := f.corrupt(0, formatError("log id or segment size differs from the previous segment"))
 	if h.segmentSize != before.segmentSize {
 		return nil, foreign
 	}
@@ -89,9 +87,8 @@ func (f *file) follows(before *segmentHeader) (*segmentHeader, error) {
 	return &h, nil
 }
 
-// Relabel writes a copy of a sealed segment with another log id, and with the hash that follows
-// from it. All frames are verified. The contents of the copy are synced, but not its directory: the
-// caller must sync that.
+// Relabel copies a sealed segment with a different log ID and a recomputed hash, verifying all frames. It syncs the
+// copy, but the caller must sync the directory.
 func Relabel(fs vfs.FS, from, to string, id LogID) error {
 	f, err := openSegment(fs, from)
 	if err != nil {

@@ -74,7 +74,7 @@ func TestSucceed(t *testing.T) {
 		fs, events := succeeded(t, wrong)
 		_, err := Open(Options{FS: fs, Dir: "log", Through: uint64(len(events)), Flush: -1})
 		found, _ := checkAll(t, files(t, fs), uint64(len(events)))
-		if !isCorrupt(err) || !strings.Contains(err.Error(), "not that of the files before") || len(found) == 0 {
+		if !isCorrupt(err) || !strings.Contains(err.Error(), "differs from the previous segment") || len(found) == 0 {
 			t.Errorf("%s: Open says %v, Check found %v", what, err, found)
 		}
 	}

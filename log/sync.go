@@ -2,24 +2,23 @@ package eventlog
 
 import "fmt"
 
-// syncLock is a mutex for work that takes long. Whoever waits for it waits for a channel: the simulated
-// clock of a test would stand still while a goroutine waits for a sync.Mutex.
+// syncLock is a channel-based mutex for long operations. A goroutine blocked on a sync.Mutex would stall the fake clock
+// of testing/synctest; one blocked on a channel does not.
 type syncLock chan struct{}
 
 func (l syncLock) Lock()   { l <- struct{}{} }
 func (l syncLock) Unlock() { <-l }
 
-// Sync makes all events up to position through durable, and the names of their files. It may run
-// while Append does; it then covers at least what was appended before the call. After any error the
-// log stops writing: a failed sync is never repeated, because the system may have dropped the data
-// that it could not write.
+// Sync makes all events up to position through durable, including the directory entries of their files. It may run
+// concurrently with Append, and covers at least the events appended before the call. After an error the log rejects all
+// writes. A failed sync is never retried, because the kernel may have dropped the dirty pages.
 func (l *Log) Sync(through uint64) error {
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
 	if err := l.writable(); err != nil {
 		return err
 	}
-	// Read before the files are synced: files created later hold later positions.
+	// Load the count before syncing. Files created after this point hold only later positions.
 	created := l.created.Load()
 	if err := l.syncSegmentsLocked(through); err != nil {
 		return l.poison(err)
@@ -33,8 +32,8 @@ func (l *Log) Sync(through uint64) error {
 	return nil
 }
 
-// syncSegmentsLocked syncs every segment with events up to through whose bytes are not all known to
-// be durable. l.syncMu is held.
+// syncSegmentsLocked syncs every segment that has unsynced bytes and starts at or before position through. The caller
+// must hold l.syncMu.
 func (l *Log) syncSegmentsLocked(through uint64) error {
 	for _, s := range l.unsyncedSegments(through) {
 		l.mu.RLock()

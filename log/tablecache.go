@@ -5,32 +5,34 @@ import (
 	"sync/atomic"
 )
 
-// A read of one packed event first needs some bytes of the footer, and then some of the block table. Each of these reads
-// takes as long as that of the block itself, even if the system has the file in memory. So lines of both tables are kept.
-// They have only offsets and checksums, about 7 bytes for an event. A line that is missing costs the one read that it replaces.
+// A point read from a packed file first reads the footer's offset table and then the block table. Each of these reads
+// costs as much as reading the block itself, even from the page cache, so both tables are cached in fixed-size lines.
+// They contain only offsets and checksums, about 7 bytes per event. A cache miss costs one read, the same as without
+// the cache.
 const (
-	tableLine  = 256 // bytes
+	tableLine  = 256 // cache line size in bytes
 	tableLines = 64 << 10
 )
 
-// tableCache has the lines that were read last, for all files together. Each line has one place, where it replaces
-// any other. Places that were never used take no memory.
+// tableCache is a direct-mapped cache of offset table and block table lines, shared by all packed files. Slots that
+// were never used occupy no physical memory.
 var tableCache [tableLines]struct {
 	mu    sync.Mutex
-	id    uint64 // of the line; 0 = none
+	id    uint64 // ID of the cached line; 0 if the slot is empty
 	bytes [tableLine]byte
 }
 
-// lineIDs is the highest id that a line has. Ids are never used again, so a file that replaces another one finds nothing of it.
+// lineIDs is the highest cache line ID allocated so far. IDs are never reused, so a replacement file cannot hit stale
+// lines.
 var lineIDs atomic.Uint64
 
-// reserveLines returns the id of the first line of a file's tables. The others follow it, and so do their places.
+// reserveLines allocates consecutive cache line IDs for the file's tables and returns the first.
 func (p *packedFile) reserveLines() uint64 {
 	lines := uint64(max(p.stored-p.table, 0)/tableLine + 1)
 	return lineIDs.Add(lines) - lines + 1
 }
 
-// lineAt returns the id of the line with an offset of the file, and which part of the file it has.
+// lineAt returns the ID and byte range of the cache line that contains file offset off.
 func (p *packedFile) lineAt(off int64) (id uint64, from, to int64) {
 	n := (off - p.table) / tableLine
 	from = p.table + n*tableLine
@@ -67,14 +69,14 @@ func (p *packedFile) readTables(b []byte, off int64) (n int, err error) {
 	return n, nil
 }
 
-// prefetchTables asks the disk for what readTables may need for a part of the file.
+// prefetchTables issues a prefetch hint for the cache lines that readTables needs for a range of the file.
 func (p *packedFile) prefetchTables(off, length int64) error {
 	_, from, _ := p.lineAt(off)
 	_, _, to := p.lineAt(off + length - 1)
 	return p.File.Prefetch(from, max(to-from, length))
 }
 
-// tables is the file as readTables reads it.
+// tables adapts packedFile.readTables to io.ReaderAt.
 type tables struct{ file *packedFile }
 
 // ReadAt implements io.ReaderAt.

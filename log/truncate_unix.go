@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// truncate truncates a file of the operating system, which needs no free space on a full disk. done
-// is false if it is no such file, if it is packed, or if another image has a hard link to it.
+// truncate truncates a segment in place, which works even on a full disk. done is false if the file has no OS file
+// descriptor, is compressed, or has another hard link. The caller must then write a truncated copy.
 func (l *Log) truncate(name string, size int64) (done bool, err error) {
 	f, err := l.dir.open(name)
 	if errors.Is(err, errPacked) {
@@ -30,7 +30,7 @@ func (l *Log) truncate(name string, size int64) (done bool, err error) {
 		}
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
-		return false, fmt.Errorf("cut %s: %w", name, err)
+		return false, fmt.Errorf("truncate %s: %w", name, err)
 	}
 	return done, nil
 }

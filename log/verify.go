@@ -7,8 +7,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// VerifySegment reads a sealed segment and checks all of it: header, frames, every CRC and digest,
-// and the footer. Damage is a *CorruptError. The file's name must be that of a segment.
+// VerifySegment verifies a whole sealed segment: the header, the frames, every CRC and digest, and the footer. It
+// returns a *CorruptError on corruption. The file must have a valid segment name.
 func VerifySegment(fs vfs.FS, path string) (SegmentInfo, error) {
 	f, err := openSegment(fs, path)
 	if err != nil {
@@ -22,8 +22,9 @@ func VerifySegment(fs vfs.FS, path string) (SegmentInfo, error) {
 	return s.info(), nil
 }
 
-// VerifyWiped checks a sealed segment as VerifySegment does, or another one up to the position last as PrefixTo does. It returns the hash
-// of a sealed one, and the positions of the events whose payloads were overwritten.
+// VerifyWiped verifies a segment and returns the positions whose payloads were zeroed. If sealed is true, it verifies
+// the whole file like VerifySegment and also returns its hash. Otherwise it verifies up to position last, like
+// PrefixTo.
 func VerifyWiped(fs vfs.FS, path string, last uint64, sealed bool) (hash [32]byte, wiped []uint64, err error) {
 	f, err := openSegment(fs, path)
 	if err != nil {
@@ -42,7 +43,7 @@ func VerifyWiped(fs vfs.FS, path string, last uint64, sealed bool) (hash [32]byt
 	return s.hash, wiped, nil
 }
 
-// SealedInfo describes a sealed segment as its footer does. It reads nothing else.
+// SealedInfo returns the summary stored in a sealed segment's footer, without reading the frames.
 func SealedInfo(fs vfs.FS, path string) (SegmentInfo, error) {
 	f, err := openSegment(fs, path)
 	if err != nil {
@@ -56,7 +57,7 @@ func SealedInfo(fs vfs.FS, path string) (SegmentInfo, error) {
 	return sealedSegment(&t, f.size).info(), nil
 }
 
-// openSegment opens a segment file that no open log owns. The caller closes it.
+// openSegment opens a segment file by path, independently of any open Log. The caller must close it.
 func openSegment(fs vfs.FS, path string) (*file, error) {
 	base, ok := parseSegmentName(fs.PathBase(path))
 	if !ok {
@@ -86,15 +87,15 @@ func (f *file) verifyWith(d *decoder) (*segment, error) {
 	if err := read.extend(f, t.footer, math.MaxUint64, d); err != nil {
 		return nil, err
 	}
-	same, err := f.ends(t.footer, read.footer())
+	same, err := f.endsWith(t.footer, read.footer())
 	if err == nil && !same {
 		err = &CorruptError{File: f.path, Offset: t.footer, Reason: "footer does not match the frames"}
 	}
 	return &read.segment, err
 }
 
-// VerifyPrefix checks the first size bytes of a segment as VerifySegment does a sealed one: they
-// must be its header and whole frames. Damage is a *CorruptError.
+// VerifyPrefix verifies the first size bytes of a segment, which must consist of the header and complete frames. It
+// returns a *CorruptError on corruption.
 func VerifyPrefix(fs vfs.FS, path string, size int64) error {
 	f, err := openSegment(fs, path)
 	if err != nil {
@@ -104,7 +105,8 @@ func VerifyPrefix(fs vfs.FS, path string, size int64) error {
 	return f.verifyPrefix(size)
 }
 
-// VerifyPrefix is VerifyPrefix of a segment of the log, whose payloads may be overwritten meanwhile.
+// VerifyPrefix is like the function VerifyPrefix for one of this log's segments, but tolerates payloads that a
+// concurrent erasure is overwriting.
 func (l *Log) VerifyPrefix(name string, size int64) error {
 	f, err := openSegment(l.dir.fs, l.dir.join(name))
 	if err != nil {
@@ -117,13 +119,12 @@ func (l *Log) VerifyPrefix(name string, size int64) error {
 
 func (f *file) verifyPrefix(size int64) error {
 	if size > f.size {
-		return &CorruptError{File: f.path, Offset: f.size, Reason: "the file ends too early"}
+		return &CorruptError{File: f.path, Offset: f.size, Reason: "the file is truncated"}
 	}
 	return newCheckedPart(f).extend(f, size, math.MaxUint64, new(decoder))
 }
 
-// verify checks a record whose CRCs match: its digest, and that it stands at a position in a frame
-// of a time.
+// verify checks the digest, position and timestamp of a record whose CRCs were already verified.
 func (d *decoder) verify(r rawRecord, position uint64, time int64) error {
 	if err := d.parse(r.header()); err != nil {
 		return err

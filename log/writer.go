@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-var errAppended = errors.New("frame was appended already")
+var errAppended = errors.New("frame was already appended")
 
 // Create sets the log id and the segment size of an empty log. The first Append creates the first
 // file.
@@ -18,7 +18,7 @@ func (l *Log) Create(id LogID, segmentSize int64) error {
 	case l.todo != nil:
 		return ErrNotCut
 	case l.identity.Load() != nil:
-		return errors.New("create event log: it was created before")
+		return errors.New("create event log: the log already exists")
 	case segmentSize < MinSegmentSize || segmentSize > MaxSegmentSize:
 		return fmt.Errorf("create event log: segment size %d is not between %d and %d", segmentSize, MinSegmentSize, MaxSegmentSize)
 	}
@@ -26,11 +26,10 @@ func (l *Log) Create(id LogID, segmentSize int64) error {
 	return nil
 }
 
-// Append writes the frame to the active segment. Its events can be read when Append returns, and
-// are durable after the next Sync. If the segment already has a frame and would exceed the segment
-// size, it is sealed and a new one begins. A frame without events does nothing. Afterwards b must
-// be Reset before it is used again. After any error the log stops writing, and later calls return
-// ErrPoisoned.
+// Append writes the frame to the active segment. Its events are readable when Append returns, and durable after the
+// next Sync. If the frame would make a non-empty segment exceed the segment size, Append seals that segment and starts
+// a new one. An empty frame is ignored. b must be Reset before it is reused. After an encoding or write error, all
+// further writes return ErrPoisoned.
 func (l *Log) Append(b *FrameBuilder) error {
 	if err := l.writable(); err != nil {
 		return err
@@ -74,7 +73,7 @@ func (l *Log) append(b *FrameBuilder) error {
 		head, _, _ := recordSizes(frame[o:])
 		l.hash.Write(frame[o : int(o)+head])
 	}
-	// A vfs.File may change the bytes that it writes.
+	// Prevent reuse of the frame, because a vfs.File may modify the buffer that it writes.
 	b.err = errAppended
 	if err := l.write(frame, l.active.end); err != nil {
 		return err
@@ -110,11 +109,11 @@ func (l *Log) publish(h *frameHeader, offsets []uint32) {
 	l.mu.Unlock()
 	l.times = h.time
 	l.last.Store(h.last())
-	l.wrote(written)
+	l.countWritten(written)
 }
 
-// wrote counts n bytes written to a segment.
-func (l *Log) wrote(n int64) {
+// countWritten adds n written bytes to the metrics and to the background sync's byte count.
+func (l *Log) countWritten(n int64) {
 	l.bytes.Add(n)
 	l.unsynced.Add(n)
 	l.flusher.wrote(n)
@@ -131,7 +130,7 @@ func (l *Log) roll(base uint64) error {
 	l.created.Add(1)
 	l.file = f
 	l.active = &segment{base: base, last: base - 1, end: segmentHeaderSize, size: segmentHeaderSize}
-	// A second handle is read and synced: one handle must not be written and synced at the same time.
+	// Open a second handle for reads and syncs, because a vfs.File must not be written and synced concurrently.
 	if l.active.pin, err = l.handles.acquire(base); err != nil {
 		return err
 	}
@@ -143,7 +142,8 @@ func (l *Log) roll(base uint64) error {
 	return l.write(b[:], 0)
 }
 
-// seal writes the footer of the active segment. Afterwards there is no active one.
+// seal writes the active segment's footer and closes its write handle. The log has no active segment until the next
+// roll.
 func (l *Log) seal() error {
 	s := l.active
 	t := s.trailer([32]byte(l.hash.Sum(nil)))
@@ -160,7 +160,7 @@ func (l *Log) seal() error {
 	l.mu.Unlock()
 	l.file, l.active, l.hash = nil, nil, nil
 	l.rolls.Add(1)
-	l.wrote(size)
+	l.countWritten(size)
 	l.logger.Debug("segment sealed", "segment", SegmentName(s.base), "last", s.last, "bytes", s.size)
 	return nil
 }

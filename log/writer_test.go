@@ -125,7 +125,7 @@ func TestWriter_Refuses(t *testing.T) {
 		do   func(b *FrameBuilder)
 		want string
 	}{
-		{"not begun", func(b *FrameBuilder) { *b = FrameBuilder{}; b.Add(&good, testSalt(4)) }, "not begun"},
+		{"not begun", func(b *FrameBuilder) { *b = FrameBuilder{}; b.Add(&good, testSalt(4)) }, "not reset before use"},
 		{"position leaves a gap", func(b *FrameBuilder) {
 			b.Reset(9, 1, 5, 100)
 			e := with(func(e *event.Event) { e.Position = 5 })
@@ -140,13 +140,13 @@ func TestWriter_Refuses(t *testing.T) {
 			b.Reset(9, 1, 4, 100)
 			e := with(func(e *event.Event) { e.Position = 5 })
 			b.Add(&e, testSalt(5))
-		}, "next one of the frame"},
+		}, "frame's next position"},
 		{"time goes back", func(b *FrameBuilder) {
 			b.Reset(9, 1, 4, 1)
 			e := with(func(e *event.Event) { e.Time = 1 })
 			b.Add(&e, testSalt(4))
 		}, "is before that"},
-		{"time is not the frame's", func(b *FrameBuilder) { b.Reset(9, 1, 4, 101); b.Add(&good, testSalt(4)) }, "not that of the frame"},
+		{"time is not the frame's", func(b *FrameBuilder) { b.Reset(9, 1, 4, 101); b.Add(&good, testSalt(4)) }, "differs from the frame's time"},
 		{"no version", func(b *FrameBuilder) {
 			b.Reset(9, 1, 4, 100)
 			e := with(func(e *event.Event) { e.Version = 0 })
@@ -154,7 +154,7 @@ func TestWriter_Refuses(t *testing.T) {
 		}, "no version"},
 		{"payload too large", func(b *FrameBuilder) { b.Reset(9, 1, 4, 100); b.Add(&huge, testSalt(4)) }, "payload is too large"},
 		{"header too large", func(b *FrameBuilder) { b.Reset(9, 1, 4, 100); b.Add(&long, testSalt(4)); b.Add(&good, testSalt(4)) }, "header is too large"},
-		{"appended twice", func(b *FrameBuilder) {}, "appended already"},
+		{"appended twice", func(b *FrameBuilder) {}, "already appended"},
 	} {
 		mem := vfs.NewMem()
 		l := openTest(t, mem, 0)
