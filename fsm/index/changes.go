@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// Changes collects the rows that an append changes, before the append is accepted. One goroutine uses
-// it.
+// Changes buffers the projection rows that an append modifies until the append is accepted. It is not safe for
+// concurrent use.
 type Changes struct {
-	Pairs  []Pair         // each key once
-	Size   int            // of their keys and values, in bytes
-	places map[string]int // indexes in Pairs, by key; nil while there are few
+	Pairs  []Pair         // at most one pair per key
+	Size   int            // total bytes of the keys and values in Pairs
+	places map[string]int // index into Pairs by key; nil until there are manyPairs pairs
 }
 
-// manyPairs is the length from which a map is faster than a linear search.
+// manyPairs is the number of pairs at which a map becomes faster than a linear search.
 const manyPairs = 16
 
 // Reset removes all changes and keeps their memory.
@@ -22,7 +22,7 @@ func (c *Changes) Reset() {
 	c.Pairs, c.Size, c.places = c.Pairs[:0], 0, nil
 }
 
-// Set adds a change, or replaces that of the same key.
+// Set records a change, replacing any earlier change to the same key.
 func (c *Changes) Set(p Pair) {
 	c.Size += len(p.Value)
 	if at := c.find(p.Key); at >= 0 {

@@ -13,11 +13,10 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Commit makes the frozen overlay, if there is one, and the savepoint durable together: a crash
-// leaves both or neither. sp.Position must be the last position of the frozen overlay. If there is
-// no frozen overlay, it must be that of the last savepoint. When Commit returns nil everything is
-// fsynced, and only open views still use the frozen overlay. After an error of the store every
-// Commit fails, and Options.OnError has been called.
+// Commit atomically persists the savepoint and the frozen overlay (the in-memory changes set aside by Freeze).
+// sp.Position must be the frozen overlay's last position, or the previous savepoint's position if nothing is frozen.
+// When Commit returns nil, everything is fsynced, and only open views still reference the overlay. After a storage
+// failure, Options.OnError has been called and every Commit fails.
 func (x *Index) Commit(sp Savepoint) error {
 	if err := x.commit(&sp); err != nil {
 		return fmt.Errorf("commit savepoint %d: %w", sp.Position, err)
@@ -60,7 +59,7 @@ func (x *Index) commit(sp *Savepoint) error {
 	return nil
 }
 
-// write builds tables and adds them to the store.
+// write writes the frozen overlay and the savepoint to sstables and ingests them into Pebble.
 func (x *Index) write(committed *committed, frozen *overlay, sp *Savepoint) error {
 	x.writes()
 	if err := x.store.awaitCompaction(); err != nil {
@@ -75,7 +74,7 @@ func (x *Index) write(committed *committed, frozen *overlay, sp *Savepoint) erro
 	return err
 }
 
-// committer turns an overlay into tables.
+// committer converts an in-memory overlay to sstables.
 type committer struct {
 	index     *Index
 	committed *committed
@@ -83,26 +82,26 @@ type committer struct {
 	blocks    []Pair
 	heads     *pebble.Iterator
 
-	batch           [batchSize]posted // scratch, as is everything below
-	texts           []byte            // of near
+	batch           [batchSize]posted // this and the following fields are scratch buffers
+	texts           []byte            // backing storage for the index terms in batch
 	postings, block []uint64
 	key, value      []byte
 }
 
-// posted is a copy of an entry, with its term and its other postings.
+// posted is a copy of a termTable entry, together with its index term and its postings after the first.
 type posted struct {
 	entry
 	term []byte
-	rest []uint32 // shared with the entry
+	rest []uint32 // postings after the first; aliases the termTable's slice
 }
 
-// batchSize is how many entries are copied before they are written. After each group a commit yields
-// its core to other goroutines: a commit is not urgent, but an append is.
+// batchSize is the number of entries that are copied before being written. A commit yields the CPU between batches,
+// because appends are more latency-sensitive than commits.
 const batchSize = 64
 
-// fill writes all records, those of each table in the order of their keys. Rows get a separate
-// table. Some rows are written directly to the store and may still be in its memory. A table that
-// contains rows has to wait for them, and the other tables should not.
+// fill writes all records, in key order within each sstable. Projection rows get their own sstable: WriteRows may have
+// left rows in the memtable, and an ingested sstable that overlaps them must wait for a flush, which the other sstables
+// should avoid.
 func (c *committer) fill(o *overlay, sp *Savepoint) error {
 	if o == nil {
 		return c.savepoint(sp)
@@ -129,7 +128,7 @@ func (c *committer) fill(o *overlay, sp *Savepoint) error {
 	return nil
 }
 
-// terms writes terms in the order of their keys, so that heads are read in that order, too.
+// terms writes the overlay's index terms in key order, so their existing head records are also read in key order.
 func (c *committer) terms(o *overlay) (err error) {
 	c.heads, err = c.committed.snap.NewIter(&pebble.IterOptions{UseL6Filters: true})
 	if err != nil {
@@ -144,8 +143,8 @@ func (c *committer) terms(o *overlay) (err error) {
 	})
 }
 
-// each calls write for each entry, in order. Entries are scattered in memory. Copying several at a
-// time lets the processor wait for them at the same time.
+// each calls write for each entry in sorted order. Entries are scattered in memory, so it copies them in batches to
+// overlap CPU cache misses.
 func (c *committer) each(t *termTable, sorted []sortable, write func(p *posted) error) error {
 	for group := range slices.Chunk(sorted, batchSize) {
 		runtime.Gosched()
@@ -206,7 +205,7 @@ func (c *committer) extra(o *overlay) error {
 	return nil
 }
 
-// writeBlocks writes the blocks that were filled while terms were written.
+// writeBlocks writes the posting blocks that spill buffered while the index terms were written.
 func (c *committer) writeBlocks() error {
 	slices.SortFunc(c.blocks, func(a, b Pair) int { return bytes.Compare(a.Key, b.Key) })
 	for _, b := range c.blocks {
@@ -223,8 +222,8 @@ func sortedKeys[V any](m map[string]V) []string {
 	return keys
 }
 
-// term adds a term's new postings to its head. If possible it does so without reading the head.
-// Else it appends them to the tail, and moves postings from a tail that is too long to blocks.
+// term adds an index term's new postings to its head record. If possible it writes a blind MERGE. Otherwise it reads
+// the head, appends to its inline postings (the tail), and spills an overlong tail to posting blocks.
 func (c *committer) term(base uint64, ent *posted) error {
 	if c.unread(base, ent) {
 		c.postings = appendPostings(c.postings[:0], base, ent)
@@ -232,7 +231,7 @@ func (c *committer) term(base uint64, ent *posted) error {
 	}
 	isStream := kind(ent.term[0]) == kindStream
 	var h head
-	if !isStream || ent.base > 0 { // a stream that began in this overlay is not in the store
+	if !isStream || ent.base > 0 { // a stream created in this overlay has no head record in Pebble yet
 		var err error
 		if h, err = c.readHead(ent.term); err != nil {
 			return err
@@ -248,7 +247,7 @@ func (c *committer) term(base uint64, ent *posted) error {
 	}
 	h.count += 1 + uint64(len(ent.rest))
 	h.tail = c.postings
-	for uint64(len(h.tail)) >= c.index.limits.spill { // a second round is needed only if the block is full now
+	for uint64(len(h.tail)) >= c.index.limits.spill { // repeats only if the previous spill filled its block
 		if err := c.spill(&h, ent.term); err != nil {
 			return err
 		}
@@ -279,8 +278,7 @@ func (c *committer) readHead(term []byte) (head, error) {
 	return decodeHead(c.key, value, c.block)
 }
 
-// spill moves postings from the front of the tail to the last block, or to a new one if that is
-// full.
+// spill moves the oldest inline postings of h to the term's last posting block, or to a new block if that one is full.
 func (c *committer) spill(h *head, term []byte) error {
 	full := c.index.limits.block
 	merged := h.block.count > 0 && h.block.count < full
@@ -299,7 +297,7 @@ func (c *committer) spill(h *head, term []byte) error {
 			return err
 		}
 		if read != h.block {
-			return &CorruptError{Key: slices.Clone(c.key), Reason: "the last block is not what its head says"}
+			return &CorruptError{Key: slices.Clone(c.key), Reason: "the last block does not match the head record"}
 		}
 		c.index.counts.merged.Add(1)
 	} else {
@@ -316,9 +314,9 @@ func (c *committer) spill(h *head, term []byte) error {
 	return nil
 }
 
-// Checkpoint writes a copy of the store as of the last Commit to dir, which must not exist. Tables
-// are hard links. The copy includes rows of WriteRows and DropRows calls that returned before, and
-// maybe later ones. It is fsynced when Checkpoint returns nil. No Commit may run meanwhile.
+// Checkpoint writes a Pebble checkpoint as of the last Commit to dir, which must not exist. The sstables are
+// hard-linked. The checkpoint reflects all WriteRows and DropRows calls that have returned, and possibly later ones. It
+// is fsynced when Checkpoint returns nil. Checkpoint must not run concurrently with Commit.
 func (x *Index) Checkpoint(dir string) error {
 	if x.isClosed() {
 		return ErrClosed

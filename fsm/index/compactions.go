@@ -6,24 +6,24 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// compactions schedules Pebble's compactions: one at a time, and none before start. Pebble's own
-// scheduler begins one while the store is being opened, and Open waits until it ends: several
-// seconds with a long history, while a node should be starting.
+// compactions is a Pebble compaction scheduler that runs one compaction at a time, and none until start is called.
+// Pebble's default scheduler starts one during Open, which then waits for it. On a large index that delays node startup
+// by several seconds.
 type compactions struct {
 	db pebble.DBForCompaction // set before any other method is called
 
-	mu      sync.Mutex // Pebble takes it while it holds its own locks: none of those may be taken under it
+	mu      sync.Mutex // Pebble calls in with its own locks held, so never call into Pebble while holding mu
 	started bool
 	running bool
-	refused bool // a compaction was refused since the store was last asked for waiting ones
+	refused bool // a request was denied since the last successful reserve
 	closed  bool
 
-	granting sync.Mutex // held while the store is asked for waiting compactions; taken before mu
+	granting sync.Mutex // held while grant polls Pebble for waiting compactions; acquired before mu
 }
 
 func (c *compactions) Register(_ int, db pebble.DBForCompaction) { c.db = db }
 
-// Unregister returns when the store will not be called any more.
+// Unregister stops scheduling and waits for any call into Pebble that is in progress.
 func (c *compactions) Unregister() {
 	c.mu.Lock()
 	c.closed = true
@@ -32,13 +32,13 @@ func (c *compactions) Unregister() {
 	defer c.granting.Unlock()
 }
 
-// TrySchedule is called by a store that wants to compact.
+// TrySchedule is called by Pebble to request permission for a compaction.
 func (c *compactions) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	ok := c.reserve()
 	return ok, c
 }
 
-// reserve reports whether a compaction may begin, and then counts it as running.
+// reserve claims the single compaction slot and reports whether it succeeded.
 func (c *compactions) reserve() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,7 +61,7 @@ func (c *compactions) start() {
 	c.grant()
 }
 
-// Done is called when a compaction has ended.
+// Done is called by Pebble when a compaction finishes.
 func (c *compactions) Done() {
 	c.mu.Lock()
 	c.running = false
@@ -69,7 +69,7 @@ func (c *compactions) Done() {
 	c.grant()
 }
 
-// grant lets the store begin a compaction that was refused before, if it still wants to.
+// grant starts a waiting compaction if Pebble has one and none is running.
 func (c *compactions) grant() {
 	c.granting.Lock()
 	defer c.granting.Unlock()
@@ -78,12 +78,12 @@ func (c *compactions) grant() {
 			return
 		}
 		c.mu.Lock()
-		c.running, again = false, c.refused // the store may have asked meanwhile
+		c.running, again = false, c.refused // retry if a request was denied while grant held the slot
 		c.mu.Unlock()
 	}
 }
 
-// Pebble's reports about a running compaction are not used.
+// Started, MeasureCPU and CumulativeStats ignore Pebble's progress reports.
 func (c *compactions) Started()                                            {}
 func (c *compactions) MeasureCPU(pebble.CompactionGoroutineKind)           {}
 func (c *compactions) CumulativeStats(_ pebble.CompactionGrantHandleStats) {}

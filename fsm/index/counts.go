@@ -8,14 +8,15 @@ import (
 	"cairn/event"
 )
 
-// MaxPrefixed is how many streams or categories Counts looks at for a prefix.
+// MaxPrefixed is the maximum number of streams or categories that a stream prefix may match in Counts.
 const MaxPrefixed = 10_000
 
-// ErrManyNames says that more streams or categories than MaxPrefixed have a prefix.
+// ErrManyNames means that a prefix matches more than MaxPrefixed streams or categories.
 var ErrManyNames = fmt.Errorf("more than %d streams have this prefix: give a longer one, or a category", MaxPrefixed)
 
-// Counts returns how many events match a filter up to each of some ascending positions. Times of the filter
-// don't count. It reads no events, and of a single term no more than a block for each position.
+// Counts returns, for each of the ascending positions, the number of events up to that position that match f. It
+// ignores the filter's time range. It reads no events, and for a filter on a single index term reads at most one
+// posting block per position.
 func (v *View) Counts(f *event.Filter, positions []uint64) ([]uint64, error) {
 	counts := make([]uint64, len(positions))
 	if v.err != nil || contradicts(f) {
@@ -56,13 +57,14 @@ func (v *View) Counts(f *event.Filter, positions []uint64) ([]uint64, error) {
 	return counts, it.Err()
 }
 
-// countable is a set of positions that knows how many of them stand at or before p.
+// countable is a set of positions that can count its members ≤ p without iterating.
 type countable interface {
 	source
 	countLE(p uint64) uint64
 }
 
-// exact returns sets that have in common exactly the events that a filter matches. Without any, it matches all.
+// exact returns position sets whose intersection is exactly the events that match f. An empty result means that f
+// matches all events.
 func (p *plan) exact(f *event.Filter) (sets []part, err error) {
 	items := f.Query.Items
 	switch {
@@ -96,13 +98,13 @@ func (p *plan) exact(f *event.Filter) (sets []part, err error) {
 // prefixed returns the events of the streams whose names have a prefix.
 func (p *plan) prefixed(prefix string) (part, error) {
 	category, rest, inName := strings.Cut(prefix, "-")
-	if inName && rest == "" { // all of the category, but for the stream that has its name
+	if inName && rest == "" { // "name-" matches the whole category except the stream called "name"
 		all := p.term(kindCategory, category)
 		return part{without{all.source.(countable), p.term(kindStream, category).source.(countable)}, all.count}, nil
 	}
 	k := kindStream
 	if !inName {
-		k = kindCategory // the same streams, and fewer names
+		k = kindCategory // matching categories selects the same streams with fewer lookups
 	}
 	var names []string
 	err := p.v.eachName(k, prefix, "", MaxPrefixed+1, func(name string, _ *head) (bool, error) {
@@ -115,7 +117,7 @@ func (p *plan) prefixed(prefix string) (part, error) {
 	return p.apart(k, names), err
 }
 
-// apart returns the union of terms that have no event in common.
+// apart returns the union of index terms whose postings are disjoint, so their counts can be summed.
 func (p *plan) apart(k kind, texts []string) part {
 	var sets []countable
 	var parts []part
@@ -128,7 +130,7 @@ func (p *plan) apart(k kind, texts []string) part {
 	return part{sum{all.source, sets}, all.count}
 }
 
-// sum is a union of sets that have no position in common.
+// sum is a union of disjoint position sets.
 type sum struct {
 	source
 	sets []countable
@@ -141,7 +143,7 @@ func (s sum) countLE(p uint64) (n uint64) {
 	return n
 }
 
-// without is a set less the positions of another one, all of which it has.
+// without is the set difference of all and others. others must be a subset of all.
 type without struct{ all, others countable }
 
 func (s without) seek(k uint64) (uint64, bool) {

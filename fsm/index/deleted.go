@@ -2,23 +2,23 @@ package index
 
 import "cairn/internal/positions"
 
-// Hide leaves events out of everything that the view returns from now on: iterators, conflicts, lists, names and
-// counts. Versions go on counting them, so Head and the versions of Stream don't change, and ids stay used, so Lookup
-// finds them. nil = none. Iterators that are open stay as they are.
+// Hide excludes events, such as deleted ones, from the view's iterators, conflict checks, listings and counts. Hidden
+// events still count toward stream versions, so Head and the versions used by Stream are unchanged. Their IDs remain in
+// use, so Lookup still finds them. A nil set hides nothing. Open iterators are not affected.
 func (v *View) Hide(events *positions.Set) { v.hidden = events }
 
-// Hidden returns the events that the view leaves out.
+// Hidden returns the positions excluded by Hide.
 func (v *View) Hidden() *positions.Set { return v.hidden }
 
-// hiddenEvents is the hidden events as a source.
+// hiddenEvents adapts the positions excluded by Hide to the source interface.
 type hiddenEvents struct{ *positions.Set }
 
 func (s hiddenEvents) seek(k uint64) (uint64, bool) { return s.Next(k) }
 
-// hiddenCount counts the hidden events of a source that is read forward.
+// hiddenCount incrementally counts the positions of a forward source that Hide excludes.
 type hiddenCount struct {
 	both both
-	next uint64 // position from which to go on
+	next uint64 // position at which counting resumes
 	n    uint64
 }
 
@@ -26,7 +26,7 @@ func (v *View) hiddenIn(s source) *hiddenCount {
 	return &hiddenCount{both: both{hiddenEvents{v.hidden}, s}, next: 1}
 }
 
-// through returns how many there are up to a position, which never descends.
+// through returns the number of hidden events up to position. position must not decrease between calls.
 func (c *hiddenCount) through(position uint64) uint64 {
 	for c.next <= position {
 		found, ok := c.both.seek(c.next)
@@ -42,7 +42,7 @@ func (c *hiddenCount) through(position uint64) uint64 {
 	return c.n
 }
 
-// lastShown returns the last posting of a list that is not hidden.
+// lastShown returns the highest position in l that Hide does not exclude, or 0 if there is none.
 func (v *View) lastShown(l *list) uint64 {
 	for at := v.at; at > 0; {
 		last, ok := l.seekLE(at)
@@ -56,7 +56,7 @@ func (v *View) lastShown(l *list) uint64 {
 	return 0
 }
 
-// PositionOf returns the position of a version of a stream, also if it is hidden.
+// PositionOf returns the position of the event with the given stream version, even if Hide excludes it.
 func (v *View) PositionOf(stream string, version uint64) (position uint64, ok bool, err error) {
 	if v.err != nil || version == 0 {
 		return 0, false, v.err
@@ -67,7 +67,8 @@ func (v *View) PositionOf(stream string, version uint64) (position uint64, ok bo
 	return position, ok && err == nil, err
 }
 
-// LastThrough returns the position of a stream's last event up to a position, also if it is hidden. It is 0 if there is none.
+// LastThrough returns the position of the stream's last event at or before position, even if Hide excludes it. It
+// returns 0 if there is no such event.
 func (v *View) LastThrough(stream string, position uint64) (last uint64, err error) {
 	if v.err != nil {
 		return 0, v.err

@@ -10,40 +10,39 @@ import (
 	"cairn/event"
 )
 
-// Digest is a fingerprint of the records that an index must hold, computed from events alone. For
-// each sort of record it has their number and the sum of their hashes, with a random seed. A sum
-// does not depend on the order. So the log, which is read by position, can be compared with the
-// store, which is read by term, in little memory and one pass over each. The probability that a
-// difference stays unnoticed is 2^-64 for each sort.
+// Digest is a fingerprint of the records that an index should contain, computed from the events alone. For each kind of
+// record it holds a count and a sum of randomly seeded hashes. Sums are order-independent, so the log (ordered by
+// position) can be compared with the index (ordered by term) in one pass over each and with little memory. For each
+// kind, a difference goes undetected with probability 2^-64.
 //
-// The rows of projections are left out: they do not follow from events alone.
+// Projection rows are excluded, because they cannot be derived from the events alone.
 //
-// One goroutine uses it.
+// A Digest is not safe for concurrent use.
 type Digest struct {
 	seed    maphash.Seed
-	overlay *overlay // events that are not in tallies yet
+	overlay *overlay // buffered events that flush has not yet added to tallies
 	tallies [tallies]fingerprint
 	buf     []byte
 }
 
-// fingerprint is the fingerprint of one sort of record.
+// fingerprint is the count and hash sum of one kind of index record.
 type fingerprint struct{ count, sum uint64 }
 
 func (f *fingerprint) add(hash uint64) { f.count, f.sum = f.count+1, f.sum+hash }
 
-// The tally of a term has the number of its kind, which is below tallyVersions.
+// Indexes into Digest.tallies. Index terms use their kind, which is below tallyVersions.
 const (
-	tallyVersions = 16 + iota // positions of each stream, with versions
+	tallyVersions = 16 + iota // (stream, position, version) triples
 	tallyIDs
 	tallyRecords
 	tallies
 )
 
-// tallyNames are the names of the sorts in messages.
+// tallyNames holds the name of each kind of record for use in messages.
 var tallyNames = func() [tallies]string {
 	names := [tallies]string{
-		kindStream: "streams", kindCategory: "categories", kindType: "types", kindTag: "tags", kindSystem: "the store's own events",
-		tallyVersions: "versions of streams", tallyIDs: "ids that clients chose", tallyRecords: "records of the state machine",
+		kindStream: "streams", kindCategory: "categories", kindType: "types", kindTag: "tags", kindSystem: "system events",
+		tallyVersions: "stream versions", tallyIDs: "client-supplied ids", tallyRecords: "state machine records",
 	}
 	for _, a := range event.Attributes {
 		names[a.Term] = "events by " + a.Name
@@ -51,7 +50,7 @@ var tallyNames = func() [tallies]string {
 	return names
 }()
 
-// digestEvents is how many events are summed up at a time.
+// digestEvents is the number of events that a Digest buffers before hashing them.
 const digestEvents = 4096
 
 // NewDigest returns the digest of an index without events.
@@ -67,10 +66,11 @@ func (d *Digest) Add(e *event.Event) {
 	}
 }
 
-// Put adds a record of the state machine. No key may be put twice.
+// Put adds a state machine record, as stored by Index.Put. Each key may be added only once.
 func (d *Digest) Put(key, value []byte) { d.overlay.put(key, value) }
 
-// flush adds the overlay to the tallies. The overlay is built as in Apply.
+// flush hashes the buffered overlay into the fingerprints. Using an overlay means that index terms are derived by the
+// same code as in Apply.
 func (d *Digest) flush() {
 	o := d.overlay
 	for ent := range o.terms.all() {
@@ -89,7 +89,7 @@ func (d *Digest) flush() {
 	d.overlay = newOverlay(o.through() + 1)
 }
 
-// tallyOf returns the index of a term's tally: its kind, with or without packedUUID.
+// tallyOf returns the index into Digest.tallies for an index term: its kind without the packedUUID flag.
 func tallyOf(term []byte) int { return int(term[0] &^ packedUUID) }
 
 func (d *Digest) posting(at int, key []byte, position, version uint64) {
@@ -110,11 +110,10 @@ func (d *Digest) record(key, value []byte) {
 // maxDifferences limits how many invalid records are reported.
 const maxDifferences = 20
 
-// Compare reads the whole store as of its last savepoint and returns how it differs from d: first
-// invalid records, then the sorts of records that differ. An empty result means that they agree,
-// except for the savepoint record, which is not compared. The error is one of reading, which
-// includes damage of Pebble's files, or of ctx. progress is called now and then with the number of
-// records read.
+// Compare reads the whole index as of the last commit and returns its differences from d: first invalid records, then
+// the kinds of record whose fingerprints differ. An empty result means that they agree; the savepoint record is not
+// compared. It returns an error if ctx is done or a read fails, including on corrupt Pebble files. It periodically
+// calls progress with the number of records read.
 func (x *Index) Compare(ctx context.Context, d *Digest, progress func(records uint64)) (differences []string, err error) {
 	d.flush()
 	c := comparer{d: &Digest{seed: d.seed}, committed: x.committed}
@@ -144,32 +143,32 @@ func (x *Index) Compare(ctx context.Context, d *Digest, progress func(records ui
 	}
 	c.endBlocks()
 	if c.chains != c.longHeads {
-		c.wrong(&CorruptError{Reason: fmt.Sprintf("%d terms have blocks, %d heads name one", c.chains, c.longHeads)})
+		c.wrong(&CorruptError{Reason: fmt.Sprintf("%d terms have blocks, but %d head records reference a block", c.chains, c.longHeads)})
 	}
 	for i, want := range &d.tallies {
 		switch got := c.d.tallies[i]; {
 		case got.count != want.count:
-			c.differences = append(c.differences, fmt.Sprintf("%s: %d entries, the log gives %d", tallyNames[i], got.count, want.count))
+			c.differences = append(c.differences, fmt.Sprintf("%s: %d entries, expected %d from the log", tallyNames[i], got.count, want.count))
 		case got.sum != want.sum:
-			c.differences = append(c.differences, tallyNames[i]+": some of the entries are not those that the log gives")
+			c.differences = append(c.differences, tallyNames[i]+": some entries do not match the log")
 		}
 	}
 	return c.differences, nil
 }
 
-// comparer computes the tallies of a store, whose records come in the order of their keys.
+// comparer validates the stored index records and computes their fingerprints. It must receive them in key order.
 type comparer struct {
 	d           *Digest
 	committed   *committed
 	differences []string
 
-	// The blocks of one term follow each other.
-	term      []byte    // of the last block
-	block     blockHead // that one
-	chains    int       // terms with blocks
-	longHeads int       // heads that name a last block
+	// State for validating posting blocks, which are adjacent in key order for each index term.
+	term      []byte    // index term of the most recently read block
+	block     blockHead // header of the most recently read block
+	chains    int       // number of index terms that have posting blocks
+	longHeads int       // number of head records that reference a posting block
 
-	postings []uint64 // scratch
+	postings []uint64 // scratch buffer
 }
 
 func (c *comparer) wrong(err error) {
@@ -178,7 +177,7 @@ func (c *comparer) wrong(err error) {
 	}
 }
 
-// add adds one record. Its error is one of reading.
+// add validates and hashes one record. It records invalid records as differences and returns only read errors.
 func (c *comparer) add(key, value []byte) error {
 	var err error
 	switch key[0] {
@@ -195,7 +194,7 @@ func (c *comparer) add(key, value []byte) error {
 		c.d.record(append(c.d.buf[:0], key...), value)
 	case prefixSavepoint, prefixRow:
 	default:
-		err = &CorruptError{Key: append([]byte(nil), key...), Reason: "unknown sort of record"}
+		err = &CorruptError{Key: append([]byte(nil), key...), Reason: "unknown record type"}
 	}
 	if err != nil {
 		c.wrong(err)
@@ -223,13 +222,13 @@ func (c *comparer) addBlock(key, value []byte) error {
 	}
 	c.block = h
 	if h.ordinal != before.ordinal+before.count || h.first <= before.last {
-		return &CorruptError{Key: append([]byte(nil), key...), Reason: "the block does not go on where the one before ends"}
+		return &CorruptError{Key: append([]byte(nil), key...), Reason: "the block does not continue the previous block"}
 	}
 	c.sum(term, postings, h.ordinal)
 	return nil
 }
 
-// endBlocks counts a term after all its blocks were read.
+// endBlocks counts the current index term in c.chains once all its posting blocks have been read.
 func (c *comparer) endBlocks() {
 	if len(c.term) > 0 {
 		c.chains++
@@ -263,13 +262,14 @@ func (c *comparer) addHead(key, value []byte) error {
 			got, _, err = decodeBlockHead(blockKey(nil, term, want.first), value)
 		}
 		if !ok || err != nil || got.ordinal != want.ordinal || want.first == h.block.first && got != h.block {
-			c.wrong(&CorruptError{Key: append([]byte(nil), key...), Reason: "a block that the head names is not there, or is another one"})
+			c.wrong(&CorruptError{Key: append([]byte(nil), key...), Reason: "a block referenced by the head record is missing or does not match it"})
 		}
 	}
 	return nil
 }
 
-// sum adds postings of a term, beginning with an ordinal.
+// sum hashes an index term's postings into the fingerprints. ordinal is the index of postings[0] in the term's full
+// posting list.
 func (c *comparer) sum(term []byte, postings []uint64, ordinal uint64) {
 	c.d.buf = append(c.d.buf[:0], term...)
 	for i, p := range postings {
@@ -280,7 +280,7 @@ func (c *comparer) sum(term []byte, postings []uint64, ordinal uint64) {
 	}
 }
 
-// known reports whether a byte is the kind of a term.
+// known reports whether b is a valid kind byte of an index term.
 func known(b byte) bool {
 	k := kind(b &^ packedUUID)
 	return k < tallyVersions && tallyNames[k] != "" && (b == byte(k) || k.isAttribute())

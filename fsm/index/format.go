@@ -8,9 +8,8 @@ import (
 	"cairn/internal/uuidtext"
 )
 
-// The key space. Keys sort as bytes; a "term" is a kind byte and a text
-// (term.go); numbers called uvarint are LEB128 as in encoding/binary, in the
-// shortest form; "BE" is big-endian.
+// Key layout. Keys sort bytewise. An index term is a kind byte followed by text
+// (term.go). A uvarint is minimal LEB128, as in encoding/binary. BE is big-endian.
 //
 //	block      'b' │ uvarint len(term) │ term │ first position, 8 bytes BE
 //	head       'h' │ term
@@ -19,16 +18,14 @@ import (
 //	savepoint  's'
 //	extra      'x' │ key of the state machine
 //	row        'p' │ key of a projection's record
-//	nothing    'z' │ 8 bytes. There never is a record, only deletions (purge.go)
+//	nothing    'z' │ 8 bytes. Used only for dummy tombstones (purge.go)
 //
-// The text is at the end of a head's key, so it needs no length, and the heads of all streams are
-// in the order of their names: that is how streams are listed. Blocks have another prefix, so that
-// the listing does not meet them.
+// The term is at the end of a head key, so it needs no length, and stream heads sort by name,
+// which is how streams are listed. Blocks have a different prefix so that listings skip them.
 //
-// The values. Each begins with the number of its form; a number this code does
-// not know is an error, never a guess. The values of extra keys and of rows are
-// those of the state machine and the projections, and are kept as they are. A list of positions that ascend is the
-// "gaps" between them: uvarint of (position - the one before - 1).
+// Value layout. Each value starts with a format byte, and an unknown format is an error.
+// The values of extra keys and rows are opaque and stored unchanged. Ascending positions
+// are delta-encoded as "gaps": the uvarint of (position - previous position - 1).
 //
 //	short head ┌──────┬─────────────┬─────────────┬────────────────┐
 //	           │ 0x01 │ uvarint     │ uvarint     │ gaps: the other│
@@ -40,30 +37,29 @@ import (
 //	           │ 0x02 │ count │ first │ last block: uvarints            │ gaps: the tail│
 //	           │      │       │ kept  │ ordinal │ first │ count │ span  │ after it      │
 //	           └──────┴───────┴───────┴─────────┴───────┴───────┴───────┴───────────────┘
-//	           count is of all postings of the term; the last block holds those
-//	           from ordinal on (the first posting of a term is 0), the first of
-//	           them at `first`, the last at `first`+span. The tail has
-//	           count - ordinal - block count postings, and seldom more than
-//	           some times limits.spill (committer.unread).
-//	           first kept is where the term's first posting stands.
+//	           count is the term's total number of postings, and first kept is the
+//	           position of its first posting. The last block starts at the zero-based
+//	           posting index ordinal and covers positions first to first+span. The
+//	           tail has count - ordinal - block count postings; committer.unread
+//	           keeps it short.
 //
 //	added      ┌──────┬─────────────┬─────────────┬─────────────┬────────────────┐
 //	postings   │ 0x03 │ uvarint     │ uvarint     │ uvarint     │ gaps: the other│
 //	           │      │ before ≥ 1  │ count ≥ 1   │ first pos.  │ count-1        │
 //	           └──────┴─────────────┴─────────────┴─────────────┴────────────────┘
-//	           of a stream: the postings of versions before+1 … before+count.
-//	           They are of use with those before only (merge.go)
+//	           a stream's postings for versions before+1 … before+count.
+//	           Valid only when merged with the earlier postings (merge.go)
 //
-// Heads may be MERGE records of Pebble's: a short head, or of a stream added
-// postings, whose postings come after those of the older records of the key.
+// A head may be written as a Pebble MERGE operand: a short head or, for a stream,
+// added postings. Its postings follow those of the key's older records.
 //
 //	block      ┌──────┬─────────┬───────────┬──────┬──────────────────┐
 //	           │ 0x01 │ uvarint │ uvarint   │ span │ gaps: the other  │
 //	           │      │ ordinal │ count ≥ 1 │      │ count-1          │
 //	           └──────┴─────────┴───────────┴──────┴──────────────────┘
-//	           the first position is in the key; ordinal is that of the first
-//	           posting; the last stands at first+span, so that a block can be
-//	           passed over without decoding it
+//	           the first position is in the key, and ordinal is its index in the
+//	           posting list. The last position is first+span, so a reader can
+//	           skip a block without decoding it
 //
 //	id         ┌──────┬──────────────────┐
 //	           │ 0x01 │ uvarint position │
@@ -71,17 +67,16 @@ import (
 //
 //	savepoint  ┌──────┬───────────────┬──────────────────┬───────────────┐
 //	           │ 0x01 │ uvarint index │ uvarint position │ extra: to the │
-//	           │      │ (A)           │ (P)              │ end           │
+//	           │      │ (Raft)        │                  │ end           │
 //	           └──────┴───────────────┴──────────────────┴───────────────┘
 //
-// There are no checksums here: each block of Pebble's files, and each chunk of
-// its WAL, has one.
+// Records have no checksums, because Pebble checksums every sstable block and WAL chunk.
 const (
 	prefixBlock     = 'b'
 	prefixHead      = 'h'
 	prefixID        = 'i'
 	prefixUUID      = 'u'
-	uuidKey         = 1 + 16 // bytes with which keys of ids that are UUIDs begin
+	uuidKey         = 1 + 16 // length of the prefix byte and UUID at the start of an event ID key
 	prefixSavepoint = 's'
 	prefixExtra     = 'x'
 	prefixRow       = 'p'
@@ -99,7 +94,7 @@ func headKey(dst, term []byte) []byte {
 	return append(append(dst, prefixHead), term...)
 }
 
-// blockKey returns the key of a term's block that begins at position first.
+// blockKey returns the key of the index term's posting block that starts at position first.
 func blockKey(dst, term []byte, first uint64) []byte {
 	return binary.BigEndian.AppendUint64(blockPrefix(dst, term), first)
 }
@@ -127,33 +122,34 @@ func rowKey(dst, key []byte) []byte {
 	return append(append(dst, prefixRow), key...)
 }
 
-// rowsEnd returns the least key after all rows whose keys have the prefix.
+// rowsEnd returns the exclusive upper bound of the Pebble keys of rows with the given prefix.
 func rowsEnd(prefix []byte) []byte {
 	end := rowKey(nil, prefix)
-	for end[len(end)-1] == 0xff { // ends at prefixRow at the latest
+	for end[len(end)-1] == 0xff { // terminates because the first byte, prefixRow, is not 0xff
 		end = end[:len(end)-1]
 	}
 	end[len(end)-1]++
 	return end
 }
 
-// head is a term's head record, or added postings.
+// head is the decoded head record of an index term: its posting count, its newest postings and a reference to its last
+// posting block. It also represents MERGE operands.
 type head struct {
-	before uint64 // of added postings: how many the stream has before them; else 0
-	count  uint64 // of all postings; 0 = the term has none in the store
-	first  uint64 // position of the first one kept
-	last   uint64 // position of the last one
+	before uint64 // in a stream's MERGE operand, the number of earlier postings; otherwise 0
+	count  uint64 // total number of postings; 0 if the term is not stored
+	first  uint64 // position of the first posting
+	last   uint64 // position of the last posting
 
-	// block describes the last block; its count is 0 if there is none.
+	// block describes the term's last posting block. Its count is 0 if there is none.
 	block blockHead
-	tail  []uint64 // the postings after the last block
+	tail  []uint64 // postings stored inline, after those of the last block
 }
 
-// blockHead is a block without its postings.
+// blockHead is the header of a posting block.
 type blockHead struct {
-	ordinal uint64 // of its first posting
+	ordinal uint64 // index of the block's first posting in the term's posting list
 	count   uint64
-	first   uint64 // positions
+	first   uint64 // position of the block's first posting
 	last    uint64
 }
 
@@ -164,7 +160,7 @@ func (h *head) encode(dst []byte) []byte {
 	return appendGaps(h.encodeFields(dst), h.block.last, h.tail)
 }
 
-// encodeFields encodes all that stands before the gaps.
+// encodeFields encodes the fields that precede the delta-encoded postings.
 func (h *head) encodeFields(dst []byte) []byte {
 	switch {
 	case h.block.count > 0:
@@ -184,17 +180,16 @@ func (h *head) encodeFields(dst []byte) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(dst, h.count), h.first)
 }
 
-// decodeHead decodes a complete head record. The tail is appended to tail[:0].
+// decodeHead decodes a fully merged head record. It reuses tail's memory for the inline postings.
 func decodeHead(key, value []byte, tail []uint64) (head, error) {
 	h, err := decodeRecord(key, value, tail)
 	if err == nil && h.before > 0 {
-		err = &CorruptError{Key: bytes.Clone(key), Reason: "the versions before those that were added are missing"}
+		err = &CorruptError{Key: bytes.Clone(key), Reason: "the stream's earlier versions are missing"}
 	}
 	return h, err
 }
 
-// decodeRecord decodes a head record or added postings. The tail is appended to
-// tail[:0].
+// decodeRecord decodes a head record or a MERGE operand. It reuses tail's memory for the inline postings.
 func decodeRecord(key, value []byte, tail []uint64) (head, error) {
 	d := decoder{key: key, b: value}
 	h, gaps := d.fields()
@@ -207,13 +202,13 @@ func decodeRecord(key, value []byte, tail []uint64) (head, error) {
 	return h, d.finish()
 }
 
-// packed is a head record with its tail still encoded.
+// packed is a head record whose inline postings are still delta-encoded.
 type packed struct {
-	head        // without its tail
-	gaps []byte // after the first posting, or after the last block
+	head        // the tail field is unset
+	gaps []byte // encoded deltas that follow the first posting or the last block
 }
 
-// decodePacked checks the same as decodeRecord.
+// decodePacked validates a record like decodeRecord, but leaves its postings encoded.
 func decodePacked(key, value []byte) (packed, error) {
 	d := decoder{key: key, b: value}
 	h, gaps := d.fields()
@@ -224,8 +219,8 @@ func decodePacked(key, value []byte) (packed, error) {
 	return p, d.finish()
 }
 
-// fields decodes everything before the gaps, and returns how many there are. They begin after
-// h.last.
+// fields decodes the fixed fields of a head record and returns the number of position deltas that follow. The first
+// delta is relative to h.last.
 func (d *decoder) fields() (h head, gaps uint64) {
 	switch form := d.byte(); form {
 	case formShortHead, formAdded:
@@ -246,12 +241,12 @@ func (d *decoder) fields() (h head, gaps uint64) {
 		h.last = h.block.last
 		return h, d.sub(d.sub(h.count, h.block.ordinal), h.block.count)
 	default:
-		d.fail("unknown form of a head")
+		d.fail("unknown head record format")
 		return h, 0
 	}
 }
 
-// appendBlock encodes a block of the postings, whose first has the ordinal.
+// appendBlock encodes a posting block. ordinal is the index of postings[0] in the term's posting list.
 func appendBlock(dst []byte, ordinal uint64, postings []uint64) []byte {
 	first, last := postings[0], postings[len(postings)-1]
 	dst = append(dst, formBlock)
@@ -261,17 +256,17 @@ func appendBlock(dst []byte, ordinal uint64, postings []uint64) []byte {
 	return appendGaps(dst, first, postings[1:])
 }
 
-// decodeBlockHead decodes all of a block but its postings, which are in rest.
-// first is from the key.
+// decodeBlockHead decodes a posting block's header and returns the still-encoded postings in rest. The first position
+// comes from the key.
 func decodeBlockHead(key, value []byte) (h blockHead, rest []byte, err error) {
 	d := decoder{key: key, b: value}
 	if len(key) < 8 {
-		d.fail("short key of a block")
+		d.fail("block key is too short")
 		return h, nil, d.err
 	}
 	h.first = binary.BigEndian.Uint64(key[len(key)-8:])
 	if form := d.byte(); form != formBlock {
-		d.fail("unknown form of a block")
+		d.fail("unknown block format")
 	}
 	h.ordinal = d.uvarint()
 	h.count = d.atLeast(1)
@@ -288,7 +283,7 @@ func decodeBlock(key, value []byte, postings []uint64) (blockHead, []uint64, err
 	d := decoder{key: key, b: rest}
 	postings = d.gaps(append(postings[:0], h.first), h.first, h.count-1)
 	if last := d.last(postings, 0); d.err == nil && last != h.last {
-		d.fail("the span of a block is not that of its postings")
+		d.fail("the block's span does not match its postings")
 	}
 	return h, postings, d.finish()
 }
@@ -300,7 +295,7 @@ func appendID(dst []byte, position uint64) []byte {
 func decodeID(key, value []byte) (position uint64, err error) {
 	d := decoder{key: key, b: value}
 	if form := d.byte(); form != formID {
-		d.fail("unknown form of an id")
+		d.fail("unknown id record format")
 	}
 	position = d.atLeast(1)
 	return position, d.finish()
@@ -316,7 +311,7 @@ func (sp *Savepoint) encode(dst []byte) []byte {
 func decodeSavepoint(key, value []byte) (Savepoint, error) {
 	d := decoder{key: key, b: value}
 	if form := d.byte(); form != formSavepoint {
-		d.fail("unknown form of a savepoint")
+		d.fail("unknown savepoint format")
 	}
 	sp := Savepoint{Index: d.uvarint(), Position: d.uvarint()}
 	if d.err == nil && len(d.b) > 0 {
@@ -325,7 +320,7 @@ func decodeSavepoint(key, value []byte) (Savepoint, error) {
 	return sp, d.err
 }
 
-// appendGaps encodes ascending positions that are greater than before.
+// appendGaps delta-encodes ascending positions, all of which must be greater than before.
 func appendGaps(dst []byte, before uint64, positions []uint64) []byte {
 	for _, p := range positions {
 		dst = binary.AppendUvarint(dst, p-before-1)
@@ -337,8 +332,8 @@ func appendGaps(dst []byte, before uint64, positions []uint64) []byte {
 // decoder reads a value from front to back. After the first error it returns zeros, so callers need
 // to check only at the end.
 type decoder struct {
-	key []byte // for errors
-	b   []byte // what is left
+	key []byte // the record's key, for error messages
+	b   []byte // unread bytes
 	err error
 }
 
@@ -364,7 +359,7 @@ func (d *decoder) uvarint() uint64 {
 		return 0
 	}
 	v, n := binary.Uvarint(d.b)
-	if n <= 0 || n > 1 && d.b[n-1] == 0 { // cut short, over 64 bits, or not the shortest form
+	if n <= 0 || n > 1 && d.b[n-1] == 0 { // truncated, over 64 bits, or not minimally encoded
 		d.fail("malformed number")
 		return 0
 	}
@@ -390,18 +385,18 @@ func (d *decoder) add(a, b uint64) uint64 {
 
 func (d *decoder) sub(a, b uint64) uint64 {
 	if a < b {
-		d.fail("more postings in blocks than in all")
+		d.fail("blocks hold more postings than the total count")
 		return 0
 	}
 	return a - b
 }
 
-// gaps appends n ascending positions that are greater than before.
+// gaps decodes n delta-encoded positions, starting from before, and appends them to dst.
 func (d *decoder) gaps(dst []uint64, before, n uint64) []uint64 {
 	if d.err != nil {
 		return dst
 	}
-	if n > uint64(len(d.b)) { // each needs a byte at least: a wrong number must not cause a huge allocation
+	if n > uint64(len(d.b)) { // each delta takes at least one byte; a corrupt count must not cause a huge allocation
 		d.fail("fewer postings than counted")
 		return dst
 	}
@@ -412,7 +407,7 @@ func (d *decoder) gaps(dst []uint64, before, n uint64) []uint64 {
 	return dst
 }
 
-// after returns the position that follows another one after a gap.
+// after returns before+1+gap, the position that a delta encodes, and checks for overflow.
 func (d *decoder) after(before, gap uint64) uint64 {
 	if before == math.MaxUint64 {
 		d.fail("a position overflows")
@@ -429,7 +424,7 @@ func (d *decoder) last(positions []uint64, before uint64) uint64 {
 	return before
 }
 
-// finish returns the first error. Remaining bytes are one.
+// finish returns the first decoding error. Trailing bytes are an error.
 func (d *decoder) finish() error {
 	if d.err == nil && len(d.b) > 0 {
 		d.fail("bytes left over")

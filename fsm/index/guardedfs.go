@@ -9,24 +9,22 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// guardedFS is the file system that Pebble uses.
+// guardedFS wraps the file system that Pebble uses.
 //
-// It stops Pebble at the first failed write. Pebble reacts to some of them with a panic that
-// nothing can catch, because a deferred call unlocks a mutex that is not locked, and continues
-// after others. Here the failure is recorded. The goroutine that met it, and each that writes
-// later, is blocked for good: nothing is written or removed after a failed write. The process must
-// then end. guard lets the caller continue.
+// It halts Pebble at the first failed write. Pebble ignores some write failures and crashes unrecoverably on others,
+// because a deferred call unlocks a mutex that is not locked. guardedFS records the failure and permanently blocks that
+// goroutine and every later writer, so Pebble makes no further progress. The process must then exit. store.guard lets
+// callers return with the error.
 //
-// It also fixes two problems in how Pebble moves its markers, which are empty files whose names say
-// which MANIFEST and which format are valid. Pebble creates the new marker, removes the old one and
-// only then syncs the directory. A file system may keep these changes in any order. After a crash
-// there may then be a marker for a MANIFEST that does not exist, or no marker at all, which Pebble
-// takes for a new database. So the directory is synced before a marker is created and before one is
-// removed.
+// It also fixes two crash-safety problems in how Pebble moves its markers, the empty files whose names identify the
+// current MANIFEST and format version. Pebble creates the new marker, removes the old one and only then syncs the
+// directory, but a file system may persist these changes in any order. A crash could leave a marker for a missing
+// MANIFEST, or no marker, which Pebble treats as a new database. guardedFS therefore syncs the directory before a
+// marker is created or removed.
 type guardedFS struct {
 	vfs.FS
 	store *store
-	dir   string // writes outside of it, for a checkpoint, may fail
+	dir   string // the guarded directory; write errors elsewhere, as in checkpoints, are returned normally
 }
 
 const markerPrefix = "marker."
@@ -38,13 +36,14 @@ func newGuardedFS(fs vfs.FS, dir string, s *store) guardedFS {
 // clean returns a path in the form that PathDir returns.
 func clean(fs vfs.FS, name string) string { return fs.PathDir(fs.PathJoin(name, "x")) }
 
-// inside reports whether a path is the directory or a file in it.
+// inside reports whether name is the guarded directory or a file directly in it.
 func (fs guardedFS) inside(name string) bool {
 	name = clean(fs.FS, name)
 	return name == fs.dir || fs.PathDir(name) == fs.dir
 }
 
-// wrote does not return if this write or an earlier one in the directory has failed.
+// wrote handles the result of a write to name. Inside the guarded directory, it blocks forever if this or any earlier
+// write failed. Otherwise it returns err.
 func (fs guardedFS) wrote(op, name string, err error) error {
 	if fs.inside(name) {
 		fs.store.wrote(op, name, err)
@@ -61,7 +60,7 @@ func (s *store) wrote(op, name string, err error) {
 	}
 }
 
-// blockForever never returns. The end of the process frees the goroutine.
+// blockForever blocks the calling goroutine until the process exits.
 func blockForever() { select {} }
 
 func (fs guardedFS) guard(name string, f vfs.File, err error) (vfs.File, error) {
@@ -86,8 +85,8 @@ func (fs guardedFS) OpenReadWrite(name string, category vfs.DiskWriteCategory, o
 	return fs.guard(name, f, fs.wrote("open", name, err))
 }
 
-// ReuseForWrite creates a new file: an old log may contain rows that must be erased, and would keep
-// the parts that are not overwritten.
+// ReuseForWrite creates a new file instead of recycling the old WAL, whose leftover bytes could contain rows that must
+// be erased.
 func (fs guardedFS) ReuseForWrite(oldName, newName string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if err := fs.Remove(oldName); err != nil {
 		return nil, fs.wrote("remove", oldName, err)
@@ -104,16 +103,16 @@ func (fs guardedFS) Rename(oldName, newName string) error {
 	return fs.wrote("rename", newName, fs.FS.Rename(oldName, newName))
 }
 
-// List is called again at the end of Open. A compaction may already run then, and an error would
-// remove its tables.
+// List treats an error as fatal. Pebble lists the directory at the end of Open, when a compaction may already be
+// running, and returning an error would make it remove that compaction's sstables.
 func (fs guardedFS) List(dir string) ([]string, error) {
 	names, err := fs.FS.List(dir)
 	return names, fs.wrote("list", dir, err)
 }
 
-// Link moves a table that a commit has written: Pebble links it under a new name and then removes
-// the old one. Files of a checkpoint are copied where there are no hard links. Pebble does so, too,
-// but not if the error says that links are forbidden, as on FAT.
+// Link renames the sstables that a commit ingests, because Pebble would link them and then remove the old name anyway.
+// For checkpoint files it falls back to a copy on a permission error, as FAT returns. Pebble's own fallback does not
+// cover that error.
 func (fs guardedFS) Link(oldName, newName string) error {
 	if isWritten(fs.PathBase(oldName)) {
 		return fs.Rename(oldName, newName)
@@ -125,21 +124,21 @@ func (fs guardedFS) Link(oldName, newName string) error {
 	return err
 }
 
-// Remove may fail: Pebble tries again when it is opened the next time.
+// Remove does not treat errors as fatal, because Pebble retries the removal at the next Open.
 func (fs guardedFS) Remove(name string) error {
 	fs.syncBefore(name)
 	_ = fs.wrote("remove", name, nil)
 	err := fs.FS.Remove(name)
 	if isWritten(fs.PathBase(name)) && errors.Is(err, os.ErrNotExist) {
-		return nil // Link has moved it
+		return nil // Link already renamed this file
 	}
 	return err
 }
 
-// Unwrap lets Pebble find the file system below.
+// Unwrap returns the underlying file system.
 func (fs guardedFS) Unwrap() vfs.FS { return fs.FS }
 
-// syncBefore syncs the directory of a marker.
+// syncBefore syncs the parent directory if name is a Pebble marker file.
 func (fs guardedFS) syncBefore(name string) {
 	if !strings.HasPrefix(fs.PathBase(name), markerPrefix) {
 		return
@@ -158,7 +157,7 @@ func (fs guardedFS) syncBefore(name string) {
 	_ = fs.wrote("sync", parent, err)
 }
 
-// guardedFile is a file, or the directory, that Pebble writes.
+// guardedFile is a file or directory whose write errors halt Pebble. See guardedFS.
 type guardedFile struct {
 	vfs.File
 	store *store
@@ -195,7 +194,7 @@ func (f guardedFile) SyncTo(length int64) (bool, error) {
 	return full, err
 }
 
-// Pebble calls Stat for a WAL that it reuses, and panics on an error.
+// Stat is guarded because Pebble panics if it fails on a recycled WAL.
 func (f guardedFile) Stat() (vfs.FileInfo, error) {
 	info, err := f.File.Stat()
 	f.store.wrote("stat", f.name, err)

@@ -1,19 +1,27 @@
-// Package index finds events: by stream and version, by category, type, tag, correlation and
-// causation, and by the id that a client chose. It is an inverted index from terms to positions, in
-// three layers: a Pebble database holds what the last savepoint covers, a frozen overlay what is
-// being committed, and an active overlay what came later.
+// Package index is an inverted index over the event log. It finds events by stream and version, category, type, tag,
+// correlation ID, causation ID and client-supplied event ID. It also stores the rows of projections (see rows.go).
 //
-// It also stores the rows of projections (rows.go).
+// # Terms
 //
-// After Commit has returned nil, the frozen overlay with its extra keys and rows is on disk
-// together with the savepoint. After a crash Open finds exactly one savepoint: the last committed
-// one, or the one whose Commit was running. A View shows the index as of one position,
-// consistently, whatever is added or committed meanwhile. Events after the last savepoint are in
-// memory only, and are added again from the log after a restart.
+// An index term is a searchable value, such as a stream name or a tag. Its postings are the positions of the events
+// that have it. A term's head record holds the posting count and the newest postings (the tail); older postings are
+// stored in blocks. A savepoint is the Raft index and position up to which the index is durable.
 //
-// One goroutine (Apply) calls Add, AddAll, AddAppend, Put, Freeze, Version and WarmVersions.
-// Another one (savepoints) calls Commit and Checkpoint, one at a time. Any goroutine may call
-// everything else.
+// The index has three layers. A Pebble database (the store) holds everything up to the last savepoint. Two in-memory
+// overlays, similar to memtables, hold the rest: the frozen overlay is being committed, and the active overlay receives
+// new events.
+//
+// # Guarantees
+//
+// When Commit returns nil, the frozen overlay, including its state machine records and rows, is durable together with
+// the savepoint. After a crash, Open finds either the last committed savepoint or the one whose Commit was in progress.
+// Later events exist only in memory and must be added again after a restart. A View is a consistent snapshot as of one
+// position, unaffected by concurrent additions and commits.
+//
+// # Concurrency
+//
+// Only the Apply goroutine may call Add, AddAll, AddAppend, Put, Freeze, Version and WarmVersions. A second goroutine
+// may call Commit and Checkpoint, one at a time. The other methods of Index are safe for concurrent use.
 package index
 
 import (
@@ -29,88 +37,85 @@ import (
 	"cairn/event"
 )
 
-// Options of Open.
+// Options configures Open.
 type Options struct {
 	FS  vfs.FS
 	Dir string // created if missing, with its parents
-	// CacheBytes limits Pebble's block cache and its memtables, which take up to half of it; 0 =
-	// 128 MiB. Overlays, open tables and the versions of up to four million streams (70 MiB) need
-	// more memory besides.
+	// CacheBytes limits Pebble's block cache and memtables; the memtables use up to half of it. Zero means 128 MiB. The
+	// limit excludes the overlays, open sstables and the stream version cache (70 MiB for four million streams).
 	CacheBytes int64
-	// LoadVersions loads the versions of up to three million streams in the background. It is for
-	// callers that will need many of them.
+	// LoadVersions preloads the versions of up to three million streams into the cache in the background. Set it if
+	// many versions will be looked up.
 	LoadVersions bool
 	// ReadOnly opens an existing index and writes nothing. No method that adds or writes may be
 	// called.
 	ReadOnly bool
-	// OpenFiles limits how many tables are open at once; 0 = 500.
+	// OpenFiles limits the number of open sstables. Zero means 500.
 	OpenFiles int
-	Logger    *slog.Logger // nil = discard
-	// OnError is called once, at the first failure of the store, from any goroutine and possibly
-	// while the store holds locks: it must not call the index. Nothing is durable after that, and
-	// the process must end: parts of Pebble are stopped, and only the end of the process releases
-	// them.
+	Logger    *slog.Logger // nil disables logging
+	// OnError is called once, on the first storage failure. It may run on any goroutine while Pebble holds locks, so it
+	// must not call the index. Afterwards no write is durable and the process must exit, because some of Pebble's
+	// goroutines are blocked permanently.
 	OnError func(error)
 }
 
-// limits are thresholds that tests make small.
+// limits holds thresholds that tests can lower.
 type limits struct {
-	spill     uint64 // a tail with so many postings is written as a block when it is read
-	block     uint64 // a block with so many postings is full
-	readNew   uint64 // a term's head is read if it gets so many postings at once (committer.unread)
-	readShare uint64 // and else with a probability of one in so many for each posting
-	memTable  uint64 // size of a memtable of Pebble, in bytes
+	spill     uint64 // a commit that reads a head record with this many inline postings moves them to a block
+	block     uint64 // maximum number of postings per block
+	readNew   uint64 // a commit that adds this many postings to a term reads its head record (see committer.unread)
+	readShare uint64 // below readNew, each new posting triggers a head read with probability 1/readShare
+	memTable  uint64 // Pebble memtable size in bytes
 
-	versionSets uint64 // of the cache of versions, a power of two
+	versionSets uint64 // maximum number of sets in the stream version cache; a power of two
 }
 
 var defaultLimits = limits{spill: 512, block: 4096, readNew: 256, readShare: 4096, memTable: 16 << 20, versionSets: maxVersionSets}
 
-// Savepoint says which Raft entry and which event a commit includes last.
+// Savepoint identifies the last Raft entry and the last event that a commit includes.
 type Savepoint struct {
-	Index    uint64 // Raft index (A)
-	Position uint64 // last event (P)
-	Extra    []byte // data of the state machine
+	Index    uint64 // Raft index of the last applied entry
+	Position uint64 // position of the last event
+	Extra    []byte // opaque state machine data
 }
 
 // Head is a stream's version and its last event.
 type Head struct {
-	Version uint64 // 0 = the stream has no event
+	Version uint64 // 0 if the stream has no events
 	Last    uint64 // position of its last event
 }
 
-// Index is the index of one image.
+// Index is the inverted index of one event log.
 type Index struct {
 	store  store
 	limits limits
-	views  atomic.Int64 // open ones
+	views  atomic.Int64 // number of open views
 
-	// mu guards the fields below and the contents of the active overlay. Apply takes it for
-	// writing, for one append or maxAddsLocked events at a time. Readers take it to look up a term,
-	// never during I/O.
+	// mu guards the fields below and the contents of the active overlay. Apply holds the write lock for one append or
+	// maxAddsLocked events at a time. Readers hold the read lock to look up an index term, but never during I/O.
 	mu        sync.RWMutex
 	active    *overlay
-	frozen    *overlay // nil if everything frozen is committed
+	frozen    *overlay // the overlay awaiting Commit, or nil
 	committed *committed
-	whole     uint64 // last position of the last complete append
+	appendEnd uint64 // last position of the last fully added append
 	closed    bool
 
-	// open is held for reading by callers of Pebble that have no view; Close takes it for writing.
-	// It is taken before mu.
-	open     sync.RWMutex
-	versions *versionCache        // owned by the Apply goroutine, as are the next two; nil until it is needed, or is loaded
-	loading  <-chan *versionCache // yields the cache once it is loaded; nil = it is not being loaded
-	early    map[string]uint64    // versions noted while the cache is being loaded
-	stop     chan struct{}        // closed by Close
+	// open keeps Pebble from being closed while it is used without a View. Those users hold the read lock, and Close
+	// takes the write lock. It is acquired before mu.
+	open            sync.RWMutex
+	versions        *versionCache        // nil until first used or loaded; this and the next two fields belong to the Apply goroutine
+	loading         <-chan *versionCache // delivers the preloaded cache; nil if no load is pending
+	pendingVersions map[string]uint64    // stream versions recorded while the cache is loading
+	stop            chan struct{}        // closed by Close
 
-	loaded     chan struct{} // closed when loading has ended or was not requested
+	loaded     chan struct{} // closed when stream versions are preloaded, or immediately if preloading is off
 	writing    chan struct{} // closed by the first Commit or WriteRows
 	firstWrite sync.Once
 	janitor    sync.WaitGroup
 	counts     counters
 }
 
-// maxAddsLocked is how many events are added before readers get the lock.
+// maxAddsLocked is the maximum number of events that AddAll adds before releasing the lock to readers.
 const maxAddsLocked = 64
 
 // Open opens the index in o.Dir, or creates one. It returns its savepoint, which is zero if nothing
@@ -149,7 +154,7 @@ func (x *Index) startCompactions() {
 	}
 }
 
-// start reads the savepoint of an open store and begins after it.
+// start reads the stored savepoint and initializes the active overlay at the next position.
 func (x *Index) start(onError func(error)) (sp Savepoint, err error) {
 	if x.committed, err = x.store.newCommitted(0); err != nil {
 		return sp, err
@@ -166,12 +171,12 @@ func (x *Index) start(onError func(error)) (sp Savepoint, err error) {
 		return sp, errors.Join(err, x.committed.release())
 	}
 	x.committed.base = sp.Position
-	x.active, x.whole = newOverlay(sp.Position+1), sp.Position
+	x.active, x.appendEnd = newOverlay(sp.Position+1), sp.Position
 	return sp, nil
 }
 
-// dropIdleIterators runs until Close. An idle iterator would otherwise keep flushed memtables and
-// compacted tables alive.
+// dropIdleIterators closes pooled iterators after each flush or compaction, because they would pin obsolete memtables
+// and sstables. It runs until Close.
 func (x *Index) dropIdleIterators() {
 	for {
 		select {
@@ -188,31 +193,31 @@ func (x *Index) dropIdleIterators() {
 	}
 }
 
-// Add adds an accepted event, which must have the next position. Views as of that position or a
-// later one see it at once.
+// Add indexes an accepted event, which must have the next position. The event is immediately visible to new views at or
+// after that position.
 func (x *Index) Add(e *event.Event) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.gatherLocked(e)
 	x.active.post()
-	x.whole = e.Position
+	x.appendEnd = e.Position
 }
 
-// AddAll adds events in order, with less locking.
+// AddAll is like calling Add for each event, but takes the lock once per batch.
 func (x *Index) AddAll(events []event.Event) {
 	for len(events) > 0 {
 		n := min(len(events), maxAddsLocked)
-		x.addSome(events[:n], n == len(events))
+		x.addBatch(events[:n], n == len(events))
 		events = events[n:]
 	}
 }
 
-func (x *Index) addSome(events []event.Event, last bool) {
+func (x *Index) addBatch(events []event.Event, last bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.addLocked(events)
 	if last {
-		x.whole = x.active.through()
+		x.appendEnd = x.active.through()
 	}
 }
 
@@ -233,30 +238,30 @@ func (x *Index) gatherLocked(e *event.Event) {
 	}
 }
 
-// Put stores a record of the state machine. The last value of a key counts. It is committed
-// together with the events added before the next Freeze.
+// Put stores a state machine record, replacing any earlier value of the key. It is committed together with the events
+// added before the next Freeze.
 func (x *Index) Put(key, value []byte) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.active.put(key, value)
 }
 
-// OverlayBytes returns the approximate memory of the active overlay.
+// OverlayBytes returns the approximate memory used by the changes since the last Freeze.
 func (x *Index) OverlayBytes() int64 {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	return x.active.size()
 }
 
-// OverlayEvents returns how many events the active overlay holds.
+// OverlayEvents returns the number of events added since the last Freeze.
 func (x *Index) OverlayEvents() uint64 {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	return x.active.events
 }
 
-// Freeze hands everything added since the last Freeze to the next Commit. It takes no time. It
-// panics if the previous one is not committed yet.
+// Freeze sets aside everything added since the last Freeze for the next Commit, in constant time. It panics if the
+// previously frozen overlay has not been committed.
 func (x *Index) Freeze() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -289,32 +294,32 @@ func (x *Index) Version(stream string) (uint64, error) {
 	return version, err
 }
 
-// Loaded returns a channel that is closed when the versions of Options.LoadVersions are there.
-// Until then looking up most streams takes longer.
+// Loaded returns a channel that is closed when the preload requested by Options.LoadVersions has finished. Until then,
+// most stream version lookups are slower.
 func (x *Index) Loaded() <-chan struct{} { return x.loaded }
 
-// Conflict returns the position of the first event that q matches now, among those with a position
-// greater than after. A query without items matches every event except those of '$' streams. If
-// after is not before the last savepoint, the store is not read.
+// Conflict returns the position of the first event after the given position that matches q. An empty query matches
+// every event outside the system ('$') streams. If after is at or beyond the last savepoint, Conflict does not read
+// from Pebble.
 func (x *Index) Conflict(q event.Query, after uint64) (position uint64, ok bool, err error) {
 	v := x.latest()
 	defer v.Close()
 	return v.Conflict(q, after)
 }
 
-// Get returns the value last put under a key, nil if there is none.
+// Get returns the value most recently stored by Put, or nil if there is none.
 func (x *Index) Get(key []byte) ([]byte, error) {
 	v := x.latest()
 	defer v.Close()
 	return v.Get(key)
 }
 
-// Close closes the store. What was not committed is lost. All views must be closed: otherwise Close
-// returns an error and leaves the store open. No Commit or Checkpoint may be running.
+// Close closes the index and discards uncommitted changes. If any view is still open, it returns an error and leaves
+// the index open. It must not run concurrently with Commit or Checkpoint.
 func (x *Index) Close() error {
 	x.open.Lock()
 	defer x.open.Unlock()
-	x.versions, x.loading, x.early = nil, nil, nil
+	x.versions, x.loading, x.pendingVersions = nil, nil, nil
 	x.mu.Lock()
 	if x.closed {
 		x.mu.Unlock()

@@ -6,30 +6,29 @@ import (
 	"cairn/internal/positions"
 )
 
-// Iter yields positions in one direction, each once. It reads them step by step, so its memory does
-// not depend on their number. One goroutine may use it, and only until its View is closed.
+// Iter yields distinct event positions in ascending or descending order. It reads lazily, so its memory use does not
+// depend on the number of positions. It is not safe for concurrent use and is valid only until its View is closed.
 type Iter interface {
 	// Next returns the next position; ok is false at the end or after an error.
 	Next() (position uint64, ok bool)
 	// Seek skips all positions before p in the direction of the iterator: the next one is the first
 	// ≥ p, or going backward the last ≤ p. It never goes back.
 	Seek(p uint64)
-	// Err returns the first error. It stays after Close.
+	// Err returns the first error, even after Close.
 	Err() error
 	// Close may be called more than once.
 	Close()
 }
 
-// source is a set of positions that is read in one direction. To serve both directions, it uses
-// keys: going forward the key of a position is the position, going backward its complement. Keys
-// always ascend.
+// source is a set of positions that is read in one direction. To support both directions with the same code, it works
+// on keys that always ascend: the position itself for forward reads, and its bitwise complement for backward reads.
 type source interface {
-	// seek returns the least key ≥ k. No later call has a smaller k.
+	// seek returns the smallest key ≥ k. k must not decrease between calls.
 	seek(k uint64) (key uint64, ok bool)
 }
 
-// forward and backward are the postings of one term. Going backward they end at the list's lower
-// bound: an intersection of several terms would otherwise read on to the beginning of the log.
+// forward and backward adapt one posting list to the source interface. backward stops at the list's lower bound,
+// because an intersection would otherwise scan to the start of the log.
 type (
 	forward  struct{ *list }
 	backward struct{ *list }
@@ -42,8 +41,8 @@ func (s backward) seek(k uint64) (uint64, bool) {
 	return ^p, ok && p > s.low
 }
 
-// both is the intersection of its members. Each member that is behind seeks to the position of the
-// others, so the positions in between are never read.
+// both is the intersection of its members, computed as a leapfrog join: each member seeks to the highest key found so
+// far and skips the positions in between.
 type both []source
 
 func (s both) seek(k uint64) (uint64, bool) {
@@ -138,11 +137,11 @@ func (s *either) down(i int) {
 	}
 }
 
-// userEvents is every event except those of '$' streams. Positions have no gaps, so these are all
-// positions between the few of the system term.
+// userEvents is the set of all events outside the system ('$') streams. Positions have no gaps, so it is computed as
+// the complement of the few system event positions.
 type userEvents struct {
 	system      source
-	first, last uint64 // keys: none is < first or > last
+	first, last uint64 // inclusive range of keys
 }
 
 func (s userEvents) seek(k uint64) (uint64, bool) {
@@ -163,10 +162,10 @@ func (nothing) seek(uint64) (uint64, bool) { return 0, false }
 type cursor struct {
 	src      source
 	backward bool
-	next     uint64 // key
+	next     uint64 // source key from which Next searches
 	done     bool
 	err      *error
-	lists    []*list // to close
+	lists    []*list // posting lists that Close releases
 	hidden   *positions.Set
 }
 
@@ -212,5 +211,5 @@ func (c *cursor) Close() {
 	c.lists = nil
 }
 
-// failedIter is an iterator that could not be opened.
+// failedIter returns an empty iterator whose Err returns err.
 func failedIter(err error) Iter { return &cursor{src: nothing{}, err: &err} }

@@ -7,28 +7,28 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// list is the postings of one term as of a view, in order of position:
+// list is the posting list of one index term as of a view, in position order:
 //
 //	│◄────────── store: ≤ committed.base ───────────►│◄ frozen ►│◄ active ►│
 //	│ block │ block │ … │ last block │ tail (in head) │          │          │
 //
-// Layers share no position. A block is read only when it is needed, and one is kept at a time. One
-// goroutine uses a list.
+// The layers are disjoint. Blocks are read on demand, and only one is held in memory. A list is not safe for concurrent
+// use.
 type list struct {
 	v    *View
 	term []byte
-	low  uint64 // positions ≤ low are of no interest
-	err  *error // first error of the whole read; after it there are no more postings
+	low  uint64 // the caller does not need positions ≤ low
+	err  *error // first error, shared by all lists of a query; once set, the list yields nothing
 
-	head   head // of the store; count 0 if there is none
+	head   head // head record from Pebble; count is 0 if there is none
 	tail   []uint64
 	frozen span
 	active span
 	blocks blockReader
 }
 
-// list opens the postings of a term. Positions ≤ low are not needed, so layers that only have such
-// positions are not read.
+// list opens the posting list of an index term. The caller does not need positions ≤ low, so Pebble is not read if it
+// holds only such positions.
 func (v *View) list(k kind, text string, low uint64, err *error) *list {
 	l := &list{v: v, term: appendTerm(nil, k, text), low: low, err: err}
 	l.frozen, l.active = v.spans(l.term)
@@ -44,8 +44,8 @@ func (v *View) list(k kind, text string, low uint64, err *error) *list {
 	return l
 }
 
-// head reads a term's head record, a zero one if there is none. The tail is
-// appended to tail[:0].
+// head reads an index term's head record, or returns the zero head if there is none. It reuses tail's memory for the
+// inline postings.
 func (g *committed) head(term []byte, tail []uint64) (head, error) {
 	var buf [256]byte
 	var keyBuf [600]byte
@@ -63,7 +63,7 @@ func (l *list) fail(err error) {
 	}
 }
 
-// step counts steps of work and reports whether reading may continue.
+// step charges n units of work against the limit set by View.Bound and reports whether the read may continue.
 func (l *list) step(n int) bool {
 	if err := l.v.step(n); err != nil {
 		l.fail(err)
@@ -72,8 +72,7 @@ func (l *list) step(n int) bool {
 	return true
 }
 
-// total returns how many postings there are, including those in the store after the view's
-// position: an estimate that costs nothing.
+// total returns a cheap upper bound on the number of postings. It may count stored postings beyond the view's position.
 func (l *list) total() uint64 {
 	return l.head.count + uint64(l.frozen.n) + uint64(l.active.n)
 }
@@ -118,7 +117,7 @@ func (l *list) seekLE(p uint64) (uint64, bool) {
 	return 0, false
 }
 
-// at returns the posting with the ordinal, from 0.
+// at returns the posting at the zero-based index ordinal.
 func (l *list) at(ordinal uint64) (uint64, bool) {
 	p, ok := l.anyAt(ordinal)
 	return p, ok && p <= l.v.at && *l.err == nil
@@ -149,8 +148,7 @@ func (l *list) anyAt(ordinal uint64) (uint64, bool) {
 // count returns how many postings the view sees.
 func (l *list) count() uint64 { return l.countLE(l.v.at) }
 
-// countLE returns how many postings stand at or before p, which is not after the view. It reads one block at
-// most.
+// countLE returns the number of postings ≤ p. p must not exceed the view's position. It reads at most one block.
 func (l *list) countLE(p uint64) uint64 {
 	before := l.head.count + uint64(l.frozen.n)
 	inBlocks := l.head.count - uint64(len(l.head.tail))
@@ -180,13 +178,13 @@ func (l *list) close() {
 	}
 }
 
-// blockReader reads the blocks of one list and keeps the last one.
+// blockReader reads the blocks of one posting list and caches the most recently read block.
 type blockReader struct {
 	it       *pebble.Iterator
-	key      []byte // scratch
+	key      []byte // scratch buffer for block keys
 	cur      blockHead
-	postings []uint64 // of cur; decoded when cur.count > 0
-	reads    int      // blocks decoded
+	postings []uint64 // postings of the current block; valid if cur.count > 0
+	reads    int      // number of blocks decoded
 }
 
 // seekGE returns the first posting ≥ p. The caller knows that there is one:
@@ -216,7 +214,7 @@ func (r *blockReader) seekLE(l *list, p uint64) (uint64, bool) {
 	return r.postings[i-1], true
 }
 
-// countLE returns how many postings stand at or before p, one at least.
+// countLE returns the number of postings ≤ p. The caller guarantees that there is at least one.
 func (r *blockReader) countLE(l *list, p uint64) uint64 {
 	if _, ok := r.seekLE(l, p); !ok {
 		return 0
@@ -229,9 +227,8 @@ func (r *blockReader) covers(p uint64) bool {
 	return r.cur.count > 0 && r.cur.first <= p && p <= r.cur.last
 }
 
-// at returns the posting with the ordinal, which is in a block. Keys of blocks have positions, not
-// ordinals. So at guesses a block by interpolation between the known ends of the remaining range,
-// and bisects the range at least every second time.
+// at returns the posting at index ordinal, which must be stored in a block. Blocks are keyed by position, not by
+// ordinal, so it alternates interpolation search and bisection to find the block.
 func (r *blockReader) at(l *list, ordinal uint64) (uint64, bool) {
 	last := l.head.block
 	if ordinal >= last.ordinal {
@@ -240,8 +237,7 @@ func (r *blockReader) at(l *list, ordinal uint64) (uint64, bool) {
 		}
 		return r.pick(l, ordinal)
 	}
-	// The block begins at a position in [low, high): low is the first position of a block with an
-	// ordinal ≤ the one sought, high that of one with a greater ordinal.
+	// Invariant: the target block starts at a position in [low, high), and lowOrd ≤ ordinal < highOrd.
 	low, lowOrd := l.head.first, uint64(0)
 	high, highOrd := last.first, last.ordinal
 	for bisect := false; low < high; bisect = !bisect {
@@ -266,7 +262,7 @@ func (r *blockReader) at(l *list, ordinal uint64) (uint64, bool) {
 			low, lowOrd = max(guess, r.cur.last)+1, r.cur.ordinal+r.cur.count
 		}
 	}
-	r.corrupt(l, "no block has an ordinal that is counted")
+	r.corrupt(l, "no block contains a posting that the head record counts")
 	return 0, false
 }
 
@@ -274,12 +270,11 @@ func (r *blockReader) pick(l *list, ordinal uint64) (uint64, bool) {
 	if i := ordinal - r.cur.ordinal; ordinal >= r.cur.ordinal && i < uint64(len(r.postings)) {
 		return r.postings[i], true
 	}
-	r.corrupt(l, "the last block has other ordinals than its head says")
+	r.corrupt(l, "the last block's ordinals do not match the head record")
 	return 0, false
 }
 
-// loadNext moves to the next block if p is in it: the usual case when a list is read from end to
-// end.
+// loadNext advances to the next block if it holds the first posting ≥ p. This is the fast path for sequential reads.
 func (r *blockReader) loadNext(l *list, p uint64) bool {
 	if r.it == nil || r.cur.count == 0 || p <= r.cur.last || !r.it.Valid() || !r.it.Next() {
 		r.cur.count = 0
@@ -292,13 +287,13 @@ func (r *blockReader) loadNext(l *list, p uint64) bool {
 	return r.decode(l)
 }
 
-// load loads the block with the greatest first position ≤ p. With onward it loads the next one if
-// that block ends before p.
+// load loads the last block that starts at or before p. If onward is true and that block ends before p, it loads the
+// next block instead.
 func (r *blockReader) load(l *list, p uint64, onward bool) bool {
 	if !r.open(l) {
 		return false
 	}
-	r.key = blockKey(r.key[:0], l.term, p+1) // p ≤ View.at, which is a position
+	r.key = blockKey(r.key[:0], l.term, p+1) // p+1 cannot overflow, because p ≤ View.at
 	found := r.it.SeekLT(r.key)
 	if onward && (!found || r.endsBefore(p)) {
 		found = r.it.Next()
@@ -310,8 +305,8 @@ func (r *blockReader) load(l *list, p uint64, onward bool) bool {
 	return r.decode(l)
 }
 
-// endsBefore reports whether the iterator's block has no posting at or after p. Damage is left to
-// decode.
+// endsBefore reports whether the iterator's block has no posting at or after p. It returns false for a corrupt block,
+// which decode then reports.
 func (r *blockReader) endsBefore(p uint64) bool {
 	h, _, err := decodeBlockHead(r.it.Key(), r.it.Value())
 	return err == nil && h.last < p
@@ -350,7 +345,7 @@ func (r *blockReader) decode(l *list) bool {
 	return l.step(blockSteps)
 }
 
-// corrupt records that the blocks contradict the head, or that Pebble could not read them.
+// corrupt fails the list with the iterator's error if there is one, and otherwise with a *CorruptError.
 func (r *blockReader) corrupt(l *list, reason string) {
 	r.cur.count = 0
 	if r.it != nil && r.it.Error() != nil {

@@ -6,12 +6,12 @@ import (
 	"sync/atomic"
 )
 
-// beginLoading starts to read the versions of all streams, while the node starts. Looking
-// them up one by one takes long on a cold disk. Nothing is compacted until their tables are read
-// and something is written, to leave processor and disk to the start.
+// beginLoading preloads all stream versions in the background during startup, because individual lookups are slow on a
+// cold disk. Compactions are deferred until the load has finished and the first write arrives, which leaves CPU and
+// disk to the startup.
 func (x *Index) beginLoading() {
 	loading := make(chan *versionCache, 1)
-	x.loading, x.early = loading, make(map[string]uint64)
+	x.loading, x.pendingVersions = loading, make(map[string]uint64)
 	x.janitor.Go(func() {
 		loading <- x.loadVersions()
 		close(x.loaded)
@@ -23,10 +23,10 @@ func (x *Index) beginLoading() {
 	})
 }
 
-// writes allows compactions to begin: a writer may have to wait for one.
+// writes signals the first write, which enables compactions, because a writer may have to wait for one.
 func (x *Index) writes() { x.firstWrite.Do(func() { close(x.writing) }) }
 
-// cache returns the cache of versions, nil while it is being loaded.
+// cache returns the stream version cache, or nil while it is loading.
 func (x *Index) cache() *versionCache {
 	if x.versions == nil && x.loading == nil {
 		x.versions = newVersionCache(x.limits.versionSets)
@@ -34,10 +34,10 @@ func (x *Index) cache() *versionCache {
 	}
 	select {
 	case x.versions = <-x.loading:
-		for stream, version := range x.early {
+		for stream, version := range x.pendingVersions {
 			x.versions.put(stream, version)
 		}
-		x.loading, x.early = nil, nil
+		x.loading, x.pendingVersions = nil, nil
 	default:
 	}
 	return x.versions
@@ -48,22 +48,22 @@ func (x *Index) knownVersion(stream string) (version uint64, ok bool) {
 	if c := x.cache(); c != nil {
 		return c.get(stream)
 	}
-	version, ok = x.early[stream]
+	version, ok = x.pendingVersions[stream]
 	return version, ok
 }
 
-// noteVersion notes the newest version of a stream.
+// noteVersion caches the current version of a stream.
 func (x *Index) noteVersion(stream string, version uint64) {
 	if c := x.cache(); c != nil {
 		c.put(stream, version)
 	} else {
-		x.early[stream] = version
+		x.pendingVersions[stream] = version
 	}
 }
 
-// loadVersions returns the versions of all streams, or of those whose names come first until the
-// cache is three quarters full. If some can't be read it returns an empty cache: a look-up then
-// reads the store, and returns the error.
+// loadVersions builds a cache of stream versions, in name order, until all streams are loaded or the cache is three
+// quarters full. On a read error it returns an empty cache, so that later lookups read from Pebble and report the
+// error.
 func (x *Index) loadVersions() *versionCache {
 	c, all := newVersionCache(x.limits.versionSets), false
 	t, err := x.store.streamTables()
@@ -73,7 +73,7 @@ func (x *Index) loadVersions() *versionCache {
 	if err != nil && !x.stopping() {
 		x.store.logger.Warn("the versions of streams were not loaded", "error", err)
 	}
-	if err != nil { // some may have got an old version
+	if err != nil { // an aborted load may have cached stale versions
 		c = newVersionCache(x.limits.versionSets)
 	}
 	c.partial = !all
@@ -88,7 +88,7 @@ func (x *Index) fillVersions(c *versionCache, t *tables) (all bool, err error) {
 		defer close(slots)
 		all, err = x.readVersions(c, t, slots, func() bool { return used.Load() >= c.most*versionWays*3/4 })
 	})
-	for some := range slots { // their slots are seldom in the processor's caches: waiting for those happens in parallel to the reader
+	for some := range slots { // inserts mostly miss the CPU cache, so they run in parallel with the reader
 		for near := range slices.Chunk(some, batchSize) {
 			c.prefetch(near)
 			for _, s := range near {
@@ -101,11 +101,11 @@ func (x *Index) fillVersions(c *versionCache, t *tables) (all bool, err error) {
 	return all, err
 }
 
-// loadTogether is how many slots the reader passes on at once.
+// loadTogether is the number of cache slots that readVersions sends per batch.
 const loadTogether = 1024
 
-// readVersions sends a slot for each record of each stream's head, until the cache is full. It
-// sends all records of a stream, or none.
+// readVersions sends a cache slot for every stream head record in the sstables, until the cache is full. It sends
+// either all of a stream's records or none, so no stale version is cached.
 func (x *Index) readVersions(c *versionCache, t *tables, slots chan<- []versionSlot, full func() bool) (all bool, err error) {
 	some := make([]versionSlot, 0, loadTogether)
 	add := func(key, value []byte) error {
@@ -114,7 +114,7 @@ func (x *Index) readVersions(c *versionCache, t *tables, slots chan<- []versionS
 		if d.err != nil {
 			return d.err
 		}
-		if some = append(some, c.slot(string(key[2:]), h.before+h.count)); len(some) == loadTogether { // after prefixHead and the kind
+		if some = append(some, c.slot(string(key[2:]), h.before+h.count)); len(some) == loadTogether { // key[2:] skips prefixHead and the kind byte
 			slots <- some
 			some = make([]versionSlot, 0, loadTogether)
 			if x.stopping() {
@@ -129,7 +129,7 @@ func (x *Index) readVersions(c *versionCache, t *tables, slots chan<- []versionS
 			return false, err
 		}
 	}
-	slots <- some // also when the cache is full: the newest record of a stream may be among them
+	slots <- some // send even if the cache is full, because the batch may hold a stream's newest version
 	return done == len(t.cuts), nil
 }
 

@@ -6,11 +6,11 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// nearKey is the longest key of an id that needs no heap allocation.
+// nearKey is the size of the stack buffer for event ID keys. Longer keys are allocated on the heap.
 const nearKey = 128
 
-// Lookup returns the position of the event with an id that its client chose. Apply calls it for
-// each such id, and nearly all are new.
+// Lookup returns the position of the event in stream with the given client-supplied ID. Apply calls it to deduplicate
+// every such ID, so nearly all lookups miss.
 func (x *Index) Lookup(id, stream string) (position uint64, ok bool, err error) {
 	var near [nearKey]byte
 	key := idKey(near[:0], id, stream)
@@ -26,7 +26,7 @@ func (x *Index) Lookup(id, stream string) (position uint64, ok bool, err error) 
 		return position, true, nil
 	}
 	g := x.committed
-	g.refs.Add(1) // the index's own count keeps it above zero here
+	g.refs.Add(1) // safe because the index still holds its own reference
 	x.mu.RUnlock()
 	position, err = g.findID(key)
 	if wrong := g.release(); err == nil {
@@ -35,7 +35,7 @@ func (x *Index) Lookup(id, stream string) (position uint64, ok bool, err error) 
 	return position, position > 0, err
 }
 
-// Lookup returns the position of the event with an id that its client chose.
+// Lookup returns the position of the event in stream with the given client-supplied ID.
 func (v *View) Lookup(id, stream string) (position uint64, ok bool, err error) {
 	if v.err != nil {
 		return 0, false, v.err
@@ -54,8 +54,8 @@ func (v *View) Lookup(id, stream string) (position uint64, ok bool, err error) {
 	return position, true, nil
 }
 
-// findID returns the position of the event with an id's key, 0 if no overlay has it. An id occurs
-// only once in its stream.
+// findID looks up an event ID key in the in-memory overlays and returns the event's position, or 0. IDs are unique
+// within a stream.
 func findID(key []byte, overlays ...*overlay) (position uint64) {
 	for _, o := range overlays {
 		if o == nil || o.isAhead(key) {
@@ -68,13 +68,13 @@ func findID(key []byte, overlays ...*overlay) (position uint64) {
 	return 0
 }
 
-// findID returns the position of the event with an id's key, 0 if the store has none. A UUIDv7
-// begins with its time: one that is greater than all in the store can't be in it.
+// findID looks up an event ID key in Pebble and returns the event's position, or 0. It skips the read for a UUID
+// greater than all stored ones, which is common because UUIDv7 values are time-ordered.
 func (g *committed) findID(key []byte) (position uint64, err error) {
 	if key[0] == prefixUUID && bytes.Compare(key, g.lastUUID) > 0 {
 		return 0, nil
 	}
-	key = bytes.Clone(key) // Pebble may keep its key on the heap, so this copy spares the caller an allocation
+	key = bytes.Clone(key) // keys passed to Pebble escape; the copy lets the caller's buffer stay on the stack
 	var buf [16]byte
 	value, ok, err := g.get(key, buf[:0])
 	if err != nil || !ok {
@@ -83,8 +83,8 @@ func (g *committed) findID(key []byte) (position uint64, err error) {
 	return decodeID(key, value)
 }
 
-// findLastUUID returns the last key of an id that is a UUID. If it can't be read, every look-up
-// reads the store and returns the error.
+// findLastUUID returns the greatest stored UUID key. On a read error it returns a key above all UUID keys, so that
+// every lookup reads from Pebble and reports the error.
 func (g *committed) findLastUUID() []byte {
 	it, err := g.snap.NewIter(&pebble.IterOptions{LowerBound: []byte{prefixUUID}, UpperBound: []byte{prefixUUID + 1}})
 	if err != nil {

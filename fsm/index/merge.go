@@ -9,24 +9,22 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// When a term gets a few new postings, its head is changed without being read. The postings are
-// written as a MERGE record of Pebble, whose value is a short head or added postings (format.go).
-// Readers of the head, and compactions, get all its records combined. So a commit reads the heads
-// of few terms, and writes each posting without the rest of the tail.
+// When an index term gains only a few postings, a commit updates its head record without reading it, by writing a
+// Pebble MERGE operand: a short head or added postings (see format.go). Reads and compactions combine the operands. A
+// commit thus reads few head records and does not rewrite their existing postings.
 
-// headMerger combines the records of one head. It has the name of Pebble's own merger, because
-// stores of earlier versions, which have no MERGE records, contain that name and could not be
-// opened with another.
+// headMerger is the Pebble merge operator for head records. It uses the default merger's name, because databases from
+// earlier releases, which have no MERGE records, store that name and cannot be opened with another.
 var headMerger = &pebble.Merger{Name: pebble.DefaultMerger.Name, Merge: newHeadMerge}
 
-// headMerge collects the records of one head. One goroutine uses it. Compactions create one for
-// each MERGE record, most of them with nothing to merge, so it is reused.
+// headMerge accumulates the merge operands of one head record. It is not safe for concurrent use. Instances are pooled,
+// because compactions create one per MERGE record, usually with nothing to merge.
 type headMerge struct {
-	buf  []byte // the key, then the records in the order of their arrival
-	ends []int  // of the key and of each record
-	// newestLast is true if newer records arrive later.
+	buf  []byte // the key, followed by the operands in arrival order
+	ends []int  // end offsets in buf of the key and of each operand
+	// newestLast is true if the operands arrive from oldest to newest.
 	newestLast bool
-	gaps, out  []byte // scratch
+	gaps, out  []byte // scratch buffers
 }
 
 var headMerges = sync.Pool{New: func() any { return new(headMerge) }}
@@ -50,25 +48,25 @@ func (m *headMerge) add(b []byte) {
 	m.ends = append(m.ends, len(m.buf))
 }
 
-// MergeNewer adds a record that is newer than all before.
+// MergeNewer adds an operand that is newer than all previous ones.
 func (m *headMerge) MergeNewer(value []byte) error {
 	m.newestLast = true
 	m.add(value)
 	return nil
 }
 
-// MergeOlder adds a record that is older than all before.
+// MergeOlder adds an operand that is older than all previous ones.
 func (m *headMerge) MergeOlder(value []byte) error {
 	m.add(value)
 	return nil
 }
 
-// Finish returns the combined record, valid until Close. Records that do not follow each other are
-// a CorruptError: it ends the read, or the compaction and with it the store.
+// Finish returns the merged record, which is valid until Close. If the operands are not consecutive it returns a
+// *CorruptError, which fails the read or, in a compaction, the whole index.
 func (m *headMerge) Finish(bool) ([]byte, io.Closer, error) {
 	n := len(m.ends) - 1
 	if n == 1 {
-		return m.record(0), m, nil // its reader checks it
+		return m.record(0), m, nil // a single operand is validated when it is decoded
 	}
 	key := m.buf[:m.ends[0]]
 	all, err := decodePacked(key, m.record(0))
@@ -93,7 +91,7 @@ func (m *headMerge) Finish(bool) ([]byte, io.Closer, error) {
 	return m.out, m, nil
 }
 
-// record returns a record by its age: 0 is the oldest.
+// record returns an operand by chronological index, where 0 is the oldest.
 func (m *headMerge) record(age int) []byte {
 	i := age + 1
 	if !m.newestLast {
@@ -102,27 +100,27 @@ func (m *headMerge) record(age int) []byte {
 	return m.buf[m.ends[i-1]:m.ends[i]]
 }
 
-// isStreamHead reports whether a key is that of a stream's head.
+// isStreamHead reports whether key is the key of a stream's head record.
 func isStreamHead(key []byte) bool {
 	return len(key) > 1 && key[0] == prefixHead && kind(key[1]) == kindStream
 }
 
-// follows returns why a record can't come after older, or "".
+// follows returns the reason why h cannot be merged after older, or "" if it can.
 func (h *head) follows(older *head, stream bool) (reason string) {
 	switch {
 	case h.block.count > 0:
 		return "a head with blocks is merged into another"
 	case stream && h.before != older.before+older.count:
-		return "versions of a stream are missing or double"
+		return "stream versions are missing or duplicated"
 	case !stream && (older.before > 0 || h.before > 0):
-		return "versions of what is no stream"
+		return "a term that is not a stream has versions"
 	case h.first <= older.last:
-		return "positions that are merged don't ascend"
+		return "merged positions are not ascending"
 	}
 	return ""
 }
 
-// seldom is true for one in n positions on average, independently of the others.
+// seldom hashes position to select one in n positions, deterministically but pseudo-randomly.
 func seldom(position, n uint64) bool {
 	h := position
 	h = (h ^ h>>33) * 0xff51afd7ed558ccd
@@ -130,17 +128,20 @@ func seldom(position, n uint64) bool {
 	return (h^h>>32)%n == 0
 }
 
-// unread reports whether a term's new postings are merged into its head without reading it. Merging
-// makes the tail longer, and only a commit that reads the head can move the tail to blocks. So a
-// stream's head is read when its version passes a multiple of limits.spill: its tail stays below
-// twice that. The number of postings of other terms is unknown without reading. Their heads are
-// read when they get limits.readNew postings or more, and else with a probability of one in
-// limits.readShare for each posting. So tails much longer than limits.spill are rare.
+// unread reports whether an index term's new postings should be written as a blind MERGE, without reading its head
+// record.
+//
+// Merges lengthen the head's inline postings (the tail), and only a commit that reads the head can spill them to
+// blocks. A stream's head is therefore read whenever its version crosses a multiple of limits.spill, which keeps the
+// tail below twice that limit. The posting counts of other terms are unknown without a read. Their heads are read if
+// they gain at least limits.readNew postings, and otherwise with probability 1/limits.readShare per posting, so very
+// long tails are rare.
 func (c *committer) unread(base uint64, ent *posted) bool {
 	n := 1 + uint64(len(ent.rest))
 	lim := &c.index.limits
 	if kind(ent.term[0]) == kindStream {
-		// A stream that began in this overlay is not in the store: there is nothing to read.
+		// A stream created in this overlay has no stored head to merge into. The caller writes a complete head, which
+		// needs no read either.
 		return ent.base > 0 && ent.base/lim.spill == (ent.base+n)/lim.spill
 	}
 	if n >= lim.readNew || seldom(base+uint64(ent.first), lim.readShare) {

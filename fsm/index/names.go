@@ -19,7 +19,7 @@ func (v *View) Streams(prefix, after string, limit int) ([]event.StreamVersion, 
 		return nil, v.err
 	}
 	for size := limit; ; size = max(limit, hiddenStreams) {
-		seen := 0 // also hidden ones
+		seen := 0 // streams visited, including hidden ones
 		err := v.eachName(kindStream, prefix, after, size, func(name string, stored *head) (bool, error) {
 			h, err := v.headOfName(name, stored)
 			if h.Version == 0 {
@@ -36,7 +36,7 @@ func (v *View) Streams(prefix, after string, limit int) ([]event.StreamVersion, 
 	}
 }
 
-// hiddenStreams is how many streams are looked at together if there are hidden ones.
+// hiddenStreams is the minimum page size that Streams uses after hidden (deleted) streams have left a page short.
 const hiddenStreams = 1000
 
 func (v *View) headOfName(stream string, stored *head) (Head, error) {
@@ -46,15 +46,16 @@ func (v *View) headOfName(stream string, stored *head) (Head, error) {
 	return v.headOf(stream, *stored)
 }
 
-// Name is a type, tag or category that events have.
+// Name describes an event type, tag or category and the events that have it.
 type Name struct {
 	Text   string
 	Events uint64
-	Last   uint64 // position of the newest of them
+	Last   uint64 // position of the newest event with this name
 }
 
-// The functions that list names. Types and tags are not those of system events. Names whose events all come after
-// the view's position may be among them, without events.
+// Types, Tags and Categories return up to limit names that have the prefix and sort after the given name. Types and
+// tags of system events are excluded. A name whose events are all beyond the view's position may be listed with zero
+// events.
 func (v *View) Types(prefix, after string, limit int) ([]Name, error) {
 	return v.names(kindType, prefix, after, limit)
 }
@@ -67,7 +68,7 @@ func (v *View) Categories(prefix, after string, limit int) ([]Name, error) {
 	return v.names(kindCategory, prefix, after, limit)
 }
 
-// The functions that find one name. It has no events if there is none.
+// Type, Tag and Category look up a single name. Events is 0 if the name is unknown.
 func (v *View) Type(text string) (Name, error)     { return v.name(kindType, text) }
 func (v *View) Tag(text string) (Name, error)      { return v.name(kindTag, text) }
 func (v *View) Category(text string) (Name, error) { return v.name(kindCategory, text) }
@@ -95,15 +96,16 @@ func (v *View) names(k kind, prefix, after string, limit int) (found []Name, err
 	return found, err
 }
 
-// eachName calls take with names that have the prefix and are greater than after, in byte order, until it has
-// taken limit of them. stored is the whole head of a name that the overlays don't have, else nil.
+// eachName calls visit, in byte order, for the names that have the prefix and are greater than after, until visit has
+// returned true limit times. stored is the name's head record from Pebble, or nil if the name also has postings in an
+// in-memory overlay.
 func (v *View) eachName(k kind, prefix, after string, limit int, visit func(name string, stored *head) (bool, error)) error {
 	if v.err != nil || limit <= 0 {
 		return v.err
 	}
 	from := prefix
 	if after >= from && after != "" {
-		from = after + "\x00" // the least name that is greater
+		from = after + "\x00" // the smallest name greater than after
 	}
 	added, counted := v.addedNames(k, prefix, from, limit), 0
 	add := func(name string, stored *head) error {
@@ -137,8 +139,8 @@ func (v *View) eachName(k kind, prefix, after string, limit int, visit func(name
 	return nil
 }
 
-// addedNames returns the names that the overlays have, limit at least if
-// there are as many.
+// addedNames returns the sorted matching names from the in-memory overlays. It includes at least the first limit
+// matches and may return more.
 func (v *View) addedNames(k kind, prefix, from string, limit int) []string {
 	var names []string
 	for _, o := range [...]*overlay{v.active, v.frozen} {
@@ -154,7 +156,7 @@ func (v *View) addedNames(k kind, prefix, from string, limit int) []string {
 	return slices.Compact(names)
 }
 
-// storedNames calls found for each name in the store, in their order.
+// storedNames calls found, in byte order, for each name in Pebble that has the prefix and is ≥ from.
 func (v *View) storedNames(k kind, prefix, from string, found func(name string, h *head) (more bool, err error)) (err error) {
 	lower := headKey(nil, appendTerm(nil, k, from))
 	upper := headKey(nil, []byte{byte(k) + 1})
@@ -165,7 +167,7 @@ func (v *View) storedNames(k kind, prefix, from string, found func(name string, 
 	defer func() { err = errors.Join(err, it.Close()) }()
 	var tail []uint64
 	for valid := it.First(); valid; valid = it.Next() {
-		name := string(it.Key()[2:]) // after prefixHead and the kind
+		name := string(it.Key()[2:]) // skip prefixHead and the kind byte
 		if !strings.HasPrefix(name, prefix) {
 			return nil
 		}

@@ -12,20 +12,19 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// output writes the records of a commit, in the order of their keys, as tables that the store then
-// ingests: all or none. Each record is written once. A batch would write it to the WAL, copy it to
-// memory and write it to a table from there.
+// output writes a commit's records, in key order, to sstables that Pebble then ingests atomically. Each record is
+// written once, whereas a batch would pass through the WAL and the memtable before reaching an sstable.
 type output struct {
 	store *store
 	paths []string
-	table *sstable.Writer // the last of paths, not finished yet; nil = there is none
-	since int             // records since its size was checked
-	bytes uint64          // of finished tables
+	table *sstable.Writer // writer for the last file in paths; nil if no sstable is open
+	since int             // records written since the last size check
+	bytes uint64          // total size of the finished sstables
 }
 
 const (
-	// tableBytes is the size from which on a table is finished. Smaller ones can be compacted and
-	// synced separately.
+	// tableBytes is the target sstable size. Splitting a commit into small sstables lets them be compacted and synced
+	// separately.
 	tableBytes = 4 << 20
 	// checkEvery is how many records are written between two checks of a table's size.
 	checkEvery = 1 << 10
@@ -60,7 +59,7 @@ func (o *output) write(record func(w *sstable.Writer) error) error {
 	return o.failed(record(o.table))
 }
 
-// failed marks the store as failed if there is an error: most likely its disk is broken.
+// failed marks the whole index as failed if err is not nil, because the disk is probably faulty.
 func (o *output) failed(err error) error {
 	if err != nil {
 		err = fmt.Errorf("write a table: %w", err)
@@ -69,16 +68,15 @@ func (o *output) failed(err error) error {
 	return err
 }
 
-// writtenName is the name of a table that is not yet part of the store. Pebble removes such files
-// when it is opened.
+// writtenName is the file name pattern for sstables that have not been ingested yet. Pebble removes such files on Open.
 const writtenName = "temporary.%06d.dbtmp"
 
-// isWritten reports whether a file may be such a table.
+// isWritten reports whether name matches the pattern of sstables that have not been ingested yet.
 func isWritten(name string) bool {
 	return strings.HasPrefix(name, "temporary.") && strings.HasSuffix(name, ".dbtmp")
 }
 
-// begin creates the next table.
+// begin creates the next sstable.
 func (o *output) begin() error {
 	s := o.store
 	path := s.fs.PathJoin(s.dir, fmt.Sprintf(writtenName, len(o.paths)+1))
@@ -91,8 +89,8 @@ func (o *output) begin() error {
 	return nil
 }
 
-// end finishes the table and makes it durable. The next record may have any key outside the ranges
-// of the earlier tables.
+// end finishes and syncs the current sstable. The next record may have any key outside the ranges of the earlier
+// sstables.
 func (o *output) end() error {
 	if o.table == nil {
 		return nil
@@ -110,14 +108,14 @@ func (o *output) end() error {
 	return nil
 }
 
-// ingest adds the tables to the store. When it returns nil they are durable there.
+// ingest atomically and durably adds the sstables to Pebble.
 func (o *output) ingest() error {
 	if err := o.end(); err != nil {
 		return err
 	}
 	s := o.store
 	err := s.guard(func() error {
-		if s.wroteRows.Swap(false) { // a commit makes earlier rows durable, too
+		if s.wroteRows.Swap(false) { // sync the WAL, because a commit must also make earlier WriteRows calls durable
 			if err := s.db.LogData(nil, pebble.Sync); err != nil {
 				return err
 			}
@@ -140,8 +138,8 @@ func (o *output) close() error {
 	return err
 }
 
-// awaitCompaction waits until few enough tables overlap in the newest level: a reader of a term
-// looks at all of them.
+// awaitCompaction blocks until L0 has fewer than l0StopWrites sublevels. This bounds read amplification, because a
+// lookup consults every sublevel.
 func (s *store) awaitCompaction() error {
 	for {
 		err := s.guard(func() error {
@@ -160,7 +158,7 @@ func (s *store) awaitCompaction() error {
 	}
 }
 
-// stalled counts a writer that waits for a compaction.
+// stalled records that a writer has started waiting for a compaction.
 func (s *store) stalled() {
 	s.stalls.Add(1)
 	s.waiting.Add(1)

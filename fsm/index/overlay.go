@@ -10,37 +10,37 @@ import (
 	"cairn/event"
 )
 
-// overlay holds what was added since a savepoint. Index.mu guards it: Apply changes the active one
-// under the write lock, and any goroutine reads it under the read lock. A frozen one never changes,
-// and Commit reads it without a lock.
+// overlay is the in-memory index of everything added since a savepoint. Index.mu guards it: Apply modifies the active
+// overlay under the write lock, and readers take the read lock. A frozen overlay is immutable, so Commit reads it
+// without a lock.
 //
-// Positions are offsets from base in 32 bits: an overlay would have to hold
-// 2^32 events, far over any bound on its bytes, to overflow them.
+// Positions are stored as 32-bit offsets from base. They cannot overflow, because 2^32 events would far exceed the
+// overlay's size limit.
 type overlay struct {
-	base   uint64 // position of the first event it holds, or would hold
-	events uint64 // holds positions base … base+events-1
-	bytes  int64  // estimate of its heap memory, without terms and ids
+	base   uint64 // position of the overlay's first event, even if not added yet
+	events uint64 // number of events; the overlay covers base … base+events-1
+	bytes  int64  // estimated heap usage, excluding the terms and ids tables
 
 	terms   termTable
-	streams []uint32          // entries of stream terms, in order of their first event here
-	ids     termTable         // by key in the store; the posting is that of the event
-	uuid    []byte            // the greatest UUID in ids, with the prefix of keys
-	extra   map[string][]byte // by key of the state machine; values are never changed
+	streams []uint32          // numbers of the stream entries in terms, in insertion order
+	ids     termTable         // maps the Pebble key of each event ID to the event's position
+	uuid    []byte            // the greatest UUID in ids, including the key prefix byte
+	extra   map[string][]byte // state machine records stored by Put; the values are immutable
 	rows    map[string]*overlayRow
-	rowList []*overlayRow // in order of their first change here
+	rowList []*overlayRow // the values of rows, in insertion order
 
-	names    keyOrder[uint32]      // of streams
-	rowOrder keyOrder[*overlayRow] // of rowList
-	gathered []byte                // scratch, under the write lock, as are the next two: the terms of
-	postings []posting             // gathered postings,
-	newIDs   []posting             // and the keys of gathered ids
+	names    keyOrder[uint32]      // streams sorted by name
+	rowOrder keyOrder[*overlayRow] // rowList sorted by key
+	gathered []byte                // scratch, guarded by the write lock: term and ID bytes buffered by gather
+	postings []posting             // scratch: term postings buffered by gather until post
+	newIDs   []posting             // scratch: event ID postings buffered by gather until post
 }
 
-// overlayRow is a row in one overlay. Only value ever changes, under the write lock, and it is then
-// replaced by another slice.
+// overlayRow is an uncommitted projection row. key is immutable. value is replaced under the write lock, but never
+// modified in place.
 type overlayRow struct {
 	key   string
-	value []byte // nil = deleted
+	value []byte // nil is a tombstone
 }
 
 func compareRows(a, b *overlayRow) int { return strings.Compare(a.key, b.key) }
@@ -74,16 +74,16 @@ func (o *overlay) add(e *event.Event) {
 	o.post()
 }
 
-// posting is a posting between gather and post.
+// posting is an (index term, position) pair that gather has buffered and post has not yet inserted.
 type posting struct {
-	tag      uint64 // of its term
-	from, to uint32 // where overlay.near has the term
+	tag      uint64 // hash of the index term
+	from, to uint32 // byte range of the term in overlay.gathered
 	off      uint32
-	before   uint64 // of a stream: its version before the event
+	before   uint64 // the stream's version before this event
 }
 
-// gather adds the next event without the postings of its terms. post then adds those of several
-// events together, which is faster.
+// gather counts the next event and buffers its postings. post then inserts the postings of several events in one batch,
+// which is faster.
 func (o *overlay) gather(e *event.Event) {
 	off := uint32(e.Position - o.base)
 	o.events++
@@ -109,14 +109,14 @@ func (o *overlay) gather(e *event.Event) {
 			term(kind(event.Attributes[i].Term), *text)
 		}
 	}
-	if e.IDChosen { // the id is new to its stream: the state machine refuses known ones
+	if e.IDChosen { // the ID is new to its stream, because the state machine has filtered out duplicates
 		from := len(o.gathered)
 		o.gathered = idKey(o.gathered, e.ID, e.Stream)
 		o.newIDs = append(o.newIDs, posting{tag: o.ids.tag(o.gathered[from:]), from: uint32(from), to: uint32(len(o.gathered)), off: off})
 	}
 }
 
-// post adds the gathered postings. If an event has a term twice (a tag), it gets one posting.
+// post inserts the postings buffered by gather. A tag that an event repeats yields only one posting.
 func (o *overlay) post() {
 	o.terms.prefetch(o.postings)
 	for i := range o.postings {
@@ -139,8 +139,8 @@ func (o *overlay) post() {
 	o.gathered, o.postings, o.newIDs = o.gathered[:0], o.postings[:0], o.newIDs[:0]
 }
 
-// isAhead reports whether an id's key is that of a UUID greater than all in the overlay. Ids of new
-// events mostly are, because a UUIDv7 begins with its time, and then no search is necessary.
+// isAhead reports whether an event ID key holds a UUID greater than all in the overlay, in which case no lookup is
+// needed. That is common, because UUIDv7 values are time-ordered.
 func (o *overlay) isAhead(key []byte) bool {
 	return key[0] == prefixUUID && bytes.Compare(key[:uuidKey], o.uuid) > 0
 }
@@ -154,7 +154,7 @@ func (o *overlay) put(key, value []byte) {
 	o.extra[string(key)] = slices.Clone(value)
 }
 
-// setRow stores the newest value of a row. It keeps the value.
+// setRow stores the newest value of a row. It retains p.Value without copying.
 func (o *overlay) setRow(p Pair) {
 	r, known := o.rows[string(p.Key)]
 	if !known {
@@ -167,7 +167,7 @@ func (o *overlay) setRow(p Pair) {
 	r.value = p.Value
 }
 
-// heapBytes returns about how much heap n bytes need: small sizes are rounded up to 8 or 16.
+// heapBytes estimates the heap usage of an n-byte allocation by rounding up to a multiple of 16.
 func heapBytes(n int) int64 { return (int64(n) + 15) &^ 15 }
 
 // span returns a term's postings up to position at.
@@ -182,13 +182,13 @@ func (o *overlay) span(term []byte, at uint64) span {
 	return s
 }
 
-// span is the postings of a term in one overlay, as of a view. Reading it needs no lock.
+// span holds an index term's postings in one overlay, as of a view. It can be read without a lock.
 type span struct {
 	base    uint64
-	version uint64 // of a stream: its version before the first of these
+	version uint64 // for a stream term, the stream's version before the first posting
 	first   uint32
 	rest    []uint32
-	n       int // how many the view sees; all if it sees any of the next layer
+	n       int // number of postings visible to the view; all of them if it sees any in a newer layer
 }
 
 func (s *span) at(i int) uint64 {
@@ -198,29 +198,28 @@ func (s *span) at(i int) uint64 {
 	return s.base + uint64(s.rest[i-1])
 }
 
-// search returns the place of the first posting ≥ p, or n.
+// search returns the index of the first posting ≥ p, or s.n.
 func (s *span) search(p uint64) int {
 	return sort.Search(s.n, func(i int) bool { return s.at(i) >= p })
 }
 
-// searchAfter returns the place of the first posting > p, or n.
+// searchAfter returns the index of the first posting > p, or s.n.
 func (s *span) searchAfter(p uint64) int {
 	return sort.Search(s.n, func(i int) bool { return s.at(i) > p })
 }
 
-// keyOrder keeps entries of an overlay in the order of their keys, for listings. Listings update
-// it, never Apply.
+// keyOrder is a lazily sorted copy of an overlay's append-only entry list. Readers that need key order update it, so
+// Apply never has to sort.
 type keyOrder[E any] struct {
 	mu     sync.Mutex
-	sorted []E // the first len(sorted) entries of the list; replaced, never changed
+	sorted []E // sorted copy of the list's first len(sorted) entries; copy-on-write
 }
 
-// maxUnsorted is how many unsorted entries a listing searches one by one. If there are more, it
-// sorts them first.
+// maxUnsorted is the maximum number of unsorted entries that a listing scans linearly. With more, it sorts them first.
 const maxUnsorted = 4096
 
-// split returns the entries of all, a copy of the list, in two parts: sorted by key, and the
-// others. The first part may contain entries that were added after the copy.
+// split divides all, a snapshot of the entry list, into a part sorted by key and an unsorted remainder. The sorted part
+// may include entries added after the snapshot was taken.
 func (o *keyOrder[E]) split(all []E, compare func(a, b E) int) (sorted, others []E) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -232,8 +231,8 @@ func (o *keyOrder[E]) split(all []E, compare func(a, b E) int) (sorted, others [
 	return o.sorted, all[min(len(all), len(o.sorted)):]
 }
 
-// listNames returns the texts of a kind with the prefix that are ≥ from and have an event at or before
-// position at. It looks at all terms: those of streams have listStreams. lock is Index.mu for reading.
+// listNames returns the names of kind k that have the prefix, are ≥ from, and have an event at or before position at.
+// It scans all index terms; use listStreams for streams. lock is the read lock of Index.mu.
 func (o *overlay) listNames(lock sync.Locker, k kind, prefix, from string, at uint64) (names []string) {
 	lock.Lock()
 	t := o.terms
@@ -247,16 +246,16 @@ func (o *overlay) listNames(lock sync.Locker, k kind, prefix, from string, at ui
 	return names
 }
 
-// listStreams returns up to limit names with the prefix, in order, that are
-// ≥ from and have an event at or before position at. lock is Index.mu for reading.
+// listStreams returns up to limit sorted stream names that have the prefix, are ≥ from, and have an event at or before
+// position at. lock is the read lock of Index.mu.
 func (o *overlay) listStreams(lock sync.Locker, prefix, from string, at uint64, limit int) []string {
 	lock.Lock()
 	all, t := o.streams, o.terms
 	lock.Unlock()
-	name := func(number uint32) []byte { return t.term(t.at(number))[1:] } // after the kind
+	name := func(number uint32) []byte { return t.term(t.at(number))[1:] } // skip the kind byte
 	sorted, others := o.names.split(all, func(a, b uint32) int { return bytes.Compare(name(a), name(b)) })
 	lock.Lock()
-	t = o.terms // another listing may have added newer entries to sorted
+	t = o.terms // refresh the copy, because a concurrent listing may have added newer entries to sorted
 	lock.Unlock()
 	var names []string
 	add := func(number uint32) {
@@ -268,7 +267,7 @@ func (o *overlay) listStreams(lock sync.Locker, prefix, from string, at uint64, 
 	start := sort.Search(len(sorted), func(i int) bool { return string(name(sorted[i])) >= from })
 	for _, number := range sorted[start:] {
 		if len(names) == limit || !bytes.HasPrefix(name(number), []byte(prefix)) {
-			break // from is ≥ prefix: past the first without it there are none
+			break // from ≥ prefix, so no later name can have the prefix
 		}
 		add(number)
 	}

@@ -7,39 +7,38 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Compactions have much to do but are rarely urgent. So they pause most of the time, and appends
-// hardly notice them. When the index is closed, a compaction ends at its next write.
+// Compactions are expensive but rarely urgent, so they are throttled to protect append latency. Closing the index
+// cancels a compaction at its next write.
 
 // compacting is Pebble's category for writes of a compaction.
 const compacting vfs.DiskWriteCategory = "pebble-compaction"
 
 const (
-	// restShare is the ratio of a compaction's pauses to its work. A thread of lower priority would
-	// be worse, because the garbage collector waits for it too, and appends for the garbage collector.
+	// restShare is the ratio of a compaction's sleep time to its work time. A low-priority thread would be worse: the
+	// garbage collector would wait for that thread, and appends would wait for the garbage collector.
 	restShare = 8
-	// mostWork is the most that counts as one piece of work: what took longer was waiting for
-	// others.
+	// mostWork caps the work time charged between two writes. Longer intervals are assumed to have been spent waiting.
 	mostWork = 5 * time.Millisecond
-	// leastRest is the shortest pause; shorter ones are added up.
+	// leastRest is the minimum sleep. Shorter sleeps accumulate until they reach it.
 	leastRest = 5 * time.Millisecond
-	// hurryAt is the number of overlapping tables from which on a compaction no longer pauses.
+	// hurryAt is the number of L0 sublevels at which compactions are no longer throttled.
 	hurryAt = l0Threshold
 )
 
-// pacedFile is a table that a compaction writes.
+// pacedFile is a compaction output file whose writes are throttled.
 type pacedFile struct {
 	vfs.File
 	store *store
-	since time.Time     // start of the current piece of work
-	owed  time.Duration // rest
+	since time.Time     // time at which the previous write finished
+	owed  time.Duration // accumulated sleep time
 }
 
 func (s *store) paced(f vfs.File) vfs.File {
 	return &pacedFile{File: f, store: s, since: time.Now()}
 }
 
-// Write is called every few kilobytes, by a goroutine that holds no locks of Pebble and for which
-// the compaction waits.
+// Write sleeps as needed to throttle the compaction. Pebble calls it every few kilobytes from a goroutine that holds no
+// Pebble locks, so sleeping delays only the compaction.
 func (f *pacedFile) Write(p []byte) (int, error) {
 	f.owed += restShare * min(time.Since(f.since), mostWork)
 	if f.owed >= leastRest {

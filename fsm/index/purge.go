@@ -13,15 +13,14 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// purgeCheck is the pause between two checks whether old files are gone.
+// purgeCheck is the polling interval while Purge waits for old snapshots and files to be released.
 const purgeCheck = 10 * time.Millisecond
 
-// Purge removes deleted and replaced rows from the files, for keys between from and to. Without it
-// they stay until Pebble compacts them. Current rows do not change. There must have been a Commit
-// after the deletion, because the previous one still shows the rows.
+// Purge physically removes deleted and overwritten rows with keys between from and to, which otherwise stay on disk
+// until Pebble compacts them. Live rows are unchanged. A Commit must have run since the deletion, because the previous
+// commit's Pebble snapshot still pins the rows.
 //
-// When it returns nil no file contains them. It waits until the last View from before that Commit
-// is closed.
+// Purge waits until all views opened before that Commit are closed. When it returns nil, no file contains the old rows.
 func (x *Index) Purge(ctx context.Context, from, to []byte) error {
 	x.open.RLock()
 	defer x.open.RUnlock()
@@ -36,10 +35,10 @@ func (x *Index) Purge(ctx context.Context, from, to []byte) error {
 }
 
 func (s *store) purge(ctx context.Context, from, to []byte) error {
-	// A compaction keeps rows that an older snapshot shows.
+	// Wait for older Pebble snapshots to close, because compactions keep the rows that are visible to them.
 	err := await(ctx, func() (bool, error) { return s.db.Metrics().Snapshots.Count <= 1, s.failed() })
 	if err != nil {
-		return fmt.Errorf("something is still read as of before: %w", err)
+		return fmt.Errorf("an older view of the index is still open: %w", err)
 	}
 	err = s.guard(func() error { return errors.Join(s.db.Flush(), s.db.Compact(ctx, from, to, false)) })
 	if err != nil {
@@ -53,33 +52,34 @@ func (s *store) purge(ctx context.Context, from, to []byte) error {
 		return err
 	}
 	err = await(ctx, func() (bool, error) {
-		now, _, err := s.outdated() // a table that a compaction was writing is part of the store now
+		now, _, err := s.outdated() // list again: an sstable that a compaction was still writing may be live by now
 		tables = slices.DeleteFunc(tables, func(name string) bool { return !slices.Contains(now, name) })
 		return len(tables) == 0, err
 	})
 	if err != nil {
-		return fmt.Errorf("%v are still read: %w", tables, err)
+		return fmt.Errorf("%v are still in use: %w", tables, err)
 	}
 	return nil
 }
 
-// renew makes Pebble begin new logs and MANIFESTs until the given ones are gone.
+// renew makes Pebble rotate its WAL and MANIFEST until the given files are deleted. A MANIFEST can hold erased data
+// because it lists the first and last key of every sstable.
 //
-// Each flush begins a new log and lists a table in the MANIFEST, which contains the first and last
-// key of all tables. After as many entries as there are tables Pebble begins a new MANIFEST, and
-// keeps the previous one. Merging the tables adds as many entries again.
+// Each flush of a dummy tombstone starts a new WAL and adds a MANIFEST entry. Pebble starts a new MANIFEST after as
+// many entries as there are sstables, but keeps the previous one. Compacting the dummy sstables adds as many entries
+// again.
 func (s *store) renew(ctx context.Context, files []string) error {
 	merge := func() error { return s.db.Compact(ctx, []byte{prefixNothing}, []byte{prefixNothing + 1}, false) }
 	begun, merged := s.manifests.Load(), false
 	var took time.Duration
 	for n := uint64(0); len(files) > 0; n++ {
 		select {
-		case <-time.After(took): // leaves half of the time to others
+		case <-time.After(took): // limit this loop to a 50% duty cycle
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 		start := time.Now()
-		nothing := binary.BigEndian.AppendUint64([]byte{prefixNothing}, n) // the tables lie beside each other
+		nothing := binary.BigEndian.AppendUint64([]byte{prefixNothing}, n) // distinct keys keep the dummy sstables from overlapping
 		err := s.guard(func() error {
 			err := errors.Join(s.db.Delete(nothing, pebble.NoSync), s.db.Flush())
 			if err == nil && !merged && s.manifests.Load() > begun {
@@ -99,8 +99,8 @@ func (s *store) renew(ctx context.Context, files []string) error {
 	return s.guard(merge)
 }
 
-// outdated returns the files that may contain deleted records: tables that no longer belong to the
-// store, and its logs and MANIFESTs.
+// outdated returns the files that may contain deleted records: obsolete sstables in tables, and all WAL and MANIFEST
+// files in others.
 func (s *store) outdated() (tables, others []string, err error) {
 	names, err := s.fs.List(s.dir)
 	if err != nil {
@@ -139,7 +139,7 @@ func (s *store) left(names []string) ([]string, error) {
 	}), failed
 }
 
-// await returns when done returns true.
+// await polls done until it returns true or an error, or ctx is canceled.
 func await(ctx context.Context, done func() (bool, error)) error {
 	for {
 		if is, err := done(); is || err != nil {

@@ -110,7 +110,7 @@ func TestPurge_WaitsForReaders(t *testing.T) {
 	commit()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if err := x.Purge(ctx, []byte("new/"), []byte("old0")); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "read as of before") {
+	if err := x.Purge(ctx, []byte("new/"), []byte("old0")); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "older view of the index is still open") {
 		t.Errorf("with a reader: %v", err)
 	}
 	v.Close()

@@ -13,19 +13,18 @@ import (
 	"cairn/event"
 )
 
-// Rows are records of projections. Their meaning and their keys are unknown here. They reach the
-// store in two ways. Rows that belong to the state machine's state come with an append, wait in the
-// overlay and are committed with it: AddAppend. Rows that a goroutine folds beside Apply are
-// written at once: WriteRows. Both have one key space, in which a row of an overlay hides a stored
-// one.
+// Rows are the key-value records of projections, and are opaque to this package. They reach Pebble in two ways.
+// AddAppend buffers rows that are part of the state machine's state in the overlay, and they are committed with it.
+// WriteRows directly writes the rows of projections that are computed asynchronously. Both share one key space, in
+// which an overlay row shadows a stored row.
 
-// Pair is one record of a projection. A nil Value deletes.
+// Pair is the key and value of one projection row. A nil Value deletes the row.
 type Pair struct{ Key, Value []byte }
 
-// AddAppend adds the events of one append together with the rows that they change: no reader sees
-// only a part. The Apply goroutine calls it. The caller must not change keys and values afterwards.
+// AddAppend atomically adds the events of one append and the projection rows that they change. Only the Apply goroutine
+// may call it. The caller must not modify the keys or values afterwards.
 func (x *Index) AddAppend(events []event.Event, pairs []Pair) {
-	if len(pairs) == 0 { // views see complete appends, because of their position
+	if len(pairs) == 0 { // events need no single critical section, because views are opened at append boundaries
 		x.AddAll(events)
 		return
 	}
@@ -35,11 +34,11 @@ func (x *Index) AddAppend(events []event.Event, pairs []Pair) {
 	for _, p := range pairs {
 		x.active.setRow(p)
 	}
-	x.whole = x.active.through()
+	x.appendEnd = x.active.through()
 }
 
-// Row returns the newest value of a key, nil if there is none, and the last position of the last
-// complete append at that time. The value must not be changed.
+// Row returns the current value of a row, or nil if there is none, and the last position of the last fully added append
+// at the time of the read. The caller must not modify the value.
 func (x *Index) Row(key []byte) (value []byte, position uint64, err error) {
 	values, position, err := x.Values(key)
 	if err != nil {
@@ -48,7 +47,7 @@ func (x *Index) Row(key []byte) (value []byte, position uint64, err error) {
 	return values[0], position, nil
 }
 
-// Values is Row for several keys, as of the same point in time. Sorted keys take the least time.
+// Values is like Row but reads several keys from one consistent state. It is fastest if the keys are sorted.
 func (x *Index) Values(keys ...[]byte) (values [][]byte, position uint64, err error) {
 	x.open.RLock()
 	defer x.open.RUnlock()
@@ -68,7 +67,8 @@ func (x *Index) Values(keys ...[]byte) (values [][]byte, position uint64, err er
 	return values, position, nil
 }
 
-// addedValues sets the values that the overlays have. It opens an iterator of the store for the missing ones.
+// addedValues fills in the values found in the in-memory overlays. It returns the indexes of the remaining keys and, if
+// there are any, a Pebble iterator to read them.
 func (x *Index) addedValues(keys, values [][]byte) (it *pebble.Iterator, missing []int, position uint64, err error) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
@@ -84,24 +84,24 @@ func (x *Index) addedValues(keys, values [][]byte) (it *pebble.Iterator, missing
 	if len(missing) > 0 {
 		it, err = x.storedRowsLocked()
 	}
-	return it, missing, x.whole, err
+	return it, missing, x.appendEnd, err
 }
 
-// Rows returns up to limit pairs with the prefix, in the order of keys, beginning at key from, and
-// the last position that was added. also is one more key whose value is returned; nil = none.
-// Everything is as of the same point in time. Results must not be changed.
+// Rows returns up to limit rows with the prefix in key order, starting at key from, and the last position of the last
+// fully added append. If the key also is not nil, Rows returns its value too. All results come from one consistent
+// state and must not be modified.
 func (x *Index) Rows(prefix, from []byte, limit int, also []byte) (pairs []Pair, alsoValue []byte, position uint64, err error) {
 	return x.rows(prefix, from, nil, limit, also)
 }
 
-// RowsBefore is Rows for keys before to. It does not pass over deleted ones from there on, of which there may be
-// very many.
+// RowsBefore is like Rows but stops before key to. This avoids scanning the tombstones beyond to, which can be
+// numerous.
 func (x *Index) RowsBefore(prefix, from, to []byte, limit int) (pairs []Pair, err error) {
 	pairs, _, _, err = x.rows(prefix, from, to, limit, nil)
 	return pairs, err
 }
 
-// rows is Rows for keys before to; nil = all.
+// rows implements Rows and RowsBefore. A nil to means no upper bound.
 func (x *Index) rows(prefix, from, to []byte, limit int, also []byte) (pairs []Pair, alsoValue []byte, position uint64, err error) {
 	if bytes.Compare(from, prefix) < 0 {
 		from = prefix
@@ -125,17 +125,17 @@ func (x *Index) rows(prefix, from, to []byte, limit int, also []byte) (pairs []P
 	return pairs, alsoValue, m.position, nil
 }
 
-// rowsMoment is what Rows reads, as of one point in time.
+// rowsMoment is a consistent snapshot of the overlay rows and stored rows for one Rows call.
 type rowsMoment struct {
 	position  uint64
-	added     []Pair // of the overlays, in order; a nil Value hides a stored row
+	added     []Pair // overlay rows in key order; a nil Value is a tombstone for a stored row
 	also      []byte
-	alsoAdded bool             // the overlays have it
-	stored    *pebble.Iterator // of all rows in the store
+	alsoAdded bool             // the extra key (also) was found in an overlay
+	stored    *pebble.Iterator // iterator over all rows in Pebble
 }
 
-// rowsMoment reads the overlays and opens an iterator of the store under one lock. Most rows of the
-// overlays are sorted before that.
+// rowsMoment reads the overlays and opens a Pebble iterator in one critical section. It sorts most overlay rows
+// beforehand, outside the lock.
 func (x *Index) rowsMoment(prefix, from, to []byte, limit int, also []byte) (m rowsMoment, err error) {
 	x.mu.RLock()
 	layers := x.rowLayersLocked()
@@ -147,7 +147,7 @@ func (x *Index) rowsMoment(prefix, from, to []byte, limit int, also []byte) (m r
 		x.mu.RLock()
 		now := x.rowLayersLocked()
 		if slices.EqualFunc(layers, now, sameOverlay) {
-			break // with the lock held
+			break // leave the loop with the read lock held
 		}
 		x.mu.RUnlock()
 		layers = now
@@ -156,7 +156,7 @@ func (x *Index) rowsMoment(prefix, from, to []byte, limit int, also []byte) (m r
 	if x.closed {
 		return m, ErrClosed
 	}
-	m.position = x.whole
+	m.position = x.appendEnd
 	var lists [][]*overlayRow
 	for _, l := range layers {
 		lists = append(lists, l.rowsLocked(string(prefix), string(from))...)
@@ -169,7 +169,7 @@ func (x *Index) rowsMoment(prefix, from, to []byte, limit int, also []byte) (m r
 	return m, err
 }
 
-// merge returns the first rows of the overlays and the store together.
+// merge merges overlay rows and stored rows in key order and returns up to limit live rows.
 func (m *rowsMoment) merge(prefix, from, to []byte, limit int) (pairs []Pair, err error) {
 	lower, upper := rowKey(nil, from), rowsEnd(prefix)
 	if to != nil {
@@ -208,10 +208,11 @@ func (m *rowsMoment) merge(prefix, from, to []byte, limit int) (pairs []Pair, er
 	return pairs, m.stored.Error()
 }
 
-// WriteRows writes pairs directly to the store, atomically. Every Row call that begins after it
-// returned finds them, unless an overlay hides them. Any goroutine may call it. It does not fsync:
-// a crash may lose the last calls of WriteRows and DropRows, each completely and the newest first,
-// but none that returned before a successful Commit. After an error of the store every call fails.
+// WriteRows atomically writes rows directly to Pebble. They are visible to later reads unless an overlay shadows them.
+// It is safe for concurrent use.
+//
+// WriteRows does not fsync. A crash may lose the most recent WriteRows and DropRows calls, each as a whole, but none
+// that returned before a successful Commit. After a storage failure, every call fails.
 func (x *Index) WriteRows(pairs []Pair) error {
 	return x.writeRows(func(b *pebble.Batch) error {
 		var key []byte
@@ -225,8 +226,8 @@ func (x *Index) WriteRows(pairs []Pair) error {
 	})
 }
 
-// DropRows deletes every stored row whose key has the prefix, like WriteRows.
-// Pairs in overlays stay, and are committed.
+// DropRows deletes every stored row whose key has the prefix, with the same durability as WriteRows. Rows in the
+// in-memory overlays are unaffected and are still committed.
 func (x *Index) DropRows(prefix []byte) error {
 	return x.writeRows(func(b *pebble.Batch) error {
 		return b.DeleteRange(rowKey(nil, prefix), rowsEnd(prefix), nil)
@@ -245,9 +246,9 @@ func (x *Index) writeRows(fill func(*pebble.Batch) error) error {
 		b := x.store.db.NewBatch()
 		if err = fill(b); err == nil {
 			err = x.store.guard(func() error { return b.Commit(pebble.NoSync) })
-			x.store.wroteRows.Store(true) // set afterwards, so that a commit that sees it syncs these rows too
+			x.store.wroteRows.Store(true) // set after the write, so that a commit that sees the flag syncs these rows
 		}
-		if err == nil { // after an error Pebble may still use it
+		if err == nil { // after an error, Pebble may still be using the batch
 			err = b.Close()
 		}
 	}
@@ -264,8 +265,7 @@ func setOrDelete(b *pebble.Batch, key, value []byte) error {
 	return b.Set(key, value, nil)
 }
 
-// addedRowLocked returns what the overlays have of a key; a nil value is one
-// that was deleted.
+// addedRowLocked looks up a row in the in-memory overlays. A nil value with ok set means that the row was deleted.
 func (x *Index) addedRowLocked(key []byte) (value []byte, ok bool) {
 	for _, o := range [...]*overlay{x.active, x.frozen} {
 		if o == nil {
@@ -278,7 +278,7 @@ func (x *Index) addedRowLocked(key []byte) (value []byte, ok bool) {
 	return nil, false
 }
 
-// rowLayer is an overlay with its rows in order, except the newest few.
+// rowLayer pairs an overlay with a sorted list of its rows, which may omit the newest ones.
 type rowLayer struct {
 	*overlay
 	list   []*overlayRow // the rows to sort
@@ -298,8 +298,8 @@ func sameOverlay(a, b rowLayer) bool { return a.overlay == b.overlay }
 
 func (l *rowLayer) sort() { l.sorted, _ = l.rowOrder.split(l.list, compareRows) }
 
-// rowsLocked returns two sorted lists: the rows with keys ≥ from, and the rows with the prefix that
-// were added after the others were sorted.
+// rowsLocked returns two sorted lists of rows with keys ≥ from: the presorted rows, and the rows with the prefix that
+// were added since the sort.
 func (l *rowLayer) rowsLocked(prefix, from string) [][]*overlayRow {
 	start := sort.Search(len(l.sorted), func(i int) bool { return l.sorted[i].key >= from })
 	var others []*overlayRow
@@ -312,8 +312,8 @@ func (l *rowLayer) rowsLocked(prefix, from string) [][]*overlayRow {
 	return [][]*overlayRow{l.sorted[start:], others}
 }
 
-// mergeRows returns the rows with the prefix and before to, in order, up to limit rows that are not deleted. If
-// several lists have a key, the first list counts. to "" = all.
+// mergeRows merges sorted lists and returns the rows with the prefix and a key below to, including tombstones, until it
+// has limit live rows. For duplicate keys the earliest list wins. An empty to means no upper bound.
 func mergeRows(lists [][]*overlayRow, prefix, to string, limit int) (merged []Pair) {
 	for found := 0; found < limit; {
 		var next *overlayRow
@@ -338,7 +338,7 @@ func mergeRows(lists [][]*overlayRow, prefix, to string, limit int) (merged []Pa
 	return merged
 }
 
-// storedRowsLocked opens an iterator of the rows that are in the store now. It does not read yet.
+// storedRowsLocked opens an iterator over the rows currently in Pebble. It performs no I/O.
 func (x *Index) storedRowsLocked() (*pebble.Iterator, error) {
 	return x.store.db.NewIter(&pebble.IterOptions{
 		LowerBound: []byte{prefixRow}, UpperBound: []byte{prefixRow + 1}, UseL6Filters: true,

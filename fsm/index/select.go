@@ -8,16 +8,16 @@ import (
 	"cairn/event"
 )
 
-// plan turns queries and filters into sources, and owns their lists.
+// plan compiles queries and filters into position sets (sources), and owns the posting lists that they read.
 type plan struct {
 	v        *View
-	low      uint64 // positions ≤ low are of no interest
+	low      uint64 // the caller does not need positions ≤ low
 	backward bool
 	lists    []*list
 	err      error
 }
 
-// part is a source with its approximate number of positions.
+// part is a set of positions with its estimated size.
 type part struct {
 	source
 	count uint64
@@ -57,7 +57,7 @@ func (p *plan) query(q event.Query) (matches part, all bool) {
 	return intersection(sets), false
 }
 
-// named returns the events of the category and of the streams that a query names. These are never the store's own.
+// named returns the position sets for the query's category and streams. They never include system events.
 func (p *plan) named(q event.Query) (sets []part) {
 	if q.Category != "" {
 		sets = append(sets, p.term(kindCategory, q.Category))
@@ -72,7 +72,7 @@ func (p *plan) named(q event.Query) (sets []part) {
 	return sets
 }
 
-// item returns the events that match an item which asks for something.
+// item returns the events that match a query item, which must specify at least one type or tag.
 func (p *plan) item(it event.QueryItem) part {
 	var parts []part
 	for _, tag := range it.Tags {
@@ -115,7 +115,7 @@ func union(parts []part) part {
 	return part{newEither(sources), count}
 }
 
-// intersection puts the smallest part first: the others only check its positions.
+// intersection intersects the parts, smallest first, so that the larger ones are only probed at its positions.
 func intersection(parts []part) part {
 	slices.SortStableFunc(parts, compareCounts)
 	if len(parts) == 1 || parts[0].count == 0 {
@@ -130,15 +130,15 @@ func intersection(parts []part) part {
 
 func compareCounts(a, b part) int { return cmp.Compare(a.count, b.count) }
 
-// filter returns candidates for a filter: all positions that match and, if exact, no others
-// (ignoring times). ok is false if no index narrows the filter down.
+// filter returns a superset of the positions that match f, ignoring its time range. exact reports that there are no
+// false positives. ok is false if no index term narrows the filter.
 func (p *plan) filter(f *event.Filter) (candidates part, exact, ok bool) {
 	if contradicts(f) {
 		return part{source: nothing{}}, true, true
 	}
 	exact = true
 	var parts []part
-	var users []part // parts that do not narrow anything down
+	var users []part // sets that only exclude system events and so are not selective
 	if !f.Query.IsZero() {
 		if matches, all := p.query(f.Query); all {
 			users = append(users, matches)
@@ -150,7 +150,7 @@ func (p *plan) filter(f *event.Filter) (candidates part, exact, ok bool) {
 	switch prefixed := strings.Contains(f.StreamPrefix, "-"); {
 	case f.Stream != "":
 		parts = append(parts, p.term(kindStream, f.Stream))
-		category = "" // contradicts has looked at it, and at the prefix
+		category = "" // contradicts already checked the category and prefix against the stream
 	case prefixed:
 		category = event.Category(f.StreamPrefix)
 		exact = false
@@ -172,9 +172,8 @@ func (p *plan) filter(f *event.Filter) (candidates part, exact, ok bool) {
 	return intersection(append(parts, users...)), exact && !dropped, true
 }
 
-// worthwhile drops parts that are much longer than the shortest one. Checking each position would
-// need another block of theirs. Reading the event itself costs no more, and matching events are
-// read anyway.
+// worthwhile drops the parts of an intersection that are much larger than the smallest. Probing them would read one
+// posting block per candidate. Reading the event costs no more, and matching events are read anyway.
 func (p *plan) worthwhile(parts []part) (kept []part, dropped bool) {
 	least := slices.MinFunc(parts, compareCounts).count
 	for _, m := range parts {
@@ -200,8 +199,8 @@ func contradicts(f *event.Filter) bool {
 	return !strings.HasPrefix(f.Category, f.StreamPrefix)
 }
 
-// iter makes an iterator of a source. It starts after bound in its direction;
-// bound 0 means from the end it starts at.
+// iter returns an iterator over s that starts just past position bound in the plan's direction. If bound is 0, it
+// starts at the first position, or at the last when reading backward.
 func (p *plan) iter(s source, bound uint64) Iter {
 	c := &cursor{src: s, backward: p.backward, err: &p.err, lists: p.lists, hidden: p.v.hidden}
 	switch {

@@ -7,13 +7,13 @@ import (
 	"slices"
 )
 
-// sortable is the number of a term with eight of its bytes, as a big-endian number.
+// sortable is a sort key: an index term's entry number and eight of its bytes as a big-endian integer.
 type sortable struct {
 	part   uint64
 	number uint32
 }
 
-// fewTerms or fewer are compared directly.
+// fewTerms is the largest group of terms that is sorted by comparing whole terms.
 const fewTerms = 12
 
 // sorted returns all terms in the order of their bytes.
@@ -26,9 +26,9 @@ func (t *termTable) sorted() []sortable {
 	return terms
 }
 
-// sort sorts terms whose first from bytes are equal. Terms are scattered in memory and most begin
-// alike. So it compares eight bytes at a time, which are in the slice itself: Bentley and
-// Sedgewick's multikey quicksort (1997) with long characters, whose digits are sorted by counting.
+// sort sorts terms whose first from bytes are equal. Terms are scattered in memory and often share prefixes, so it
+// copies the next eight bytes of each into the slice, sorts by those, and recurses on ties. This follows Bentley and
+// Sedgewick's multikey quicksort (1997), with eight-byte characters that are radix sorted.
 func (t *termTable) sort(terms, scratch []sortable, from int) {
 	for i := range terms {
 		terms[i].part = partFrom(t.term(t.at(terms[i].number)), from)
@@ -39,7 +39,7 @@ func (t *termTable) sort(terms, scratch []sortable, from int) {
 		for n < len(terms) && terms[n].part == terms[0].part {
 			n++
 		}
-		if ended := terms[0].part&0xff == 0; n <= fewTerms || ended { // or the term has a zero byte there, which is rare
+		if ended := terms[0].part&0xff == 0; n <= fewTerms || ended { // ended is also true in the rare case that the term has a zero byte there
 			slices.SortFunc(terms[:n], func(a, b sortable) int {
 				return bytes.Compare(t.term(t.at(a.number)), t.term(t.at(b.number)))
 			})
@@ -50,12 +50,11 @@ func (t *termTable) sort(terms, scratch []sortable, from int) {
 	}
 }
 
-// manyTerms or more are sorted by counting.
+// manyTerms is the minimum number of terms for which sortParts uses a radix sort.
 const manyTerms = 1 << 10
 
-// sortParts sorts terms by their parts, one byte after another from the last on. It skips bytes
-// that all have in common: names that end in numbers differ in few. scratch must be as long as
-// terms.
+// sortParts sorts terms by their part field, using an LSD radix sort for large inputs. It skips bytes that are equal in
+// all terms, which helps with names that differ only in a numeric suffix. scratch must be at least as long as terms.
 func sortParts(terms, scratch []sortable) {
 	if len(terms) < manyTerms {
 		slices.SortFunc(terms, func(a, b sortable) int { return cmp.Compare(a.part, b.part) })

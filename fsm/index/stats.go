@@ -2,39 +2,39 @@ package index
 
 import "sync/atomic"
 
-// counters count since Open. Only tests read those after the first two.
+// counters holds totals since Open. Only commits and commitBytes are used outside tests.
 type counters struct {
 	commits, commitBytes atomic.Uint64
 
-	terms  atomic.Uint64 // terms written
-	merges atomic.Uint64 // of these, as MERGE records, without reading their heads
-	reads  atomic.Uint64 // of these, heads that were found in the store and written again
-	blocks atomic.Uint64 // blocks written
-	merged atomic.Uint64 // of these, blocks that were written again with more postings
+	terms  atomic.Uint64 // index terms written
+	merges atomic.Uint64 // terms written as blind MERGE records
+	reads  atomic.Uint64 // existing head records that were read and rewritten
+	blocks atomic.Uint64 // posting blocks written
+	merged atomic.Uint64 // existing blocks that were rewritten with more postings
 }
 
-// Stats are figures for metrics.
+// Stats holds the index's metrics.
 type Stats struct {
-	OverlayEvents uint64 // in the active overlay, as is the next one
+	OverlayEvents uint64 // events added since the last Freeze
 	OverlayBytes  int64
-	FrozenBytes   int64 // of the frozen overlay, 0 if there is none
+	FrozenBytes   int64 // memory of the overlay awaiting Commit, or 0
 	OpenViews     int64
 
-	// Since Open:
+	// The following are totals since Open.
 	Commits     uint64
-	CommitBytes uint64 // of their tables
-	WriteStalls uint64 // commits that waited for a flush or a compaction
+	CommitBytes uint64 // bytes of sstables written by commits
+	WriteStalls uint64 // writes that waited for a flush or a compaction
 	Flushes     uint64 // memtables written to disk
 	Compactions uint64
 
-	DiskBytes      uint64 // of tables, WAL and files not yet deleted
+	DiskBytes      uint64 // size of the sstables, the WAL and obsolete files not yet deleted
 	CacheBytes     int64
 	CacheHits      int64
 	CacheMisses    int64
 	CompactionDebt uint64
 }
 
-// Stats returns the current figures.
+// Stats returns the current metrics.
 func (x *Index) Stats() Stats {
 	s := Stats{
 		OpenViews:   x.views.Load(),

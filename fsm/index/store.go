@@ -14,39 +14,37 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// formatMajorVersion is the format of Pebble's own files. Only a new cluster version may raise it,
-// because an older program cannot open a newer format. V6 is the first with a checksum in a table's
-// footer. It has WAL sync chunks, which distinguish a damaged log from a torn tail.
+// formatMajorVersion is Pebble's on-disk format version. Raising it requires a new cluster version, because older
+// binaries cannot open a newer format. V6 is the first with a checksum in the sstable footer. It includes WAL sync
+// chunks, which distinguish a corrupt WAL from a torn tail.
 const formatMajorVersion = pebble.FormatTableFormatV6
 
 const (
 	defaultCacheBytes = 128 << 20
-	// stopWrites memtables may wait to be flushed before WriteRows waits.
+	// stopWrites is the number of unflushed memtables at which WriteRows stalls.
 	stopWrites = 4
-	// l0Threshold lets the newest tables accumulate: 32 may overlap before they are compacted,
-	// instead of two with Pebble's own 4. Terms are spread over all keys, so each compaction
-	// rewrites the whole level below. Look-ups check more tables for it, but the filters of most
-	// say no.
+	// l0Threshold lets L0 grow to 32 sublevels before it is compacted, compared with two at Pebble's default of 4.
+	// Index terms are spread over the whole key space, so each L0 compaction rewrites the entire level below. Lookups
+	// check more sstables as a result, but Bloom filters rule out most of them.
 	l0Threshold  = 64
-	l0StopWrites = 2 * l0Threshold // a commit waits when so many overlap
-	// baseBytes is the size from which on there is a level between the newest tables and the last
-	// level, and the size of that level. Each compaction rewrites it, and merges what leaves it
-	// with a part of the last level. As long as the last level is not much larger, rewriting that
-	// at once is cheaper.
+	l0StopWrites = 2 * l0Threshold // commits stall at this many L0 sublevels
+	// baseBytes is Pebble's LBaseMaxBytes: the database size at which a level is added between L0 and the last level,
+	// and that level's size. Each L0 compaction rewrites this level and merges its overflow into part of the last
+	// level. Until the last level is much larger, rewriting it directly is cheaper.
 	baseBytes  = 512 << 20
 	blockBytes = 8 << 10
 	openFiles  = 500
 	syncBytes  = 512 << 10 // data is synced in pieces of this size, so that the last fsync is short
 	filterBits = 10
-	// manifestBytes makes Pebble begin a new MANIFEST whenever it has listed as many tables as
-	// there are. An old one contains keys of tables that are gone, so purge must replace it.
+	// manifestBytes is minimal so that Pebble rotates its MANIFEST as early as it can, after as many entries as there
+	// are sstables. An old MANIFEST contains keys of deleted sstables, so purge must be able to replace it.
 	manifestBytes = 1
 	// retryPause slows down Pebble, which otherwise retries a failed flush without a pause for as
 	// long as the process lives.
 	retryPause = 20 * time.Millisecond
 )
 
-// store is the Pebble database and its state of health.
+// store wraps the Pebble database and tracks whether it has failed.
 type store struct {
 	db      *pebble.DB
 	fs      vfs.FS
@@ -54,19 +52,19 @@ type store struct {
 	options *pebble.Options
 	logger  *slog.Logger
 	stalls  atomic.Uint64
-	above   atomic.Int64    // overlapping tables of the newest level, at the last commit
-	waiting atomic.Int64    // writers that wait for a compaction
-	stop    <-chan struct{} // closed when the store is about to be
-	// wroteRows says that the WAL may have rows that are not synced.
+	above   atomic.Int64    // number of L0 sublevels at the last commit
+	waiting atomic.Int64    // number of writers waiting for a compaction
+	stop    <-chan struct{} // closed when Index.Close begins shutting down
+	// wroteRows is true if the WAL may contain unsynced rows.
 	wroteRows atomic.Bool
 
 	compactions compactions
-	manifests   atomic.Uint64 // MANIFESTs that Pebble has begun since it was opened
+	manifests   atomic.Uint64 // number of MANIFEST files created since Open
 
-	// flushed gets a token when Pebble has new tables, so that idle iterators don't keep the old
-	// ones (committed.dropIdle). epoch counts these events.
+	// flushed is signaled after each flush or compaction, so that idle iterators, which pin obsolete sstables, get
+	// closed (see committed.dropIdle). epoch counts these events.
 	flushed chan struct{}
-	// compacted gets one when a compaction has ended (awaitCompaction).
+	// compacted is signaled after each compaction, to wake awaitCompaction.
 	compacted chan struct{}
 	epoch     atomic.Uint64
 
@@ -100,7 +98,7 @@ func (s *store) failed() error {
 	return nil
 }
 
-// opened sets the function that is told of failures. Earlier ones are an error of Open.
+// opened installs the failure callback. If a failure has already occurred, it returns that error for Open to report.
 func (s *store) opened(onError func(error)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -164,8 +162,8 @@ func (s *store) open(opts *Options, memTable uint64) error {
 	})
 }
 
-// checkpoint makes a checkpoint. Pebble copies the part of its MANIFEST that it has written since
-// it was opened. If that is nothing, the copy would be empty; a flush makes Pebble write one.
+// checkpoint creates a Pebble checkpoint. Pebble copies only the MANIFEST data written since Open, so if it has written
+// none, checkpoint first forces a flush to avoid an empty MANIFEST.
 func (s *store) checkpoint(dir string) error {
 	return s.guard(func() error {
 		if s.manifests.Load() == 0 {
@@ -193,9 +191,8 @@ func (s *store) noteFlushed() {
 	}
 }
 
-// guard runs a call into Pebble that writes. It returns when the call does, or when the store has
-// failed. In that case the call may be blocked for good (guardedFS), and its goroutine is left
-// behind.
+// guard runs a Pebble call that may write in a separate goroutine. It returns when the call returns or the store fails.
+// After a failure, guardedFS may block the call permanently, so its goroutine is deliberately leaked.
 func (s *store) guard(call func() error) error {
 	done := make(chan error, 1)
 	go func() {
@@ -220,7 +217,7 @@ func (s *store) guard(call func() error) error {
 	return err
 }
 
-// pebbleLogger receives Pebble's messages, and its request to end the process.
+// pebbleLogger forwards Pebble's error messages to the logger and turns fatal errors into a store failure.
 type pebbleLogger struct{ s *store }
 
 func (l pebbleLogger) Infof(string, ...any) {}
@@ -236,24 +233,23 @@ func (l pebbleLogger) Fatalf(format string, args ...any) {
 	blockForever()
 }
 
-// committed is the store as of one commit, with a count of its users. The index holds one count
-// while it is the current one.
+// committed is a reference-counted Pebble snapshot as of one commit. The index holds a reference until the next commit.
 type committed struct {
 	store *store
 	snap  *pebble.Snapshot
-	base  uint64 // the savepoint's position: it holds the events up to it
+	base  uint64 // position of the last event in the snapshot
 	refs  atomic.Int64
 
-	lastUUID []byte // the last key of an id that is one; nil = there is none
+	lastUUID []byte // greatest stored event ID key that is a UUID, or nil
 
 	mu   sync.Mutex
-	idle []idleIter // kept for the next look-up
+	idle []idleIter // iterators pooled for reuse by lookups
 }
 
-// idleIter is an iterator that nobody uses. Look-ups reuse it: making one takes longer than most reads.
+// idleIter is a pooled iterator. Lookups reuse iterators, because creating one costs more than most reads.
 type idleIter struct {
 	it    *pebble.Iterator
-	epoch uint64 // of the store, when it was made
+	epoch uint64 // store.epoch when the iterator was created
 }
 
 const maxIdle = 8
@@ -275,8 +271,8 @@ func (g *committed) release() error {
 	return g.store.guard(func() error { return errors.Join(g.dropIdle(), g.snap.Close()) })
 }
 
-// get returns the value of a key, appended to dst[:0]. It uses the filters of the last level too,
-// which Pebble's own Get does not: most look-ups are for new streams and ids.
+// get returns the value of key, appended to dst[:0]. Unlike Pebble's Get, it also uses the last level's Bloom filters,
+// because most lookups are for new streams and IDs and therefore miss.
 func (g *committed) get(key, dst []byte) (value []byte, ok bool, err error) {
 	it, epoch, err := g.borrow()
 	if err != nil {
@@ -321,7 +317,7 @@ func (g *committed) putBack(it *pebble.Iterator, epoch uint64) error {
 	return it.Close()
 }
 
-// dropIdle closes the iterators that no one uses.
+// dropIdle closes the pooled iterators.
 func (g *committed) dropIdle() error {
 	g.mu.Lock()
 	idle := g.idle
@@ -334,8 +330,8 @@ func (g *committed) dropIdle() error {
 	return err
 }
 
-// close closes the database. After a failure it does nothing: parts of Pebble may be stopped while
-// they hold locks, and only the end of the process frees those.
+// close closes the database. After a failure it does nothing, because Pebble goroutines may be permanently blocked
+// while holding locks.
 func (s *store) close() error {
 	if s.failed() != nil {
 		return nil

@@ -10,11 +10,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// IsTable reports whether a file of a store is a table. Tables never change.
+// IsTable reports whether name is an sstable, and therefore immutable.
 func IsTable(name string) bool { return strings.HasSuffix(name, ".sst") }
 
-// MayHaveRows reports whether a file of a checkpoint may have rows or their keys, also deleted ones. Only rows are made from
-// payloads: see Purge. It closes the file.
+// MayHaveRows reports whether a checkpoint file may contain projection rows or their keys, including deleted ones. This
+// matters for erasure, because rows are the only index data derived from payloads (see Purge). It closes f.
 func MayHaveRows(name string, f vfs.File) (bool, error) {
 	if !IsTable(name) {
 		return true, f.Close()

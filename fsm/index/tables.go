@@ -10,11 +10,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 )
 
-// The versions of all streams are read directly from the store's tables. Each record of a stream's
-// head has the stream's version at the time of writing, so the highest one is current, whatever the
-// order. An iterator of Pebble would sort the records of all tables and merge those of each head.
+// Stream versions are preloaded directly from the sstables. Every record for a stream's head holds the stream's version
+// at the time of writing, so the maximum is the current version, in whatever order the records are read. This avoids
+// the sorting and merging that a Pebble iterator would do.
 
-// openTable opens a table without Pebble, which does not learn of damage then.
+// openTable opens an sstable directly. Corruption found this way bypasses Pebble's corruption handler.
 func (s *store) openTable(info *pebble.SSTableInfo) (*sstable.Reader, error) {
 	f, err := s.fs.Open(s.fs.PathJoin(s.dir, info.BackingSSTNum.String()+".sst"))
 	if err != nil {
@@ -31,9 +31,9 @@ func (s *store) openTable(info *pebble.SSTableInfo) (*sstable.Reader, error) {
 	return r, nil
 }
 
-// VerifyTables reads all tables of an index opened with Options.ReadOnly, and returns the first
-// damage. Look-ups only notice damage in the parts that they read. Tables that were ingested but
-// not yet placed, because of rows in memory, are left out.
+// VerifyTables verifies the checksums of all sstables and returns the first error. Normal lookups detect corruption
+// only in the blocks they read. The index must be opened with Options.ReadOnly. Ingested sstables that are still queued
+// behind a memtable flush are not checked.
 func (x *Index) VerifyTables(ctx context.Context) error {
 	levels, err := x.store.db.SSTables()
 	if err != nil {
@@ -56,12 +56,11 @@ func (x *Index) VerifyTables(ctx context.Context) error {
 	return nil
 }
 
-// tables are the tables with heads of streams. Nothing may be compacted while they are read.
+// tables is the set of sstables that contain stream head records. No compaction may run while they are read.
 type tables struct {
 	store *store
 	infos []pebble.SSTableInfo
-	// cuts are ascending keys. Between two of them there are about as many streams as in one table
-	// of the last level.
+	// cuts are ascending keys that split the streams into ranges of about one last-level sstable each.
 	cuts [][]byte
 }
 
@@ -78,7 +77,7 @@ func (s *store) streamTables() (*tables, error) {
 			case !overlaps(&info, first, end):
 				continue
 			case info.Virtual:
-				return nil, fmt.Errorf("table %s is a part of another", info.FileNum)
+				return nil, fmt.Errorf("table %s is a virtual sstable", info.FileNum)
 			case i == len(levels)-1 && bytes.Compare(info.Smallest.UserKey, first) > 0:
 				t.cuts = append(t.cuts, info.Smallest.UserKey)
 			}
@@ -89,12 +88,12 @@ func (s *store) streamTables() (*tables, error) {
 	return t, nil
 }
 
-// overlaps reports whether a table may have keys from first to before end.
+// overlaps reports whether an sstable may contain keys in [first, end).
 func overlaps(t *pebble.SSTableInfo, first, end []byte) bool {
 	return bytes.Compare(t.Largest.UserKey, first) >= 0 && bytes.Compare(t.Smallest.UserKey, end) < 0
 }
 
-// between calls give for each record of a head with a key from first to before end.
+// between calls visit for each head record or MERGE operand with a key in [first, end).
 func (t *tables) between(first, end []byte, visit func(key, value []byte) error) error {
 	for i := range t.infos {
 		info := &t.infos[i]
@@ -124,7 +123,7 @@ func (t *tables) read(info *pebble.SSTableInfo, first, end []byte, visit func(ke
 	defer func() { err = errors.Join(err, it.Close()) }()
 	for kv := it.SeekGE(first, 0); kv != nil; kv = it.Next() {
 		if k := kv.Kind(); k != pebble.InternalKeyKindSet && k != pebble.InternalKeyKindMerge {
-			return &CorruptError{Key: bytes.Clone(kv.K.UserKey), Reason: fmt.Sprintf("the record of a head is a %s", k)}
+			return &CorruptError{Key: bytes.Clone(kv.K.UserKey), Reason: fmt.Sprintf("head record has unexpected kind %s", k)}
 		}
 		value, _, err := kv.Value(nil)
 		if err != nil {

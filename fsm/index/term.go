@@ -2,29 +2,28 @@ package index
 
 import "cairn/internal/uuidtext"
 
-// kind is the sort of an index term. Kinds are part of the keys on disk.
+// kind identifies the event field that an index term refers to. Its values are stored in keys on disk.
 type kind byte
 
 const (
 	kindStream   kind = 1
 	kindCategory kind = 2
-	kindType     kind = 3 // not of system events: no query matches them
-	kindTag      kind = 4 // likewise
-	// kindSystem has one term, the empty text: all events of '$' streams. They
-	// are few, and positions have no gaps, so that "every other event" needs
-	// no postings of its own.
+	kindType     kind = 3 // types of system events are not indexed, so queries do not match them
+	kindTag      kind = 4 // tags of system events are not indexed
+	// kindSystem has a single term, the empty string, which lists all events of system ('$') streams. These are few and
+	// positions have no gaps, so the set of all other events needs no postings of its own.
 	kindSystem kind = 8
-	// 5 to 7, and all from 9 to 15, belong to event.Attributes.
+	// Kinds 5 to 7 and 9 to 15 are reserved for event.Attributes.
 )
 
 func (k kind) isAttribute() bool { return k > kindTag && k != kindSystem && k < tallyVersions }
 
-// packedUUID is added to the kind of an id whose text is a canonical lower-case
-// UUID: the text is then its 16 bytes, not its 36 characters.
+// packedUUID is a flag in a term's kind byte. It indicates that the value is a canonical lower-case UUID, stored as 16
+// bytes instead of 36 characters.
 const packedUUID = 0x40
 
-// appendTerm appends the binary form of a term: its kind, then its text. The
-// form is a bijection: two terms have the same one only if they are the same.
+// appendTerm appends the encoding of an index term: its kind byte followed by its text. Distinct terms have distinct
+// encodings.
 func appendTerm(dst []byte, k kind, text string) []byte {
 	if k.isAttribute() {
 		if u, ok := uuidtext.Parse(text); ok {

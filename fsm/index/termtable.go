@@ -6,34 +6,33 @@ import (
 	"iter"
 )
 
-// termTable holds the terms of one overlay with their postings, or its ids. With a long history
-// these are several hundred thousand. If each had its own memory, most time would be spent waiting
-// for memory and in the garbage collector. So an entry's data is in three large pieces without
-// pointers, in the order of arrival. Only a term with several postings has one more piece, with a
-// pointer.
+// termTable is a hash table from an overlay's index terms, or event IDs, to their postings. It can hold several hundred
+// thousand entries, and allocating each separately would spend most of the time on cache misses and garbage collection.
+// The data is therefore kept in three pointer-free structures: slots, and the append-only slabs and texts. Only a term
+// with several postings needs its own slice.
 //
-// It has the same lock as the overlay. Entries do not change, except rest and the postings it
-// refers to. So with a copy of the table made under the lock, everything else of the entries that
-// existed then can be read without it.
+// The overlay's lock guards the table. Entries are immutable except for rest and the postings it refers to. A shallow
+// copy of the table, taken under the lock, can therefore be used without the lock to read the other fields of the
+// entries that existed then.
 type termTable struct {
 	seed maphash.Seed
-	// slots is a hash table with linear probing. A slot has the number of an entry + 1, and above
-	// it the upper half of its term's hash, which determines its place. 0 = free.
+	// slots is a hash table with linear probing. The low 32 bits of a slot hold the entry number plus 1. The high 32
+	// bits hold the upper half of the term's hash, which determines the slot index. Zero marks a free slot.
 	slots []uint64
 	count uint32
-	slabs [][]entry  // slabEntries each
-	texts [][]byte   // textBytes each, or one long term
-	used  int        // of the last of texts
-	rests [][]uint32 // postings after the first of those terms that have more
-	bytes int64      // estimate of the heap all this takes
+	slabs [][]entry  // entries, in slabs of slabEntries
+	texts [][]byte   // term bytes, in chunks of textBytes; a longer term gets its own chunk
+	used  int        // bytes used in the last chunk of texts
+	rests [][]uint32 // for each term with several postings, those after the first
+	bytes int64      // estimated heap usage of the table
 }
 
-// entry has a term's postings in one overlay.
+// entry holds an index term's postings in one overlay.
 type entry struct {
-	base     uint64 // of a stream: its version before the first of these
+	base     uint64 // for a stream term, the stream's version before the first posting
 	first    uint32
-	rest     uint32 // index of its other postings in rests, + 1; 0 = none
-	text     uint32 // index of its piece in texts, and offset there
+	rest     uint32 // 1 + index of the remaining postings in termTable.rests, or 0 if there are none
+	text     uint32 // location of the term in termTable.texts: chunk<<textBits | offset
 	textSize uint32
 }
 
@@ -51,7 +50,7 @@ func newTermTable() termTable {
 	return termTable{seed: maphash.MakeSeed(), slots: make([]uint64, leastSlots), bytes: 8 * leastSlots}
 }
 
-// at returns an entry by its number, from 0 on.
+// at returns the entry with the given zero-based number.
 func (t *termTable) at(number uint32) *entry { return &t.slabs[number/slabEntries][number%slabEntries] }
 
 // term returns the text of an entry. It must not be changed.
@@ -90,9 +89,8 @@ func (t *termTable) lookup(term []byte, tag uint64) (*entry, uint64) {
 	return nil, i
 }
 
-// prefetch reads the memory of some terms. It is scattered, and the processor can wait for many places
-// at once if no read depends on another. The result has no meaning: it keeps the compiler from
-// removing the reads.
+// prefetch loads the slots, entries and term bytes for postings into the CPU cache. The loads in each pass are
+// independent, so their cache misses overlap. The result only keeps the compiler from eliminating the loads.
 func (t *termTable) prefetch(postings []posting) (seen uint64) {
 	mask := uint64(len(t.slots) - 1)
 	for i := range postings {
@@ -111,7 +109,7 @@ func (t *termTable) prefetch(postings []posting) (seen uint64) {
 	return seen
 }
 
-// post adds a posting to a term. Postings must not descend; an equal one is not added again.
+// post adds a posting to an index term. Postings must be added in ascending order; a duplicate is ignored.
 func (t *termTable) post(term []byte, tag uint64, off uint32) (ent *entry, isNew bool) {
 	ent, slot := t.lookup(term, tag)
 	if ent != nil {
@@ -149,7 +147,7 @@ func (t *termTable) postAgain(ent *entry, off uint32) {
 	}
 }
 
-// store stores a copy of a term's bytes and returns its place.
+// store copies term into t.texts and returns its location, encoded as for entry.text.
 func (t *termTable) store(term []byte) uint32 {
 	if len(t.texts) == 0 || t.used+len(term) > len(t.texts[len(t.texts)-1]) {
 		t.texts = append(t.texts, make([]byte, max(textBytes, len(term))))
@@ -161,8 +159,8 @@ func (t *termTable) store(term []byte) uint32 {
 	return uint32(piece<<textBits | from)
 }
 
-// grow doubles the slots. Entries keep their order, except those that move to the upper half, so
-// memory is read sequentially.
+// grow doubles the hash table. Slots keep their relative order within each half, so rehashing accesses memory
+// sequentially.
 func (t *termTable) grow() {
 	old := t.slots
 	t.slots = make([]uint64, 2*len(old))
@@ -180,7 +178,7 @@ func (t *termTable) grow() {
 	}
 }
 
-// all returns the entries in the order in which they came.
+// all iterates over the entries in insertion order.
 func (t *termTable) all() iter.Seq[*entry] {
 	return func(yield func(*entry) bool) {
 		for number := range t.count {

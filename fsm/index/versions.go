@@ -5,29 +5,28 @@ import (
 	"math"
 )
 
-// versionCache caches the current versions of streams. Apply needs the version of every event's
-// stream. Without the cache a long history needs a read of the store for nearly each.
+// versionCache caches the current versions of streams. Apply needs the stream version for every event, and on a large
+// index nearly every lookup would otherwise read from Pebble.
 //
-// It is a set-associative table of fixed slots. A new stream replaces the one in its set that was
-// appended to longest ago. That one moves to a map beside the table while there is space. The table
-// begins small and grows set by set up to maxVersionSets, by linear hashing: no append waits until
-// a table is rebuilt. Streams are identified by 96 bits of two independent hashes of their names.
-// The probability that two of four million streams have the same bits is one in 10^16.
+// The cache is set-associative. A new stream evicts the least recently appended stream in its set, which moves to an
+// overflow map while that has room. The table grows one set at a time up to maxVersionSets, by linear hashing, so no
+// append waits for a full rehash. Streams are identified by 96 bits from two independent hashes of their names. With
+// four million streams, the probability of a collision is 10^-16.
 //
-// A stream that is not in the cache does not exist, unless its set has lost a stream, or the cache
-// was not filled with all streams.
+// A miss proves that the stream does not exist, unless its set has dropped a stream or the cache was only partially
+// loaded.
 //
-// One goroutine, Apply, uses it. It is correct only if every changed version is put.
+// Only the Apply goroutine uses the cache. It is correct only if put is called for every version change.
 type versionCache struct {
 	seeds    [2]maphash.Seed
-	chunks   [][]versionSet        // chunkSets each
-	overflow map[versionKey]uint32 // streams that did not fit into their sets, with versionSlot.next
-	lossy    []uint64              // one bit for each set: it has lost a stream
-	partial  bool                  // some existing streams may never have been put
+	chunks   [][]versionSet        // the sets, in chunks of chunkSets
+	overflow map[versionKey]uint32 // streams that did not fit in their sets; values are encoded like versionSlot.next
+	lossy    []uint64              // bitmap of the sets that have dropped a stream
+	partial  bool                  // some existing streams may never have been cached, so a miss is inconclusive
 	sets     uint64
-	half     uint64 // the greatest power of two ≤ sets: the first sets-half of these are split
+	half     uint64 // largest power of two ≤ sets; the first sets-half sets have been split
 	used     uint64
-	most     uint64 // sets
+	most     uint64 // maximum number of sets
 }
 
 const (
@@ -35,25 +34,25 @@ const (
 	chunkSets      = 1 << 9
 	minVersionSets = chunkSets
 	maxVersionSets = 1 << 19 // four million streams, 64 MiB
-	// setsPerOverflow is the number of sets for each stream in the map overflow: it suffices until two
-	// thirds of all slots are in use.
+	// setsPerOverflow limits the overflow map to one stream per this many sets. That is enough until two thirds of all
+	// slots are in use.
 	setsPerOverflow = 4
 	// usedPerSet is the average number of used slots per set at which the next set is split. Sets
 	// that are not split yet have up to twice as many.
 	usedPerSet = 2
 )
 
-// versionSet is ordered: the stream of the last append first, free slots last.
+// versionSet is one cache set, ordered from most to least recently appended stream, with free slots last.
 type versionSet [versionWays]versionSlot
 
-// versionSlot is one stream: 64 bits of one hash of its name, 32 of another.
+// versionSlot caches one stream's version. a and b are two independent hashes of the stream name.
 type versionSlot struct {
 	a    uint64
 	b    uint32
-	next uint32 // its version + 1; 0 = the slot is free, tooHigh = to be read from the store
+	next uint32 // stream version + 1; 0 marks a free slot, and tooHigh a version that must be read from Pebble
 }
 
-// versionKey is a slot without its version.
+// versionKey identifies a stream by the two hashes of its name.
 type versionKey struct {
 	a uint64
 	b uint32
@@ -68,8 +67,8 @@ func (s *versionSlot) has(other *versionSlot) bool {
 
 const tooHigh = math.MaxUint32
 
-// newVersionCache returns an empty cache that grows up to most sets, a power of two. It is right
-// for a store without streams.
+// newVersionCache returns an empty cache that can grow to most sets, a power of two. It treats every miss as a
+// nonexistent stream until partial is set.
 func newVersionCache(most uint64) *versionCache {
 	least := min(minVersionSets, most)
 	c := &versionCache{
@@ -85,7 +84,7 @@ func (c *versionCache) grow() {
 	c.lossy = append(c.lossy, make([]uint64, chunkSets/64)...)
 }
 
-// slot returns the slot of a stream at a version. Any goroutine may call it.
+// slot builds the cache entry for a stream and version. It is safe for concurrent use.
 func (c *versionCache) slot(stream string, version uint64) versionSlot {
 	return versionSlot{
 		a: maphash.String(c.seeds[0], stream), b: uint32(maphash.String(c.seeds[1], stream)),
@@ -93,7 +92,8 @@ func (c *versionCache) slot(stream string, version uint64) versionSlot {
 	}
 }
 
-// place returns the number of a slot's set. Where sets are split it uses one more bit of the hash.
+// place returns the index of the set that s belongs to. Sets that linear hashing has already split use one more bit of
+// the hash.
 func (c *versionCache) place(s versionSlot) uint64 {
 	i := s.a & (2*c.half - 1)
 	if i >= c.sets {
@@ -106,12 +106,13 @@ func (c *versionCache) at(i uint64) *versionSet { return &c.chunks[i/chunkSets][
 
 func (c *versionCache) isLossy(i uint64) bool { return c.lossy[i/64]>>(i%64)&1 == 1 }
 
-// get returns the version of a stream, 0 if there is none, and whether it is known.
+// get returns the version of a stream, or 0 if the stream does not exist. ok is false if the caller must read the
+// version from the index.
 func (c *versionCache) get(stream string) (version uint64, ok bool) {
 	return c.find(c.slot(stream, 0))
 }
 
-// find is get for a slot.
+// find is like get for a stream whose name is already hashed.
 func (c *versionCache) find(of versionSlot) (version uint64, ok bool) {
 	place := c.place(of)
 	set := c.at(place)
@@ -135,7 +136,7 @@ func (c *versionCache) insert(slot versionSlot) {
 	}
 	place := c.place(slot)
 	set := c.at(place)
-	i := 0 // where it is, or else the first free slot, or else the last
+	i := 0 // find the stream's slot, else the first free slot, else the last slot
 	for i < versionWays-1 && set[i].next > 0 && !set[i].has(&slot) {
 		i++
 	}
@@ -154,7 +155,7 @@ func (c *versionCache) insert(slot versionSlot) {
 	set[0] = slot
 }
 
-// prefetch reads the sets of some slots, so that the processor loads them at the same time.
+// prefetch loads the sets for slots into the CPU cache, so that their cache misses overlap.
 //
 //go:noinline
 func (c *versionCache) prefetch(slots []versionSlot) (seen uint64) {
@@ -165,15 +166,15 @@ func (c *versionCache) prefetch(slots []versionSlot) (seen uint64) {
 	return seen
 }
 
-// raise stores a version unless a higher one is known. It is for a cache that is being filled:
-// streams that do not fit are left out and replace no others.
+// raise stores a version unless a higher one is cached. It is used during preloading, and drops a stream that does not
+// fit instead of evicting another.
 func (c *versionCache) raise(slot versionSlot) {
 	if c.used >= c.sets*usedPerSet && c.sets < c.most {
 		c.split()
 	}
 	place := c.place(slot)
 	set := c.at(place)
-	i := 0 // where it is, or else the first free slot
+	i := 0 // find the stream's slot, else the first free slot
 	for ; i < versionWays && set[i].next > 0; i++ {
 		if set[i].has(&slot) {
 			set[i].next = max(set[i].next, slot.next)
@@ -187,7 +188,7 @@ func (c *versionCache) raise(slot versionSlot) {
 		}
 	}
 	switch {
-	case c.isLossy(place): // it may have been left out before, with a higher version
+	case c.isLossy(place): // skip: a higher version of this stream may have been dropped earlier
 	case i < versionWays:
 		set[i] = slot
 		c.used++
@@ -198,7 +199,7 @@ func (c *versionCache) raise(slot versionSlot) {
 	}
 }
 
-// split adds a set and moves slots to it from the set that it splits.
+// split performs one linear hashing step: it adds a set and redistributes the slots of one existing set.
 func (c *versionCache) split() {
 	if c.sets%chunkSets == 0 {
 		c.grow()

@@ -9,41 +9,42 @@ import (
 	"cairn/internal/positions"
 )
 
-// View is the index as of one position: it shows everything added up to that position and nothing
-// later, whatever is committed meanwhile. Its methods may be called concurrently; Close must come
-// last. An open view keeps up to two overlays in memory and old files of the store on disk. So a
-// view is for one response, not for the life of a subscription.
+// View is a snapshot of the index as of one position, unaffected by later additions and commits. Methods that read
+// posting lists update an unsynchronized work counter (see Bound), so they must not be called concurrently. Close must
+// be called last.
+//
+// An open view pins up to two overlays in memory and obsolete Pebble files on disk. Use one per response, not for the
+// lifetime of a subscription.
 type View struct {
 	index  *Index
 	at     uint64
 	closed atomic.Bool
-	hidden *positions.Set // of Hide
+	hidden *positions.Set // positions excluded by Hide
 
-	// The layers, each with positions after those of the one before: the store
-	// as of the last commit, the overlay that was frozen then (nil if none),
-	// and the active one. Overlays are read under index.mu.
+	// The layers, from oldest to newest, as of when the view was opened: the Pebble snapshot of the last commit, the
+	// frozen overlay (or nil), and the active overlay. Overlays are read under index.mu.
 	committed *committed
 	frozen    *overlay
 	active    *overlay
 
-	err error // ErrClosed, else nil
+	err error // ErrClosed if the view was opened on a closed index
 
-	more  func(steps int) error // of Bound
-	steps int                   // since more was called
+	more  func(steps int) error // work limit callback set by Bound
+	steps int                   // units of work since the last call to more
 }
 
-// askEvery is how many steps a read takes before it calls the function of Bound. blockSteps is how
-// many steps reading a block counts.
+// askEvery is the number of work units between calls to the Bound callback. blockSteps is the cost, in those units, of
+// reading one posting block.
 const (
 	askEvery   = 1 << 12
 	blockSteps = 1 << 5
 )
 
-// Bound limits reads of this view: more is called now and then with the number of steps since the
-// last call, and its error ends the read.
+// Bound limits the work done by reads of this view. more is called periodically with the units of work since the last
+// call. If it returns an error, the read fails with that error.
 func (v *View) Bound(more func(steps int) error) { v.more = more }
 
-// step counts steps. It returns the error of more.
+// step records n units of work. Every askEvery units it calls the Bound callback and returns its error.
 func (v *View) step(n int) error {
 	if v.steps += n; v.steps < askEvery || v.more == nil {
 		return nil
@@ -59,7 +60,7 @@ func (x *Index) View(at uint64) *View {
 	if x.closed {
 		return &View{index: x, err: ErrClosed}
 	}
-	x.committed.refs.Add(1) // the index's own count keeps it above zero here
+	x.committed.refs.Add(1) // safe because the index still holds its own reference
 	x.views.Add(1)
 	return &View{
 		index: x, at: min(at, x.active.through()),
@@ -67,7 +68,7 @@ func (x *Index) View(at uint64) *View {
 	}
 }
 
-// Position returns the position the view is as of.
+// Position returns the last position visible to the view.
 func (v *View) Position() uint64 { return v.at }
 
 // Close releases the memory and files that the view uses.
@@ -81,7 +82,7 @@ func (v *View) Close() {
 	v.index.views.Add(-1)
 }
 
-// spans returns a term's postings in the overlays, as of the view.
+// spans returns an index term's postings in the two in-memory overlays, as of the view.
 func (v *View) spans(term []byte) (frozen, active span) {
 	v.index.mu.RLock()
 	defer v.index.mu.RUnlock()
@@ -118,7 +119,8 @@ func (v *View) Version(stream string) (uint64, error) {
 	return h.Version, err
 }
 
-// headOf returns the Head of a stream without events in the overlays.
+// headOf computes a stream's Head from its stored head record h. The stream must have no visible events in the
+// overlays.
 func (v *View) headOf(stream string, h head) (Head, error) {
 	switch {
 	case h.count == 0 || h.first > v.at:
@@ -134,8 +136,8 @@ func (v *View) headOf(stream string, h head) (Head, error) {
 	return Head{Version: n, Last: last}, err
 }
 
-// Conflict returns the position of the first event that q matches, among those with a position
-// greater than after. A query without items matches every event except those of '$' streams.
+// Conflict returns the position of the first event after the given position that matches q. An empty query matches
+// every event outside the system ('$') streams.
 func (v *View) Conflict(q event.Query, after uint64) (position uint64, ok bool, err error) {
 	if v.err != nil || after >= v.at {
 		return 0, false, v.err
@@ -148,9 +150,9 @@ func (v *View) Conflict(q event.Query, after uint64) (position uint64, ok bool, 
 	return position, ok, it.Err()
 }
 
-// Stream returns the positions of a stream's events in the order of versions, or backwards. It
-// begins with fromVersion. 0 means the first version, or going backwards the last. A version that
-// the stream has not reached also means the last, going backwards.
+// Stream iterates over the positions of a stream's events, starting at fromVersion. Zero starts at the first version,
+// or at the last if backwards is true. A backward read from beyond the stream's current version also starts at the
+// last.
 func (v *View) Stream(name string, fromVersion uint64, backwards bool) Iter {
 	if v.err != nil {
 		return failedIter(v.err)
@@ -176,11 +178,10 @@ func (v *View) Stream(name string, fromVersion uint64, backwards bool) Iter {
 	return c
 }
 
-// Select returns candidates for a filter, in the order of positions. Their positions are greater
-// than after. Going backward they are also less than before, if that is not 0. If exact is true,
-// the candidates are the events that match the filter, except for its times, which the caller turns
-// into positions. Otherwise some candidates may not match. ok is false if no index narrows the
-// filter down, and the log must be read through.
+// Select iterates over candidate positions for f that are greater than after. A backward read is also limited to
+// positions less than before, unless that is 0. The filter's time range is ignored; the caller converts it to
+// positions. If exact is false, some candidates may not match. ok is false if no index term narrows the filter, in
+// which case the caller must scan the log.
 func (v *View) Select(f *event.Filter, after, before uint64, backward bool) (it Iter, exact, ok bool) {
 	if v.err != nil {
 		return failedIter(v.err), true, true
@@ -198,8 +199,7 @@ func (v *View) Select(f *event.Filter, after, before uint64, backward bool) (it 
 	return p.iter(candidates.source, bound), exact, true
 }
 
-// Get returns the last value put under a key, nil if there is none. It may be newer than the view's
-// position.
+// Get returns the value most recently stored by Index.Put, or nil. The value may be newer than the view's position.
 func (v *View) Get(key []byte) ([]byte, error) {
 	if v.err != nil {
 		return nil, v.err

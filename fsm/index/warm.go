@@ -7,17 +7,16 @@ import (
 )
 
 const (
-	// warmLeast is the number of unknown streams from which on looking them up together pays.
+	// warmLeast is the minimum number of uncached streams for which parallel lookups pay off.
 	warmLeast = 32
 	// warmReaders is how many goroutines look up versions. They mostly wait for the disk, or copy
 	// cached data.
 	warmReaders = 4
 )
 
-// WarmVersions looks up the versions of streams that Version is about to be asked for, several at a
-// time. If there are more streams than the cache holds, Apply would otherwise wait for one after the
-// other. It waits until the versions of Options.LoadVersions are read. Only the Apply goroutine
-// calls it.
+// WarmVersions loads the versions of streams into the cache in parallel, ahead of calls to Version. When the index has
+// more streams than the cache holds, Apply would otherwise wait for each lookup in turn. For batches of at least
+// warmLeast streams, it first waits for the preload of Options.LoadVersions. Only the Apply goroutine may call it.
 func (x *Index) WarmVersions(streams []string) error {
 	if len(streams) < warmLeast {
 		return nil
