@@ -1,22 +1,22 @@
-// Package snapshot manages the images of a node's data and the Raft snapshots of them, and moves
-// snapshots between nodes. An image is one directory gen-N with log and state.
+// Package snapshot implements the Raft snapshot store, transfers snapshots between nodes, and manages a node's images.
+// An image is a directory gen-N that holds an event log and the state derived from it, a Pebble database. The CURRENT
+// file names the image in use.
 //
-// Taking a snapshot costs only what is new: a manifest, and a checkpoint of hard links that the
-// state machine has made. It is sent as one stream of known length with all files. A received
-// snapshot becomes an image next to the current one, and takes effect by one rename of CURRENT.
+// The cost of taking a snapshot is proportional to the new data: a snapshot is a manifest plus a hard-linked Pebble
+// checkpoint created by the state machine. It can be sent as one stream of known length, or the receiver can fetch its
+// files beforehand with Store.Prepare. A received snapshot becomes a new image, which is activated by atomically
+// replacing CURRENT.
 //
-// A snapshot for which Close returned nil is complete, verified against its manifest and durable.
-// After a crash at any time, OpenImages followed by NewStore restores the previous image or the
-// next one, with the snapshot that belongs to it. A reader gets the bytes of its snapshot or an
-// error, whatever is installed meanwhile. DESIGN.md has the formats and the crash table.
+// When a sink's Close returns nil, the snapshot is complete, verified against its manifest and durable. After a crash
+// at any point, OpenImages followed by NewStore recovers either the previous image or the new one, with the matching
+// snapshot. A reader returns the bytes of its own snapshot or an error, regardless of concurrent installs. DESIGN.md
+// describes the layout and crash recovery.
 //
-// Not checked: Prepare reuses a segment that this node has already sealed with the hash in the
-// manifest, without reading it. The scrubber finds damage in it. The package does not look into
-// segments (VerifySegment does) or into the state, and checks only what it receives, not what it
-// sends.
+// Verification has limits. Prepare reuses a local sealed segment whose recorded hash matches the manifest without
+// reading it; the scrubber detects corruption there. The package does not parse the state or the segments
+// (StoreOptions.VerifySegment does that), and verifies hashes only of data that it receives, not of data that it sends.
 //
-// At start-up the node calls OpenImages first, and NewStore next. Raft uses Store as its
-// raft.SnapshotStore. The state machine writes EncodeLocal to the sink in Persist. In Restore it
-// calls ReadManifest, Images.Promote and, after the old files are closed, Images.Remove. Store and
-// Images may be used from any goroutine, a sink or a reader by one at a time.
+// At startup the node calls OpenImages and then NewStore, and gives the Store to Raft. In Persist, the state machine
+// writes the output of EncodeLocal to the sink. In Restore, it calls ReadManifest, Images.Promote and, once the old
+// files are closed, Images.Remove. Store and Images are safe for concurrent use; sinks and readers are not.
 package snapshot

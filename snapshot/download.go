@@ -12,42 +12,42 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// downloadAttempts is how many attempts in a row may bring nothing, and how often a file may be
-// damaged, before it is given up. downloadPause is the pause between attempts if there is patience.
+// downloadAttempts limits both the consecutive attempts without progress and the failed verifications of one download.
+// downloadPause is the delay between attempts when Download.Patience is set.
 const (
 	downloadAttempts = 5
 	downloadPause    = 250 * time.Millisecond
 )
 
-// Progress counts the bytes of downloads. Any goroutine may read it.
+// Progress counts downloaded bytes. It is safe for concurrent use.
 type Progress struct {
-	Total   atomic.Int64 // of all files that this node lacked
-	Fetched atomic.Int64 // of these, the bytes received so far
+	Total   atomic.Int64 // total size of the files to download
+	Fetched atomic.Int64 // bytes received so far
 }
 
-// Download fetches one file. It continues after faults of the sender and after restarts.
+// Download fetches one file, and resumes after sender failures and local restarts.
 //
-// A follower that is far behind gets the leader's newest snapshot (Store.List). The leader offers
-// it (cluster/snapshotoffer.go), and Prepare fetches the files that the follower lacks, with
-// Downloads: state from the leader, segments from any node (server/node/catchup.go).
+// When a follower is far behind, the leader offers it the newest snapshot (cluster/snapshotoffer.go). Prepare then runs
+// a Download for each missing file, fetching the state from the leader and segments from any node
+// (server/node/catchup.go).
 type Download struct {
 	FS   vfs.FS
-	Path string // of the complete file
-	Part string // of its received beginning until then, on the same file system
-	Size int64  // of the file, in bytes
-	// Open reads the file from offset on. attempt counts from 0: with several senders another one
-	// is asked each time. From offset 0 it may also return a Packed file.
+	Path string // destination of the complete file
+	Part string // path of the partial download; must be on the same file system as Path
+	Size int64  // uncompressed file size in bytes
+	// Open returns the file's contents starting at offset. attempt counts from 0 and lets Open rotate through several
+	// senders. At offset 0 it may return a compressed file, wrapped in Packed.
 	Open func(ctx context.Context, offset int64, attempt int) (io.ReadCloser, error)
-	// Patience is how long to retry while nothing arrives. 0 = only a few attempts without pauses.
+	// Patience is how long to keep retrying without progress. If it is zero, Run makes a few attempts without delays.
 	Patience time.Duration
 	// Verify checks the complete file at Path. If it fails, the whole file is fetched again.
 	Verify func() error
 }
 
-// Packed is a whole file in a form with fewer bytes than Download.Size.
+// Packed marks a response body as an entire compressed segment file, which is shorter than Download.Size.
 type Packed struct{ io.ReadCloser }
 
-// Run returns nil when the file is complete, verified and synced. The caller must sync its name.
+// Run downloads the file and returns nil once it is complete, verified and synced. The caller must sync the directory.
 func (d *Download) Run(ctx context.Context, p *Progress) error {
 	var errs error
 	last := time.Now() // when the last bytes arrived
@@ -62,7 +62,7 @@ func (d *Download) Run(ctx context.Context, p *Progress) error {
 			if err = d.Verify(); err == nil {
 				return nil
 			}
-			// Either the sender's copy is damaged, or the beginning that a crash left here.
+			// Either the sender's copy or a partial file left by a crash is corrupt, so start over.
 			p.Fetched.Add(-d.Size)
 			err, came = errors.Join(err, d.FS.RemoveAll(d.Path)), false
 			damaged++
@@ -70,7 +70,7 @@ func (d *Download) Run(ctx context.Context, p *Progress) error {
 		if idle++; came {
 			idle, last, errs = 0, time.Now(), nil
 		}
-		if errs == nil || !strings.Contains(errs.Error(), err.Error()) { // most attempts fail alike
+		if errs == nil || !strings.Contains(errs.Error(), err.Error()) { // omit repeated error messages
 			errs = errors.Join(errs, err)
 		}
 		if ctx.Err() != nil || isSyncError(err) {
@@ -93,7 +93,7 @@ func (d *Download) pause(ctx context.Context, attempt int) error {
 	}
 }
 
-// once continues the file until it has its size, and reports whether any bytes arrived.
+// once makes one attempt to finish the download, and reports whether any bytes were written.
 func (d *Download) once(ctx context.Context, p *Progress, attempt int) (came bool, err error) {
 	w, err := openPart(d.FS, d.Part, d.Size)
 	if err != nil {
@@ -106,12 +106,12 @@ func (d *Download) once(ctx context.Context, p *Progress, attempt int) (came boo
 		have += n
 		p.Fetched.Add(n)
 	})
-	if errors.Is(err, errPacked) { // nothing is missing
+	if errors.Is(err, errPacked) { // a compressed file is complete although it is shorter than d.Size
 		p.Fetched.Add(d.Size - have)
 		have, err = d.Size, nil
 	}
 	if err == nil && have < d.Size {
-		err = fmt.Errorf("it ended at %d of %d bytes: %w", have, d.Size, io.ErrUnexpectedEOF)
+		err = fmt.Errorf("the transfer ended after %d of %d bytes: %w", have, d.Size, io.ErrUnexpectedEOF)
 	}
 	err = errors.Join(err, w.close())
 	if err == nil {
@@ -122,10 +122,10 @@ func (d *Download) once(ctx context.Context, p *Progress, attempt int) (came boo
 	if err != nil {
 		p.Fetched.Add(-have)
 	}
-	return w.offset > begun, err // written bytes: a disk that refuses them is no progress
+	return w.offset > begun, err // only written bytes count as progress, so that a failing disk ends the retries
 }
 
-// receive copies the file from offset on.
+// receive copies the file from the sender to w, starting at offset.
 func (d *Download) receive(ctx context.Context, w *fileWriter, offset int64, attempt int, tell func(n int64)) error {
 	if offset == d.Size {
 		return nil
@@ -139,11 +139,12 @@ func (d *Download) receive(ctx context.Context, w *fileWriter, offset int64, att
 		return errors.Join(w.copy(io.LimitReader(body, d.Size-offset), tell), body.Close())
 	}
 	if err := errors.Join(w.copy(io.LimitReader(packed, d.Size), tell), body.Close()); err != nil {
-		// The next sender may have packed it in another way.
+		// A partial compressed file cannot be resumed, because the next sender may have compressed the segment
+		// differently.
 		return errors.Join(err, d.FS.Remove(d.Part))
 	}
 	return errPacked
 }
 
-// errPacked means that a packed file was received completely.
+// errPacked signals that a complete compressed file was received. It is not a failure.
 var errPacked = errors.New("the file is packed")

@@ -14,12 +14,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Everything in this package that must survive a crash is created, renamed or removed in this file.
-// Contents are synced before the name, and a name is durable only after its directory is synced.
+// This file contains the package's helpers for crash-safe file operations. A file's contents are synced before its
+// directory entry, which is durable only after the directory is synced.
 
 const (
 	writeBuffer = 256 << 10
-	// syncEvery limits how much the last fsync of a large file must write.
+	// syncEvery is the number of bytes between syncs of a large file, which keeps the final fsync short.
 	syncEvery = 8 << 20
 	tmpSuffix = ".tmp"
 )
@@ -42,7 +42,7 @@ func SyncDir(fs vfs.FS, dir string) error {
 
 // MakeDir creates dir and its missing parents durably.
 func MakeDir(fs vfs.FS, dir string, perm os.FileMode) error {
-	var parents []string // of missing directories, the lowest first
+	var parents []string // parents of the missing directories, deepest first
 	for path := dir; ; path = fs.PathDir(path) {
 		_, err := fs.Stat(path)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -111,7 +111,7 @@ func renameDurably(fs vfs.FS, from, to string) error {
 	return nil
 }
 
-// createFile creates a file with all that r yields, and syncs it, not its directory.
+// createFile writes the contents of r to a new file. It syncs the file but not its directory.
 func createFile(fs vfs.FS, path string, r io.Reader) (size int64, err error) {
 	f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -119,7 +119,7 @@ func createFile(fs vfs.FS, path string, r io.Reader) (size int64, err error) {
 	}
 	w := &fileWriter{f: f, path: path}
 	if err := w.copy(r, func(int64) {}); err != nil {
-		_ = f.Close() // the file will be removed
+		_ = f.Close() // the close error is irrelevant, because the incomplete file will be removed
 		return 0, err
 	}
 	return w.offset, w.close()
@@ -147,9 +147,8 @@ func copyFile(fs vfs.FS, from, to string) error {
 	return CopyPrefix(fs, from, to, math.MaxInt64)
 }
 
-// LinkOrCopy gives a file that never changes another name, or copies it where the file system has
-// no hard links. FAT and many network shares report that with various errors, some as missing
-// permission. The copy is synced, its directory is not.
+// LinkOrCopy hard-links an immutable file, or copies it if the file system does not support links. FAT and many network
+// shares report that with various errors, including permission errors. A copy is synced, but its directory is not.
 func LinkOrCopy(fs vfs.FS, from, to string) error {
 	err := fs.Link(from, to)
 	if err == nil || errors.Is(err, os.ErrExist) || errors.Is(err, os.ErrNotExist) {
@@ -158,11 +157,10 @@ func LinkOrCopy(fs vfs.FS, from, to string) error {
 	return copyFile(fs, from, to)
 }
 
-// CopyPrefix copies the first size bytes of a file, which may be shorter, and syncs the copy, but
-// not its directory.
+// CopyPrefix copies up to the first size bytes of a file. It syncs the copy but not its directory.
 func CopyPrefix(fs vfs.FS, from, to string, size int64) error { return CopyIn(fs, from, fs, to, size) }
 
-// CopyIn is CopyPrefix for a file in another file system.
+// CopyIn is like CopyPrefix but reads from a different file system, source.
 func CopyIn(source vfs.FS, from string, fs vfs.FS, to string, size int64) error {
 	f, err := source.Open(from, vfs.SequentialReadsOption)
 	if err != nil {
@@ -189,7 +187,7 @@ func hashPrefix(fs vfs.FS, path string, size int64, sync bool) (string, error) {
 		return "", fmt.Errorf("read %s: %w", path, err)
 	}
 	if n < size {
-		return "", &CorruptError{path, fmt.Sprintf("it ends at %d of %d bytes", n, size)}
+		return "", &CorruptError{path, fmt.Sprintf("it is truncated at %d of %d bytes", n, size)}
 	}
 	if sync {
 		if err := f.Sync(); err != nil {
@@ -209,7 +207,7 @@ func list(fs vfs.FS, dir string) ([]string, error) {
 	return names, nil
 }
 
-// listIfAny is list, and empty when dir does not exist.
+// listIfAny is like list but returns no names and no error if dir does not exist.
 func listIfAny(fs vfs.FS, dir string) ([]string, error) {
 	names, err := list(fs, dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -218,7 +216,7 @@ func listIfAny(fs vfs.FS, dir string) ([]string, error) {
 	return names, err
 }
 
-// readFile returns the contents of a file of at most limit bytes.
+// readFile returns the contents of a file, or a *CorruptError if it is larger than limit bytes.
 func readFile(fs vfs.FS, path string, limit int64) ([]byte, error) {
 	f, err := fs.Open(path)
 	if err != nil {
@@ -235,16 +233,16 @@ func readFile(fs vfs.FS, path string, limit int64) ([]byte, error) {
 	return b, nil
 }
 
-// fileWriter writes a file from its start, or from where it ends. One goroutine uses it.
+// fileWriter writes a file sequentially and syncs it periodically. It is not safe for concurrent use.
 type fileWriter struct {
 	f        vfs.File
 	path     string
-	offset   int64 // of the next write
+	offset   int64 // file offset of the next write
 	unsynced int64 // bytes written since the last sync
 }
 
-// openPart opens the beginning of a file of a given size, to continue it. One that is longer is
-// started again.
+// openPart opens a partial download for appending. If the file is longer than the expected size, it starts again from
+// an empty file.
 func openPart(fs vfs.FS, path string, size int64) (*fileWriter, error) {
 	if st, err := fs.Stat(path); err == nil && st.Size() > size {
 		if err := fs.Remove(path); err != nil {
@@ -262,8 +260,8 @@ func openPart(fs vfs.FS, path string, size int64) (*fileWriter, error) {
 	return &fileWriter{f: f, path: path, offset: st.Size()}, nil
 }
 
-// copy writes all that r yields, also what comes before an error of r. It reports the size of each
-// piece that is read.
+// copy writes everything read from r, including the bytes received before a read error. It calls read with the size of
+// each read.
 func (w *fileWriter) copy(r io.Reader, read func(n int64)) error {
 	buf := make([]byte, writeBuffer)
 	for filled := 0; ; {
@@ -285,7 +283,7 @@ func (w *fileWriter) copy(r io.Reader, read func(n int64)) error {
 	}
 }
 
-// write writes p, which the file may change.
+// write appends p to the file. The underlying vfs.File may modify p.
 func (w *fileWriter) write(p []byte) error {
 	if len(p) == 0 {
 		return nil
@@ -304,7 +302,7 @@ func (w *fileWriter) write(p []byte) error {
 	return nil
 }
 
-// close makes the contents durable; the name becomes so with the directory.
+// close syncs and closes the file. The caller must sync the directory.
 func (w *fileWriter) close() error {
 	err := w.f.Sync()
 	if err != nil {

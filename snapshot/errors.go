@@ -5,25 +5,24 @@ import (
 	"fmt"
 )
 
-// ErrSuperseded is returned by Close of a local snapshot's sink if an install has replaced the
-// image in the meantime.
+// ErrSuperseded is returned by a sink's Close if a newer snapshot was installed in the meantime.
 var ErrSuperseded = errors.New("snapshot superseded by a newer one")
 
-// ErrFailed is returned by every change after a failed sync. The contents of the disk are unknown
-// until the next start.
+// ErrFailed is returned by every write operation after a failed sync. The state of the disk is unknown until the node
+// restarts.
 var ErrFailed = errors.New("snapshot store stopped after a failed sync")
 
-// CorruptError says that a file does not have the required contents. Nothing is skipped or repaired
-// silently: the node refuses to continue.
+// CorruptError reports that a file or stream has invalid contents. This package never silently skips or repairs
+// corruption.
 type CorruptError struct {
-	File   string // path, or what was decoded
+	File   string // file path, or a description of the data that was being decoded
 	Reason string
 }
 
 func (e *CorruptError) Error() string { return fmt.Sprintf("%s is damaged: %s", e.File, e.Reason) }
 
-// syncError marks an error after which memory and disk may differ: a failed fsync, or a failed
-// rename that was to take effect. The store passes it to OnError and refuses every later change.
+// syncError marks an error after which memory and disk may disagree: a failed fsync, or a failed rename at a commit
+// point. The store passes it to OnError and rejects all further changes.
 type syncError struct{ err error }
 
 func (e *syncError) Error() string { return e.err.Error() }

@@ -13,27 +13,27 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A snapshot has its own directory <term>-<index>-<number> with three things: META, the data that
-// Raft needs; MANIFEST; and state/, the checkpoint. The log's segments stay in the manifest's
-// image. A directory whose name ends in .tmp is being made or removed.
+// Each snapshot is a directory named <term>-<index>-<number>. It contains META (Raft's metadata), MANIFEST, and state/
+// (the Pebble checkpoint). The event log's segments are not copied; they stay in the image that the manifest names. A
+// directory with the suffix .tmp is being created or removed.
 const (
 	metaName   = "META"
 	metaFormat = 1
 	maxMeta    = 16 << 20
 )
 
-// folder is a complete snapshot on disk. It never changes.
+// folder describes a snapshot directory. It is immutable once the snapshot is complete.
 type folder struct {
 	id       string
 	path     string
 	number   uint64
 	meta     raft.SnapshotMeta
 	manifest *Manifest
-	encoded  []byte // the manifest as sent
+	encoded  []byte // the manifest in its wire encoding
 }
 
-// snapshotMeta is the JSON of META. It does not use raft.SnapshotMeta itself, so that the library
-// may change its struct. Size follows from the manifest.
+// snapshotMeta is the JSON schema of the META file. It is separate from raft.SnapshotMeta so that library changes
+// cannot alter the format. The snapshot size is computed from the manifest.
 type snapshotMeta struct {
 	Version            int      `json:"version"`
 	ID                 string   `json:"id"`
@@ -81,8 +81,8 @@ func folderName(term, index, number uint64) string {
 	return fmt.Sprintf("%d-%d-%d", term, index, number)
 }
 
-// folderNumber returns the last part of a directory's name, which distinguishes snapshots of the
-// same index; ok is false for any other name.
+// folderNumber returns the sequence number in a snapshot directory name, which distinguishes snapshots at the same Raft
+// index. ok is false if name is not a snapshot name.
 func folderNumber(name string) (number uint64, ok bool) {
 	parts := strings.Split(name, "-")
 	if len(parts) != 3 {
@@ -98,8 +98,8 @@ func folderNumber(name string) (number uint64, ok bool) {
 	return n[2], folderName(n[0], n[1], n[2]) == name
 }
 
-// scanFolders returns the complete snapshots in dir, newest first, and the names of unfinished
-// ones. A damaged one is an error: Raft may have removed entries that only this snapshot replaces.
+// scanFolders returns the complete snapshots in dir, newest first, and the names of unfinished ones. A corrupt snapshot
+// is an error and is not skipped, because Raft may already have compacted the entries that it covers.
 func scanFolders(fs vfs.FS, dir string) (complete []*folder, unfinished []string, err error) {
 	names, err := listIfAny(fs, dir)
 	if err != nil {
@@ -123,7 +123,7 @@ func scanFolders(fs vfs.FS, dir string) (complete []*folder, unfinished []string
 	return complete, unfinished, nil
 }
 
-// newestFolder returns nil when there is none.
+// newestFolder returns the newest complete snapshot in dir, or nil if there is none.
 func newestFolder(fs vfs.FS, dir string) (*folder, error) {
 	complete, _, err := scanFolders(fs, dir)
 	if err != nil || len(complete) == 0 {
@@ -132,7 +132,8 @@ func newestFolder(fs vfs.FS, dir string) (*folder, error) {
 	return complete[0], nil
 }
 
-// compare orders snapshots by age. An install replaces everything before it, whatever the indexes.
+// compare orders snapshots from oldest to newest. The image number takes precedence over the Raft index, because an
+// installed snapshot supersedes all earlier ones.
 func (f *folder) compare(other *folder) int {
 	return cmp.Or(
 		cmp.Compare(imageNumber(f.manifest.Image), imageNumber(other.manifest.Image)),
@@ -157,7 +158,7 @@ func openFolder(fs vfs.FS, path string) (*folder, error) {
 		return nil, inFile(err, metaPath)
 	}
 	if f.meta.ID != f.id || folderName(f.meta.Term, f.meta.Index, f.number) != f.id {
-		return nil, &CorruptError{metaPath, fmt.Sprintf("it is that of snapshot %s", f.meta.ID)}
+		return nil, &CorruptError{metaPath, fmt.Sprintf("it belongs to snapshot %s", f.meta.ID)}
 	}
 	f.manifest, err = readManifest(fs, fs.PathJoin(path, manifestName))
 	if errors.Is(err, os.ErrNotExist) {
@@ -171,7 +172,7 @@ func openFolder(fs vfs.FS, path string) (*folder, error) {
 	return f, nil
 }
 
-// streamSize is the exact length of the full stream.
+// streamSize returns the exact length of the snapshot's stream, including all files.
 func (f *folder) streamSize() int64 {
 	return streamHead + int64(len(f.encoded)) + f.manifest.contentSize()
 }
@@ -184,8 +185,8 @@ func (f *folder) stateSize() int64 {
 	return n
 }
 
-// write writes the manifest and META to path and makes them durable, except the entry of path in
-// its parent. state/ is there already.
+// write durably writes MANIFEST and META to the directory path, which already contains state/. It does not sync the
+// parent of path.
 func (f *folder) write(fs vfs.FS, path string) error {
 	if err := writeFile(fs, fs.PathJoin(path, manifestName), f.encoded); err != nil {
 		return err
@@ -216,7 +217,7 @@ func inFile(err error, path string) error {
 	return err
 }
 
-// part is one file of the stream.
+// part describes one file of a snapshot.
 type part struct {
 	kind partKind
 	path string
@@ -232,7 +233,7 @@ const (
 	statePart   partKind = 3
 )
 
-// files lists the parts in stream order. The arguments are the directories of log and state.
+// files lists the snapshot's files in stream order, with paths in logDir and stateDir.
 func (m *Manifest) files(fs vfs.FS, logDir, stateDir string) []part {
 	parts := make([]part, 0, len(m.Segments)+1+len(m.StateFiles))
 	for _, s := range m.Segments {
@@ -254,7 +255,7 @@ func checkSize(fs vfs.FS, p part) error {
 		return fmt.Errorf("stat %s: %w", p.path, err)
 	}
 	if st.IsDir() || st.Size() < p.size || st.Size() > p.size && p.kind != activePart {
-		return &CorruptError{p.path, fmt.Sprintf("it has %d bytes, its snapshot says %d", st.Size(), p.size)}
+		return &CorruptError{p.path, fmt.Sprintf("it has %d bytes, but the snapshot manifest lists %d", st.Size(), p.size)}
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 	"strconv"
 )
 
-// A snapshot stream, what a sink is given and what Open yields; little-endian:
+// Format of a snapshot stream, as written to a sink and returned by Store.Open. Integers are little-endian.
 //
 //	offset  0          8         10      12       16
 //	        +----------+---------+-------+--------+----------+--------+--------+---
@@ -19,12 +19,13 @@ import (
 //	        | cairnsnp | u16     | u16   | u32    | length B | Size B | Size B |
 //	        +----------+---------+-------+--------+----------+--------+--------+---
 //
-// kind 1, local: a manifest alone, of a snapshot of this node's own.
-// kind 2, full: the files follow in the order of the manifest: the sealed
-// segments, the prefix of the active one, the state files. Nothing follows them.
-// kind 3, prepared: a manifest alone, of a snapshot whose files the receiver has
-// fetched already.
-// Every file is covered by its hash in the manifest, the manifest by its own.
+// The kinds are:
+//   - 1, local: only the manifest, for a snapshot taken on this node.
+//   - 2, full: the manifest, then the sealed segments, the prefix of the active segment and the state files, in
+//     manifest order and with no trailing bytes.
+//   - 3, prepared: only the manifest, for a snapshot whose files the receiver has already fetched.
+//
+// The manifest holds a hash of every file and is protected by its own hash.
 const (
 	streamMagic   = "cairnsnp"
 	streamVersion = 1
@@ -59,7 +60,7 @@ func appendStreamHead(dst []byte, kind streamKind, manifest []byte) ([]byte, err
 	return append(dst, manifest...), nil
 }
 
-// decodeStreamHead reads the first streamHead bytes of a stream.
+// decodeStreamHead decodes the fixed-size header of a snapshot stream.
 func decodeStreamHead(b []byte) (kind streamKind, length int, err error) {
 	corrupt := func(format string, args ...any) (streamKind, int, error) {
 		return 0, 0, &CorruptError{"snapshot stream", fmt.Sprintf(format, args...)}
@@ -81,7 +82,7 @@ func decodeStreamHead(b []byte) (kind streamKind, length int, err error) {
 	return kind, int(n), nil
 }
 
-// readHead reads the beginning of a stream: its kind and the encoded manifest.
+// readHead reads the kind and the encoded manifest from the start of a snapshot stream.
 func readHead(r io.Reader) (kind streamKind, manifest []byte, err error) {
 	head := make([]byte, streamHead)
 	if _, err := io.ReadFull(r, head); err != nil {
@@ -91,7 +92,7 @@ func readHead(r io.Reader) (kind streamKind, manifest []byte, err error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	manifest, err = io.ReadAll(io.LimitReader(r, int64(length))) // grows with what comes: a wrong length must not cause a huge allocation
+	manifest, err = io.ReadAll(io.LimitReader(r, int64(length))) // grow the buffer as data arrives, so that a corrupt length cannot cause a huge allocation
 	if err == nil && len(manifest) < length {
 		err = io.ErrUnexpectedEOF
 	}
@@ -101,7 +102,8 @@ func readHead(r io.Reader) (kind streamKind, manifest []byte, err error) {
 	return kind, manifest, nil
 }
 
-// ReadHead returns the encoded manifest of a stream, and the whole stream from its beginning.
+// ReadHead reads the encoded manifest of a snapshot stream. It also returns a reader that replays the whole stream from
+// its start.
 func ReadHead(r io.Reader) (manifest []byte, whole io.Reader, err error) {
 	kind, manifest, err := readHead(r)
 	if err != nil {
@@ -111,8 +113,8 @@ func ReadHead(r io.Reader) (manifest []byte, whole io.Reader, err error) {
 	return manifest, io.MultiReader(bytes.NewReader(head), r), err
 }
 
-// ReadManifest reads the manifest of a full stream. Restore needs no more: the files are already in
-// the manifest's image.
+// ReadManifest reads the manifest from a full snapshot stream. The state machine's Restore needs nothing else, because
+// the files are already in the directory named by Manifest.Image.
 func ReadManifest(r io.Reader) (*Manifest, error) {
 	kind, b, err := readHead(r)
 	if err != nil {
@@ -124,7 +126,7 @@ func ReadManifest(r io.Reader) (*Manifest, error) {
 	return decodeFullManifest(b)
 }
 
-// encodeManifest returns a manifest in its envelope. Equal manifests give equal bytes.
+// encodeManifest encodes a manifest with a format line and a checksum. The encoding is deterministic.
 func encodeManifest(m *Manifest) []byte {
 	c := *m
 	if c.Segments == nil {
@@ -136,20 +138,19 @@ func encodeManifest(m *Manifest) []byte {
 	return encodeEnvelope("manifest", manifestFormat, &c)
 }
 
-// decodeManifest accepts only what encodeManifest writes, byte for byte. It does not check the
-// contents.
+// decodeManifest decodes a manifest and accepts only the canonical encoding. It does not validate the fields.
 func decodeManifest(b []byte) (*Manifest, error) {
 	m := new(Manifest)
 	if err := decodeEnvelope(b, "manifest", manifestFormat, m); err != nil {
 		return nil, err
 	}
 	if !bytes.Equal(encodeManifest(m), b) {
-		return nil, &CorruptError{"manifest", "it is not in the one form that is written"}
+		return nil, &CorruptError{"manifest", "it is not canonically encoded"}
 	}
 	return m, nil
 }
 
-// decodeFullManifest also checks that the manifest is complete and valid.
+// decodeFullManifest is like decodeManifest but also checks that the manifest is complete and valid.
 func decodeFullManifest(b []byte) (*Manifest, error) {
 	m, err := decodeManifest(b)
 	if err != nil {
@@ -161,26 +162,26 @@ func decodeFullManifest(b []byte) (*Manifest, error) {
 	return m, nil
 }
 
-// An envelope, for MANIFEST and META: three lines.
+// MANIFEST and META share a three-line envelope format:
 //
 //	cairn-<what> <format>
 //	<JSON>
 //	sha256 <64 hex digits>
 //
-// The hash covers everything before its line.
+// The hash covers the first two lines.
 const envelopeTail = len("sha256 \n") + 2*sha256.Size
 
 func encodeEnvelope(what string, format int, body any) []byte {
 	js, err := json.Marshal(body)
 	if err != nil {
-		panic(fmt.Sprintf("snapshot: encode %s: %v", what, err)) // plain structs of strings and numbers
+		panic(fmt.Sprintf("snapshot: encode %s: %v", what, err)) // unreachable: body is a plain struct of strings and numbers
 	}
 	b := fmt.Appendf(nil, "cairn-%s %d\n%s\n", what, format, js)
 	sum := sha256.Sum256(b)
 	return fmt.Appendf(b, "sha256 %x\n", sum)
 }
 
-// decodeEnvelope checks the hash before anything else.
+// decodeEnvelope verifies the checksum and then the format line, and decodes the JSON into body.
 func decodeEnvelope(b []byte, what string, format int, body any) error {
 	corrupt := func(reason string) error { return &CorruptError{what, reason} }
 	if len(b) <= envelopeTail {
@@ -195,7 +196,7 @@ func decodeEnvelope(b []byte, what string, format int, body any) error {
 	number, isWhat := bytes.CutPrefix(first, []byte("cairn-"+what+" "))
 	got, err := strconv.Atoi(string(number))
 	if !ok || !isWhat || err != nil {
-		return corrupt("it does not say that it is one")
+		return corrupt("its header line is invalid")
 	}
 	if got != format {
 		return corrupt(fmt.Sprintf("its format %d is unknown to this binary, which knows %d", got, format))
@@ -206,7 +207,7 @@ func decodeEnvelope(b []byte, what string, format int, body any) error {
 		return corrupt(err.Error())
 	}
 	if rest := js[dec.InputOffset():]; string(rest) != "\n" {
-		return corrupt("something follows its JSON")
+		return corrupt("it has trailing data after the JSON")
 	}
 	return nil
 }

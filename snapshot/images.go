@@ -13,12 +13,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Names in the directory of one log. CURRENT is one line, the image and the CRC-32C of its name:
+// File and directory names under a log's directory. CURRENT holds one line with the name of the current image and the
+// CRC-32C of that name:
 //
 //	gen-000001 crc32c 3b1a2c4d
 const (
 	currentName  = "CURRENT"
-	manifestName = "MANIFEST" // in an image that was received, and in a snapshot's directory
+	manifestName = "MANIFEST" // present in snapshot directories and in images created by an install
 	logName      = "log"
 	stateName    = "state"
 
@@ -26,25 +27,25 @@ const (
 	imageDigits = 6
 )
 
-// Images manages the images of one log and knows which one is current. Its methods may be called
-// from any goroutine.
+// Images manages the images of one log and tracks which is current. An image is a gen-N directory that holds an event
+// log and its derived state. Images is safe for concurrent use.
 type Images struct {
 	fs  vfs.FS
 	dir string
 
 	mu      sync.Mutex
-	current string // owned by mu, as are the next two
-	staging string // being written, "" = none
-	failed  error  // a Promote that may or may not have taken effect
+	current string // name of the gen-N directory in use; this and the next two fields are guarded by mu
+	staging string // name of the gen-N directory being written, or ""
+	failed  error  // set if a Promote failed with an unknown outcome
 }
 
-// CreateImages creates dir with an empty first image and CURRENT. Everything is durable except the
-// entry of dir in its parent.
+// CreateImages creates dir with an empty first image (gen-000001) and a CURRENT file. It syncs everything except the
+// parent of dir.
 func CreateImages(fs vfs.FS, dir string) error {
 	if err := makeImage(fs, fs.PathJoin(dir, imageName(1))); err != nil {
 		return fmt.Errorf("create images: %w", err)
 	}
-	if err := SyncDir(fs, dir); err != nil { // or a crash may keep the file that names it alone
+	if err := SyncDir(fs, dir); err != nil { // otherwise a crash could persist CURRENT but not the directory it names
 		return fmt.Errorf("create images: %w", err)
 	}
 	if err := ReplaceFile(fs, fs.PathJoin(dir, currentName), encodeCurrent(imageName(1))); err != nil {
@@ -53,9 +54,9 @@ func CreateImages(fs vfs.FS, dir string) error {
 	return nil
 }
 
-// OpenImages opens the images in dir, before any other code uses them. It completes what a crash
-// interrupted: an install whose snapshot is in the directory snapshots takes effect. All other
-// images and unfinished checkpoints are removed.
+// OpenImages opens the images (gen-N directories) in dir and performs crash recovery, so it must run before anything
+// else uses them. It completes an interrupted install whose snapshot is already in the snapshots directory, and removes
+// all other images and unfinished checkpoints.
 func OpenImages(fs vfs.FS, dir, snapshots string) (*Images, error) {
 	g := &Images{fs: fs, dir: dir}
 	var err error
@@ -80,9 +81,9 @@ func OpenImages(fs vfs.FS, dir, snapshots string) (*Images, error) {
 	return g, nil
 }
 
-// reconcile compares CURRENT with the newest snapshot. A received snapshot is renamed into place only
-// after its image is complete and durable, and from then on Raft relies on that state. So the
-// snapshot decides: a staged image without one is dropped.
+// reconcile updates CURRENT to the image of the newest snapshot. The snapshot is authoritative: it is renamed into
+// place only after its image is complete and durable, and Raft relies on it from then on. A staged image without a
+// snapshot is discarded.
 func (g *Images) reconcile(newest *folder) error {
 	next, err := nextImage(g.current, newest)
 	if err != nil || next == g.current {
@@ -95,8 +96,8 @@ func (g *Images) reconcile(newest *folder) error {
 	return err
 }
 
-// nextImage returns the image that the next start uses: that of the newest snapshot, if an install
-// was interrupted, else the current one.
+// nextImage returns the image (gen-N directory) to use at startup, which is the newest snapshot's. It differs from
+// current only after an interrupted install.
 func nextImage(current string, newest *folder) (string, error) {
 	image := newest.manifest.Image
 	if imageNumber(image) < imageNumber(current) {
@@ -117,8 +118,8 @@ func readCurrent(fs vfs.FS, dir string) (image string, err error) {
 	return image, nil
 }
 
-// sweep removes all images except the current one, and unfinished checkpoints in that one. It
-// completes or drops a rebuild of its state.
+// sweep removes all images except the current one, and the unfinished checkpoints in that one. It also completes or
+// rolls back an interrupted state rebuild.
 func (g *Images) sweep() error {
 	names, err := list(g.fs, g.dir)
 	if err != nil {
@@ -150,7 +151,7 @@ func (g *Images) sweep() error {
 	return nil
 }
 
-// Current returns the name of the current image.
+// Current returns the name of the image (gen-N directory) in use.
 func (g *Images) Current() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -166,17 +167,16 @@ func (g *Images) Dir() string { return g.Path(g.Current()) }
 // LogDir returns the directory of the current event log.
 func (g *Images) LogDir() string { return g.fs.PathJoin(g.Dir(), logName) }
 
-// StateDir returns the directory of the current state.
+// StateDir returns the directory of the current Pebble database.
 func (g *Images) StateDir() string { return g.fs.PathJoin(g.Dir(), stateName) }
 
-// Stage creates the directories of the next image. Until its snapshot is in place it is not
-// durable, and the next start removes it. One image is staged at a time, until Discard or the end
-// of its install.
+// Stage creates the next image (gen-N directory), empty, for a snapshot install. A restart removes it unless its
+// snapshot has been committed. Only one image can be staged at a time, until it is discarded or its install finishes.
 func (g *Images) Stage() (image string, err error) {
 	return g.stage(func(path string) error { return makeImage(g.fs, path) })
 }
 
-// StageFrom is Stage with an existing directory of the right form, which is renamed.
+// StageFrom is like Stage but renames dir, which must already contain log/ and state/, to the new image.
 func (g *Images) StageFrom(dir string) (image string, err error) {
 	return g.stage(func(path string) error { return g.fs.Rename(dir, path) })
 }
@@ -206,7 +206,7 @@ func (g *Images) stage(make func(path string) error) (image string, err error) {
 	return image, nil
 }
 
-// Discard removes a staged image.
+// Discard removes an image that was created by Stage or StageFrom and not installed.
 func (g *Images) Discard(image string) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -220,8 +220,8 @@ func (g *Images) Discard(image string) error {
 	return nil
 }
 
-// finishStaging writes the manifest of a staged image whose files are durable, and makes the
-// image's name durable.
+// finishStaging writes the MANIFEST of a staged image and syncs the image's parent directory. The image's other files
+// must already be durable.
 func (g *Images) finishStaging(image string, manifest []byte) error {
 	if err := ReplaceFile(g.fs, g.fs.PathJoin(g.Path(image), manifestName), manifest); err != nil {
 		return err
@@ -229,8 +229,8 @@ func (g *Images) finishStaging(image string, manifest []byte) error {
 	return SyncDir(g.fs, g.dir)
 }
 
-// installed ends the staging after the image's snapshot is in place. From then on it can only be
-// promoted.
+// installed clears the staging mark once the image's snapshot is committed. The image can then be promoted but no
+// longer discarded.
 func (g *Images) installed(image string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -239,9 +239,9 @@ func (g *Images) installed(image string) {
 	}
 }
 
-// Promote makes a complete image the current one and returns its directory. It is durable when it
-// returns nil. For the current image it does nothing. After an error only OpenImages knows which
-// image is current, so the caller must not continue.
+// Promote durably points CURRENT at a complete image and returns the image's directory. It does nothing if the image is
+// already current. After an error it is unknown which image is current until OpenImages runs again, so the caller must
+// not continue.
 func (g *Images) Promote(image string) (dir string, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -266,11 +266,11 @@ func (g *Images) Promote(image string) (dir string, err error) {
 	return g.Path(image), nil
 }
 
-// Remove removes an image that an install has replaced. The state machine calls it after all its
-// files are closed; else the next start removes it.
+// Remove deletes an image (gen-N directory) that a snapshot install has replaced. The state machine calls it after
+// closing the image's files. Otherwise the image is removed at the next startup.
 func (g *Images) Remove(image string) error {
 	if imageNumber(image) >= imageNumber(g.Current()) {
-		return fmt.Errorf("remove %q: it is not before the current image", image)
+		return fmt.Errorf("remove %q: it is not older than the current image", image)
 	}
 	if err := g.fs.RemoveAll(g.Path(image)); err != nil {
 		return fmt.Errorf("remove %s: %w", image, err)
@@ -278,7 +278,7 @@ func (g *Images) Remove(image string) error {
 	return nil
 }
 
-// makeImage creates an empty image and syncs it, except its own name.
+// makeImage creates dir with empty log/ and state/ subdirectories. It syncs them all, but not the parent of dir.
 func makeImage(fs vfs.FS, dir string) error {
 	for _, sub := range []string{logName, stateName} {
 		if err := fs.MkdirAll(fs.PathJoin(dir, sub), 0o700); err != nil {
@@ -288,8 +288,8 @@ func makeImage(fs vfs.FS, dir string) error {
 	return SyncTree(fs, dir)
 }
 
-// checkImageFiles checks that a staged image belongs to manifest and has every file at its size.
-// Their contents were verified before the snapshot was put in place.
+// checkImageFiles checks that the image in dir has the given manifest and that every file has the expected size. The
+// contents were verified before the snapshot was committed.
 func checkImageFiles(fs vfs.FS, dir string, manifest *Manifest) error {
 	path := fs.PathJoin(dir, manifestName)
 	own, err := readManifest(fs, path)
@@ -314,7 +314,7 @@ func imageName(n uint64) string {
 	return fmt.Sprintf("%s%0*d", imagePrefix, imageDigits, n)
 }
 
-// imageNumber is 0 for what is not the name of an image.
+// imageNumber returns N for a name of the form gen-N, and 0 for any other name.
 func imageNumber(name string) uint64 {
 	digits, ok := strings.CutPrefix(name, imagePrefix)
 	n, err := strconv.ParseUint(digits, 10, 63)
@@ -328,7 +328,7 @@ func encodeCurrent(image string) []byte {
 	return fmt.Appendf(nil, "%s crc32c %08x\n", image, crc32.Checksum([]byte(image), castagnoli))
 }
 
-// decodeCurrent returns "" for what encodeCurrent did not write.
+// decodeCurrent returns the image name stored in a CURRENT file, or "" if the contents are invalid.
 func decodeCurrent(b []byte) string {
 	image, _, _ := strings.Cut(string(b), " ")
 	if imageNumber(image) == 0 || !bytes.Equal(b, encodeCurrent(image)) {

@@ -79,7 +79,7 @@ func TestImages_Reconcile(t *testing.T) {
 		"snapshot, but a state file is short": {func(t *testing.T, n *node) {
 			received(t, n)
 			put(t, n.fs, gen2+"state/000012.blob", nil)
-		}, "000012.blob is damaged: it has 0 bytes, its snapshot says 10"},
+		}, "000012.blob is damaged: it has 0 bytes, but the snapshot manifest lists 10"},
 		"snapshot, another manifest staged": {func(t *testing.T, n *node) {
 			received(t, n)
 			put(t, n.fs, gen2+manifestName, encodeManifest(bigModel(31).manifest("gen-000002")))
@@ -98,7 +98,7 @@ func TestImages_Reconcile(t *testing.T) {
 		"META flipped":    {func(t *testing.T, n *node) { flip(t, n.fs, testSnaps+"/7-12-1/META", 300) }, "META is damaged"},
 		"META gone":       {func(t *testing.T, n *node) { must(t, n.fs.Remove(testSnaps+"/7-12-1/META")) }, "7-12-1 is damaged: it has no META"},
 		"MANIFEST gone":   {func(t *testing.T, n *node) { must(t, n.fs.Remove(testSnaps+"/7-12-1/MANIFEST")) }, "it has no MANIFEST"},
-		"another's META":  {func(t *testing.T, n *node) { must(t, n.fs.Rename(testSnaps+"/7-12-1", testSnaps+"/7-13-1")) }, "it is that of snapshot 7-12-1"},
+		"another's META":  {func(t *testing.T, n *node) { must(t, n.fs.Rename(testSnaps+"/7-12-1", testSnaps+"/7-13-1")) }, "it belongs to snapshot 7-12-1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem, _ := oldNode(t)

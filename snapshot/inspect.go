@@ -9,13 +9,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Found describes the data of one log and its snapshots, before a start has completed interrupted
-// steps.
+// Found describes where a log's data and newest snapshot are on disk, before crash recovery has run.
 type Found struct {
-	Image    string // directory of the image that the next start will use
+	Image    string // the gen-N directory that the next startup will use
 	LogDir   string
 	StateDir string
-	Snapshot string // directory of the newest snapshot, "" = none
+	Snapshot string // directory of the newest snapshot, or "" if there is none
 	Meta     raft.SnapshotMeta
 	Manifest *Manifest // nil without a snapshot
 }
@@ -52,8 +51,8 @@ func exists(fs vfs.FS, path string) bool {
 	return !errors.Is(err, os.ErrNotExist)
 }
 
-// VerifyFile checks that the first f.Size bytes of a file have f's hash, and if whole is set that
-// there are no more. Damage is a *CorruptError.
+// VerifyFile checks that the first f.Size bytes of a file match f.Hash and, if whole is true, that the file is no
+// longer. It returns a *CorruptError on a mismatch.
 func VerifyFile(fs vfs.FS, path string, f File, whole bool) error {
 	st, err := fs.Stat(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -63,13 +62,13 @@ func VerifyFile(fs vfs.FS, path string, f File, whole bool) error {
 		return fmt.Errorf("stat %s: %w", path, err)
 	}
 	if whole && st.Size() != f.Size {
-		return &CorruptError{path, fmt.Sprintf("it has %d bytes, its snapshot says %d", st.Size(), f.Size)}
+		return &CorruptError{path, fmt.Sprintf("it has %d bytes, but the snapshot manifest lists %d", st.Size(), f.Size)}
 	}
 	switch hash, err := hashPrefix(fs, path, f.Size, false); {
 	case err != nil:
 		return err
 	case hash != f.Hash:
-		return &CorruptError{path, "its hash is not the one that its snapshot says"}
+		return &CorruptError{path, "its hash does not match the snapshot manifest"}
 	}
 	return nil
 }

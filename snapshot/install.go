@@ -8,20 +8,20 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// install is a received snapshot that is being written to a staged image. The sink's goroutine owns
-// it. When the image is complete, the state machine puts it in force (fsm/snapshot.go).
+// install is a received snapshot that is being written to a new image (gen-N directory). It is owned by the sink's
+// goroutine. Once the image is complete, the state machine switches to it (fsm/snapshot.go).
 type install struct {
 	store    *Store
 	fs       vfs.FS
-	manifest *Manifest // as sent, with the staged image
+	manifest *Manifest // the sender's manifest, with Image set to the local directory name
 	image    string
 	dir      string
 
-	reused int // segments that were linked
+	reused int // number of segments that did not have to be written from the stream
 }
 
-// beginInstall stages an image for a checked manifest, if there is enough space for the missing
-// files.
+// beginInstall creates the image directory for a received snapshot, after checking that the missing files fit on the
+// disk. sent must already be validated.
 func (s *Store) beginInstall(sent *Manifest) (*install, error) {
 	needed, own := sent.contentSize(), s.ownSegments()
 	for _, seg := range sent.Segments {
@@ -39,7 +39,7 @@ func (s *Store) beginInstall(sent *Manifest) (*install, error) {
 	return s.newInstall(*sent, image), nil
 }
 
-// newInstall returns the install of a snapshot in a staged image.
+// newInstall starts installing a snapshot into the staged image.
 func (s *Store) newInstall(m Manifest, image string) *install {
 	m.Image = image
 	s.log.Info("install begins", "image", image, "log_id", m.LogID, "index", m.Index,
@@ -47,7 +47,8 @@ func (s *Store) newInstall(m Manifest, image string) *install {
 	return &install{store: s, fs: s.fs, manifest: &m, image: image, dir: s.images.Path(image)}
 }
 
-// receive reads the files of a full stream. It has all of them, also the segments that this node has.
+// receive reads the files of a full snapshot stream. The stream also includes segments that this node already has;
+// those are linked and their bytes discarded.
 func (in *install) receive(r io.Reader) error {
 	for _, p := range in.manifest.files(in.fs, in.fs.PathJoin(in.dir, logName), in.fs.PathJoin(in.dir, stateName)) {
 		linked, err := in.linkSegment(p)
@@ -61,7 +62,7 @@ func (in *install) receive(r io.Reader) error {
 			err = in.receiveFile(r, p)
 		}
 		if errors.Is(err, io.EOF) {
-			return &CorruptError{"snapshot stream", "it ends too early"}
+			return &CorruptError{"snapshot stream", "it is truncated"}
 		}
 		if err != nil {
 			return err
@@ -70,7 +71,7 @@ func (in *install) receive(r io.Reader) error {
 	return nil
 }
 
-// receiveFile reads a file, makes it durable and verifies it.
+// receiveFile writes the next file from the stream to disk, syncs it and verifies it.
 func (in *install) receiveFile(r io.Reader, p part) error {
 	size, err := createFile(in.fs, p.path, io.LimitReader(r, p.size))
 	if err == nil && size < p.size {
@@ -82,8 +83,8 @@ func (in *install) receiveFile(r io.Reader, p part) error {
 	return in.store.verify(p)
 }
 
-// linkSegment links a sealed segment of the current image if it has the same hash and is intact.
-// The stream contains its bytes anyway, but they need not be written.
+// linkSegment hard-links the local copy of a sealed segment if it is intact and has the expected hash. That avoids
+// writing the copy in the stream.
 func (in *install) linkSegment(p part) (bool, error) {
 	have := in.fs.PathJoin(in.store.images.LogDir(), in.fs.PathBase(p.path))
 	if p.kind != segmentPart {
@@ -98,13 +99,12 @@ func (in *install) linkSegment(p part) (bool, error) {
 	if err := LinkOrCopy(in.fs, have, p.path); err != nil {
 		return false, fmt.Errorf("link %s: %w", have, err)
 	}
-	// The segment may not be covered by a savepoint yet.
+	// The local segment may not have been synced yet.
 	return true, syncFile(in.fs, p.path)
 }
 
-// finishInstall makes a complete install durable, in the order of the crash table in DESIGN.md. The
-// image with its manifest comes first, the snapshot's directory last, because the next start
-// decides by that directory.
+// finishInstall makes a fully received snapshot durable, in the order given in DESIGN.md. It persists the image and its
+// manifest first and renames the snapshot directory last, because that rename is the commit point for crash recovery.
 func (s *Store) finishInstall(f *folder, in *install) error {
 	if err := f.setManifest(in.manifest); err != nil {
 		return err
@@ -140,8 +140,8 @@ func (s *Store) finishInstall(f *folder, in *install) error {
 	return nil
 }
 
-// shareState gives the snapshot its own checkpoint: the staged state will change, the snapshot must
-// not.
+// shareState gives the snapshot its own copy of the Pebble checkpoint in dir, because the installed database will be
+// modified and the snapshot must not change.
 func (s *Store) shareState(in *install, dir string) error {
 	names := make([]string, 0, len(in.manifest.StateFiles))
 	for _, f := range in.manifest.StateFiles {
@@ -150,8 +150,7 @@ func (s *Store) shareState(in *install, dir string) error {
 	return shareState(s.fs, s.fs.PathJoin(in.dir, stateName), dir, names)
 }
 
-// shareState creates a directory with files of a state: links to files that never change, and
-// copies of the others.
+// shareState clones the named Pebble files into a new directory. It hard-links immutable files and copies the others.
 func shareState(fs vfs.FS, from, to string, names []string) error {
 	if err := fs.MkdirAll(to, 0o700); err != nil {
 		return fmt.Errorf("make %s: %w", to, err)

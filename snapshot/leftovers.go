@@ -2,11 +2,11 @@ package snapshot
 
 import "strings"
 
-// Image returns the name of the current image.
+// Image returns the name of the image (gen-N directory) in use.
 func (s *Store) Image() string { return s.images.Current() }
 
-// Leftovers returns the directories besides the newest snapshot and the current image: replaced ones
-// that are still read or could not be removed, and those of a running or abandoned install.
+// Leftovers lists data directories other than the newest snapshot and the current image: superseded ones that are still
+// being read or could not be removed, and those of a running or abandoned install.
 func (s *Store) Leftovers() ([]string, error) {
 	s.mu.Lock()
 	newest := ""
@@ -19,7 +19,7 @@ func (s *Store) Leftovers() ([]string, error) {
 	var left []string
 	for _, in := range []struct {
 		dir string
-		was func(name string) bool // reports old directories; others, such as lost+found, are ignored
+		was func(name string) bool // selects leftover directories; unrelated names such as lost+found are ignored
 	}{
 		{s.o.Dir, func(name string) bool {
 			_, snapshot := folderNumber(name)

@@ -8,12 +8,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// finishLocal completes a local snapshot: it moves the checkpoint from the image to the snapshot's
+// finishLocal completes a snapshot taken on this node by moving the state machine's Pebble checkpoint into the snapshot
 // directory.
 func (s *Store) finishLocal(f *folder, draft *Manifest) error {
 	err := s.moveLocal(f, draft)
 	if err != nil && !errors.Is(err, ErrSuperseded) && draft.Image != s.images.Current() {
-		// An install may have removed the files in the meantime.
+		// A concurrent snapshot install may have caused the error by removing the files.
 		return fmt.Errorf("%w: %w", ErrSuperseded, err)
 	}
 	return err
@@ -38,8 +38,8 @@ func (s *Store) moveLocal(f *folder, draft *Manifest) error {
 	if err := s.fs.Rename(checkpoint, s.fs.PathJoin(tmp, stateName)); err != nil {
 		return fmt.Errorf("move %s: %w", checkpoint, err)
 	}
-	// After a crash the checkpoint's old name may reappear. The next start removes it, so only the
-	// new name must be durable.
+	// The rename's source directory need not be synced. If the checkpoint's old name reappears after a crash, startup
+	// removes it.
 	if err := f.write(s.fs, tmp); err != nil {
 		return err
 	}
@@ -60,8 +60,8 @@ func (s *Store) checkpointDir(m *Manifest) string {
 	return s.fs.PathJoin(s.images.Path(m.Image), m.State)
 }
 
-// describe completes a draft: it adds the hash of the active segment's beginning and the files of
-// the checkpoint, which it makes durable.
+// describe completes a draft manifest with the hash of the active segment's prefix and the list of checkpoint files. It
+// also syncs the checkpoint.
 func (s *Store) describe(draft *Manifest, known knownState) (*Manifest, error) {
 	m := *draft
 	logDir := s.fs.PathJoin(s.images.Path(m.Image), logName)
@@ -83,8 +83,8 @@ func (s *Store) describe(draft *Manifest, known knownState) (*Manifest, error) {
 	return &m, m.Check()
 }
 
-// describeState lists, hashes and syncs the files of a checkpoint. For unchanged tables it uses the
-// hashes of the last snapshot, so the cost depends on what is new.
+// describeState lists, hashes and syncs the files of a Pebble checkpoint. It reuses the previous snapshot's hashes for
+// unchanged sstables, so its cost is proportional to the new data.
 func (s *Store) describeState(dir string, known knownState) ([]File, error) {
 	names, err := list(s.fs, dir)
 	if err != nil {
@@ -113,13 +113,14 @@ func (s *Store) describeState(dir string, known knownState) ([]File, error) {
 	return files, SyncDir(s.fs, dir)
 }
 
-// knownState is the tables of the newest snapshot, whose hashes are known.
+// knownState holds the hashes of the newest snapshot's sstables, for reuse by the next snapshot.
 type knownState struct {
 	dir   string
 	files map[string]File
 }
 
-// knownState returns nothing if the newest snapshot is not of the given image.
+// knownState returns the newest snapshot's sstable hashes, or the zero value if that snapshot belongs to a different
+// image.
 func (s *Store) knownState(image string) knownState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,9 +136,8 @@ func (s *Store) knownState(image string) knownState {
 	return known
 }
 
-// hash returns the hash of a checkpoint's file if it is known, else "". Two links to one file have
-// the same modification time. A different file with the same name and size, of a state that was
-// rebuilt, has another one.
+// hash returns the previous snapshot's hash for a checkpoint file, or "" if the file must be hashed. It compares
+// modification times: hard links share one, whereas a file with the same name and size in a rebuilt database does not.
 func (k knownState) hash(fs vfs.FS, st vfs.FileInfo) string {
 	f, ok := k.files[st.Name()]
 	if !ok || f.Size != st.Size() {
@@ -150,9 +150,8 @@ func (k knownState) hash(fs vfs.FS, st vfs.FileInfo) string {
 	return f.Hash
 }
 
-// immutable reports whether a state file never changes after it was written, so that directories
-// may share it: Pebble's tables and blobs. Its logs, manifests and markers are copied, as in
-// Pebble's own checkpoints.
+// immutable reports whether a Pebble file never changes and can therefore be hard-linked, which is true for sstables
+// and blob files. WALs, manifests and markers must be copied, as in Pebble's own checkpoints.
 func immutable(name string) bool {
 	return strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, ".blob")
 }

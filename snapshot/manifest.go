@@ -7,14 +7,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// File is a file, or the beginning of one, with its expected contents.
+// File describes a file, or a prefix of one, by its size and hash.
 type File struct {
 	Name string `json:"name"`
 	Size int64  `json:"size"`
 	Hash string `json:"hash"` // SHA-256 of the contents, hex
 }
 
-// Check returns what is wrong with the description of a file of the state.
+// Check validates the name, size and hash of a state file entry.
 func (f File) Check() error {
 	switch {
 	case !isName(f.Name):
@@ -27,7 +27,7 @@ func (f File) Check() error {
 	return nil
 }
 
-// Verify returns nil if the file at a path begins with the expected contents.
+// Verify checks that the first f.Size bytes of the file at path match f.Hash.
 func (f File) Verify(fs vfs.FS, path string) error {
 	hash, err := hashPrefix(fs, path, f.Size, false)
 	if err == nil && hash != f.Hash {
@@ -39,23 +39,23 @@ func (f File) Verify(fs vfs.FS, path string) error {
 // Segment is a sealed segment of the event log.
 type Segment struct {
 	Name string `json:"name"`
-	Base uint64 `json:"base"` // its first position
-	Last uint64 `json:"last"` // its last one
+	Base uint64 `json:"base"` // position of the first event
+	Last uint64 `json:"last"` // position of the last event
 	Size int64  `json:"size"`
-	Hash string `json:"hash"` // that of its footer, hex: frames and headers, not payloads
+	Hash string `json:"hash"` // hex hash from the segment footer; covers frame and record headers, but not payloads
 }
 
-// Manifest lists the contents of a snapshot: a savepoint (A, P), the segments of the log up to P,
-// and a checkpoint of the state at P.
+// Manifest lists the contents of a snapshot: its Raft index and event position, the log segments up to that position,
+// and a Pebble checkpoint of the state at that position.
 type Manifest struct {
-	LogID      string    `json:"log_id"`          // id of the log
+	LogID      string    `json:"log_id"`
 	Version    uint32    `json:"cluster_version"` // highest cluster version whose formats the files may have
-	Image      string    `json:"generation"`      // on the node that holds the snapshot
-	Index      uint64    `json:"index"`           // A: of the last command in the snapshot
-	Position   uint64    `json:"position"`        // P: of the last event in it
-	Segments   []Segment `json:"segments"`        // ascending, without gaps
-	Active     File      `json:"active"`          // the first Size bytes of the unsealed segment; Name "" if P ends a sealed one
-	State      string    `json:"state"`           // where the checkpoint was made, see StateName
+	Image      string    `json:"generation"`      // name of the gen-N directory on the node that holds the snapshot
+	Index      uint64    `json:"index"`           // Raft index of the last command in the snapshot
+	Position   uint64    `json:"position"`        // position of the last event in the snapshot
+	Segments   []Segment `json:"segments"`        // sealed segments in ascending order, without gaps
+	Active     File      `json:"active"`          // prefix of the unsealed segment; Name is "" if Segments reach Position
+	State      string    `json:"state"`           // directory in which the checkpoint was created; see StateName
 	StateFiles []File    `json:"state_files"`
 }
 
@@ -69,11 +69,11 @@ const (
 	maxStreamSize    = 1 << 60
 )
 
-// StateName returns the directory in an image where the state machine makes the checkpoint of a
-// savepoint at Raft index A, before it writes the manifest.
+// StateName returns the name of the image subdirectory in which the state machine creates the Pebble checkpoint for a
+// Raft index, before it writes the manifest.
 func StateName(index uint64) string { return fmt.Sprintf("%s%d", checkpointPrefix, index) }
 
-// Check returns what is wrong with a manifest. Only checked names may become part of a path.
+// Check validates a manifest. File names from a manifest must not be used in paths until it has passed this check.
 func (m *Manifest) Check() error {
 	if err := m.checkDraft(); err != nil {
 		return err
@@ -87,7 +87,7 @@ func (m *Manifest) Check() error {
 			return err
 		}
 		if seen[f.Name] {
-			return fmt.Errorf("state file %s is there twice", f.Name)
+			return fmt.Errorf("state file %s is listed twice", f.Name)
 		}
 		seen[f.Name] = true
 	}
@@ -97,8 +97,8 @@ func (m *Manifest) Check() error {
 	return nil
 }
 
-// checkDraft is Check for a manifest of the state machine, without the hash of the active segment
-// and without the state's files, which the sink adds.
+// checkDraft validates a manifest as produced by the state machine, before the sink has added the active segment's hash
+// and the state files.
 func (m *Manifest) checkDraft() error {
 	if imageNumber(m.Image) == 0 {
 		return fmt.Errorf("bad image %q", m.Image)
@@ -123,13 +123,13 @@ func (m *Manifest) checkDraft() error {
 	return m.checkLogFiles(last)
 }
 
-// checkLogFiles checks the names of all log files together, and that they reach P. last is the last
-// position of the sealed segments.
+// checkLogFiles checks that segment names are unique and that the segments reach m.Position. last is the last position
+// in the sealed segments.
 func (m *Manifest) checkLogFiles(last uint64) error {
 	seen := make(map[string]bool, len(m.Segments)+1)
 	for _, s := range m.Segments {
 		if seen[s.Name] {
-			return fmt.Errorf("segment %s is there twice", s.Name)
+			return fmt.Errorf("segment %s is listed twice", s.Name)
 		}
 		seen[s.Name] = true
 	}

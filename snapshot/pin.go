@@ -2,7 +2,7 @@ package snapshot
 
 import "github.com/cockroachdb/pebble/v2/vfs"
 
-// Pin keeps the state of a snapshot on the disk, also when there is a newer one.
+// Pin keeps a snapshot's state files on disk until Release, even if a newer snapshot supersedes it.
 type Pin struct {
 	Manifest *Manifest // must not be changed
 	store    *Store
@@ -20,13 +20,13 @@ func (s *Store) Pin() *Pin {
 	return &Pin{s.newest.manifest, s, s.newest}
 }
 
-// OpenState opens a file of the state.
+// OpenState opens a file of the pinned snapshot's Pebble checkpoint.
 func (p *Pin) OpenState(name string) (vfs.File, error) {
 	f, _, err := p.store.OpenState(p.ref.id, name)
 	return f, err
 }
 
-// Release ends the pin. Call it once.
+// Release unpins the snapshot. It must be called exactly once.
 func (p *Pin) Release() {
 	if err := p.store.release(p.ref); err != nil {
 		p.store.log.Warn("superseded snapshot not removed", "id", p.ref.id, "error", err)

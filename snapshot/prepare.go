@@ -12,33 +12,34 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Before Raft installs another node's snapshot, this node fetches its files. Raft's own stream
-// would block Raft on this node, has only one sender and starts again after every fault. The files
-// are collected in a directory that is later renamed to the new image:
+// A follower fetches a snapshot's files before Raft installs it. Raft's own InstallSnapshot stream would block Raft on
+// the follower, has a single sender, and restarts from the beginning after every failure. The files are collected in a
+// directory that is later renamed to the new image:
 //
-//	logs/main/incoming/log/<base>.seg   complete and verified; links, where this node had the segment
-//	logs/main/incoming/state/           complete once the preparation is
-//	logs/main/incoming/<name>.part      on its way
+//	logs/main/incoming/log/<base>.seg   complete and verified; a hard link if the node had the segment
+//	logs/main/incoming/state/           complete once Prepare has succeeded
+//	logs/main/incoming/<name>.part      partial download
 //
-// The directory survives crashes and other offers: verified files are not fetched twice. Nothing in
-// it counts before the rename.
+// The directory is kept across crashes and newer snapshot offers, so verified segments are not fetched twice. Its
+// contents have no effect until the rename.
 const (
 	incomingName  = "incoming"
 	partSuffix    = ".part"
-	fetchParallel = 4 // files
+	fetchParallel = 4 // number of concurrent downloads
 )
 
-// ErrNotPrepared means that a snapshot was to be installed whose files were not fetched.
+// ErrNotPrepared means that a manifest-only snapshot stream arrived without a matching, successful Prepare.
 var ErrNotPrepared = errors.New("the files of this snapshot were not fetched")
 
-// Source provides the files of an offered snapshot. Several goroutines call its methods. attempt
-// counts from 0: a source with several nodes asks another one each time.
+// Source provides the files of an offered snapshot. It must be safe for concurrent use. attempt counts from 0 and lets
+// a source rotate through several nodes.
 type Source interface {
-	// Segment reads a file of the log from offset on, as OpenSegment does.
+	// Segment reads a log segment starting at offset, like OpenSegment.
 	Segment(ctx context.Context, s Segment, offset int64, attempt int) (io.ReadCloser, error)
-	// State reads a file of the snapshot's state from offset on.
+	// State reads a file of the snapshot's Pebble checkpoint starting at offset.
 	State(ctx context.Context, name string, offset, size int64, attempt int) (io.ReadCloser, error)
-	// Stored returns how many bytes the log takes on the sender's disk, where segments may be packed. 0 = it does not say.
+	// Stored returns the size of the log on the sender's disk, after compression, or 0 if the sender does not report
+	// it.
 	Stored(ctx context.Context) (int64, error)
 }
 
@@ -48,8 +49,8 @@ func EncodePrepared(manifest []byte) ([]byte, error) {
 	return appendStreamHead(nil, kindPrepared, manifest)
 }
 
-// Prepare fetches the files of an offered snapshot. After it returned nil, a prepared stream with
-// the same manifest installs the snapshot, until the next call. One call at a time.
+// Prepare fetches the files of an offered snapshot. After it succeeds, and until the next call, a stream from
+// EncodePrepared with the same manifest installs that snapshot. Calls must not overlap.
 func (s *Store) Prepare(ctx context.Context, manifest []byte, src Source, p *Progress) error {
 	m, err := decodeFullManifest(manifest)
 	if err != nil {
@@ -73,11 +74,11 @@ func (s *Store) Prepare(ctx context.Context, manifest []byte, src Source, p *Pro
 
 // prepared is a snapshot whose files are in the incoming directory.
 type prepared struct {
-	sent     []byte    // the manifest as offered
-	manifest *Manifest // with the state files as they are here
+	sent     []byte    // the encoded manifest that the leader offered
+	manifest *Manifest // lists the local state files, which differ from the sender's if the state was computed locally
 }
 
-// beginPrepare drops the previous preparation.
+// beginPrepare invalidates the result of the previous Prepare call.
 func (s *Store) beginPrepare() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -128,8 +129,8 @@ func (p *preparation) run(ctx context.Context) error {
 	return p.makeState(ctx)
 }
 
-// checkSpace checks that the missing files and the state fit on the disk. A folded state needs
-// about as much space as a fetched one.
+// checkSpace checks that the missing segments and the state fit on the disk. A locally computed state needs about as
+// much space as a downloaded one.
 func (p *preparation) checkSpace(ctx context.Context, missing []part) error {
 	log, state := int64(0), int64(0)
 	for _, f := range missing {
@@ -152,8 +153,8 @@ func (p *preparation) checkSpace(ctx context.Context, missing []part) error {
 	return err
 }
 
-// linkSegments links the segments that this node has, and returns the files of the log that are
-// missing. It removes files of earlier preparations that are not needed.
+// linkSegments hard-links the segments that this node already has and returns the missing ones. It removes unneeded
+// files left by earlier Prepare calls.
 func (p *preparation) linkSegments(ctx context.Context) (missing []part, err error) {
 	fs := p.store.fs
 	files, parts := make(map[string]bool), map[string]bool{logName: true}
@@ -165,14 +166,14 @@ func (p *preparation) linkSegments(ctx context.Context) (missing []part, err err
 		name := fs.PathBase(f.path)
 		files[name] = true
 		switch {
-		case f.kind == segmentPart && own[name] == f.hash: // checked first, because the segment is not read
+		case f.kind == segmentPart && own[name] == f.hash: // tried first, because it avoids reading the segment
 			if err := fs.RemoveAll(f.path); err != nil {
 				return nil, fmt.Errorf("remove %s: %w", f.path, err)
 			}
 			if err := LinkOrCopy(fs, fs.PathJoin(p.store.images.LogDir(), name), f.path); err != nil {
 				return nil, fmt.Errorf("link %s: %w", name, err)
 			}
-		case p.store.verify(f) == nil: // an earlier preparation has fetched it
+		case p.store.verify(f) == nil: // an earlier Prepare already fetched this file
 		default:
 			missing = append(missing, f)
 			parts[name+partSuffix] = true
@@ -210,7 +211,7 @@ func (s *Store) ownSegments() map[string]string {
 	return own
 }
 
-// fetchAll fetches files, some at a time.
+// fetchAll downloads files with bounded concurrency.
 func (p *preparation) fetchAll(ctx context.Context, files []part) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(p.store.parallel)
@@ -250,13 +251,13 @@ func (s *Store) verify(f part) error {
 	}
 	hash, err := s.o.VerifySegment(f.path)
 	if err == nil && hash != f.hash {
-		err = &CorruptError{f.path, "it does not have the hash of its manifest"}
+		err = &CorruptError{f.path, "its hash does not match the manifest"}
 	}
 	return err
 }
 
-// makeState creates the state as of the snapshot: it folds this node's own state if that is less
-// work, and else fetches it.
+// makeState produces the Pebble state as of the snapshot. It replays the new events onto a copy of this node's state if
+// that is cheaper, and otherwise downloads the state.
 func (p *preparation) makeState(ctx context.Context) error {
 	fs, m := p.store.fs, p.manifest
 	if fold := p.store.o.Fold; fold != nil {
@@ -264,7 +265,7 @@ func (p *preparation) makeState(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return fmt.Errorf("fold the state: %w", errors.Join(ctx.Err(), err))
 		}
-		if err != nil { // this node's data may be damaged, which is no reason to refuse a valid snapshot
+		if err != nil { // local data may be corrupt, so fall back to downloading instead of rejecting the snapshot
 			p.store.log.Warn("state not folded, it is fetched", "error", err)
 			folded = false
 		}
@@ -287,7 +288,7 @@ func (p *preparation) makeState(ctx context.Context) error {
 	return p.fetchAll(ctx, files)
 }
 
-// logFiles returns how many of the files belong to the log.
+// logFiles returns the number of segment files in the snapshot, including the active one.
 func (m *Manifest) logFiles() int {
 	n := len(m.Segments)
 	if m.Active.Name != "" {
@@ -296,7 +297,7 @@ func (m *Manifest) logFiles() int {
 	return n
 }
 
-// beginPrepared stages the prepared files for an offered manifest.
+// beginPrepared starts an install from the files that Prepare fetched for the manifest sent.
 func (s *Store) beginPrepared(sent []byte) (*install, error) {
 	p, image, err := s.stagePrepared(sent)
 	if err != nil {

@@ -2,5 +2,5 @@
 
 package snapshot
 
-// KeepPrivate does nothing on systems where files inherit the rights of their directory.
+// KeepPrivate does nothing on systems where files inherit the permissions of their directory.
 func KeepPrivate() {}

@@ -4,6 +4,6 @@ package snapshot
 
 import "syscall"
 
-// KeepPrivate makes new files of this process accessible to its user only: data, backups and
-// snapshots contain events. Each command calls it first.
+// KeepPrivate sets the umask so that only the owner can access new files, because data directories, backups and
+// snapshots contain events. Every command calls it at startup.
 func KeepPrivate() { syscall.Umask(0o077) }

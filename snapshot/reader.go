@@ -10,20 +10,20 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// reader returns a full stream directly from the files. It opens one at a time: a log may have more
-// segments than a process may open.
+// reader streams a full snapshot directly from its files. It opens one file at a time, because a log can have more
+// segments than the open file limit allows.
 type reader struct {
 	store  *Store
 	ref    *snapshotRef
-	stream io.Reader // head, manifest, and then a fileReader for each file
-	file   vfs.File  // that is open, nil = none
-	err    error     // the first one: every later Read returns it
+	stream io.Reader // the header and manifest, followed by a fileReader for each file
+	file   vfs.File  // the currently open file, or nil
+	err    error     // first error; every later Read returns it
 }
 
 var errClosed = errors.New("closed")
 
-// newReader checks that every file exists and has its size, so that most damage is found before
-// anything is sent.
+// newReader returns a reader for snapshot k. It first checks that every file exists with the expected size, so missing
+// or truncated files are detected before anything is sent.
 func (s *Store) newReader(k *snapshotRef) (*reader, error) {
 	head, err := appendStreamHead(nil, kindFull, k.encoded)
 	if err != nil {
@@ -51,7 +51,7 @@ func (r *reader) Read(p []byte) (n int, err error) {
 	return n, r.err
 }
 
-// fileReader reads the beginning of a file, which it opens at the first Read and closes at the end.
+// fileReader reads a prefix of a file. It opens the file on the first Read and closes it at the end of the prefix.
 type fileReader struct {
 	*reader
 	path string
@@ -70,7 +70,7 @@ func (f *fileReader) Read(p []byte) (n int, err error) {
 	}
 	switch {
 	case f.left > 0 && err == io.EOF:
-		return n, &CorruptError{f.path, fmt.Sprintf("it ends %d bytes before its snapshot says", f.left)}
+		return n, &CorruptError{f.path, fmt.Sprintf("it is %d bytes shorter than the snapshot manifest lists", f.left)}
 	case f.left > 0 || err != nil && err != io.EOF:
 		return n, err
 	}
@@ -78,7 +78,7 @@ func (f *fileReader) Read(p []byte) (n int, err error) {
 	return n, cmp.Or(err, io.EOF)
 }
 
-// Close ends the use of the snapshot. The last reader of an old one removes it.
+// Close releases the snapshot. Closing the last reader of a superseded snapshot deletes it.
 func (r *reader) Close() error {
 	if errors.Is(r.err, errClosed) {
 		return nil

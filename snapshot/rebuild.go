@@ -8,8 +8,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Names of a state that will replace state/. A state under the first name is being built, and the
-// next start removes it. Under the second name it is complete, and the next start puts it in place.
+// Directory names used while state/ is rebuilt. state.new is incomplete, and startup removes it. state.rebuilt is
+// complete, and startup renames it to state/.
 const (
 	newStateName     = "state.new"
 	rebuiltStateName = "state.rebuilt"
@@ -19,9 +19,9 @@ const (
 // removes it.
 func (g *Images) NewStateDir() string { return g.fs.PathJoin(g.Dir(), newStateName) }
 
-// ReplaceState replaces the current state, which must not be open, by the complete and closed one
-// in NewStateDir. After a crash OpenImages finds the old state or the new one; after nil it is the
-// new one.
+// ReplaceState atomically replaces the current Pebble database with the complete one in NewStateDir. Both must be
+// closed. After a crash, OpenImages finds either the old or the new database. Once ReplaceState has returned nil, it
+// finds the new one.
 func (g *Images) ReplaceState() error {
 	if err := SyncTree(g.fs, g.NewStateDir()); err != nil {
 		return fmt.Errorf("replace the state: %w", err)

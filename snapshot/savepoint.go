@@ -27,8 +27,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// EncodeSavepoint returns the contents of a SAVEPOINT file. It says that the data is durable up to
-// this Raft index and this position.
+// EncodeSavepoint returns the contents of a SAVEPOINT file, which records that the log and state are durable up to the
+// given Raft index and event position.
 func EncodeSavepoint(index, position uint64) []byte {
 	b := make([]byte, 0, savepointSize)
 	b = append(b, savepointMagic...)
@@ -38,7 +38,7 @@ func EncodeSavepoint(index, position uint64) []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// DecodeSavepoint reads what EncodeSavepoint wrote, and nothing else.
+// DecodeSavepoint decodes a SAVEPOINT file. It returns a *CorruptError for invalid input.
 func DecodeSavepoint(b []byte) (index, position uint64, err error) {
 	corrupt := func(format string, args ...any) (uint64, uint64, error) {
 		return 0, 0, &CorruptError{savepointName, fmt.Sprintf(format, args...)}

@@ -7,24 +7,24 @@ import (
 	"iter"
 )
 
-// sink receives a snapshot stream in chunks of any size. Nothing of it is visible before Close
-// returns nil. One goroutine uses it at a time.
+// sink implements raft.SnapshotSink. It accepts a snapshot stream in chunks of any size, and the snapshot becomes
+// visible only when Close returns nil. It is not safe for concurrent use.
 //
-// receive reads the stream from its beginning to its end, like any other reader. It is a coroutine: it
-// runs only during calls of the sink, and pauses when it has read all that there is.
+// The receive method parses the stream from an ordinary io.Reader. It is a coroutine that runs only during calls to the
+// sink and yields when it has consumed the available bytes.
 type sink struct {
 	store  *Store
 	folder *folder
 
-	chunk  []byte                  // what receive has not read yet
+	chunk  []byte                  // bytes of the current Write that receive has not consumed
 	resume func() (struct{}, bool) // runs receive until it needs another chunk
-	end    func()                  // runs receive to its end: there are no more chunks
+	end    func()                  // signals the end of the stream and runs receive to completion
 
 	kind     streamKind
-	manifest *Manifest // as received
-	install  *install  // for a full or prepared stream, after its manifest was accepted
+	manifest *Manifest // the manifest decoded from the stream
+	install  *install  // set for another node's snapshot once its manifest is accepted
 
-	err    error // the first one: every later Write and Close returns it
+	err    error // first error; every later Write and Close returns it
 	closed bool
 }
 
@@ -39,10 +39,10 @@ func newSink(store *Store, f *folder) *sink {
 	return s
 }
 
-// chunks is the stream as receive reads it.
+// chunks presents the bytes passed to sink.Write as an io.Reader for the receive coroutine.
 type chunks struct {
 	*sink
-	pause func(struct{}) bool // returns false if there are no more chunks
+	pause func(struct{}) bool // yields until the next Write; returns false at the end of the stream
 }
 
 func (c *chunks) Read(p []byte) (int, error) {
@@ -56,11 +56,11 @@ func (c *chunks) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// ID returns the name under which Open knows the snapshot once it is closed.
+// ID returns the snapshot ID, which Store.Open accepts once the sink is closed.
 func (s *sink) ID() string { return s.folder.id }
 
-// Write receives the next bytes of the stream and checks them as early as possible. After an error
-// only Cancel is useful.
+// Write consumes the next bytes of the stream and validates them as early as possible. After an error the caller should
+// call Cancel.
 func (s *sink) Write(p []byte) (int, error) {
 	if s.closed {
 		return 0, fmt.Errorf("write snapshot %s: closed", s.folder.id)
@@ -110,8 +110,8 @@ func (s *sink) receive(r io.Reader) error {
 	return nil
 }
 
-// Close makes the snapshot durable and the newest one, or removes all its files and returns an
-// error. A second Close returns the same.
+// Close durably commits the snapshot as the newest one, or removes its files and returns an error. Further calls return
+// the same result.
 func (s *sink) Close() error {
 	if s.closed {
 		return s.err
@@ -140,7 +140,7 @@ func (s *sink) finish() error {
 	return nil
 }
 
-// Cancel removes all files of a snapshot that is not closed.
+// Cancel aborts the snapshot and removes its files. It does nothing after Close.
 func (s *sink) Cancel() error {
 	if s.closed {
 		return nil
@@ -155,8 +155,8 @@ func (s *sink) Cancel() error {
 	return nil
 }
 
-// cleanUp removes the files that the sink has written. After a failed sync it removes nothing: the
-// snapshot may be in place, and then its image is needed.
+// cleanUp removes the files that the sink has written. After a failed sync it removes nothing, because the snapshot may
+// have been committed and would then need those files.
 func (s *sink) cleanUp(cause error) {
 	if isSyncError(cause) || errors.Is(cause, ErrFailed) {
 		return

@@ -16,11 +16,11 @@ type SpaceError struct {
 // Error returns the needed and the free space.
 func (e *SpaceError) Error() string {
 	const mib = 1 << 20
-	return fmt.Sprintf("no room in %s: %d MiB are to come, but only %d MiB are free", e.Dir, (e.Needed+mib-1)/mib, e.Free/mib)
+	return fmt.Sprintf("not enough space in %s: %d MiB are needed, but only %d MiB are free", e.Dir, (e.Needed+mib-1)/mib, e.Free/mib)
 }
 
-// CheckSpace returns a *SpaceError if a directory's disk has less than needed bytes free. If the
-// file system can't tell, it returns nil.
+// CheckSpace returns a *SpaceError if the disk that holds dir has fewer than needed bytes free. It returns nil if the
+// free space cannot be determined.
 func CheckSpace(fs vfs.FS, dir string, needed int64) error {
 	usage, err := fs.GetDiskUsage(dir)
 	if err != nil || needed <= 0 {
@@ -32,8 +32,8 @@ func CheckSpace(fs vfs.FS, dir string, needed int64) error {
 	return nil
 }
 
-// PackedSize returns about how many of the missing bytes of a log will come if packed segments are copied as they are. whole is the size of
-// the log, and stored what it takes on the sender's disk; 0 = the sender does not say.
+// PackedSize estimates the compressed size of the missing bytes of a log from the sender's compression ratio. whole is
+// the log's uncompressed size, and stored is its size on the sender's disk, or 0 if unknown.
 func PackedSize(missing, stored, whole int64) int64 {
 	if stored <= 0 || stored >= whole || missing > whole {
 		return missing
@@ -43,7 +43,8 @@ func PackedSize(missing, stored, whole int64) int64 {
 	return int64(part)
 }
 
-// ToCome returns how many bytes of a file of that size are still missing in part.
+// ToCome returns the number of bytes still to download for a file of the given size, whose partial download is at the
+// path part.
 func ToCome(fs vfs.FS, part string, size int64) int64 {
 	st, err := fs.Stat(part)
 	if err != nil {

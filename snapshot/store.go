@@ -12,30 +12,30 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// StoreOptions are the options of a Store.
+// StoreOptions configures NewStore.
 type StoreOptions struct {
 	FS     vfs.FS
 	Dir    string  // data/raft/snapshots, on the same file system as the images
-	Images *Images // opened with the same Dir
+	Images *Images // must come from OpenImages with Dir as its snapshots directory
 	// VerifySegment checks a sealed segment completely and returns the hash in its footer, in hex.
 	// It may be called while the log is in use.
 	VerifySegment func(path string) (hash string, err error)
-	// VerifyActive checks the first size bytes of a segment that is not sealed: the sender's hash
-	// does not help if its bytes were damaged before. Nil trusts the sender.
+	// VerifyActive verifies the first size bytes of an unsealed segment. The manifest's hash is not enough, because the
+	// sender may have hashed bytes that were already corrupt. If it is nil, this check is skipped.
 	VerifyActive func(path string, size int64) error
-	// Accept may refuse the manifest of another node's snapshot, for example because of its log id,
-	// before anything is written. Nil accepts all.
+	// Accept can reject another node's snapshot, for example because of its log ID, before anything is written. If it
+	// is nil, all snapshots are accepted.
 	Accept func(m *Manifest) error
-	// Sealed returns the sealed, durable segments of the current image, which
-	// need not be fetched. Nil means none.
+	// Sealed, if not nil, returns this node's sealed and durable segments, which need not be downloaded.
 	Sealed func() []Segment
-	// Fold creates the state as of m in a directory that does not exist, from this node's state and
-	// the log in logDir. It returns false if the state should rather be fetched. Nil never does it.
+	// Fold computes the state as of m in the new directory stateDir, by replaying the events in logDir onto a copy of
+	// this node's state. It returns false if the state should be downloaded instead. If it is nil, the state is always
+	// downloaded.
 	Fold func(ctx context.Context, m *Manifest, logDir, stateDir string) (bool, error)
-	// OnError is called once, after a failed sync: the contents of the disk are then unknown, and
-	// the process must exit. Nil does nothing.
+	// OnError, if not nil, is called once after a failed sync. The state of the disk is then unknown, and the process
+	// must exit.
 	OnError func(error)
-	Logger  *slog.Logger // nil discards
+	Logger  *slog.Logger // nil disables logging
 }
 
 // Store implements raft.SnapshotStore in a directory.
@@ -45,13 +45,13 @@ type Store struct {
 	images *Images
 	log    *slog.Logger
 
-	parallel int // files that Prepare fetches at a time
+	parallel int // number of files that Prepare downloads concurrently
 
 	mu       sync.Mutex
-	newest   *snapshotRef // owned by mu, as are the next five and the fields of kept
+	newest   *snapshotRef // guarded by mu, as are the fields below and snapshotRef.readers
 	reading  map[*snapshotRef]bool
-	prepared *prepared // files in the incoming directory that an install may use
-	number   uint64    // of the last snapshot named
+	prepared *prepared // result of the last successful Prepare, or nil
+	number   uint64    // sequence number of the most recently created snapshot
 	failed   error
 	reported bool // OnError was called
 }
@@ -118,7 +118,7 @@ func (s *Store) Create(version raft.SnapshotVersion, index, term uint64, configu
 	return newSink(s, s.newFolderLocked(index, term, configuration, configurationIndex)), nil
 }
 
-// newFolderLocked returns a new snapshot with its directory's name.
+// newFolderLocked allocates the ID, directory path and Raft metadata of a new snapshot. The caller must hold s.mu.
 func (s *Store) newFolderLocked(index, term uint64, members raft.Configuration, membersIndex uint64) *folder {
 	s.number++
 	f := &folder{id: folderName(term, index, s.number), number: s.number}
@@ -140,8 +140,8 @@ func (s *Store) List() ([]*raft.SnapshotMeta, error) {
 	return []*raft.SnapshotMeta{meta}, nil
 }
 
-// Newest returns the newest snapshot and its manifest, nil and nil if there is none. The caller
-// must not change the manifest's lists.
+// Newest returns the newest snapshot's metadata and manifest, or nil for both if there is no snapshot. The caller must
+// not modify the manifest's slices.
 func (s *Store) Newest() (*raft.SnapshotMeta, *Manifest, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -158,8 +158,8 @@ func (f *folder) metaCopy() *raft.SnapshotMeta {
 	return &meta
 }
 
-// Open returns the full stream of a snapshot, exactly meta.Size bytes. A newer snapshot does not
-// remove its files before Close. Reading fails if an install removes its image.
+// Open returns the full stream of a snapshot, exactly meta.Size bytes. The snapshot stays on disk until the reader is
+// closed, even if a newer one is taken. Reads fail if installing another node's snapshot removes the segments.
 func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.mu.Lock()
 	k := s.newest
@@ -176,8 +176,7 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return k.metaCopy(), r, nil
 }
 
-// PinnedBytes returns the size of the checkpoints that are kept only because
-// they are being sent.
+// PinnedBytes returns the checkpoint size of superseded snapshots that are kept only because they are still being read.
 func (s *Store) PinnedBytes() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -188,7 +187,7 @@ func (s *Store) PinnedBytes() int64 {
 	return n
 }
 
-// release ends one use of k, and removes k if nothing needs it any more.
+// release drops one reference to k, and deletes k if it is superseded and has no readers left.
 func (s *Store) release(k *snapshotRef) error {
 	s.mu.Lock()
 	k.readers--
@@ -203,8 +202,8 @@ func (s *Store) release(k *snapshotRef) error {
 	return s.note(s.removeFolder(k.folder))
 }
 
-// commit makes a complete snapshot, written under tmp, the newest one. If the rename or a later
-// step fails, everything is left for the next start to decide.
+// commit makes the complete snapshot in tmp the newest one. If the rename or a later step fails, all files are left for
+// recovery at the next startup.
 func (s *Store) commit(f *folder, tmp string) error {
 	old, err := s.putInPlace(f, tmp)
 	if err != nil {
@@ -229,8 +228,8 @@ func (s *Store) putInPlace(f *folder, tmp string) (old *snapshotRef, err error) 
 	if s.failed != nil {
 		return nil, s.failed
 	}
-	// An install puts its snapshot in place before its image is promoted, so one of the two
-	// comparisons finds every install that overtook f.
+	// An install commits its snapshot before it updates CURRENT, so one of these two comparisons detects every install
+	// that has superseded f.
 	if imageNumber(f.manifest.Image) < imageNumber(s.images.Current()) ||
 		s.newest != nil && s.newest.compare(f) > 0 {
 		return nil, ErrSuperseded
@@ -262,7 +261,7 @@ func (s *Store) removeFolder(f *folder) error {
 	return nil
 }
 
-// note stops the store if err is a failed sync, and returns err.
+// note returns err. If err is a failed sync, it also marks the store as failed and calls OnError once.
 func (s *Store) note(err error) error {
 	if !isSyncError(err) {
 		return err

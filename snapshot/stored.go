@@ -5,20 +5,22 @@ import (
 	"io"
 )
 
-// SegmentSource is a node that sends files of its log, such as *client.Files.
+// SegmentSource downloads log segments from another node. *client.Files implements it.
 type SegmentSource interface {
-	// Segment reads a file from offset to before end.
+	// Segment reads the uncompressed byte range [offset, end) of a segment.
 	Segment(ctx context.Context, name string, offset, end int64) (io.ReadCloser, error)
-	// StoredSegment reads a whole file of a given size as the node has stored it, and reports whether that is packed.
+	// StoredSegment reads a whole segment in its on-disk form and reports whether that is compressed. size is the
+	// uncompressed size.
 	StoredSegment(ctx context.Context, name string, size int64) (body io.ReadCloser, packed bool, err error)
 }
 
-// packedTries is how many attempts ask for a packed file. An interrupted one begins anew, but the others go on where they
-// ended.
+// packedTries is the number of attempts that request the compressed file. Compressed transfers cannot be resumed, so
+// later attempts use resumable uncompressed transfers.
 const packedTries = 3
 
-// OpenSegment reads a segment from a node from offset on, for Download.Open. It may be Packed, unless Hash is "": then the segment was
-// not sealed, and the node may have more of it by now. received is called with the size of each piece that arrives.
+// OpenSegment implements Download.Open for a segment on another node. The result may be a compressed (Packed) file,
+// unless s.Hash is "", which denotes an unsealed segment that may have grown since. received is called with the size of
+// each read.
 func OpenSegment(ctx context.Context, from SegmentSource, s Segment, offset int64, attempt int, received func(int)) (io.ReadCloser, error) {
 	if s.Hash == "" || offset > 0 || attempt >= packedTries {
 		body, err := from.Segment(ctx, s.Name, offset, s.Size)
@@ -31,7 +33,7 @@ func OpenSegment(ctx context.Context, from SegmentSource, s Segment, offset int6
 	return body, err
 }
 
-// Counted returns a body that calls received with the size of each piece that is read.
+// Counted wraps body so that received is called with the size of each read. If err is not nil, it returns err.
 func Counted(body io.ReadCloser, err error, received func(int)) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err

@@ -7,19 +7,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// 'cairn recover' turns the data of a stopped node into another log. The new data is staged as the
-// next image, and takes effect like a received snapshot: by one rename.
+// 'cairn recover' turns a stopped node's data into a log with a new ID. The new data is staged as the next image (gen-N
+// directory) and is committed by one rename, like a received snapshot.
 
 // stateLock is Pebble's lock file.
 const stateLock = "LOCK"
 
-// Staged returns Images whose current one is a staged image, for code that fills it.
+// Staged returns an Images that treats the staged image as current, so that callers can open and populate it.
 func (g *Images) Staged(image string) *Images {
 	return &Images{fs: g.fs, dir: g.dir, current: image}
 }
 
-// StageState copies the current state to a staged image, as it is on disk. Later changes to the
-// copy do not affect the original. Neither may be open.
+// StageState clones the current Pebble database into a staged image. Changes to the clone do not affect the original.
+// Neither database may be open.
 func (g *Images) StageState(image string) error {
 	names, err := list(g.fs, g.StateDir())
 	if err != nil {
@@ -29,16 +29,15 @@ func (g *Images) StageState(image string) error {
 	return shareState(g.fs, g.StateDir(), g.fs.PathJoin(g.Path(image), stateName), names)
 }
 
-// Succeed makes a staged image the one that the next start uses. draft describes it and its
-// checkpoint. Raft begins again there, with the given term and members. Nothing in the image may be
-// open. A crash leaves the old image or the new one current; after an error only OpenImages knows
-// which.
+// Succeed commits a staged image, described by draft, as a snapshot with the given Raft term and membership. The node
+// starts from that snapshot next time. No file in the image may be open. A crash leaves either the old or the new image
+// current. After an error, the outcome is unknown until OpenImages runs again.
 func (s *Store) Succeed(draft *Manifest, term uint64, members raft.Configuration) error {
 	_, before, err := s.Newest()
 	if err != nil {
 		return err
 	}
-	var known knownState // tables of the previous image
+	var known knownState // reusable sstable hashes from the previous snapshot
 	if before != nil {
 		known = s.knownState(before.Image)
 	}

@@ -13,25 +13,26 @@ import (
 	"cairn/snapshot"
 )
 
-// A new data directory is built inside its final directory, because that may be a mount, or the
-// only place that the process may write to. The complete data is renamed to new at once. Then its
-// parts move up, node.json last. DESIGN.md says what a crash leaves.
+// A new data directory is staged inside its final location, because that may be a mount point or the only path that the
+// process can write to. The complete staging directory is atomically renamed to "new". Its contents then move up one
+// level, node.json last. DESIGN.md describes crash recovery.
 const (
-	buildingName  = "building"  // an unfinished new node
-	restoringName = "restoring" // an unfinished restore
-	readyName     = "new"       // either of them, complete
-	// copiedName is in restoringName, and has what a restore has fetched. The dot keeps it from counting as foreign there.
+	buildingName  = "building"  // staging directory for a new node
+	restoringName = "restoring" // staging directory for a restore
+	readyName     = "new"       // a staging directory that is complete
+	// copiedName is the subdirectory of restoringName that holds a restore's downloads. The leading dot keeps stateOf
+	// from treating it as a foreign file.
 	copiedName = ".copied"
 )
 
-// state says what a directory contains.
+// state classifies the contents of a data directory.
 type state int
 
 const (
-	absent    state = iota // no data
+	absent    state = iota // the directory is missing or holds no data
 	restoring              // an interrupted restore
-	ready                  // complete, but parts must still move up
-	begun                  // a data directory, complete or not
+	ready                  // staging is complete, but its contents must still be moved into place
+	begun                  // an existing data directory, possibly with missing parts
 )
 
 // stateOf returns the state of a directory without changing it.
@@ -55,7 +56,7 @@ func stateOf(fs vfs.FS, dir string) (state, error) {
 		has[name] = true
 		switch name {
 		case nodeFile, "raft", "logs", lockFile:
-		case buildingName, restoringName, readyName: // they are removed one day, so they must be Cairn's
+		case buildingName, restoringName, readyName: // Cairn eventually deletes these directories, so verify that it created them
 			if has[name], err = builtHere(fs, fs.PathJoin(dir, name)); err != nil {
 				return 0, fmt.Errorf("data directory %s: %w", dir, err)
 			}
@@ -83,7 +84,7 @@ func stateOf(fs vfs.FS, dir string) (state, error) {
 	return absent, nil
 }
 
-// builtHere reports whether something is a directory with nothing but parts of a data directory.
+// builtHere reports whether dir is a directory that contains only names that Cairn creates.
 func builtHere(fs vfs.FS, dir string) (bool, error) {
 	st, err := fs.Stat(dir)
 	if err != nil || !st.IsDir() {
@@ -100,8 +101,8 @@ func builtHere(fs vfs.FS, dir string) (bool, error) {
 	return err == nil, err
 }
 
-// fromSystem reports whether file systems or desktops create such a name by themselves, or users in
-// the home directory of a service.
+// fromSystem reports whether name can be ignored when deciding if a directory is empty: an entry created by the file
+// system or desktop, or a dotfile such as those in a service's home directory.
 func fromSystem(name string) bool {
 	switch name {
 	case "lost+found", "aquota.user", "aquota.group", "System Volume Information", "$RECYCLE.BIN":
@@ -110,8 +111,7 @@ func fromSystem(name string) bool {
 	return strings.HasPrefix(name, ".")
 }
 
-// build creates the data in a locked directory without any. It removes the remains of an earlier
-// attempt.
+// build initializes an empty, locked data directory. It first removes the remains of any earlier attempt.
 func build(fs vfs.FS, dir string, o Options) error {
 	staged := fs.PathJoin(dir, buildingName)
 	if err := fs.RemoveAll(staged); err != nil {
@@ -123,7 +123,7 @@ func build(fs vfs.FS, dir string, o Options) error {
 	return activate(fs, dir, staged)
 }
 
-// fill creates all parts durably.
+// fill durably creates all files and subdirectories of a new data directory in dir.
 func fill(fs vfs.FS, dir string, o Options) error {
 	for _, p := range parts {
 		if p.folder {
@@ -148,9 +148,9 @@ func fill(fs vfs.FS, dir string, o Options) error {
 	return snapshot.SyncTree(fs, dir)
 }
 
-// activate puts complete and durable data from a subdirectory of dir in place.
+// activate moves the complete, durable contents of the staging directory into its parent, dir.
 func activate(fs vfs.FS, dir, staged string) error {
-	if vfs.Root(fs) == vfs.Default { // this may fail: the directory may belong to another user, or the file system may have no rights
+	if vfs.Root(fs) == vfs.Default { // best effort: another user may own the directory, or the file system may not support permissions
 		_ = os.Chmod(dir, 0o700)
 	}
 	if err := fs.Rename(staged, fs.PathJoin(dir, readyName)); err != nil {
@@ -159,15 +159,15 @@ func activate(fs vfs.FS, dir, staged string) error {
 	if err := snapshot.SyncDir(fs, dir); err != nil {
 		return err
 	}
-	// The directory's creator may not have synced its entry.
+	// Sync the parent too, because the process that created the directory may not have.
 	if err := snapshot.SyncDir(fs, fs.PathDir(dir)); err != nil && !forbidden(err) {
 		return err
 	}
 	return finishBuild(fs, dir)
 }
 
-// finishBuild moves the parts up. node.json comes last, after the others are durable, because they do
-// not count without it. So finishBuild can be repeated after any interruption.
+// finishBuild moves the staged files from "new" into dir. It moves node.json last, after the others are durable,
+// because that file marks the directory as complete. It can be repeated after any interruption.
 func finishBuild(fs vfs.FS, dir string) error {
 	from := fs.PathJoin(dir, readyName)
 	for _, name := range []string{"raft", "logs", nodeFile} {
@@ -182,8 +182,7 @@ func finishBuild(fs vfs.FS, dir string) error {
 	return nil
 }
 
-// sweep durably removes the directories in which the data was built. Otherwise they could be taken
-// for new data if node.json were lost.
+// sweep durably removes leftover staging directories, which could be mistaken for new data if node.json were lost.
 func sweep(fs vfs.FS, dir string) error {
 	names, err := fs.List(dir)
 	if err != nil {
@@ -209,8 +208,8 @@ func sweep(fs vfs.FS, dir string) error {
 	return snapshot.SyncDir(fs, dir)
 }
 
-// forbidden reports whether this process has no permission to change something outside of the
-// directory, which does no harm.
+// forbidden reports whether err means that syncing the parent directory is not permitted or not supported. The caller
+// ignores such errors.
 func forbidden(err error) bool {
 	return errors.Is(err, os.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EINVAL)
 }

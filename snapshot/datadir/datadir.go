@@ -1,15 +1,15 @@
-// Package datadir opens a node's data directory. It checks to which node and log the directory
-// belongs and that it is complete, and keeps other processes out.
+// Package datadir creates, locks and validates a node's data directory. It checks that the directory is complete and
+// belongs to the expected node and log.
 //
-// It guarantees that all parts exist or none, because a new directory counts only when it is
-// complete (DESIGN.md). A missing part is an error that names it, never a silent fresh start. Only
-// one process can open the directory. A directory that a newer program has changed is refused
-// before anything in it is opened. SetLogID and RaiseMinVersion are durable when they return nil.
+// Creation is atomic: either all required files exist or none do (see DESIGN.md). A missing file causes an error that
+// names it, never a silent fresh start. Only one process can open the directory at a time. A directory that requires a
+// newer binary is rejected before its databases are opened. SetLogID and RaiseMinVersion are durable when they return
+// nil.
 //
-// It does not look into the parts. Their owners do: raft-boltdb, raft-wal and package snapshot.
+// The package does not validate the contents of the Raft and log files; raft-boltdb, raft-wal and package snapshot do
+// that.
 //
-// A command calls Open before anything else and Close after everything else. A Dir may be used from
-// any goroutine.
+// A command calls Open before it accesses any data, and Close last. A Dir is safe for concurrent use.
 package datadir
 
 import (
@@ -25,16 +25,16 @@ import (
 	"cairn/snapshot"
 )
 
-// Options of Open.
+// Options configures Open.
 type Options struct {
-	// ID is the node's id, in the form of nodeid.Form. "" means the id in the directory, or node-<8
-	// hex digits> for a new one.
+	// ID is the node ID, in the format described by nodeid.Form. If it is empty, Open uses the stored ID, or generates
+	// node-<8 hex digits> for a new directory.
 	ID string
-	// Version is the highest cluster version that this program supports; 0 = 1. A directory that
-	// needs a higher one is refused.
+	// Version is the highest cluster version that this binary supports; zero means 1. Open rejects a directory that
+	// requires a higher version.
 	Version uint32
-	// Build creates raft/stable.db and an empty log in raft/wal of a new directory, in existing
-	// subdirectories, and closes them. nil means that the data directory must exist.
+	// Build creates and closes raft/stable.db and an empty Raft log in raft/wal for a new data directory. The
+	// subdirectories already exist. If Build is nil, the data directory must exist.
 	Build func(dir string) error
 }
 
@@ -46,11 +46,11 @@ type Dir struct {
 	lock    io.Closer
 
 	mu     sync.Mutex
-	node   node                                      // owned by mu
-	runs   runs                                      // owned by mu
-	met    atomic.Pointer[map[string]nodeid.Meeting] // replaced under mu, never changed; readable while the disk is written
-	failed error                                     // set if a write of node.json may or may not have taken effect; owned by mu
-	closed bool                                      // owned by mu
+	node   node                                      // contents of node.json; guarded by mu
+	runs   runs                                      // contents of runs.json; guarded by mu
+	met    atomic.Pointer[map[string]nodeid.Meeting] // contents of met.json; copy-on-write under mu, so reads never wait for disk I/O
+	failed error                                     // set if a write of node.json failed with an unknown outcome; guarded by mu
+	closed bool                                      // guarded by mu
 }
 
 // Open locks the directory and checks that it is complete, has a known format and belongs to the
@@ -89,8 +89,8 @@ func Open(fs vfs.FS, dir string, o Options) (*Dir, error) {
 	return d, nil
 }
 
-// enter builds or completes the directory. It checks the state again, because another process may
-// have changed it before the lock was taken.
+// enter initializes the directory or finishes an interrupted initialization, and then validates it. It re-reads the
+// directory's state, because another process may have changed it before the lock was acquired.
 func (d *Dir) enter(o Options) error {
 	st, err := stateOf(d.fs, d.path)
 	switch {
@@ -111,7 +111,7 @@ func (d *Dir) enter(o Options) error {
 	return d.check(o)
 }
 
-// check reads node.json first, because a newer format may have other parts.
+// check validates the data directory. It reads node.json first, because a newer format may require different files.
 func (d *Dir) check(o Options) error {
 	var err error
 	if d.node, err = readNode(d.fs, d.path, o.Version); err != nil {
@@ -129,7 +129,7 @@ func (d *Dir) check(o Options) error {
 	return sweep(d.fs, d.path)
 }
 
-// inDir adds the path to an error that does not name it.
+// inDir adds the directory path to err, unless the error type already includes it.
 func inDir(dir, what string, err error) error {
 	if errors.As(err, new(*MissingPartError)) || errors.As(err, new(*ForeignError)) {
 		return err
@@ -137,7 +137,7 @@ func inDir(dir, what string, err error) error {
 	return fmt.Errorf("%s %s: %w", what, dir, err)
 }
 
-// Server returns the server id of this directory (package nodeid).
+// Server returns the Raft server ID stored in this directory (see package nodeid).
 func (d *Dir) Server() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -151,15 +151,15 @@ func (d *Dir) LogID() string {
 	return d.node.LogID
 }
 
-// MinVersion returns the cluster version that a program must support to open the directory.
+// MinVersion returns the cluster version that a binary must support to open the directory.
 func (d *Dir) MinVersion() uint32 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.node.MinVersion
 }
 
-// SetLogID stores the log id durably. It refuses to replace another one, because the positions of
-// one log mean nothing in another.
+// SetLogID durably stores the log ID. It returns an error if a different ID is stored, because event positions are
+// meaningful only within one log.
 func (d *Dir) SetLogID(id string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -176,8 +176,8 @@ func (d *Dir) SetLogID(id string) error {
 	return d.replaceLocked(n)
 }
 
-// ForgetLogID removes the log id, so that the next start adopts the id of the log that it finds. It
-// is for callers that replace the log and may be interrupted before or after that.
+// ForgetLogID clears the stored log ID, so that the next startup adopts the ID of whichever log it finds. Call it
+// before replacing the log, so that the directory stays valid whether a crash leaves the old log or the new one.
 func (d *Dir) ForgetLogID() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -186,8 +186,8 @@ func (d *Dir) ForgetLogID() error {
 	return d.replaceLocked(n)
 }
 
-// RaiseMinVersion durably ensures that only programs that support cluster version v open the
-// directory. It never lowers the version.
+// RaiseMinVersion durably records that opening the directory requires a binary that supports cluster version v. It
+// never lowers the version.
 func (d *Dir) RaiseMinVersion(v uint32) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -202,8 +202,8 @@ func (d *Dir) RaiseMinVersion(v uint32) error {
 	return d.replaceLocked(n)
 }
 
-// replaceLocked writes node.json. After an error the file has the old or the new contents, and is
-// not written again.
+// replaceLocked atomically rewrites node.json. After an error the file holds either the old or the new contents, and
+// all further writes fail. The caller must hold d.mu.
 func (d *Dir) replaceLocked(n node) error {
 	switch {
 	case d.failed != nil:
@@ -227,13 +227,13 @@ func (d *Dir) Path(parts ...string) string {
 // StableDB returns the file with Raft's term and vote.
 func (d *Dir) StableDB() string { return d.Path("raft", "stable.db") }
 
-// WAL returns the directory of Raft's entries.
+// WAL returns the directory of the Raft log.
 func (d *Dir) WAL() string { return d.Path("raft", "wal") }
 
 // Snapshots returns the directory of Raft's snapshots.
 func (d *Dir) Snapshots() string { return d.Path("raft", "snapshots") }
 
-// Log returns the directory of the log's images.
+// Log returns the directory that holds the event log's images (gen-N directories).
 func (d *Dir) Log() string { return d.Path("logs", "main") }
 
 // Close unlocks the directory.

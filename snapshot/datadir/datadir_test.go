@@ -254,7 +254,7 @@ func TestOpen_Refused(t *testing.T) {
 		"a broken-off restore": {func(t *testing.T, fs vfs.FS) {
 			must(t, fs.RemoveAll("/srv/data"))
 			must(t, fs.MkdirAll("/srv/data/restoring/raft", 0o755))
-		}, fake(vfs.NewMem()), []string{"/srv/data holds a restore", "repeat 'cairn restore'"}},
+		}, fake(vfs.NewMem()), []string{"/srv/data contains an interrupted restore", "repeat 'cairn restore'"}},
 		"a file": {func(t *testing.T, fs vfs.FS) {
 			must(t, fs.RemoveAll("/srv/data"))
 			must(t, write(fs, "/srv/data", "x"))

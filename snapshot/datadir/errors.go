@@ -8,25 +8,25 @@ import (
 // ErrInUse means that another process, or this one, has the directory open.
 var ErrInUse = errors.New("is in use by another process: stop that one first, or give this node a directory of its own")
 
-// ErrMissing means that there is no data directory, and none was to be created.
+// ErrMissing means that the data directory does not exist and the caller did not ask to create it.
 var ErrMissing = errors.New("does not exist")
 
-// MissingPartError means that a part of the directory is missing. If the node continued, it would
-// forget votes it cast or entries it acknowledged.
+// MissingPartError means that a required file or subdirectory is missing. If the node started anyway, it could forget
+// Raft votes that it cast or entries that it acknowledged.
 type MissingPartError struct {
 	Dir  string
 	Part string // relative to Dir
 }
 
 func (e *MissingPartError) Error() string {
-	return fmt.Sprintf("data directory %s is not whole: %s is missing; put it back, or empty the directory "+
+	return fmt.Sprintf("data directory %s is incomplete: %s is missing; put it back, or empty the directory "+
 		"and let the node join again under a new node id", e.Dir, e.Part)
 }
 
 // VanishedError means that an open directory, or a part of it, was moved, removed or unmounted.
 type VanishedError struct {
 	Dir  string
-	Part string // its path; "" = the whole directory
+	Part string // path of the missing file or subdirectory; "" if the whole directory is gone
 }
 
 func (e *VanishedError) Error() string {
@@ -37,22 +37,22 @@ func (e *VanishedError) Error() string {
 	return fmt.Sprintf("data directory %s has vanished while the node ran: put it back, or mount its disk, and start the node again", e.Dir)
 }
 
-// RestoringError means that a restore into this directory was interrupted. A node that began again
-// here would lack the events of the backup.
+// RestoringError means that a restore into this directory was interrupted. A node that initialized the directory from
+// scratch would lack the backup's events.
 type RestoringError struct{ Dir string }
 
 func (e *RestoringError) Error() string {
-	return fmt.Sprintf("%s holds a restore that was broken off: repeat 'cairn restore', or empty the directory", e.Dir)
+	return fmt.Sprintf("%s contains an interrupted restore: repeat 'cairn restore', or empty the directory", e.Dir)
 }
 
-// ForeignError means that the directory contains something else.
+// ForeignError means that the path is neither an empty directory nor a Cairn data directory.
 type ForeignError struct{ Dir, Reason string }
 
 func (e *ForeignError) Error() string {
-	return fmt.Sprintf("%s is not a Cairn data directory: %s; name another one, which is empty or does not exist", e.Dir, e.Reason)
+	return fmt.Sprintf("%s is not a Cairn data directory: %s; specify another directory that is empty or does not exist", e.Dir, e.Reason)
 }
 
-// DamageError means that node.json does not have the contents that were written.
+// DamageError means that node.json is corrupt.
 type DamageError struct{ File, Reason string }
 
 func (e *DamageError) Error() string {
@@ -60,8 +60,7 @@ func (e *DamageError) Error() string {
 		"again under a new node id", e.File, e.Reason)
 }
 
-// VersionError means that a newer program has changed the directory to a format that this one does
-// not know.
+// VersionError means that the directory requires a newer format or cluster version than this binary supports.
 type VersionError struct {
 	Dir   string
 	What  string // "format" or "cluster version"
@@ -70,7 +69,7 @@ type VersionError struct {
 }
 
 func (e *VersionError) Error() string {
-	return fmt.Sprintf("data directory %s needs %s %d, this cairn-node knows up to %d: start the newer cairn-node that was used last",
+	return fmt.Sprintf("data directory %s needs %s %d, but this cairn-node supports up to %d: start the newer cairn-node that was used last",
 		e.Dir, e.What, e.Needs, e.Knows)
 }
 

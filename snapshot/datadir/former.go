@@ -9,12 +9,12 @@ import (
 	"cairn/snapshot"
 )
 
-// The log id is also stored next to the directory, if that can be written: in data.log-id for a
-// directory data. So a node that starts on an emptied directory learns that there was a log.
+// If permissions allow, the log ID is also stored in a sibling file, such as data.log-id for the directory data. A node
+// that starts on an emptied directory can then detect that it used to hold a log.
 const besideSuffix = ".log-id"
 
-// Former returns the id of the log that an earlier directory at this place had, and the file that
-// says so; "" if there was none, or if it is the current log.
+// Former returns the ID of the log that this path held previously, and the sibling file that records it. Both are "" if
+// no ID is recorded or it equals the current one.
 func (d *Dir) Former() (logID, file string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -27,7 +27,8 @@ func (d *Dir) Former() (logID, file string) {
 	return id, file
 }
 
-// NoteBeside writes the log id next to the directory. If that fails, everything else still works.
+// NoteBeside writes the log ID to a sibling file of the data directory, for Former. A failure does not affect normal
+// operation.
 func (d *Dir) NoteBeside() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -42,9 +43,8 @@ func (d *Dir) NoteBeside() error {
 	return err
 }
 
-// overwrite writes a line into a file that exists. The service of the Debian package may write this
-// file, but not create others in the same directory. If a crash cuts the line short, the next start
-// writes it again.
+// overwrite replaces the contents of an existing file in place. It is a fallback for the Debian service, which may
+// write this file but not create others in its directory. If a crash tears the write, the next startup repeats it.
 func overwrite(fs vfs.FS, file, line string) error {
 	info, err := fs.Stat(file)
 	if err != nil {
@@ -54,13 +54,13 @@ func overwrite(fs vfs.FS, file, line string) error {
 	if err != nil {
 		return err
 	}
-	line += strings.Repeat("\n", max(0, int(info.Size())-len(line))) // what was there before may be longer
+	line += strings.Repeat("\n", max(0, int(info.Size())-len(line))) // pad to cover longer previous contents
 	_, err = f.WriteAt([]byte(line), 0)
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// Present returns an error if the directory or one of its parts is no longer at its path, for example because its disk
-// was unmounted or somebody moved it. The node could still write to files that nobody finds again.
+// Present returns a *VanishedError if the directory or a required file is no longer at its path, for example after an
+// unmount or a move. Without this check, the node would keep writing to open files that it cannot find after a restart.
 func (d *Dir) Present() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -71,5 +71,5 @@ func (d *Dir) Present() error {
 	if missing, ok := errors.AsType[*MissingPartError](checkParts(d.fs, d.path)); ok {
 		return &VanishedError{Dir: d.path, Part: d.fs.PathJoin(d.path, missing.Part)}
 	}
-	return nil // another error says nothing about that
+	return nil // other errors do not prove that the directory is gone
 }

@@ -7,11 +7,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Inspect locks a directory as Open does, for reading only. Instead of refusing a damaged one it
-// returns its faults: an error for node.json and one for each missing part. It changes nothing,
-// except that it creates the lock file and completes the last step of an interrupted build. Of the
-// Dir only the paths, the ids as far as they could be read, and Close may be used. If the directory
-// does not exist, is something else, is in use or needs a newer program, that is an error.
+// Inspect locks a data directory like Open, for read-only use. Instead of rejecting a corrupt directory, it returns one
+// fault for an invalid node.json and one for each missing file. It modifies nothing, except that it creates the lock
+// file and finishes the last step of an interrupted initialization.
+//
+// The returned Dir supports only the path methods, Close, and the IDs that could be read. Inspect returns an error if
+// the directory does not exist, is not a data directory, is in use or requires a newer binary.
 func Inspect(fs vfs.FS, dir string, version uint32) (d *Dir, faults []error, err error) {
 	if dir, err = Canonical(fs, dir); err != nil {
 		return nil, nil, fmt.Errorf("data directory: %w", err)

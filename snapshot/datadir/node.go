@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// node.json is one JSON object, written in one form only:
+// node.json is a JSON object with one canonical encoding:
 //
 //	{
 //	  "format": 1,
@@ -22,9 +22,8 @@ import (
 //	  "sum": "crc32c 9d2e41f0"
 //	}
 //
-// All formats, including later ones, have these rules: format is a number, and sum is the last
-// member and covers every byte before the first quote of its name. So a newer format can be
-// distinguished from damage.
+// In every format, including future ones, format is a number, and sum is the last member and covers all bytes before
+// the opening quote of its name. This lets a binary distinguish a newer format from corruption.
 const (
 	nodeFile   = "node.json"
 	nodeFormat = 1
@@ -35,13 +34,13 @@ const (
 // node is the contents of node.json.
 type node struct {
 	Format     uint32 `json:"format"`
-	NodeID     string `json:"node_id"` // of the server; see package nodeid
+	NodeID     string `json:"node_id"` // the Raft server ID; see package nodeid
 	LogID      string `json:"log_id"`  // "" until the node has a log
 	MinVersion uint32 `json:"min_version"`
 }
 
-// logForm is the form of log ids of at most maxLogID bytes. A limit within the expression would
-// make each start of a program slower.
+// logForm matches the characters of a valid log ID. The length is checked separately, because compiling a counted
+// repetition would slow down every process start.
 var logForm = regexp.MustCompile(`^[!-~]+$`)
 
 const maxLogID = 128
@@ -53,18 +52,18 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func encodeNode(n node) []byte {
 	js, err := json.MarshalIndent(n, "", "  ")
 	if err != nil {
-		panic(fmt.Sprintf("datadir: encode %s: %v", nodeFile, err)) // a plain struct of strings and numbers
+		panic(fmt.Sprintf("datadir: encode %s: %v", nodeFile, err)) // unreachable: n is a plain struct of strings and numbers
 	}
 	b := append(bytes.TrimSuffix(js, []byte("\n}")), ",\n  "...)
 	return fmt.Appendf(b, "%s%08x\"\n}\n", sumLabel, crc32.Checksum(b, castagnoli))
 }
 
-// errFormat is the number of an intact node.json's unknown format.
+// errFormat reports an intact node.json with an unsupported format number.
 type errFormat uint32
 
 func (e errFormat) Error() string { return fmt.Sprintf("format %d", uint32(e)) }
 
-// decodeNode accepts only what encodeNode writes, byte for byte.
+// decodeNode decodes node.json and accepts only the canonical encoding.
 func decodeNode(b []byte) (node, error) {
 	i := bytes.LastIndex(b, []byte(sumLabel))
 	if i < 0 {
@@ -81,7 +80,7 @@ func decodeNode(b []byte) (node, error) {
 		return node{}, errFormat(n.Format)
 	}
 	if !bytes.Equal(encodeNode(n), b) {
-		return node{}, errors.New("it is not in the one form that is written")
+		return node{}, errors.New("it is not canonically encoded")
 	}
 	return n, nil
 }

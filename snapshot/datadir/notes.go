@@ -6,45 +6,44 @@ import (
 	"time"
 )
 
-// Notes are JSON texts that other parts of the node store here. Their formats belong to them, except
-// for the last one:
+// Other packages store small JSON files, called notes, in the data directory. This package treats them as opaque,
+// except for archive.json:
 //
-//	upgrade.json   what the node knows of an upgrade of the cluster
-//	signer.json    the node's key for heads of the log's tree, and what it has signed
-//	archive.json   {"place":"s3://backups/orders"}: where the node last kept an archive
+//	upgrade.json   the node's view of a cluster upgrade
+//	signer.json    the node's key for signing Merkle tree heads, and what it has signed
+//	archive.json   {"place":"s3://backups/orders"}: the archive location last used
 const (
 	upgradeFile = "upgrade.json"
 	archiveFile = "archive.json"
 	signerFile  = "signer.json"
-	maxNote     = 16 << 20 // signer.json has the key of every server that ever existed
+	maxNote     = 16 << 20 // large because signer.json lists the key of every past and present server
 )
 
-// Upgrade returns the last note of SetUpgrade, nil if it can't be read.
+// Upgrade returns the contents of upgrade.json, or nil if it cannot be read.
 func (d *Dir) Upgrade() []byte { return d.note(upgradeFile) }
 
-// SetUpgrade stores a note durably.
+// SetUpgrade durably replaces upgrade.json.
 func (d *Dir) SetUpgrade(b []byte) error { return d.setNote(upgradeFile, b) }
 
-// Signer returns the last note of SetSigner, nil if it can't be read.
+// Signer returns the contents of signer.json, or nil if it cannot be read.
 func (d *Dir) Signer() []byte { return d.note(signerFile) }
 
-// SetSigner stores a note durably.
+// SetSigner durably replaces signer.json.
 func (d *Dir) SetSigner(b []byte) error { return d.setNote(signerFile, b) }
 
-// Archive is where a node has kept the archive of its log. It has no secrets.
+// Archive records where a node archives its log. It contains no secrets.
 type Archive struct {
-	Place string `json:"place"` // a directory with its whole path, or s3://BUCKET/PREFIX
-	// Settings are the variables that the node used for object storage, such as AWS_ENDPOINT_URL, by
-	// name. Credentials are not among them.
+	Place string `json:"place"` // an absolute directory path, or s3://BUCKET/PREFIX
+	// Settings holds the object storage variables that the node used, such as AWS_ENDPOINT_URL, excluding credentials.
 	Settings map[string]string `json:"settings,omitempty"`
-	// An upload to object storage that was cut off may still arrive, also after a restart. Running is true until the node has stopped in good
-	// order. CutOff then says when that last happened.
+	// An aborted upload to object storage can still complete later, even after a restart. Running is true until the
+	// node shuts down cleanly. CutOff is then the last time that an upload was aborted.
 	Running bool      `json:"running,omitzero"`
 	CutOff  time.Time `json:"cut_off,omitzero"`
 }
 
-// Archive returns what the last SetArchive has noted. Its Place is "" if there was none. 'cairn recover'
-// looks there for events that this node lacks.
+// Archive returns the value last stored by SetArchive. Its Place is "" if there is none. 'cairn recover' searches that
+// archive for events that this node lacks.
 func (d *Dir) Archive() (a Archive) {
 	if json.Unmarshal(d.note(archiveFile), &a) != nil {
 		return Archive{}
@@ -52,7 +51,7 @@ func (d *Dir) Archive() (a Archive) {
 	return a
 }
 
-// SetArchive notes durably where the archive is.
+// SetArchive durably records the archive location.
 func (d *Dir) SetArchive(a Archive) error {
 	if reflect.DeepEqual(d.Archive(), a) {
 		return nil

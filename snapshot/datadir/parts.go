@@ -11,22 +11,21 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// parts are the required contents of a data directory besides node.json, which is checked by
-// reading it.
+// parts lists the required files and subdirectories of a data directory. node.json is checked separately, by readNode.
 var parts = []struct {
-	path   string // relative, with slashes
+	path   string // slash-separated path relative to the data directory
 	folder bool
 }{
 	{"raft", true},
 	{"raft/stable.db", false},
 	{"raft/wal", true},
-	{"raft/wal/wal-meta.db", false}, // raft-wal would create an empty log if it were missing
+	{"raft/wal/wal-meta.db", false}, // required because raft-wal would silently create an empty log without it
 	{"raft/snapshots", true},
 	{"logs/main", true},
 	{"logs/main/CURRENT", false},
 }
 
-// checkParts returns a MissingPartError for the first part that is not there.
+// checkParts returns a *MissingPartError for the first required file or subdirectory that is missing.
 func checkParts(fs vfs.FS, dir string) error {
 	for _, p := range parts {
 		if err := checkPart(fs, dir, p.path, p.folder); err != nil {
@@ -49,7 +48,7 @@ func checkPart(fs vfs.FS, dir, part string, folder bool) error {
 
 const lockFile = "lock"
 
-// lockDir locks a directory.
+// lockDir acquires the directory's lock file. It returns ErrInUse if the lock is already held.
 func lockDir(fs vfs.FS, dir string) (io.Closer, error) {
 	lock, held, err := Lock(fs, fs.PathJoin(dir, lockFile))
 	if held {
@@ -73,9 +72,8 @@ func Lock(fs vfs.FS, path string) (lock io.Closer, held bool, err error) {
 	return nil, !errors.As(err, new(*os.PathError)), fmt.Errorf("lock: %w", err)
 }
 
-// Canonical returns the same name for a directory however it was written, because locks within a
-// process are compared by name. It resolves symbolic links, so that a rename affects the directory
-// and not a link to it.
+// Canonical returns a canonical path for dir, because locks within a process are compared by path. It resolves symbolic
+// links, so that a rename affects the directory and not a link to it.
 func Canonical(fs vfs.FS, dir string) (string, error) {
 	if vfs.Root(fs) != vfs.Default {
 		return dir, nil
@@ -97,14 +95,13 @@ func Canonical(fs vfs.FS, dir string) (string, error) {
 	if lerr != nil || !errors.Is(err, os.ErrNotExist) {
 		return abs, nil
 	}
-	if !filepath.IsAbs(target) { // a link to a directory that does not exist yet
+	if !filepath.IsAbs(target) { // a dangling symlink's relative target is resolved against the link's directory
 		target = filepath.Join(parent, target)
 	}
 	return Canonical(fs, target)
 }
 
-// readFile returns the contents of a file of at most limit bytes; of a larger
-// one, more than limit bytes.
+// readFile reads at most limit+1 bytes of a file, so a result longer than limit means that the file is too large.
 func readFile(fs vfs.FS, path string, limit int64) ([]byte, error) {
 	f, err := fs.Open(path)
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	raftwal "github.com/hashicorp/raft-wal"
 )
 
-// BuildRaft creates an empty stable store and an empty Raft log in a data directory that is being
-// built, on the operating system's file system: Options.Build.
+// BuildRaft implements Options.Build for the OS file system. It creates an empty Raft stable store and an empty Raft
+// log in dir.
 func BuildRaft(dir string) error {
 	stable, err := raftboltdb.NewBoltStore(filepath.Join(dir, "raft", "stable.db"))
 	if err != nil {
@@ -29,10 +29,10 @@ func BuildRaft(dir string) error {
 	return nil
 }
 
-// keyTerm is Raft's key for its term.
+// keyTerm is the stable store key under which hashicorp/raft keeps the current term.
 var keyTerm = []byte("CurrentTerm")
 
-// Term returns Raft's term from a stable store that is not open, 0 if it has none.
+// Term reads the current Raft term from a stable store, which must not be open. It returns 0 if no term is stored.
 func Term(stableDB string) (term uint64, err error) {
 	stable, err := raftboltdb.NewBoltStore(stableDB)
 	if err != nil {
@@ -44,7 +44,7 @@ func Term(stableDB string) (term uint64, err error) {
 	return term, errors.Join(err, stable.Close())
 }
 
-// SetTerm stores Raft's term durably in a stable store that is not open.
+// SetTerm durably writes the Raft term to a stable store, which must not be open.
 func SetTerm(stableDB string, term uint64) error {
 	stable, err := raftboltdb.NewBoltStore(stableDB)
 	if err != nil {

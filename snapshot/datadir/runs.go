@@ -16,30 +16,30 @@ import (
 	"cairn/snapshot"
 )
 
-// runs.json lists the runs of the node on this directory. Each start begins one. A run has a
-// number, and a random part that distinguishes it from runs on a copy of the directory:
+// runs.json lists the runs of the node in this directory, one per process start. A run ID consists of a sequence number
+// and a random tag, which distinguishes it from runs on a copy of the directory:
 //
 //	{"last":12,"runs":["5f3a01bc","77e10a9d", …]}
 //
-// The newest run is the last one. Runs that are too old for the list count as known. Other nodes
-// remember the last run of this node that they met. If the directory does not know that run, it was
-// rolled back, and the node has forgotten votes and entries since then.
+// The newest run is last. Runs that have aged out of the list count as known. Peers remember the last run ID that they
+// saw for this node. If the directory does not know that ID, it has been rolled back, and the node has lost Raft votes
+// and entries.
 const (
 	runsFile = "runs.json"
 	maxRuns  = 4096
 )
 
 type runs struct {
-	Last uint64   `json:"last"` // number of the newest
-	Runs []string `json:"runs"` // random parts, the newest last
+	Last uint64   `json:"last"` // sequence number of the newest run
+	Runs []string `json:"runs"` // random tag of each run, newest last
 }
 
-// Begin stores a new run durably and returns its name.
+// Begin durably records a new run (process start) and returns its ID.
 func (d *Dir) Begin() (string, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var tag [6]byte
-	_, _ = rand.Read(tag[:]) // never fails, by its contract
+	_, _ = rand.Read(tag[:]) // crypto/rand.Read never returns an error
 	next := runs{Last: d.runs.Last + 1, Runs: append(slices.Clone(d.runs.Runs), hex.EncodeToString(tag[:]))}
 	if extra := len(next.Runs) - maxRuns; extra > 0 {
 		next.Runs = next.Runs[extra:]
@@ -51,7 +51,8 @@ func (d *Dir) Begin() (string, error) {
 	return d.runs.name(next.Last), nil
 }
 
-// Knows reports whether a run happened on this directory.
+// Knows reports whether a run ID from Begin is part of this directory's history. An unknown ID indicates that the
+// directory was rolled back.
 func (d *Dir) Knows(run string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -63,22 +64,22 @@ func (d *Dir) Knows(run string) bool {
 	return number+uint64(len(d.runs.Runs)) <= d.runs.Last || d.runs.name(number) == run
 }
 
-// name returns the name of a run in the list.
+// name returns the ID of the run with the given sequence number, which must still be in the list.
 func (r *runs) name(number uint64) string {
 	return fmt.Sprintf("%d-%s", number, r.Runs[uint64(len(r.Runs))-1-(r.Last-number)])
 }
 
-// met.json has the last run of each other server that this node has met:
+// met.json stores the last run ID that this node has seen for each peer, which is used to detect rolled-back disks:
 //
 //	{"node-2~77e10a9d":{"run":"12-5f3a01bc0d2e","reached":4711}}
 const metFile = "met.json"
 
-// Met returns the last meeting with a server, the zero value if there was none.
+// Met returns the run ID and progress last recorded for a peer, or the zero value if there is no record.
 func (d *Dir) Met(server string) nodeid.Meeting {
 	return (*d.met.Load())[server]
 }
 
-// Meet stores the last meetings with servers durably.
+// Meet durably records the latest run ID and progress seen for the given peers.
 func (d *Dir) Meet(met map[string]nodeid.Meeting) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -94,8 +95,8 @@ func (d *Dir) Meet(met map[string]nodeid.Meeting) error {
 	return nil
 }
 
-// Renew durably gives the directory a new server id, because the server's data was rolled back and
-// it has forgotten its votes. It takes effect at the next start.
+// Renew durably assigns a new Raft server ID, which takes effect at the next startup. It is needed after the directory
+// was rolled back, because the old server has lost its votes.
 func (d *Dir) Renew(server string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -118,8 +119,8 @@ func (d *Dir) writeLocked(name string, v any) error {
 	return nil
 }
 
-// readRuns reads both files. Missing or damaged ones count as empty: other nodes then treat this
-// directory as rolled back.
+// readRuns loads runs.json and met.json. Missing or corrupt files are treated as empty. If that loses the run history,
+// peers treat this directory as rolled back.
 func (d *Dir) readRuns() error {
 	met := map[string]nodeid.Meeting{}
 	d.met.Store(&met)
@@ -133,7 +134,7 @@ func (d *Dir) readRuns() error {
 			return nil
 		}
 	}
-	if met == nil { // "null" in the file
+	if met == nil { // the file contained JSON null
 		met = map[string]nodeid.Meeting{}
 	}
 	if uint64(len(d.runs.Runs)) > d.runs.Last {
@@ -142,5 +143,5 @@ func (d *Dir) readRuns() error {
 	return nil
 }
 
-// maxMemory limits the size of either file, in bytes.
+// maxMemory is the size limit in bytes for each of runs.json and met.json.
 const maxMemory = 4 << 20

@@ -14,21 +14,21 @@ import (
 	"cairn/snapshot"
 )
 
-// Site is the place of a data directory that a restore creates. It is locked until Close, so that
-// no node starts there in the meantime.
+// Site is the target directory of a restore. It stays locked until Close, so that no node can start in it during the
+// restore.
 type Site struct {
 	fs   vfs.FS
 	path string
 	lock io.Closer
-	// Made is true if the directory itself was created, and not only its contents.
+	// Made is true if Reserve created the directory.
 	Made bool
 }
 
-// ErrTaken means that there is already a data directory, or something else.
+// ErrTaken means that the restore target already holds a data directory or unrelated files.
 var ErrTaken = errors.New("is not empty")
 
-// Reserve locks the place of a future data directory, and creates the directory if it is missing.
-// It removes the remains of an earlier restore, except for Copied, and a node that never had a log. dir is a result of Canonical.
+// Reserve locks dir as the target of a restore, creating it if necessary. It removes the remains of an earlier restore,
+// except the downloads in Site.Copied, and the files of a node that never had a log. dir must come from Canonical.
 func Reserve(fs vfs.FS, dir string) (*Site, error) {
 	free := func() error {
 		st, err := stateOf(fs, dir)
@@ -58,8 +58,8 @@ func Reserve(fs vfs.FS, dir string) (*Site, error) {
 	return s, nil
 }
 
-// withoutLog reports whether a directory is that of a node which has only waited for a cluster, for example because its service started
-// on an empty disk. If anything can't be read, the answer is no.
+// withoutLog reports whether dir belongs to a node that never joined a cluster, for example because its service started
+// on an empty disk. It returns false on any read error.
 func withoutLog(fs vfs.FS, dir string) bool {
 	n, err := readNode(fs, dir, math.MaxUint32)
 	if err != nil || n.LogID != "" {
@@ -72,15 +72,16 @@ func withoutLog(fs vfs.FS, dir string) bool {
 	return !hasSegment(fs, fs.PathJoin(dir, "logs"))
 }
 
-// nodeParts are the files and directories of a node, except for the lock. node.json is the last, because without it the others are damage.
+// nodeParts lists a node's files and directories, except the lock file, in deletion order. node.json is last, because a
+// directory that has the others without it counts as corrupt.
 var nodeParts = []string{"raft", "logs", "ballast", runsFile, metFile, upgradeFile, signerFile, archiveFile, nodeFile}
 
-// ofNode reports whether a node or a restore has made something with a name in a data directory.
+// ofNode reports whether name is one that a node or a restore creates in a data directory.
 func ofNode(name string) bool {
 	return slices.Contains(nodeParts, strings.TrimSuffix(name, ".tmp")) || slices.Contains([]string{lockFile, buildingName, restoringName, readyName}, name)
 }
 
-// hasSegment reports whether there may be a file with events in a directory or below it.
+// hasSegment reports whether the tree at path may contain a log segment. It returns true on read errors.
 func hasSegment(fs vfs.FS, path string) bool {
 	st, err := fs.Stat(path)
 	if err != nil || !st.IsDir() {
@@ -90,7 +91,8 @@ func hasSegment(fs vfs.FS, path string) bool {
 	return err != nil || slices.ContainsFunc(names, func(name string) bool { return hasSegment(fs, fs.PathJoin(path, name)) })
 }
 
-// removeNode removes a node without a log, if there is one. After a crash in between it is still one.
+// removeNode deletes the files of a node that never had a log, if there are any. If it is interrupted, withoutLog is
+// still true for the directory, so it can be retried.
 func (s *Site) removeNode() error {
 	if _, err := s.fs.Stat(s.fs.PathJoin(s.path, nodeFile)); errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -106,13 +108,14 @@ func (s *Site) removeNode() error {
 	return nil
 }
 
-// Staged returns the directory in which to create the data.
+// Staged returns the staging directory into which the restore writes.
 func (s *Site) Staged() string { return s.fs.PathJoin(s.path, restoringName) }
 
-// Copied returns a directory for files that a later restore can use if this one is interrupted. The caller creates it.
+// Copied returns the directory for downloads, which a later restore can reuse if this one is interrupted. The caller
+// must create it.
 func (s *Site) Copied() string { return s.fs.PathJoin(s.Staged(), copiedName) }
 
-// clear removes what is staged, except for Copied.
+// clear empties the staging directory, except for the downloads in Copied.
 func (s *Site) clear() error {
 	names, err := s.fs.List(s.Staged())
 	if errors.Is(err, os.ErrNotExist) {
@@ -126,11 +129,11 @@ func (s *Site) clear() error {
 	return err
 }
 
-// Lock returns the lock file.
+// Lock returns the path of the lock file.
 func (s *Site) Lock() string { return s.fs.PathJoin(s.path, lockFile) }
 
-// Place puts the complete and durable contents of Staged in place. After an error they may be there
-// or not.
+// Place moves the staged data, which must be complete and durable, into the data directory. After an error, the move
+// may or may not have taken effect.
 func (s *Site) Place() error {
 	err := s.fs.RemoveAll(s.Copied())
 	if err == nil {
@@ -145,17 +148,18 @@ func (s *Site) Place() error {
 	return nil
 }
 
-// Abandon removes everything that was created, and unlocks the place.
+// Abandon removes everything that the restore created and unlocks the directory.
 func (s *Site) Abandon() error {
 	err := s.fs.RemoveAll(s.Staged())
 	names, err2 := s.fs.List(s.path)
-	if s.Made && len(names) == 1 { // the lock
+	if s.Made && len(names) == 1 { // only the lock file remains
 		err2 = s.fs.RemoveAll(s.path)
 	}
 	return errors.Join(err, err2, s.lock.Close())
 }
 
-// Pause removes everything that was staged except for Copied, and unlocks the place. No node starts there.
+// Pause removes the staged data, except the downloads in Copied, and unlocks the directory. The staging directory
+// remains, so a node refuses to start there.
 func (s *Site) Pause() error { return errors.Join(s.clear(), s.lock.Close()) }
 
 // Close unlocks the directory.
