@@ -82,8 +82,8 @@ func TestCheck_DamagedArchive(t *testing.T) {
 func TestRestore_SaysHowLong(t *testing.T) {
 	for want, plan := range map[string]backup.Plan{
 		"": {Fetched: 1 << 20, Computed: 1000},
-		"this takes roughly 10 seconds, or longer on a slow network: compute the state of 2,000,000 events":                                                                 {Computed: 2e6},
-		"this takes roughly 25 minutes, or longer on a slow network: rewrite up to 100,000,000 events, compute the state of 100,000,000 events":                          {Rewritten: 1e8, Computed: 1e8},
+		"this takes roughly 10 seconds, or longer on a slow network: compute the state of 2,000,000 events":                                                                         {Computed: 2e6},
+		"this takes roughly 25 minutes, or longer on a slow network: rewrite up to 100,000,000 events, compute the state of 100,000,000 events":                                     {Rewritten: 1e8, Computed: 1e8},
 		"this takes roughly 3 hours, or longer on a slow network: read " + bytesText(1e12) + ", compute the state of 0 events; an earlier attempt already copied " + bytesText(1e9): {Fetched: 1e12, Kept: 1e9},
 	} {
 		if got := planText(plan); got != want {

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// released are the places in the manual that released programs, settings and alerts name. They must stay for good.
+// released lists the pages and headings that released binaries, settings and alerts refer to. They must keep resolving.
 var released = []string{
 	"agents.md", "deploy.md", "patterns.md", "projections.md", "reference.md", "recovery.md#lost-the-majority",
 	"watch.md#cairnappendsrefused", "watch.md#cairnarchivefails", "watch.md#cairnbackupold", "watch.md#cairncertificateexpires",
@@ -18,6 +18,9 @@ var released = []string{
 	"watch.md#cairnmemberaway", "watch.md#cairnmemberbehind", "watch.md#cairnnextfailurestops", "watch.md#cairnnodesdiffer",
 	"watch.md#cairnnoleader", "watch.md#cairnnotscraped", "watch.md#cairnprojectionblocked", "watch.md#cairnrowslarge",
 	"watch.md#cairnrowsstopped", "watch.md#cairntwoleaders", "watch.md#cairnworkheld", "watch.md#cairnworklate",
+	"watch.md#cairnarchivebehind", "watch.md#cairnslow", "watch.md#cairntokenexpires", "deletion.md", "import.md", "schemas.md", "security.md",
+	"deploy.md#more-nodes-or-fewer", "performance.md#a-slow-node", "projections.md#when-something-fails", "recovery.md#a-disk-is-full",
+	"recovery.md#a-disk-was-rolled-back", "recovery.md#damaged-data", "recovery.md#lost-a-disk", "recovery.md#two-clusters-met",
 }
 
 // The pages that programs name are there: those of releases, and those of today's messages, settings and comments.
@@ -26,7 +29,7 @@ func TestDocuments_NamedByPrograms(t *testing.T) {
 		page, heading, _ := strings.Cut(place, "#")
 		checkPlace(t, "a release", "../../docs/"+page, heading)
 	}
-	named := regexp.MustCompile(`\bdocs/([a-z]+\.md)(?:#([a-z-]+)|,? '([A-Z][a-z ]+)')?`)
+	named := regexp.MustCompile(`\bdocs/([a-z-]+\.md)(?:#([a-z-]+)|,? '([A-Z][a-z ]+)')?`)
 	sources := []string{".go", ".py", ".ts", ".js", ".mjs", ".sh", ".yaml", ".env", ".service"}
 	found := 0
 	err := filepath.WalkDir("../..", func(path string, entry fs.DirEntry, err error) error {

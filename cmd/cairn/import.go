@@ -42,8 +42,8 @@ results: if they do not, open the file in Excel and save it.
 
 A later export may format the same rows differently. Rows without an ID are therefore also
 compared with previously imported events in their streams, if the token can read them. A row
-is skipped if it produces the same event; if --map omits some of its columns, the event must
-also contain a date. Other rows that resemble an earlier event are appended with a warning.
+is skipped if it produces the same event and --map omits none of its non-empty columns.
+Other rows that resemble an earlier event are appended with a warning.
 --alike skip or --alike append applies one choice to all of them. A row with different text
 values is never skipped, even if its date and numbers match.
 

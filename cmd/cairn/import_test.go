@@ -102,7 +102,7 @@ func TestImport_StopsAtError(t *testing.T) {
 		{"nonsense", faulty, nil, 2, "cairn: line 3: body: is not valid JSON"},
 		{"no stream", strings.ReplaceAll(faulty, "nonsense", ""), nil, 2, `cairn: line 4: it has no stream; add "stream" to it, or give --stream`},
 		{"refused", strings.ReplaceAll(faulty, "nonsense", ""), []string{"--stream", "s-0", "--window", "1"}, 4, `cairn: line 6: conflict: stream "s-0" has another event with this id, at position 2` +
-			"\ncairn: warning: repeating this import would double 1 event without an id."},
+			"\ncairn: warning: repeating this import would duplicate 1 event without an id."},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -382,7 +382,7 @@ func TestImport_Rights(t *testing.T) {
 		return fmt.Sprintf(`{"type":"T","stream":%q,"id":%q,"origin":"7@%s"}`, stream, event.NewID(), event.NewID())
 	}
 	foreign := line("order-9")
-	for token, want := range map[string]string{all: "0 new, 5 in the log already", orders: "0 new, 5 in the log already", writer: "is not known: "} {
+	for token, want := range map[string]string{all: "0 new, 5 in the log already", orders: "0 new, 5 in the log already", writer: "could not be compared with the log: "} {
 		t.Setenv("CAIRN_TOKEN", token)
 		if code, out, errs := f.run(t, own, "import", "--dry-run"); code != 0 || !strings.Contains(errs, want) {
 			t.Errorf("dry run: exit %d, %s%s, want %s", code, out, errs, want)

@@ -44,7 +44,7 @@ cairn: 7 events up to line 8: 2 new, 2 in the log already, 1 erased (--erased-an
 	}
 	file := writeFile(t, "c.csv", "No,Total\n1,10\n")
 	code, _, errs := runAt(t, "127.0.0.1:1", "", append([]string{"import", "--dry-run", file}, ownIDs...)...)
-	if code != 0 || !strings.Contains(errs, "cairn: 1 event up to line 2; nothing was appended. Which of them the log has is not known: no node responds") {
+	if code != 0 || !strings.Contains(errs, "cairn: 1 event up to line 2; nothing was appended. They could not be compared with the log: no node responds") {
 		t.Errorf("without a node: exit %d, %s", code, errs)
 	}
 }

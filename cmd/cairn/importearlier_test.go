@@ -81,8 +81,8 @@ func TestImport_NextExport(t *testing.T) {
 // Rows that may be others are never skipped without a word, nor appended without one.
 func TestImport_AlikeRows(t *testing.T) {
 	f := newTestNode(t)
-	const skipped, doubtful = "skipped, because an earlier import has the same events", "warning: 1 line is taken for new, but an earlier import has events that are much the same: 2."
-	const reworded, rent = "the same dates and numbers, and other texts: 2.", "No,Day,Text,Amount\n7,2024-03-01,RENT MAY,-700\n"
+	const skipped, doubtful = "skipped, because an earlier import has the same events", "warning: 1 line is treated as new, but an earlier import has very similar events: 2."
+	const reworded, rent = "the same dates and numbers, and different text: 2.", "No,Day,Text,Amount\n7,2024-03-01,RENT MAY,-700\n"
 	amount := []string{"--map", "data.amount={Amount}"}
 	for i, test := range []struct {
 		first, next string
@@ -106,9 +106,9 @@ func TestImport_AlikeRows(t *testing.T) {
 		{"No,Amount\n7,5\n", "No,Amount,Note\n7,5,a\n", []string{"--alike", "skip"}, 0, skipped},
 		{"No,Amount\n7,5\n", "Amount,No\n5,7\n", []string{"--alike", "append"}, 1, ""},
 		{"No,Amount\n7,5\n", "Amount,No\n5,7\n5,7\n", []string{"--from-line", "3"}, 1, ""},
-		{"No,Amount,Ref\n7,5,a\n", "No,Amount,Ref\n7,5,b\n", amount, 1, "what --map leaves out: Ref."},
+		{"No,Amount,Ref\n7,5,a\n", "No,Amount,Ref\n7,5,b\n", amount, 1, "columns that --map omits: Ref."},
 		{"No,Day,Ref\n7,2024-03-01,a\n", "No,Day,Ref\n7,2024-03-01,b\n", []string{"--map", "data.day={Day}"}, 1,
-			"warning: 1 line is taken for new, but an earlier import has the same events: 2. The rows may differ in what --map leaves out: Ref."},
+			"warning: 1 line is treated as new, but an earlier import has the same events: 2. The rows may differ in columns that --map omits: Ref."},
 		{"No,Amount,Ref\n7,5,a\n", "No,Amount,Ref\n7,5,b\n7,5,a\n", amount, 1, "1 row is in the log already"},
 	} {
 		args := []string{"--type", "T", "--map", fmt.Sprintf("stream=c%d-{No}", i)}

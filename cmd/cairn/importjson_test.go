@@ -31,8 +31,8 @@ func TestImport_JSONFaults(t *testing.T) {
 		{"[{\"n\":1},\n{\"n\":2,\n", "tag=a", 1, `line 2: it is not valid JSON: it ends before`},
 		{`{"17":{"n":1},"18":{"n":2}}`, "id={n}", 0, wrapped + `'.[]'`},
 		{`{"count":2,"items":[{"n":1},{"n":2}]}`, "data.n={n}", 0, wrapped + `'."items"[]'`},
-		{`{"customer":{"n":1}}`, "id={n}", 0, `line 1: n has no text here`},
-		{`{"n":1,"items":[{"n":1,"m":2}]}`, "id={n}-{m}", 0, `line 1: m has no text here`},
+		{`{"customer":{"n":1}}`, "id={n}", 0, `line 1: n is empty here`},
+		{`{"n":1,"items":[{"n":1,"m":2}]}`, "id={n}-{m}", 0, `line 1: m is empty here`},
 	} {
 		args := []string{writeFile(t, "a.json", test.file), "--stream", fmt.Sprint("s-", i), "--continue-on-error"}
 		if test.mapping != "" {
@@ -51,7 +51,7 @@ func TestImport_CorrectedLine(t *testing.T) {
 	const rows = "who,n\na,1\na,1\nb,%s\nc,4\n"
 	args := []string{"--type", "T", "--stream", "s", "--number", "n"}
 	_, _, errs := f.imported(t, fmt.Sprintf(rows, "x"), args...)
-	if !strings.HasSuffix(errs, "would double 2 events without an id. Correct the line, and continue with --from-line 4\n") {
+	if !strings.HasSuffix(errs, "would duplicate 2 events without an id. Correct the line, and continue with --from-line 4\n") {
 		t.Errorf("got %s", errs)
 	}
 	if _, _, errs := f.imported(t, fmt.Sprintf(rows, "3"), append(args, "--dry-run")...); !strings.Contains(errs, "warning: 4 events have no id") {

@@ -91,7 +91,7 @@ func TestImport_MapFaults(t *testing.T) {
 		file, want string
 		args       []string
 	}{
-		{"No,Who\n7,a\n,b\n", `line 3: No has no text here, and the stream is made of it`, []string{"--map", "stream=c-{No}"}},
+		{"No,Who\n7,a\n,b\n", `line 3: No is empty here, but is needed for the stream`, []string{"--map", "stream=c-{No}"}},
 		{"No,Who\n4.00638E+12,a\n", `line 2: No: the spreadsheet has shortened this number to 4.00638E+12`, []string{"--map", "stream=c-{No}"}},
 		{"No,Who\n4.00638133393E+15,a\n", `line 2: No: the spreadsheet has lost the last digits of this number, 4.00638133393E+15`, []string{"--map", "stream=c-{No}"}},
 		{spreadsheet(t, "1234567890123450000", "a"), `line 2: No: the spreadsheet has lost the last digits of this number, 1.23456789012345E+18`, []string{"--map", "stream=c-{No}"}},
@@ -99,10 +99,10 @@ func TestImport_MapFaults(t *testing.T) {
 		{"No,Who\n####,a\n", `line 2: No: the spreadsheet has #### here instead of a value`, []string{"--map", "stream=c-{No}"}},
 		{"No,Who\n7,a\n", `line 1: there is no column "Nr": line 1 has No, Who`, []string{"--map", "stream=c-{Nr}"}},
 		{"No,Who\n7,a\n", `--map: "stream": write it like 'stream=order-{Order No}'`, []string{"--map", "stream"}},
-		{"No,Who\n7,a\n", `--map: "strem" is none of stream, type, `, []string{"--map", "strem=c-{No}"}},
+		{"No,Who\n7,a\n", `--map: "strem" is not one of stream, type, `, []string{"--map", "strem=c-{No}"}},
 		{"No,Who\n7,Zo\xeb\n", `line 2: it is not UTF-8; name its encoding: --encoding windows-1252 reads "Zoë", `, []string{"--map", "stream=c-{No}"}},
 		{`[1]`, `line 1: it is not a JSON object`, []string{"--map", "stream=c-{No}"}},
-		{`{"No":{"a":1}}`, `line 1: No is no text or number, and the stream is made of it`, []string{"--map", "stream=c-{No}"}},
+		{`{"No":{"a":1}}`, `line 1: No is not a string or number, but is needed for the stream`, []string{"--map", "stream=c-{No}"}},
 	} {
 		code, out, errs := f.run(t, "", append([]string{"import", writeFile(t, "file", test.file), "--type", "T"}, test.args...)...)
 		if code == 0 || !strings.Contains(errs, test.want) {

@@ -15,7 +15,7 @@ import (
 	"cairn/server"
 )
 
-var writeReference = flag.Bool("write-reference", false, "write the generated pages of docs/ anew")
+var writeReference = flag.Bool("write-reference", false, "regenerate the generated pages in docs/")
 
 // docs/reference.md has every flag and command there is, and the limits: `make generate` writes it.
 func TestReference(t *testing.T) { checkGenerated(t, "../../docs/reference.md", reference(t)) }
@@ -28,16 +28,16 @@ func checkGenerated(t *testing.T, file, want string) {
 		}
 	}
 	if readText(t, file) != want {
-		t.Errorf("%s is not what its source says: make generate", file)
+		t.Errorf("%s is out of date; run make generate", file)
 	}
 }
 
 func reference(t *testing.T) string {
 	var b strings.Builder
-	b.WriteString("# Commands, flags and limits\n\nGenerated from the programs. `--help` of a command has examples.\n\n" +
+	b.WriteString("# Commands, flags and limits\n\nThis page is generated from the source. Run a command with `--help` for examples.\n\n" +
 		"## A node\n\n`cairn-node` and `cairn serve` are the same command. " +
-		"In the config file a setting is written as `advertise_http: …`.\n\n" +
-		"| flag | variable | |\n|---|---|---|\n")
+		"In the config file, use underscores in setting names, as in `advertise_http: …`.\n\n" +
+		"| Flag | Environment variable | Description |\n|---|---|---|\n")
 	server.EachFlag(func(name, value, variable, help string) {
 		if variable != "" {
 			variable = "`" + variable + "`"
@@ -45,16 +45,16 @@ func reference(t *testing.T) string {
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", strings.TrimSpace("-"+name+" "+value), variable, inCell.Replace(help))
 	})
 	root := (&app{}).newRoot()
-	b.WriteString("\n## Flags of every command of `cairn`\n\n`…` after a value: the flag can be repeated.\n\n")
+	b.WriteString("\n## Global flags\n\nEvery `cairn` command accepts these. `…` after a value marks a repeatable flag.\n\n")
 	for _, f := range flagsOf(root.PersistentFlags()) {
 		fmt.Fprintf(&b, "- %s\n", f)
 	}
 	shared := sharedFlags(root)
-	b.WriteString("\n## Flags of several commands\n\n")
+	b.WriteString("\n## Shared flags\n\n")
 	for _, name := range slices.Sorted(maps.Keys(shared)) {
 		fmt.Fprintf(&b, "- %s\n", shared[name])
 	}
-	b.WriteString("\n## Commands\n\nFlags without an explanation are [explained above](#flags-of-several-commands).\n")
+	b.WriteString("\n## Commands\n\nFlags listed without a description are [shared flags](#shared-flags).\n")
 	for _, c := range root.Commands() {
 		switch {
 		case c.Name() == "help":
@@ -69,7 +69,7 @@ func reference(t *testing.T) string {
 				writeFlags(&b, sub, shared, "  ")
 			}
 			for _, f := range flagsOf(c.PersistentFlags()) {
-				fmt.Fprintf(&b, "- all: %s\n", f)
+				fmt.Fprintf(&b, "- all subcommands: %s\n", f)
 			}
 		default:
 			fmt.Fprintf(&b, "\n### `%s`\n\n%s.\n", useOf(c), c.Short)

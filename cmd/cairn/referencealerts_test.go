@@ -9,12 +9,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-const watchHead = "# Alerts and metrics\n\n" +
-	"Generated from [alerts.yaml](../deploy/monitoring/alerts.yaml). [Set up Prometheus](../deploy/README.md#prometheus-and-grafana) to get them.\n\n" +
-	"## Metrics\n\nEach node lists its metrics, with what they mean:\n\n" +
-	"```sh\ncurl -s http://127.0.0.1:7010/metrics | grep '^# HELP cairn_'\n```\n\n## Alerts\n"
-
-// docs/watch.md says what the alerts say themselves: `make generate` writes it.
+// The last section of docs/watch.md must match the alert descriptions. `make generate` rewrites that section and keeps
+// the text above it.
 func TestReference_Alerts(t *testing.T) {
 	var file struct {
 		Groups []struct {
@@ -27,9 +23,11 @@ func TestReference_Alerts(t *testing.T) {
 	if err := yaml.Unmarshal([]byte(readText(t, "../../deploy/monitoring/alerts.yaml")), &file); err != nil {
 		t.Fatal(err)
 	}
-	link := regexp.MustCompile(`docs/([a-z]+\.md(?:#[a-z-]+)?)`)
+	link := regexp.MustCompile(`docs/([a-z-]+\.md(?:#[a-z-]+)?)`)
+	const page, heading = "../../docs/watch.md", "\n## Alerts\n"
+	intro, _, _ := strings.Cut(readText(t, page), heading)
 	var b strings.Builder
-	b.WriteString(watchHead)
+	b.WriteString(intro + heading)
 	for _, rule := range file.Groups[0].Rules {
 		if rule.Alert == "" {
 			continue
@@ -40,5 +38,5 @@ func TestReference_Alerts(t *testing.T) {
 		}
 		fmt.Fprintf(&b, "\n### %s\n\n(%s) %s\n", rule.Alert, rule.Labels["severity"], link.ReplaceAllString(description, "[$1]($1)"))
 	}
-	checkGenerated(t, "../../docs/watch.md", b.String())
+	checkGenerated(t, page, b.String())
 }

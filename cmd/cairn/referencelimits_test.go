@@ -17,24 +17,24 @@ import (
 var limits = [][2]string{
 	{"an event", "{event MaxData bytes} of data, {event MaxMeta bytes} of `meta`, {event MaxTags} tags"},
 	{"an append", "{event MaxAppendBytes bytes}, {event MaxAppendEvents} events, {event MaxConditions} conditions"},
-	{"names", "{event MaxStream bytes} for a stream, {event MaxType bytes} for a type, {event MaxID bytes} for an id, {event MaxTag bytes} for a tag"},
-	{"a projection", "{fsm/projection MaxDefinition bytes}, with {fsm/projection maxRules} expressions and {fsm/projection maxParts} parts of one event"},
-	{"all projections", "{fsm/projection maxProjections} of them, with {fsm/projection maxDefinitions bytes} of definitions"},
+	{"names", "{event MaxStream bytes} for a stream, {event MaxType bytes} for a type, {event MaxID bytes} for an ID, {event MaxTag bytes} for a tag"},
+	{"a projection", "{fsm/projection MaxDefinition bytes}, with {fsm/projection maxRules} expressions and {fsm/projection maxParts} parts per event"},
+	{"all projections", "{fsm/projection maxProjections} projections, with {fsm/projection maxDefinitions bytes} of definitions"},
 	{"a row", "{fsm/projection MaxState bytes}, and {fsm/projection MaxKey bytes} for its key"},
 	{"a stream's state without a projection", "{fsm/projection maxMergedState bytes}"},
 	{"an expression", "{fsm/projection/expr MaxSource bytes}, with loops nested {fsm/projection/expr MaxNesting} deep"},
 	{"an evaluation", "{fsm/projection/expr maxWork} steps, {fsm/projection/expr maxText bytes} of computed text"},
 	{"all evaluations of an append", "{fsm/projection maxBudget} steps"},
 	{"the pattern of `matches`", "{fsm/projection/expr maxPattern bytes}, {fsm/projection/expr maxRepeats} repeats"},
-	{"a schema", "{fsm/projection/schema MaxSchema bytes}, with {fsm/projection/schema maxParts} schemas inside it, and " +
+	{"a schema", "{fsm/projection/schema MaxSchema bytes}, with {fsm/projection/schema maxParts} subschemas and " +
 		"{fsm/projection/schema maxPatterns} patterns of {fsm/projection/schema maxPattern bytes}"},
 	{"an upcast or downcast", "{fsm/projection/schema MaxUpcast bytes}, {fsm/projection/schema maxExamples} examples"},
-	{"all schemas", "{fsm/projection maxSchemas} of them, with {fsm/projection/schema maxTotal bytes}"},
+	{"all schemas", "{fsm/projection maxSchemas} schemas, totalling {fsm/projection/schema maxTotal bytes}"},
 	{"a number that a schema checks", "{fsm/projection/schema maxDigits} digits, and an exponent of {fsm/projection/schema maxExponent}"},
 }
 
 func writeLimits(t *testing.T, b *strings.Builder) {
-	b.WriteString("\n## Limits\n\nPrograms get those of requests from `GET /v1/limits`.\n\n| | at most |\n|---|---|\n")
+	b.WriteString("\n## Limits\n\nClients can read the request limits from `GET /v1/limits`.\n\n| Item | Maximum |\n|---|---|\n")
 	for _, row := range limits {
 		text := regexp.MustCompile(`\{[^}]+\}`).ReplaceAllStringFunc(row[1], func(named string) string {
 			words := strings.Fields(strings.Trim(named, "{}"))

@@ -16,9 +16,9 @@ func TestSQL_Warnings(t *testing.T) {
 	n.Add(event.Event{Stream: "bank-account-2", Type: "Paid", Data: []byte(`{"amount":"7","total":1,"huge":100000000000000000001}`)})
 	n.ok(t, `{"name":"paid"}`, "projection", "apply", "-f", "-")
 	for _, test := range []struct{ query, flags, want, warning string }{
-		{"select count(*) n from paid where amount > 10", "", "2", "compares texts (paid.amount has '7') with numbers (10)"},
-		{"select count(*) n from paid where amount > 10", "", "2", "compares texts (paid.amount has '7') with numbers (10)"},
-		{"select count(*) n from events where data->>'amount' > 10", "", "2", "compares texts (events.data->>'amount' has '7')"},
+		{"select count(*) n from paid where amount > 10", "", "2", "compares strings (paid.amount has '7') with numbers (10)"},
+		{"select count(*) n from paid where amount > 10", "", "2", "compares strings (paid.amount has '7') with numbers (10)"},
+		{"select count(*) n from events where data->>'amount' > 10", "", "2", "compares strings (events.data->>'amount' has '7')"},
 		{"select count(*) n from paid where cast(amount as real) > 10", "", "1", ""},
 		{"select t * -1 / 2 n from (select max(total) t from paid)", "", "-40.5", ""},
 		{"select max(version) / 2 n from events", "", "0", "cuts off the fraction"},
@@ -28,7 +28,7 @@ func TestSQL_Warnings(t *testing.T) {
 		{"select max(id) n from paid", "", "9007199254740993", ""},
 		{"select count(*) n from events where category = 'bank-account'", "", "0", `"bank-account" can never match`},
 		{"select count(*) n from (select category c from events) where c in ('a', 'b', 'c', 'bank-account')", "", "0", "stream like 'bank-account-%'"},
-		{"select count(*) n from events where stream = '$erasures'", "", "0", "lacks the store's own streams"},
+		{"select count(*) n from events where stream = '$erasures'", "", "0", "excludes system streams"},
 		{"select count(*) n from events where type = ''", "", "0", "must not be empty"},
 		{"select count(*) n from events where stream = 'order-1'", "--category bank", "0", `it is not of the category "bank"`},
 		{"select count(*) n from events where category = 'order'", "--category bank", "0", "--category leaves it out"},

@@ -15,47 +15,48 @@ import (
 	"cairn/event"
 )
 
-// comparison finds out what a log has of the events of a file, before any is appended. It reads the events of the
-// same streams, because that is many times faster than to ask for each event, unless there are far too many of
-// them. It looks at some events of the file at a time, so memory does not grow with it. One goroutine uses it.
+// comparison determines which events of a file are already in the log, before any are appended. It scans the file's
+// streams, which is much faster than looking up each event unless those streams are far larger than the file. It works
+// in batches to bound its memory. It is not safe for concurrent use.
 type comparison struct {
-	anew   bool // erased events are to be appended anew
+	anew   bool // erased events are reimported under new IDs
 	rows   []*comparedEvent
 	byKey  map[eventKey]*comparedEvent
-	prefix string // that the names of all streams have
-	bytes  int    // data of rows
+	prefix string // common prefix of the batch's stream names
+	bytes  int    // total payload size of the batch
 
 	unseen unseenEvents
 
 	news, known, erased int
 	failed              func(line int, err error) // called for each event that would be refused
-	ids                 map[eventKey]string       // of events that were erased: the ids under which they are appended anew
+	ids                 map[eventKey]string       // replacement IDs for reimporting erased events
 }
 
 const (
 	// maxCompared and maxComparedBytes limit the events that are held in memory.
 	maxCompared      = 1 << 17
 	maxComparedBytes = 64 << 20
-	// scanFactor is how many events may be read for each one of the file. Beyond that, asking is faster.
+	// scanFactor is how many log events may be scanned per event of the file. Beyond that, individual lookups are
+	// faster.
 	scanFactor = 16
-	// concurrentLookups is how many events are asked for at the same time.
+	// concurrentLookups is the number of parallel lookups by event ID.
 	concurrentLookups = 32
 )
 
 type eventKey struct{ stream, id string }
 
-// comparedEvent is an event of the file, and what the log has under its id.
+// comparedEvent is an event from the file and the result of looking up its ID in the log.
 type comparedEvent struct {
 	line    int
 	event   event.Event
 	rowID   bool
-	attempt int   // 1 = the log has this id, 2 = also ID~2, and so on
-	erased  bool  // the log has erased its event of the last attempt
-	refused error // the log has another event
+	attempt int   // highest ID variant found in the log: 1 for ID, 2 for ID~2, and so on
+	erased  bool  // the stored event with the highest ID variant is erased
+	refused error // set if the log has a different event with this ID
 }
 
-// nextID returns the id under which an event is appended anew if its data were erased: 17, 17~2, 17~3. The log
-// knows each id for good.
+// nextID returns the ID for reimporting an erased event: 17, 17~2, 17~3. A new ID is needed because the log remembers
+// every ID permanently.
 func nextID(id string, attempt int) string {
 	if attempt < 2 {
 		return id
@@ -104,7 +105,7 @@ func (s *comparison) forget() { s.rows, s.byKey, s.bytes = nil, nil, 0 }
 
 func (s *comparison) full() bool { return len(s.rows) >= maxCompared || s.bytes >= maxComparedBytes }
 
-// finish looks at what the log has, and counts the events that were added.
+// finish compares the current batch with the log, updates the counters, and clears the batch.
 func (s *comparison) finish(ctx context.Context, c *client.Client) error {
 	all, err := s.scan(ctx, c)
 	if err == nil && !all {
@@ -140,7 +141,7 @@ func (s *comparison) finish(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// conflict says why a log that has an event refuses another one with its id.
+// conflict returns the error for e, whose ID is already used by the different stored event there.
 func conflict(there, e *event.Event, rowID bool) error {
 	retagged := *e
 	retagged.Tags = there.Tags
@@ -155,7 +156,7 @@ func conflict(there, e *event.Event, rowID bool) error {
 	return fmt.Errorf("conflict: stream %q has another event with this id, at position %d", e.Stream, there.Position)
 }
 
-// noteExisting notes an event of the log under an id of the file.
+// noteExisting records that the log contains e under a variant of r's ID.
 func (r *comparedEvent) noteExisting(e *event.Event, attempt int) {
 	if attempt <= r.attempt {
 		return
@@ -181,7 +182,7 @@ func (s *comparison) scan(ctx context.Context, c *client.Client) (all bool, err 
 			if r := s.byKey[eventKey{e.Stream, e.ID}]; r != nil {
 				r.noteExisting(e, 1)
 			}
-			if at := strings.LastIndexByte(e.ID, '~'); at > 0 { // it was appended anew
+			if at := strings.LastIndexByte(e.ID, '~'); at > 0 { // a ~ suffix marks a reimported event
 				attempt, _ := strconv.Atoi(e.ID[at+1:])
 				if r := s.byKey[eventKey{e.Stream, e.ID[:at]}]; r != nil && nextID(e.ID[:at], attempt) == e.ID {
 					r.noteExisting(e, attempt)

@@ -16,19 +16,19 @@ import (
 // shownEvents is how many events --dry-run prints.
 const shownEvents = 10
 
-// dryRun is what --dry-run has seen.
+// dryRun holds the state and counters of an import with --dry-run.
 type dryRun struct {
 	*importer
 	file       *importFile
 	comparison comparison
-	c          *client.Client // nil = no node was asked yet, or none answers
-	askErr     error          // why no node was asked
+	c          *client.Client // nil until connected, or if no node responds
+	askErr     error          // error that prevented the comparison with the log
 
 	events, last, faults, conflicts, withoutID int
 }
 
-// try prints the first events, and the faults of all others. Of stdin, which may have no end, it
-// reads no more than it prints. If a node answers, it also counts which events the log has.
+// try performs a dry run: it prints the first events and validates the rest. From stdin, which may be endless, it reads
+// only the events that it prints. If a node responds, it also counts the events that are already in the log.
 func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, stdin bool) error {
 	t := &dryRun{importer: im}
 	t.comparison = comparison{anew: im.flags.ErasedAnew, failed: t.conflict}
@@ -44,7 +44,7 @@ func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, std
 	if err != nil {
 		return err
 	}
-	defer func() { _ = file.close() }() // only temporary files
+	defer func() { _ = file.close() }() // close only removes temporary files
 	t.file = file
 	if err := t.read(ctx, stdin); err != nil {
 		return err
@@ -120,7 +120,7 @@ func (t *dryRun) conflict(line int, err error) {
 	}
 }
 
-// connect reports whether a node answers.
+// connect connects on first use and reports whether the cluster is usable.
 func (t *dryRun) connect(ctx context.Context) bool {
 	if t.c == nil && t.askErr == nil {
 		t.c, _, t.askErr = t.command.Connect(ctx)
@@ -128,7 +128,7 @@ func (t *dryRun) connect(ctx context.Context) bool {
 	return t.askErr == nil
 }
 
-// ask finds out what the log has, if a node answers.
+// ask compares the buffered events with the log, or discards them if no node responds.
 func (t *dryRun) ask(ctx context.Context) {
 	if t.connect(ctx) {
 		t.askErr = t.comparison.finish(ctx, t.c)
@@ -153,7 +153,7 @@ func (t *dryRun) summary() {
 	case t.file.flags.Data != "":
 		say("%s; nothing was appended", what)
 	case t.askErr != nil:
-		say("%s; nothing was appended. Which of them the log has is not known: %s", what, t.flags.explain(t.askErr))
+		say("%s; nothing was appended. They could not be compared with the log: %s", what, t.flags.explain(t.askErr))
 	default:
 		parts := []string{words.Thousands(s.news) + " new", words.Thousands(s.known) + " in the log already"}
 		if s.erased > 0 {
@@ -165,7 +165,7 @@ func (t *dryRun) summary() {
 		say("%s: %s; nothing was appended", what, strings.Join(parts, ", "))
 		allAreNew := s.news == t.events && s.news > 0
 		if m := t.file.flags.Table.mapping; m != nil && m.commonTag() == "" && allAreNew {
-			say("with a tag for all events, such as --map tag=import:orders, 'cairn erase --tag' can take the import back")
+			say("with a tag for all events, such as --map tag=import:orders, 'cairn erase --tag' can later erase the imported data")
 		}
 	}
 }

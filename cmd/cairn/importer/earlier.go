@@ -17,21 +17,22 @@ import (
 	"cairn/event"
 )
 
-// earlierImports recognizes rows that the log has under another id, because an earlier export spelled them in another way.
+// earlierImports detects rows that are already in the log under a different ID, because an earlier export formatted
+// them differently.
 //
-// It counts the spare events of the file's streams: those whose ids were made of rows, but of no row of this file. Each
-// spare event stands for one row at most. So a row that happened once more is appended, wherever it stands in the file. One
-// goroutine at a time uses it.
+// It counts the spare events in the file's streams: events with a row-derived ID that matches no row of this file. Each
+// spare event matches at most one row, so an additional occurrence of a row is appended wherever it appears in the
+// file. It is not safe for concurrent use.
 type earlierImports struct {
 	flags  *Options
 	notes  *alikeNotes
-	counts counts // by the keys below
+	counts counts // keyed by idKey, sortKey, erasedKey and the rowContent keys
 
 	rows    int
-	streams map[string]bool // of the file, up to maxListedStreams
-	prefix  string          // that all of them have
-	fields  map[string]bool // in the data of the file's events
-	shapes  [][]string      // which of these fields the spare events have
+	streams map[string]bool // the file's streams, up to maxListedStreams
+	prefix  string          // common prefix of the file's stream names
+	fields  map[string]bool // field names in the data of the file's events
+	shapes  [][]string      // distinct subsets of fields that occur in earlier imported events
 	spare   int
 }
 
@@ -40,11 +41,12 @@ const (
 	maxListedStreams = 1 << 16
 	// maxEarlierKeys limits the memory of counts to some 60 MB. A row needs up to five keys.
 	maxEarlierKeys = 1 << 20
-	// maxShapes limits the work for a row. Only warnings depend on it.
+	// maxShapes limits the number of field sets that each row is compared with. It affects only the detection of
+	// similar rows, not of identical ones.
 	maxShapes = 32
 )
 
-// What counts has under an idKey.
+// These values, stored in counts under an idKey, record whether an ID occurs only in the file or also in the log.
 const (
 	idInFile = 1
 	idInBoth = 2
@@ -56,14 +58,15 @@ func keyOf(parts ...string) countKey {
 }
 
 func idKey(stream, id string) countKey {
-	id, _, _ = strings.Cut(id, "~") // see nextID
+	id, _, _ = strings.Cut(id, "~") // strip the suffix that nextID adds to reimported events
 	return keyOf("id", stream, id)
 }
 
-// sortKey stands for all events of a type in a stream.
+// sortKey returns the counter key for e's combination of stream and type.
 func sortKey(e *event.Event) countKey { return keyOf("sort", e.Stream, e.Type) }
 
-// erasedKey counts the spare events that can't be compared.
+// erasedKey returns the key that counts earlier imported events of e's stream and type that were erased and cannot be
+// compared.
 func erasedKey(e *event.Event) countKey { return keyOf("erased", e.Stream, e.Type) }
 
 // read reads the file, and then the events of its streams.
@@ -82,7 +85,7 @@ func (s *earlierImports) read(ctx context.Context, c *client.Client, im *importe
 		return err
 	}
 	if err = s.readLog(ctx, c); isForbidden(err) {
-		s.flags.printf("the token may not read the streams, so rows of earlier imports are recognized only if they are spelled as they were then")
+		s.flags.printf("the token may not read the streams, so rows of earlier imports are recognized only if their formatting is unchanged")
 		err = nil
 	}
 	return errors.Join(err, s.counts.err)
@@ -105,8 +108,8 @@ func (s *earlierImports) addRow(e *event.Event) {
 	}
 }
 
-// readLog reads all streams with the common prefix. If these have far more events than the file, or if the node refuses
-// that, it goes on stream by stream.
+// readLog reads all streams with the common prefix. If they contain far more events than the file, or the token may not
+// read them all, it falls back to reading the file's streams one by one.
 func (s *earlierImports) readLog(ctx context.Context, c *client.Client) error {
 	isListed, left, done := len(s.streams) < maxListedStreams, ScanLimit(s.rows), uint64(0)
 	isWhole := true
@@ -166,7 +169,8 @@ func (s *earlierImports) addEvent(e *event.Event) {
 	}
 }
 
-// recognize decides whether a row repeats a spare event.
+// recognize sets p.repeats if the row duplicates an event that was imported under another ID, and records near matches
+// for warnings.
 func (s *earlierImports) recognize(p *parsed) error {
 	e := &p.event
 	if s.spare == 0 || s.counts.get(idKey(e.Stream, e.ID)) == idInBoth {
@@ -187,7 +191,7 @@ func (s *earlierImports) recognize(p *parsed) error {
 		list = &s.notes.partial
 	case isAlike:
 		list = &s.notes.doubtful
-	case isReworded: // never skipped, because it may be another payment of that day
+	case isReworded: // never skip it: it could be a second payment of the same amount on the same day
 		list = &s.notes.reworded
 	case !s.flags.ErasedAnew && take(erasedKey(e)):
 		list = &s.notes.unknown
@@ -198,7 +202,7 @@ func (s *earlierImports) recognize(p *parsed) error {
 	return s.counts.err
 }
 
-// hasNewStreams reports whether the log had none of the streams that --map can name, when the import first asked.
+// hasNewStreams reports whether the log had no stream with the --map stream prefix at the time of the first call.
 func (im *importer) hasNewStreams(ctx context.Context, c *client.Client) (bool, error) {
 	m := im.flags.Table.mapping
 	hasStreamPrefix := m != nil && m.stream != nil && !m.stream[0].field
@@ -212,7 +216,7 @@ func (im *importer) hasNewStreams(ctx context.Context, c *client.Client) (bool, 
 	return im.newStreams, nil
 }
 
-// findFormer finds out whether release 0.4 has imported a row that it read in another way.
+// findFormer sets p.repeats if release 0.4, which parsed the row differently, has already imported it.
 func (im *importer) findFormer(ctx context.Context, c *client.Client, p *parsed) error {
 	if p.former == nil || p.repeats || p.newID {
 		return nil
@@ -236,7 +240,7 @@ func (im *importer) findFormer(ctx context.Context, c *client.Client, p *parsed)
 	if there.Erased && (hasSameID || im.flags.ErasedAnew) {
 		return nil
 	}
-	isAsNow := hasSameID && event.SameContent(&there, &p.event) // the cell is in no field of the event
+	isAsNow := hasSameID && event.SameContent(&there, &p.event) // the differently parsed cell is not used in the event
 	if !isAsNow && event.SameContent(&there, p.former) {
 		p.repeats = true
 		im.alike.add(&im.alike.former, p)
@@ -244,7 +248,7 @@ func (im *importer) findFormer(ctx context.Context, c *client.Client, p *parsed)
 	return nil
 }
 
-// findFormerStream warns once if release 0.4 would have put a row into another stream, and that stream is there.
+// findFormerStream warns once if release 0.4 would have put a row into a different stream, and that stream exists.
 func (im *importer) findFormerStream(ctx context.Context, c *client.Client, p *parsed) error {
 	if p.former.Stream == p.event.Stream || im.alike.warnedOfStream {
 		return nil
@@ -256,16 +260,16 @@ func (im *importer) findFormerStream(ctx context.Context, c *client.Client, p *p
 	if err == nil {
 		im.alike.warnedOfStream = true
 		im.flags.printf("warning: line %d belongs to the stream %s, but earlier releases have put such rows into %s, because they read the cell in another way. "+
-			"To go on there, give the column the format General, or add --keep-apostrophes", p.line, words.Printable(p.event.Stream), words.Printable(p.former.Stream))
+			"To keep using that stream, give the column the format General, or add --keep-apostrophes", p.line, words.Printable(p.event.Stream), words.Printable(p.former.Stream))
 	}
 	return err
 }
 
-// alikeNotes are the lines that have been compared with earlier imports by more than their ids.
+// alikeNotes collects the lines that matched earlier imports by content rather than by ID, for the final summary.
 type alikeNotes struct {
 	mu                                                    sync.Mutex
-	skipped, partial, doubtful, reworded, unknown, former lineList // under mu
-	unmapped                                              []string // under mu: the first fields that the lines of partial leave out
+	skipped, partial, doubtful, reworded, unknown, former lineList // guarded by mu
+	unmapped                                              []string // first few fields that --map omits from the lines in partial; guarded by mu
 	warnedOfStream                                        bool     // only the goroutine that reads the file uses it
 }
 
@@ -287,17 +291,17 @@ func (n *alikeNotes) say(printf func(format string, args ...any)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.partial.n > 0 {
-		printf("warning: %s taken for new, but an earlier import has the same events: %s. The rows may differ in what --map leaves out: %s. If that doesn't tell rows apart, --alike skip leaves such lines out",
+		printf("warning: %s treated as new, but an earlier import has the same events: %s. The rows may differ in columns that --map omits: %s. If those do not distinguish rows, use --alike skip",
 			words.Plural(n.partial.n, "line is", "lines are"), n.partial.names, strings.Join(n.unmapped, ", "))
 	}
 	for _, note := range []struct {
 		lines lineList
 		text  string
 	}{
-		{n.skipped, "%s skipped, because an earlier import has the same events, from rows with another spelling or other columns: %s. If the same happened once more, add --alike append"},
-		{n.doubtful, "warning: %s taken for new, but an earlier import has events that are much the same: %s. --alike skip leaves such lines out"},
-		{n.reworded, "warning: %s taken for new, but an earlier import has events with the same dates and numbers, and other texts: %s. If they are the same, leave them out with --from-line or --to-line"},
-		{n.unknown, "warning: %s taken for new, but the log has erased events of an earlier import, which can't be compared: %s"},
+		{n.skipped, "%s skipped, because an earlier import has the same events, from rows with different formatting or columns: %s. If these are new occurrences, add --alike append"},
+		{n.doubtful, "warning: %s treated as new, but an earlier import has very similar events: %s. --alike skip omits such lines"},
+		{n.reworded, "warning: %s treated as new, but an earlier import has events with the same dates and numbers, and different text: %s. If they are duplicates, exclude them with --from-line or --to-line"},
+		{n.unknown, "warning: %s treated as new, but the log has erased events of an earlier import, which can't be compared: %s"},
 		{n.former, "%s skipped, because an earlier import has the same rows, with cells that it read in another way: %s. To correct these events, erase them and add --erased-anew"},
 	} {
 		if note.lines.n > 0 {

@@ -15,13 +15,12 @@ import (
 	"cairn/event"
 )
 
-// existingEvents finds events of an import that the log has already. The cluster recognizes most of them by
-// their ids. It does not if the event was appended together with others, or if its id was made by the
-// server under an older cluster version.
+// existingEvents finds imported events that are already in the log. The cluster deduplicates most of them by ID, but
+// not an event that was part of a multi-event append, or whose ID the server generated under an older cluster version.
 //
-// It first looks at the position from which the event was exported. Position and log id alone prove
-// nothing: a restored log, or one whose disks were rolled back, has other events there. One goroutine
-// uses it.
+// It first checks the position from which the event was exported. It compares the event there, because position and log
+// ID are not enough: a restored or rolled-back log can have a different event at that position. It is not safe for
+// concurrent use.
 type existingEvents struct {
 	c       *client.Client
 	cluster client.Cluster
@@ -31,8 +30,8 @@ type existingEvents struct {
 
 	restricted bool // the token may not read all streams, so events are not looked up by position
 
-	created       time.Time       // creation of the log; zero = not read yet
-	recognizesAll bool            // the cluster recognizes all ids that it has made
+	created       time.Time       // creation time of the log; zero until read
+	recognizesAll bool            // the cluster deduplicates all server-generated IDs
 	streams       map[string]bool // whether a stream existed when the import reached it
 }
 
@@ -41,12 +40,12 @@ const (
 	maxExistingPage = 1000
 	// maxKnownStreams is the largest number of remembered streams.
 	maxKnownStreams = 1 << 20
-	// maxClockDifference is the largest difference between the clocks of two nodes.
+	// maxClockDifference is the assumed upper bound on clock skew between nodes.
 	maxClockDifference = time.Minute
 )
 
-// find returns the event of the log with e's stream and id. It returns nil if there is none, or if
-// the cluster will recognize the repetition itself.
+// find returns the stored event with e's stream and ID. It returns nil if there is none, or if the cluster will
+// deduplicate e itself.
 func (s *existingEvents) find(ctx context.Context, e *event.Event, at logPosition) (*event.Event, error) {
 	there, err := s.at(ctx, at)
 	isSame := there != nil && there.Stream == e.Stream && there.ID == e.ID
@@ -58,7 +57,7 @@ func (s *existingEvents) find(ctx context.Context, e *event.Event, at logPositio
 	}
 	found, err := s.byID(ctx, e)
 	if isForbidden(err) {
-		return nil, fmt.Errorf("stream %q may have this event already, under an id that this log made before cluster version %d: give the token the right to read the stream (%w)",
+		return nil, fmt.Errorf("stream %q may have this event already, under an id that this log generated before cluster version %d: the token needs permission to read the stream (%w)",
 			e.Stream, event.ClusterVersionPlaceIDs, err)
 	}
 	return found, err
@@ -66,14 +65,14 @@ func (s *existingEvents) find(ctx context.Context, e *event.Event, at logPositio
 
 func (s *existingEvents) byID(ctx context.Context, e *event.Event) (*event.Event, error) {
 	found, err := s.c.EventByID(ctx, e.Stream, e.ID, client.ReadOptions{Raw: true})
-	if client.IsNotFound(err) { // also from a node that can't look up ids
+	if client.IsNotFound(err) { // older nodes without lookup by ID also return 404
 		return nil, nil
 	}
 	return &found, err
 }
 
-// mayHaveAssigned reports whether an event's id may have been made by a server of this log that does not
-// recognize it: a UUIDv7 from the time of the log, in a stream that existed before the import.
+// mayHaveAssigned reports whether e may have a server-generated ID that this log does not deduplicate: a UUIDv7 from
+// the log's lifetime, in a stream that existed before the import.
 func (s *existingEvents) mayHaveAssigned(ctx context.Context, e *event.Event) (bool, error) {
 	id, err := uuid.Parse(e.ID)
 	if err != nil || id.Version() != 7 {
@@ -105,8 +104,8 @@ func (s *existingEvents) mayHaveAssigned(ctx context.Context, e *event.Event) (b
 	return there, nil
 }
 
-// readCreation finds out when the log was created, and whether it recognizes all ids that it has made. Older
-// nodes may not let the token read that. Then the log's id tells the time.
+// readCreation determines when the log was created and whether it deduplicates all server-generated IDs. If an older
+// node denies the read, it takes the time from the log's ID.
 func (s *existingEvents) readCreation(ctx context.Context) error {
 	first, err := s.c.EventAt(ctx, event.StreamLog, 1)
 	if isForbidden(err) {
@@ -116,7 +115,7 @@ func (s *existingEvents) readCreation(ctx context.Context) error {
 		}
 		id, err := uuid.Parse(oldest)
 		if err != nil || id.Version() != 7 {
-			s.created = time.Unix(0, 0) // any id may be one that it has made
+			s.created = time.Unix(0, 0) // the time is unknown, so assume that any ID may be from this log
 			return nil
 		}
 		s.created = time.Unix(id.Time().UnixTime())
@@ -133,7 +132,7 @@ func (s *existingEvents) readCreation(ctx context.Context) error {
 	return nil
 }
 
-// isForbidden reports whether a token lacks a right.
+// isForbidden reports whether err means that the token lacks a permission.
 func isForbidden(err error) bool {
 	p, ok := errors.AsType[*client.Problem](err)
 	return ok && p.Code == client.CodeForbidden
@@ -173,7 +172,7 @@ func (s *existingEvents) read(ctx context.Context, position uint64) error {
 	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeBeyondEnd {
 		err = nil
 	}
-	if isForbidden(err) { // the cluster recognizes the ids, and byID finds the rest
+	if isForbidden(err) { // fall back to the cluster's deduplication and to byID
 		s.restricted, err = true, nil
 	}
 	s.page, s.used = page.Events, 0

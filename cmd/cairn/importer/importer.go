@@ -1,10 +1,10 @@
-// Package importer does the work of 'cairn import'. It reads events from NDJSON, JSON or a table. Then it appends
-// them to a cluster, begins a new log with them, or prints them.
+// Package importer implements 'cairn import'. It reads events from NDJSON, JSON, CSV or .xlsx files, and appends them
+// to a cluster, creates a new log from them, or prints them.
 //
-// An import can be repeated: an event that has an id, or that was made of a row, is not appended twice. An import is
-// not atomic: what was appended before a failure stays.
+// An import is idempotent for events that have an ID or whose ID is derived from their row. It is not atomic: events
+// appended before a failure remain.
 //
-// Package main has the command and its flags, and calls Run. Calls with different Options may run concurrently.
+// Package main defines the command and its flags, and calls Run. Calls with different Options may run concurrently.
 package importer
 
 import (
@@ -21,25 +21,25 @@ import (
 	"cairn/feature/offline"
 )
 
-// Command is what an import needs of the command that runs it.
+// Command holds the I/O streams and callbacks that the CLI provides to an import.
 type Command struct {
-	Stdin          io.Reader // nil = it is a terminal
+	Stdin          io.Reader // nil if stdin is a terminal
 	Stdout, Stderr io.Writer
 	Progress       Progress
 
 	// Connect returns a client for a cluster that responds. The import closes it.
 	Connect func(context.Context) (*client.Client, client.Cluster, error)
-	// Explain returns the text of an error for people.
+	// Explain returns a human-readable message for an error.
 	Explain func(error) string
 	// PrintDone prints the result: as JSON, or as the given text.
 	PrintDone func(result any, format string, args ...any) error
-	// OwnerOf returns a function that gives new files to the owner of a data directory; nil = they have the right owner.
+	// OwnerOf returns a function that chowns new files to the owner of a data directory, or nil if that is unnecessary.
 	OwnerOf func(dir string) func(path string) error
 }
 
-// Progress shows how far an import has come. Several goroutines call it.
+// Progress displays an import's progress. It must be safe for concurrent use.
 type Progress interface {
-	// Report shows the present state. size is that of the file in bytes; 0 = unknown.
+	// Report shows the current progress. size is the file size in bytes, or zero if unknown.
 	Report(now offline.Progress, bytesRead, size uint64)
 	// Printf writes a message above the progress.
 	Printf(format string, args ...any)
@@ -53,32 +53,32 @@ type importer struct {
 	flags      *Options
 	begin      time.Time
 	bar        Progress
-	size       int64          // bytes of the file; 0 = unknown
+	size       int64          // file size in bytes; zero if unknown
 	read       atomic.Int64   // bytes read so far
 	withoutIDs atomic.Bool    // some line had no id
 	erased     atomic.Int64   // number of erased events that were skipped
-	existing   existingEvents // used only by the goroutine of appends, except byID
+	existing   existingEvents // owned by the goroutine that runs appends; only byID may be called elsewhere
 	alike      alikeNotes
 
-	askedForStreams, newStreams bool // of hasNewStreams; used like existing
+	askedForStreams, newStreams bool // cached result of hasNewStreams; same owner as existing
 
 	mu                  sync.Mutex
-	appended, duplicate int      // under mu, like all fields below
-	equalRows           int      // duplicates whose ids were made from their rows
-	erasedSince         lineList // duplicates whose data were erased since
-	deletedSince        lineList // duplicates whose events were deleted since
+	appended, duplicate int      // guarded by mu, like all fields below
+	equalRows           int      // number of duplicates whose IDs were derived from their rows
+	erasedSince         lineList // duplicates whose data has since been erased
+	deletedSince        lineList // duplicates whose events have since been deleted
 	newIDs              int      // appended events that had no id
-	lastNewID           int      // the line of the last of them
+	lastNewID           int      // line number of the last appended event that had no ID
 	failed              int
 	lastFailed          int          // the line that failed last
-	overran             bool         // lines below a refused one may have been appended
+	overran             bool         // lines after a rejected one may have been appended
 	last                int          // all lines up to this one are done
-	origin              logPosition  // of the last line that is done
-	pending             []importLine // lines that are not done, in order
+	origin              logPosition  // source log position of the last completed line
+	pending             []importLine // lines awaiting an outcome, in file order
 	broken              parsed       // the error that ended the input early
 }
 
-// Run imports one file or more; "-" is stdin. Beside other errors it returns UsageError, *ReportedError and *PartialError.
+// Run imports one or more files; "-" is stdin. Its errors include UsageError, *ReportedError and *PartialError.
 func Run(ctx context.Context, command Command, names []string, o *Options) error {
 	if err := o.check(names[0] == "-"); err != nil {
 		return err
@@ -91,7 +91,7 @@ func Run(ctx context.Context, command Command, names []string, o *Options) error
 	}
 	if names[0] == "-" {
 		if command.Stdin == nil {
-			return usagef("give a file, or events on stdin, one JSON object per line")
+			return usagef("specify a file, or pass events on stdin, one JSON object per line")
 		}
 		return im.one(ctx, command.Stdin, nil, true)
 	}
@@ -107,7 +107,7 @@ func Run(ctx context.Context, command Command, names []string, o *Options) error
 	return im.one(ctx, file, regular, false)
 }
 
-// one imports a single file. regular is the same file, or nil if it can be read only once.
+// one imports a single file from in. regular is the same file if it is seekable, and nil otherwise.
 func (im *importer) one(ctx context.Context, in io.Reader, regular *os.File, stdin bool) error {
 	f := im.flags
 	switch {
@@ -144,7 +144,7 @@ func (im *importer) one(ctx context.Context, in io.Reader, regular *os.File, std
 	return im.end(im.run(ctx, c, file))
 }
 
-// several begins a new log with several files.
+// several creates a new log from several files.
 func (im *importer) several(ctx context.Context, names []string) error {
 	f := im.flags
 	hasFlagsForOneFile := f.Table.Type != "" || f.Table.mapping != nil || f.Stream != "" || f.Table.Last > 0
@@ -152,7 +152,7 @@ func (im *importer) several(ctx context.Context, names []string) error {
 	case f.Data == "" || f.DryRun || f.Print:
 		return usagef("only --data takes several files, without --dry-run and --print")
 	case hasFlagsForOneFile:
-		return usagef("each file needs flags of its own: write the events of each with --print first, and give --data what that wrote")
+		return usagef("each file needs flags of its own: convert each with --print first, and import the results with --data")
 	}
 	files, closeAll, err := openPast(names)
 	if err != nil {

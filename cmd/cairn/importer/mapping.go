@@ -13,14 +13,14 @@ import (
 	"cairn/event"
 )
 
-// mapping makes events of rows or of JSON objects, as --map says.
+// mapping builds events from table rows or JSON objects according to the --map flags.
 type mapping struct {
 	stream, typ, id, time    template
 	correlationID, causation template
 	tags                     []template
-	data                     template // all data; empty = all fields, or members
+	data                     template // source of the whole payload; if empty, members or else all fields are used
 	members                  []dataMember
-	flags                    []string // as given
+	flags                    []string // the original --map values
 	values                   *sheet.Values
 }
 
@@ -29,10 +29,10 @@ type dataMember struct {
 	value template
 }
 
-// template is a text with fields in it: order-{Order No}.
+// template is a string with field placeholders, such as order-{Order No}.
 type template []piece
 
-// piece is a text, or the name of a field.
+// piece is one part of a template: literal text or a field name.
 type piece struct {
 	text  string
 	field bool
@@ -63,7 +63,7 @@ func parseMapping(flags []string, typ string) (*mapping, error) {
 		case isMember && inData != "":
 			m.members = append(m.members, dataMember{inData, t})
 		default:
-			return nil, fmt.Errorf("%q is none of stream, type, id, time, tag, correlation_id, causation_id, data and data.NAME", name)
+			return nil, fmt.Errorf("%q is not one of stream, type, id, time, tag, correlation_id, causation_id, data and data.NAME", name)
 		}
 	}
 	if m.data != nil && m.members != nil {
@@ -96,7 +96,7 @@ func parseTemplate(s string) (t template, err error) {
 	return t, nil
 }
 
-// single returns the name of the only field if there is nothing else, or "".
+// single returns the field name if t consists of exactly one placeholder, and "" otherwise.
 func (t template) single() string {
 	if len(t) == 1 && t[0].field {
 		return t[0].text
@@ -140,7 +140,7 @@ type record interface {
 	filled() []string
 }
 
-// event makes an event of a record, and returns its time, 0 without a mapping for it.
+// event builds an event from a record and returns it with its time, which is 0 if no time is mapped.
 func (m *mapping) event(r record, line int) (e event.Event, at int64, err error) {
 	if e, err = m.timeless(r); err == nil {
 		at, err = m.timeOf(r, line)
@@ -148,7 +148,7 @@ func (m *mapping) event(r record, line int) (e event.Event, at int64, err error)
 	return e, at, err
 }
 
-// timeless makes an event of a record.
+// timeless builds an event from a record, ignoring the time mapping.
 func (m *mapping) timeless(r record) (e event.Event, err error) {
 	for _, to := range []struct {
 		name string
@@ -174,8 +174,8 @@ func (m *mapping) timeless(r record) (e event.Event, err error) {
 	return e, err
 }
 
-// unmapped returns the fields of a record that have a value and do not get into its event. It only looks if the
-// event has no id of its own.
+// unmapped returns the non-empty fields of a record that the mapping omits. It returns nil if the ID is mapped, because
+// the ID then identifies the row.
 func (m *mapping) unmapped(r record) []string {
 	if m.id != nil || m.data == nil && m.members == nil {
 		return nil
@@ -195,20 +195,21 @@ func (m *mapping) timeOf(r record, line int) (int64, error) {
 	case err != nil:
 		return 0, err
 	case !d.Zoned:
-		return 0, fmt.Errorf("%q does not say its time zone: add --zone, such as --zone Europe/Berlin or --zone UTC", text)
+		return 0, fmt.Errorf("%q has no time zone: add --zone, such as --zone Europe/Berlin or --zone UTC", text)
 	}
 	return d.Time.UnixNano(), nil
 }
 
 var (
-	// shortened matches a long number as a spreadsheet saves it if its column is narrow: digits are lost.
+	// shortened matches the lossy scientific notation that a spreadsheet saves for a long number in a narrow column.
 	shortened = regexp.MustCompile(`^\d([.,]\d+)?E\+(\d+)$`)
 	// noValue matches what a spreadsheet shows instead of a value: an error such as #N/A, in some languages, or
 	// ### in a narrow column.
 	noValue = regexp.MustCompile(`^#(?:N/A|NV|N/D|#+|[\p{Lu}\d/¡]+[!?])$`)
 )
 
-// checkName returns an error for the text of a cell that can't name anything.
+// checkName rejects a cell that is unusable in an identifier because it holds a spreadsheet error or a truncated
+// number.
 func checkName(field, text string) error {
 	long := shortened.FindStringSubmatch(text)
 	switch {
@@ -222,7 +223,7 @@ func checkName(field, text string) error {
 	return fmt.Errorf("%s: the spreadsheet has shortened this number to %s: format the column as a text or number, and save the file again", field, text)
 }
 
-// name returns the text that names something. All its fields must have values.
+// name expands t into an identifier, such as a stream name or ID. Every field must have a non-empty scalar value.
 func (t template) name(r record, what string) (string, error) {
 	var b strings.Builder
 	for _, p := range t {
@@ -235,9 +236,9 @@ func (t template) name(r record, what string) (string, error) {
 		case err != nil:
 			return "", err
 		case value.Kind() == '{' || value.Kind() == '[':
-			return "", fmt.Errorf("%s is no text or number, and the %s is made of it", p.text, what)
+			return "", fmt.Errorf("%s is not a string or number, but is needed for the %s", p.text, what)
 		case text == "":
-			return "", fmt.Errorf("%s has no text here, and the %s is made of it", p.text, what)
+			return "", fmt.Errorf("%s is empty here, but is needed for the %s", p.text, what)
 		}
 		if err := checkName(p.text, text); err != nil {
 			return "", err
@@ -251,7 +252,7 @@ func (t template) name(r record, what string) (string, error) {
 func (m *mapping) payload(r record) (jsontext.Value, error) {
 	if m.data != nil {
 		text, value, err := r.field(m.data.single())
-		if inner := jsontext.Value(text); err == nil && isObject(inner) { // Kafka's tools write JSON as a text
+		if inner := jsontext.Value(text); err == nil && isObject(inner) { // Kafka tools embed the JSON payload in a string
 			value = inner
 		}
 		return value, err
@@ -278,7 +279,7 @@ func (m *mapping) payload(r record) (jsontext.Value, error) {
 	return o.end(), nil
 }
 
-// text returns the text of a template. Fields without a value are left out.
+// text expands t, replacing missing fields with the empty string.
 func (t template) text(r record) (string, error) {
 	var b strings.Builder
 	for _, p := range t {

@@ -9,18 +9,18 @@ import (
 	"cairn/feature/backup"
 )
 
-// pastFile is one of the files with which a new log begins.
+// pastFile is an input file of historical events for a new log.
 type pastFile struct {
-	name    string // for messages, with a space behind it; "" = there is only one
+	name    string // message prefix: the file name and a space, or empty for a single file
 	in      io.Reader
-	regular *os.File // nil = it can be read only once
+	regular *os.File // nil if the input is not seekable
 }
 
-// openPast opens the files with which a new log begins.
+// openPast opens the input files for a new log. They must be regular files.
 func openPast(names []string) (files []pastFile, closeAll func(), err error) {
 	closeAll = func() {
 		for _, f := range files {
-			_ = f.regular.Close() // it was only read
+			_ = f.regular.Close() // the file was only read, so a close error is harmless
 		}
 	}
 	for _, name := range names {
@@ -32,13 +32,13 @@ func openPast(names []string) (files []pastFile, closeAll func(), err error) {
 		files = append(files, pastFile{name + " ", file, file})
 		if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() {
 			closeAll()
-			return nil, nil, fmt.Errorf("%s is no regular file, and several files are read twice", name)
+			return nil, nil, fmt.Errorf("%s is not a regular file, which is required because multiple files are read twice", name)
 		}
 	}
 	return files, closeAll, nil
 }
 
-// mergePast yields the events of several files in the order of their times. At equal times the first file leads.
+// mergePast merges the events of several files by time. Ties go to the earlier file.
 func mergePast(files []iter.Seq2[backup.Past, error]) iter.Seq2[backup.Past, error] {
 	if len(files) == 1 {
 		return files[0]

@@ -6,28 +6,28 @@ import (
 	"cairn/cmd/cairn/importer/sheet"
 )
 
-// Options are the flags of 'cairn import', whose help describes them. They serve one call of Run.
+// Options holds the flags of 'cairn import', which its help describes. Use an Options value for only one call of Run.
 type Options struct {
 	Table           TableOptions
-	Stream          string // for events without one
-	From            int    // the first line, 1 or more
+	Stream          string // default stream for events that specify none
+	From            int    // number of the first line to import, from 1
 	ContinueOnError bool
 	DryRun          bool
 	Print           bool
 	ErasedAnew      bool
-	Alike           string // "skip", "append", or "" = as the rows show
-	Encoding        string // "" = Unicode
-	Window          int    // 0 = all events keep their order
+	Alike           string // "skip", "append", or empty to decide per row
+	Encoding        string // empty means Unicode
+	Window          int    // number of concurrent appends; zero preserves the total order
 
-	Data   string // data directory of a new node; "" = append to a cluster
-	NodeID string // of that node; "" = a new one
+	Data   string // data directory of a new node; empty to append to a cluster
+	NodeID string // ID of the new node; generated if empty
 
-	quiet   bool                             // the file is read once more
+	quiet   bool                             // suppress notes, because another pass over the file prints them
 	printf  func(format string, args ...any) // reports to the user
 	explain func(error) string               // returns an error as one line for the user
 }
 
-// check returns a UsageError for options that are wrong or don't go together, and prepares the others.
+// check parses and validates the options. It returns a UsageError if they are invalid or incompatible.
 func (f *Options) check(stdin bool) error {
 	switch {
 	case !slices.Contains([]string{"", "skip", "append"}, f.Alike):
@@ -54,7 +54,7 @@ func (f *Options) check(stdin bool) error {
 	f.Table.Values.Note, f.Table.Tell = f.Table.Note, f.DryRun
 	m := f.Table.mapping
 	if stdin && f.hasRowIDs() && f.goesToCluster() {
-		return usagef("--map: add id=…, because a line from a pipe can't be told from a repetition of it")
+		return usagef("--map: add id=…, because piped lines cannot be deduplicated without an id")
 	}
 	switch {
 	case f.Print && (f.Data != "" || f.DryRun || f.ErasedAnew):
@@ -62,9 +62,9 @@ func (f *Options) check(stdin bool) error {
 	case m != nil && m.time != nil && f.goesToCluster():
 		return usagef("--map: the log gives each event the time of its append; keep the file's in the data, such as data.at={Date}, or begin a new log with --data")
 	case f.Alike != "" && (!f.hasRowIDs() || !f.goesToCluster()):
-		return usagef("--alike compares rows without an id with a log, so give it --map, and no id=…, --data or --print")
+		return usagef("--alike compares rows without an id with a log, so it requires --map and cannot be used with id=…, --data or --print")
 	case f.ErasedAnew && (stdin || f.Data != ""):
-		return usagef("--erased-anew compares a file with a log first, so give it a file, and no --data")
+		return usagef("--erased-anew compares a file with a log first, so it requires a file and cannot be used with --data")
 	case f.Data != "" && (f.ContinueOnError || f.From > 1 || f.Window > 0):
 		return usagef("--data makes a new log of the whole file, without --continue-on-error, --from-line and --window")
 	case f.Data == "" && f.NodeID != "":
@@ -76,5 +76,5 @@ func (f *Options) check(stdin bool) error {
 // goesToCluster reports whether the events are meant for a running cluster, and not for a new log or for printing.
 func (f *Options) goesToCluster() bool { return f.Data == "" && !f.Print }
 
-// hasRowIDs reports whether the ids of the events are made of their rows.
+// hasRowIDs reports whether event IDs are derived from row contents.
 func (f *Options) hasRowIDs() bool { return f.Table.mapping != nil && f.Table.mapping.id == nil }

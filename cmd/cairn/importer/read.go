@@ -22,8 +22,8 @@ type importFile struct {
 	flags   *Options
 	next    eventFile
 	ids     rowIDs
-	anew    map[eventKey]string // ids for events that were erased
-	earlier *earlierImports     // nil = rows are known by their ids alone
+	anew    map[eventKey]string // replacement IDs for reimporting erased events
+	earlier *earlierImports     // nil if rows are deduplicated by ID only
 }
 
 // close removes the temporary files.
@@ -46,13 +46,14 @@ func openImport(r io.Reader, file *os.File, f *Options) (*importFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	if file != nil { // nobody waits for its rows, so many of them can show how they are written
-		_, _ = text.Peek(text.Size()) // an error comes again
+	if file != nil { // a file does not block like a pipe, so fill the buffer for better format detection
+		_, _ = text.Peek(text.Size()) // a later read reports any error
 	}
 	return &importFile{flags: f, next: openEvents(text, &f.Table)}, nil
 }
 
-// open opens the file for its last reading. If its rows have no ids and c is not nil, it compares them with the log first.
+// open opens the file for the final pass. If IDs are derived from rows and c is not nil, it first compares the rows
+// with the log.
 func (im *importer) open(ctx context.Context, c *client.Client, in io.Reader, regular *os.File) (*importFile, error) {
 	var earlier *earlierImports
 	if c != nil && im.flags.hasRowIDs() && regular != nil {
@@ -71,10 +72,11 @@ func (im *importer) open(ctx context.Context, c *client.Client, in io.Reader, re
 	return file, err
 }
 
-// preview reads a whole file without a word, and goes back to its beginning. visit also gets the errors, and the end.
+// preview reads the whole file without printing notes, then rewinds it. visit also receives errors and the final
+// io.EOF.
 func (im *importer) preview(ctx context.Context, regular *os.File, visit func(p *parsed) error) error {
 	from := im.flags.From
-	im.flags.quiet, im.flags.From = true, 1 // the last reading reports everything
+	im.flags.quiet, im.flags.From = true, 1 // the final pass prints the notes
 	defer func() { im.flags.quiet, im.flags.From = false, from }()
 	file, err := openImport(regular, regular, im.flags)
 	if err != nil {
@@ -113,7 +115,7 @@ func (i *importFile) read() parsed {
 			case backup.IsSchema(&p.event):
 				return p
 			case event.IsSystem(p.event.Stream):
-				continue // the new log has its own
+				continue // the new log writes its own system events
 			case p.event.Schema == 0:
 				p.event.Schema = event.BeforeSchemas
 			}
@@ -121,7 +123,7 @@ func (i *importFile) read() parsed {
 		if p.err == nil {
 			p.err = i.complete(&p)
 		}
-		if p.err == nil && i.earlier != nil { // also above --from-line, so that each line finds the same event each time
+		if p.err == nil && i.earlier != nil { // include lines before --from-line, so that every run matches rows to the same events
 			p.err = i.earlier.recognize(&p)
 		}
 		if p.line >= i.flags.From || p.fatal {
@@ -136,7 +138,7 @@ func (i *importFile) complete(p *parsed) (err error) {
 	if p.time > 0 && i.flags.goesToCluster() && p.origin == (logPosition{}) {
 		return errTimeLost
 	}
-	if e.Erased { // whatever the file says beside that
+	if e.Erased { // an event marked as erased has no payload, even if the file contains one
 		e.Data, e.Meta = nil, nil
 	}
 	if e.Stream = cmp.Or(e.Stream, i.flags.Stream); e.Stream == "" {

@@ -12,7 +12,7 @@ import (
 	"cairn/event"
 )
 
-// end reports what was done, and why the import ended.
+// end prints the summary and returns the import's final error.
 func (im *importer) end(err error) error {
 	im.bar.Clear()
 	if sumErr := im.summary(); err == nil {
@@ -39,7 +39,7 @@ func (im *importer) summary() error {
 	defer im.mu.Unlock()
 	done := im.appended + im.duplicate
 	if im.equalRows > 0 && im.appended > 0 {
-		im.bar.Printf("%s in the log already, from an earlier import. If the same happened once more, make ids of your own with --map id=…",
+		im.bar.Printf("%s in the log already, from an earlier import. If these are new occurrences, assign unique ids with --map id=…",
 			words.Plural(im.equalRows, "row is", "rows are"))
 	}
 	im.alike.say(im.bar.Printf)
@@ -53,13 +53,13 @@ func (im *importer) summary() error {
 	}
 	back := ""
 	if tag := im.flags.Table.mapping.commonTag(); tag != "" && im.appended > 0 {
-		back = fmt.Sprintf("to take back the data of all events with this tag: cairn erase --tag '%s' --dry-run\n", words.Printable(strings.ReplaceAll(tag, "'", `'\''`)))
+		back = fmt.Sprintf("to erase the data of all events with this tag: cairn erase --tag '%s' --dry-run\n", words.Printable(strings.ReplaceAll(tag, "'", `'\''`)))
 	}
 	return im.command.PrintDone(struct {
 		Appended  int     `json:"appended"`
 		Duplicate int     `json:"duplicate"`
-		Erased    int     `json:"erased,omitzero"`  // part of Duplicate
-		Deleted   int     `json:"deleted,omitzero"` // part of Duplicate
+		Erased    int     `json:"erased,omitzero"`  // included in Duplicate
+		Deleted   int     `json:"deleted,omitzero"` // included in Duplicate
 		Failed    int     `json:"failed"`
 		LastLine  int     `json:"last_line"`
 		Seconds   float64 `json:"seconds"`
@@ -68,7 +68,7 @@ func (im *importer) summary() error {
 		took.Seconds(), words.Thousands(int(float64(done)/took.Seconds())), words.Thousands(im.appended), words.Thousands(im.duplicate), words.Thousands(im.failed), back)
 }
 
-// warnOfRepeating says how to go on after a line has failed, if a second import of the file would double events.
+// warnOfRepeating explains how to continue after a failed line if rerunning the import would duplicate events.
 func (im *importer) warnOfRepeating() {
 	im.mu.Lock()
 	defer im.mu.Unlock()
@@ -81,10 +81,10 @@ func (im *importer) warnOfRepeating() {
 	} else if !im.overran && im.lastFailed > im.lastNewID { // events of an array can share a line
 		next = fmt.Sprintf("Correct the line, and continue with --from-line %d", im.lastNewID+1)
 	}
-	im.bar.Printf("warning: repeating this import would double %s without an id. %s", words.Counted(im.newIDs, "event"), next)
+	im.bar.Printf("warning: repeating this import would duplicate %s without an id. %s", words.Counted(im.newIDs, "event"), next)
 }
 
-// ended says how to continue an interrupted import.
+// ended wraps err with instructions for resuming the interrupted import.
 func (im *importer) ended(err error) error {
 	next := fmt.Sprintf("repeat the import, or continue with --from-line %d: events that exist are not appended again", im.last+1)
 	if im.withoutIDs.Load() {
@@ -96,10 +96,10 @@ func (im *importer) ended(err error) error {
 	return &PartialError{Done: fmt.Sprintf("import ended after line %d", im.last), Err: err, Next: next}
 }
 
-// maxNamed is how many lines a message names.
+// maxNamed is the maximum number of lines listed in a message.
 const maxNamed = 10
 
-// lineList counts lines, and names the first of them.
+// lineList counts lines and records the numbers of the first few.
 type lineList struct {
 	n     int
 	names string

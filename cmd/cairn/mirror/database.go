@@ -17,45 +17,45 @@ import (
 	lib "modernc.org/sqlite/lib"
 )
 
-// Database is where the tables are.
+// Database is a Postgres or SQLite database that holds mirrored tables.
 type Database struct {
 	*sql.DB
 	dialect dialect
 	limits  limits
-	path    string // of the SQLite file; "" = it is Postgres
+	path    string // path of the SQLite file; empty for Postgres
 }
 
-// limits are for a database that is slow, locked or out of reach.
+// limits holds the timeouts for a slow, locked or unreachable database.
 type limits struct {
-	notice time.Duration // a longer transaction is reported
-	lock   time.Duration // for which a change of a table may wait for its readers, because others wait behind it
-	idle   time.Duration // after which Postgres ends a transaction of a mirror that is gone, with its locks
-	retry  time.Duration // after which a table that has stopped is tried again
+	notice time.Duration // transactions that take longer cause a warning
+	lock   time.Duration // lock timeout for DDL; short because new readers queue behind it
+	idle   time.Duration // Postgres aborts a transaction idle for this long, releasing a dead mirror's locks
+	retry  time.Duration // delay before a stopped table is retried
 }
 
-// dialect is what databases do in different ways.
+// dialect abstracts the differences between Postgres and SQLite.
 type dialect interface {
 	// begin returns the first statement of a transaction, "" if there is none.
 	begin(l *limits) string
-	// alter returns the statement that precedes changes of a table, "" if there is none.
+	// alter returns the statement to run before DDL, or "" if there is none.
 	alter(l *limits) string
-	// columns returns the columns of a table into which values can be written, none if there is no such table.
+	// columns returns a table's writable columns, or nil if the table does not exist.
 	columns(ctx context.Context, q querier, table string) ([]column, error)
 	// reserved returns names in lower case that no new column can have.
 	reserved() []string
 	// typeOf returns the type of a new column.
 	typeOf(k kind) string
-	// widen returns the statement after which a column takes values of a wider kind.
+	// widen returns the statement that changes a column's type to a wider kind.
 	widen(table string, c *column, to kind) string
-	// put inserts rows, in place of those with the same keys unless the table is the stage. It stores each
-	// value exactly or returns an error.
+	// put upserts rows by key, or only inserts them if table is the staging table. It stores each value exactly or
+	// returns an error.
 	put(ctx context.Context, q querier, table string, columns []column, rows []row) error
 	// remove deletes the rows with these keys.
 	remove(ctx context.Context, q querier, table string, key column, keys []string) error
-	// stageIndex returns the statement that creates the unique index of the stage.
+	// stageIndex returns the statement that creates the staging table's unique index.
 	stageIndex() string
-	// stagesAtOnce reports whether one transaction fills the stage and takes it. Otherwise the stage belongs to
-	// the connection.
+	// stagesAtOnce reports whether the staging table is filled and merged in a single transaction. Otherwise it lives
+	// as long as the connection.
 	stagesAtOnce() bool
 }
 
@@ -67,13 +67,13 @@ type querier interface {
 	PrepareContext(ctx context.Context, query string) (*sql.Stmt, error)
 }
 
-// column is a column of a table. The column for a member of the rows' states has its name.
+// column is a column of a mirrored table. It is named after the row field that it stores.
 type column struct {
 	name string
-	typ  string // in the database
-	kind kind   // of the values that it takes
-	made bool   // by a mirror, which may change its type
-	// valueKind is number or text if the type allows both, and the table has such a value.
+	typ  string // SQL type in the database
+	kind kind   // kind of JSON value that the column accepts
+	made bool   // a mirror created the column and may change its type
+	// valueKind records whether an untyped column already contains numbers or text.
 	valueKind kind
 }
 
@@ -87,7 +87,7 @@ func Open(ctx context.Context, target string) (*Database, error) {
 	switch {
 	case strings.HasPrefix(target, "postgres://") || strings.HasPrefix(target, "postgresql://"):
 	case strings.Contains(target, "://") || !slices.Contains(fileEndings, filepath.Ext(target)):
-		return nil, fmt.Errorf("%s is no database: give postgres://USER@HOST/DATABASE, or a file that ends with %s", target, strings.Join(fileEndings, ", "))
+		return nil, fmt.Errorf("%s is not a database: specify postgres://USER@HOST/DATABASE, or a file that ends with %s", target, strings.Join(fileEndings, ", "))
 	default:
 		d.path = target
 		if _, err := d.file(); err != nil {
@@ -99,8 +99,8 @@ func Open(ctx context.Context, target string) (*Database, error) {
 	}
 	var err error
 	if d.DB, err = open(); err == nil {
-		// A connection may keep what was true when it began: a server that others read only, an address, a right. So
-		// each one ends with its work.
+		// Do not pool idle connections, because they can keep stale state, such as a read-only server, an old address
+		// or old permissions.
 		d.SetMaxIdleConns(0)
 		if err = d.PingContext(ctx); err != nil {
 			err = errors.Join(err, d.Close())
@@ -112,7 +112,8 @@ func Open(ctx context.Context, target string) (*Database, error) {
 	return d, nil
 }
 
-// file returns which file SQLite uses, nil for Postgres. A new one belongs to its owner alone, as all data of Cairn does.
+// file returns the SQLite file's info, or nil for Postgres. It creates a missing file with mode 0600, like all of
+// Cairn's data.
 func (d *Database) file() (os.FileInfo, error) {
 	if d.path == "" {
 		return nil, nil
@@ -125,8 +126,8 @@ func (d *Database) file() (os.FileInfo, error) {
 	return info, errors.Join(err, f.Close())
 }
 
-// isSameFile returns an error if another file has taken the place of the one that a connection uses, or none has. What
-// the connection writes would be lost.
+// isSameFile returns an error if the SQLite file was replaced or deleted since a connection opened it, because that
+// connection's writes would be lost.
 func (d *Database) isSameFile(file os.FileInfo) error {
 	if file == nil {
 		return nil
@@ -138,10 +139,10 @@ func (d *Database) isSameFile(file os.FileInfo) error {
 	return err
 }
 
-// quote returns the name of a table or column as SQL has it.
+// quote quotes a SQL identifier.
 func quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
-// execute executes statements in their order. "" is none.
+// execute runs statements in order, skipping empty ones.
 func execute(ctx context.Context, q querier, statements ...string) error {
 	for _, s := range statements {
 		if s == "" {
@@ -154,8 +155,7 @@ func execute(ctx context.Context, q querier, statements ...string) error {
 	return nil
 }
 
-// eachRow scans the rows of a result, one after the other, into some variables, and calls visit after each. err is that of the
-// query.
+// eachRow scans each result row into the given variables and calls visit. err is the error returned by the query.
 func eachRow(rows *sql.Rows, err error, visit func(), into ...any) error {
 	if err != nil {
 		return err
@@ -178,7 +178,7 @@ func QueryTexts(ctx context.Context, q querier, query string, args ...any) (all 
 	return all, err
 }
 
-// statementError is the error of a statement.
+// statementError wraps a database error with the statement that caused it.
 type statementError struct {
 	statement string
 	err       error
@@ -187,7 +187,7 @@ type statementError struct {
 func (e *statementError) Error() string { return e.err.Error() + ", by " + e.statement }
 func (e *statementError) Unwrap() error { return e.err }
 
-// codesOf returns the code of an error of Postgres, or that of SQLite; "" and 0 = it has another origin.
+// codesOf returns the Postgres SQLSTATE or the SQLite result code of err. Both are zero for other errors.
 func codesOf(err error) (postgres string, sqlite int) {
 	if p, ok := errors.AsType[*pgconn.PgError](err); ok {
 		postgres = p.Code
@@ -198,27 +198,27 @@ func codesOf(err error) (postgres string, sqlite int) {
 	return postgres, sqlite
 }
 
-// isLocked reports whether a lock of another session lasted too long.
+// isLocked reports whether err is a timeout waiting for another session's lock.
 func isLocked(err error) bool {
 	postgres, sqlite := codesOf(err)
 	return postgres == "55P03" || sqlite&0xff == lib.SQLITE_BUSY
 }
 
-// isOfValues reports whether a database refuses a value: it is too large, also for an index, or a constraint
-// forbids it.
+// isOfValues reports whether the database rejected a value because it is invalid, is too large for its column or an
+// index, or violates a constraint.
 func isOfValues(err error) bool {
 	postgres, sqlite := codesOf(err)
 	return isOfClass(postgres, "22", "23", "54") || slices.Contains([]int{lib.SQLITE_TOOBIG, lib.SQLITE_CONSTRAINT, lib.SQLITE_MISMATCH}, sqlite&0xff)
 }
 
-// isRefusal reports whether a database refuses a statement: something depends on a table, it lacks an index, or
-// somebody lacks a right.
+// isRefusal reports whether the database rejected a statement, for example because of a dependent object, a missing
+// index or a missing permission.
 func isRefusal(err error) bool {
 	postgres, sqlite := codesOf(err)
 	return isOfClass(postgres, "0A", "2B", "42") || sqlite == lib.SQLITE_ERROR
 }
 
-// isOfClass reports whether a code of Postgres belongs to one of some classes, which are its first two characters.
+// isOfClass reports whether a Postgres SQLSTATE is in one of the given two-character classes.
 func isOfClass(code string, classes ...string) bool {
 	return code != "" && slices.Contains(classes, code[:2])
 }

@@ -11,23 +11,23 @@ import (
 	lib "modernc.org/sqlite/lib"
 )
 
-// LastingError is an error of a database that comes again until somebody does something about it.
+// LastingError is a database error that persists until an operator intervenes.
 type LastingError struct {
 	err  error
-	help string // what to do
+	help string // suggested remedy
 }
 
 func (e *LastingError) Error() string { return e.err.Error() + "; " + e.help }
 func (e *LastingError) Unwrap() error { return e.err }
 
-// Explain returns a *LastingError if an error of a database does not pass by itself, and otherwise the error. path is that
-// of the SQLite file; "" = it is Postgres.
+// Explain wraps a persistent database error in a *LastingError, and returns other errors unchanged. path is the SQLite
+// file, or empty for Postgres.
 func Explain(err error, path string) error {
 	if _, explained := errors.AsType[*LastingError](err); explained || err == nil {
 		return err
 	}
 	postgres, sqlite := codesOf(err)
-	_, isFile := errors.AsType[*fs.PathError](err) // and not the way to the cluster
+	_, isFile := errors.AsType[*fs.PathError](err) // distinguishes file errors from failures to reach the cluster
 	help := ""
 	switch {
 	case postgres == "53100":
@@ -42,7 +42,7 @@ func Explain(err error, path string) error {
 	case postgres == "25006":
 		help = "name a database that is not read-only"
 	case isRefusal(err):
-		help = "see whether somebody has changed the table, its triggers or your rights"
+		help = "check whether the table, its triggers or your permissions have changed"
 	default:
 		return err
 	}

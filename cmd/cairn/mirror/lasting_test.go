@@ -27,7 +27,7 @@ func TestMirror_OnceEndsWithoutHope(t *testing.T) {
 		}, []string{"disk is full", "free some space for "}},
 		"changed table": {func(db *store) {
 			db.exec(`CREATE TABLE orders ("key" TEXT PRIMARY KEY)`, "CREATE TRIGGER note AFTER DELETE ON orders BEGIN INSERT INTO gone VALUES (old.key); END")
-		}, []string{"no such table: main.gone", "see whether somebody has changed the table"}},
+		}, []string{"no such table: main.gone", "check whether the table, its triggers or your permissions have changed"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			db, s := openStore(t, filepath.Join(t.TempDir(), "shop.sqlite"), nil), openShop(t)

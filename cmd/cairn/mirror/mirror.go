@@ -1,11 +1,11 @@
-// Package mirror keeps the rows of projections in tables of Postgres or SQLite.
+// Package mirror replicates the rows of projections into Postgres or SQLite tables.
 //
-// One transaction has rows and checkpoint, and holds only if the checkpoint is still the one from which it
-// began. So a table always has the rows as of one position, whatever is killed, and also if two mirrors keep
-// it. Where changes can't continue the table, all rows are brought into a temporary table beside it, and one
-// transaction changes what differs.
+// Each transaction writes rows together with the checkpoint, and commits only if the checkpoint has not moved since it
+// began. A table is therefore always consistent as of one log position, even after a crash or with two mirrors running.
+// If a table cannot be updated incrementally, the mirror runs a full comparison: it loads all rows into a temporary
+// staging table and applies the differences in one transaction.
 //
-// Each Mirror belongs to one goroutine. Several may use a Database at once.
+// A Mirror is not safe for concurrent use, but several may share a Database.
 package mirror
 
 import (
@@ -22,53 +22,55 @@ import (
 	"cairn/internal/sleep"
 )
 
-// Mirror keeps the table of one projection.
+// Mirror keeps one projection's table up to date.
 type Mirror struct {
 	Client     *client.Client
 	Database   *Database
 	Projection string
-	// Logf is called with what a person may want to know.
+	// Logf receives progress messages and warnings for the user.
 	Logf func(format string, args ...any)
-	// Changed, if set, is called when the table has another status.
+	// Changed, if set, is called whenever the table's status changes.
 	Changed func(Status)
-	// Explain, if set, returns a better text for an error of the projection.
+	// Explain, if set, rewrites an error about the projection for the user.
 	Explain func(projection string, err error) error
-	// AsOf, if set, is the position as of which Run brings the table, and ends. The table then has the rows as the
-	// projection has them: without values that stopped rows had before. An error comes back soon. Where changes can't
-	// continue the table, it is emptied and filled anew, which takes less time than a comparison.
+	// AsOf, if set, makes Run update the table to this position and return. The table then matches the projection
+	// exactly: stopped rows do not keep their earlier values. Errors are retried only briefly. If an incremental update
+	// is impossible, the table is emptied and refilled, which is faster than a comparison.
 	AsOf client.Checkpoint
-	// OnlyChanges, with AsOf, leaves such a table empty until a Mirror without it fills it.
+	// OnlyChanges, with AsOf, leaves a table empty instead of refilling it when an incremental update is impossible. A
+	// later run without it refills the table.
 	OnlyChanges bool
-	// Removed, with AsOf, says that events were erased or deleted, perhaps with the names of members.
+	// Removed, with AsOf, indicates that events were erased or deleted. Empty columns are then dropped, because their
+	// names may come from the removed data.
 	Removed bool
 
 	once          bool
-	conn          *sql.Conn // of the open table; nil = there is none
-	status        Status    // the last one
-	opened        bool      // the table was there
-	statusPending bool      // the database lacks the status
-	statusWarned  bool      // a person knows that the database can't have it
-	// mixed are the columns of which a person knows that they have texts and numbers. It is nil with AsOf, because a query
-	// warns of those that it compares.
+	conn          *sql.Conn // connection of the open table, or nil
+	status        Status    // most recently reported status
+	opened        bool      // the table has been opened at least once
+	statusPending bool      // the status has not been stored in the database yet
+	statusWarned  bool      // the user was warned that the status cannot be stored
+	// mixed holds the columns already reported as containing both strings and numbers. It is nil with AsOf, because
+	// 'cairn sql' warns about the columns that a query compares.
 	mixed map[string]bool
 }
 
 const (
 	changesWait  = 20 * time.Second
-	changesLimit = 10_000 // rows of a response
-	compareBatch = 5_000  // rows that are written to the stage at a time
+	changesLimit = 10_000 // maximum rows per response
+	compareBatch = 5_000  // rows written to the staging table per batch
 	batchBytes   = 4 << 20
 
-	// A mirror begins again after an error. It ends if that fails startTries times before the first success, and with
-	// once also later if only a person can help.
+	// A mirror retries after an error. It gives up after startTries failures if it has never succeeded or, in once
+	// mode, if the error requires manual intervention.
 	startTries = 3
 	minPause   = 100 * time.Millisecond
 	maxPause   = 30 * time.Second
 )
 
-// Run keeps the table until ctx is done, a value does not fit into it (*MisfitError), or it can't have the
-// rows (*TableError). With once it ends when the table has all changes that there were at the
-// beginning. The error is an *IncompleteError if something is missing all the same.
+// Run updates the table until ctx is done, a value cannot be stored (*MisfitError), or the table is unusable
+// (*TableError). With once, it returns when the table has all changes that existed at the start, with an
+// *IncompleteError if rows have stopped or values were lost.
 func (m *Mirror) Run(ctx context.Context, once bool) error {
 	m.once = once
 	if !m.isExact() {
@@ -100,7 +102,7 @@ func (m *Mirror) run(ctx context.Context, once bool) error {
 			continue
 		case errors.Is(err, client.ErrOvertaken):
 			if t.failed++; t.failed == 1 {
-				m.Logf("another mirror keeps table %s too; this one goes on when that ends", TableName(m.Projection))
+				m.Logf("another mirror keeps table %s too; this one takes over when that one exits", TableName(m.Projection))
 			}
 		default:
 			locked := isLocked(err)
@@ -124,25 +126,25 @@ func (m *Mirror) run(ctx context.Context, once bool) error {
 
 func (m *Mirror) isExact() bool { return m.AsOf != (client.Checkpoint{}) }
 
-// tries counts errors.
+// tries holds the retry and backoff state of a mirror.
 type tries struct {
-	begun  bool // rows were read and written
-	failed int  // since the last transaction
+	begun  bool // rows have been read and written at least once
+	failed int  // failures since the last successful transaction
 	pause  time.Duration
 }
 
 func (t *tries) succeeded() { *t = tries{begun: true, pause: minPause} }
 
-// isFinal reports whether an error would come again.
+// isFinal reports whether err is permanent, so that a retry would not help.
 func isFinal(err error) bool {
 	var p *client.Problem
 	return errors.As(err, new(*TableError)) ||
 		errors.As(err, &p) && slices.Contains([]string{client.CodeNotFound, client.CodeForbidden, client.CodeUnauthenticated, client.CodeInvalidRequest, client.CodeLogChanged}, p.Code)
 }
 
-// follow writes changes until there is an error.
+// follow opens the table and applies changes until an error occurs or, with once, the table has caught up.
 func (m *Mirror) follow(ctx context.Context, once bool, tries *tries) error {
-	if !tries.begun { // nothing is created for a wrong name, or without the right to read
+	if !tries.begun { // check that the projection exists and is readable before creating a table
 		if _, err := m.Client.RowChanges(ctx, m.Projection, client.RowChangesOptions{}); err != nil {
 			return err
 		}
@@ -162,7 +164,7 @@ func (m *Mirror) follow(ctx context.Context, once bool, tries *tries) error {
 	}
 	if again, ok := errors.AsType[*rewriteError](err); ok && len(again.statements) > 0 {
 		to := client.Checkpoint{}
-		if again.compared { // the next comparison has the same reason
+		if again.compared { // keep the checkpoint, so that the retried comparison has the same reason
 			to = t.at
 		}
 		failed := t.restart(ctx, to, again.statements...)
@@ -183,14 +185,14 @@ func (m *Mirror) follow(ctx context.Context, once bool, tries *tries) error {
 	return err
 }
 
-// write is follow with an open table.
+// write runs the update loop of follow on an open table.
 func (m *Mirror) write(ctx context.Context, t *table, once bool, tries *tries) error {
 	f := &feed{m: m}
-	t.hasOld = !once // the end of the connection does the same
+	t.hasOld = !once // with once, closing the connection already truncates SQLite's WAL
 	ctx, cancel := context.WithCancel(ctx)
 	defer f.asking.Wait()
 	defer cancel()
-	f.ask(ctx, t.at, m.AsOf.Position) // without waiting: the first transaction shows that the table can be written
+	f.ask(ctx, t.at, m.AsOf.Position) // no long poll, so that the first transaction promptly tests write access
 	if !once {
 		f.wait = changesWait
 	}
@@ -219,7 +221,7 @@ func (m *Mirror) write(ctx context.Context, t *table, once bool, tries *tries) e
 			return err
 		}
 		tries.succeeded()
-		if once { // each transaction has at least what there was when it began
+		if once { // one transaction includes all changes that existed when it began
 			return nil
 		}
 		if isCompared {
@@ -228,8 +230,8 @@ func (m *Mirror) write(ctx context.Context, t *table, once bool, tries *tries) e
 	}
 }
 
-// dropEmpty drops columns without values: a new definition may lack the member, and names may come from data that was removed.
-// Those that the definition writes stay, because queries for rows without a value need them.
+// dropEmpty drops columns that have no values, because a new definition may have removed the field, or the name may
+// come from erased data. It keeps columns that the definition mentions, so that queries can still refer to them.
 func (m *Mirror) dropEmpty(ctx context.Context, t *table) error {
 	p, err := m.Client.Projection(ctx, m.Projection)
 	if err != nil {
@@ -239,7 +241,7 @@ func (m *Mirror) dropEmpty(ctx context.Context, t *table) error {
 	return t.dropEmpty(ctx, func(name string) bool { return strings.Contains(definition, "'"+name+"'") })
 }
 
-// feed asks for changes. While the last ones are written, it asks for the next ones.
+// feed fetches row changes, prefetching the next batch while the current one is written.
 type feed struct {
 	m       *Mirror
 	wait    time.Duration
@@ -249,7 +251,7 @@ type feed struct {
 	err     error
 }
 
-// ask asks for the changes after a checkpoint and up to a position; 0 = the newest.
+// ask starts fetching the changes after a checkpoint, up to position asOf or, if that is zero, the latest.
 func (f *feed) ask(ctx context.Context, after client.Checkpoint, asOf uint64) {
 	f.arrived = make(chan struct{})
 	if after == (client.Checkpoint{}) {
@@ -265,7 +267,7 @@ func (f *feed) ask(ctx context.Context, after client.Checkpoint, asOf uint64) {
 	})
 }
 
-// next returns the changes that were asked for.
+// next waits for the pending batch and starts fetching the following one.
 func (f *feed) next(ctx context.Context) (client.RowChanges, error) {
 	<-f.arrived
 	changes, err := f.changes, f.err
@@ -279,7 +281,7 @@ func (f *feed) next(ctx context.Context) (client.RowChanges, error) {
 	return changes, err
 }
 
-// apply writes changes in one transaction, with all that belong to the same position.
+// apply writes changes, and all further pages up to the same position, in one transaction.
 func (t *table) apply(ctx context.Context, f *feed, changes client.RowChanges) error {
 	t.ended, t.hasStopped = nil, false
 	return t.move(ctx, func(tx *sql.Tx) (client.Checkpoint, error) {
@@ -296,7 +298,7 @@ func (t *table) apply(ctx context.Context, f *feed, changes client.RowChanges) e
 			if err != nil || !changes.More {
 				return changes.Checkpoint, err
 			}
-			if changes, err = f.next(ctx); changes.Compare != "" || client.IsLogChanged(err) { // meanwhile
+			if changes, err = f.next(ctx); changes.Compare != "" || client.IsLogChanged(err) { // a full comparison became necessary between pages
 				return client.Checkpoint{}, &rewriteError{}
 			}
 			if err != nil {

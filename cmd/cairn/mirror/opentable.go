@@ -12,12 +12,11 @@ import (
 	"cairn/client"
 )
 
-// columnsTable is the table that says which columns mirrors write, and for which projection. made is 1 if a mirror
-// has also made the column. The row of the column key is there from the beginning; its made is 1 if a person
-// knows that times in the table are cut.
+// columnsTable records which columns mirrors write, and for which projection. made is 1 if a mirror created the column.
+// The key column always has a row, in which made is 1 once the user has been warned about truncated timestamps.
 const columnsTable = "cairn_columns"
 
-// TableError says that a table can't have the rows.
+// TableError reports that a table cannot be used for a projection's rows.
 type TableError struct{ Table, Reason string }
 
 func (e *TableError) Error() string { return "table " + e.Table + " " + e.Reason }
@@ -28,11 +27,10 @@ func TableName(projection string) string {
 	return name[:min(len(name), maxName)]
 }
 
-// ownTables are tables that mirrors need for themselves.
+// ownTables lists the table names reserved for the mirror's bookkeeping.
 var ownTables = []string{stage, columnsTable, statusTable, "cairn_checkpoints"}
 
-// CheckTables returns an error if two of some projections would have the same table, or one would have a table that
-// mirrors need for themselves.
+// CheckTables returns an error if two projections map to the same table name, or one maps to a reserved name.
 func CheckTables(projections []string) error {
 	of := make(map[string]string)
 	for _, projection := range projections {
@@ -52,7 +50,7 @@ func CheckTables(projections []string) error {
 func openTable(ctx context.Context, db *Database, projection string, logf func(format string, args ...any)) (*table, error) {
 	t := &table{name: TableName(projection), projection: projection, db: db, logf: logf}
 	t.store = client.SQLCheckpoint{DB: db.DB, Name: "mirror " + t.name}
-	t.last = client.SQLCheckpoint{DB: db.DB, Name: "mirror " + t.name + " before"} // no name of a table has a space
+	t.last = client.SQLCheckpoint{DB: db.DB, Name: "mirror " + t.name + " before"} // this cannot collide, because table names contain no spaces
 	var err error
 	if t.file, err = db.file(); err != nil {
 		return nil, err
@@ -87,8 +85,8 @@ func openTable(ctx context.Context, db *Database, projection string, logf func(f
 
 func (t *table) close() error { return t.conn.Close() }
 
-// renewNumbers has all rows compared if only mirrors before cairn_tables have kept the table: they stored long numbers
-// as texts.
+// renewNumbers forces a full comparison if the table was written only by releases that predate cairn_tables, because
+// they stored long numbers as text.
 func (t *table) renewNumbers(ctx context.Context) error {
 	known, err := t.db.dialect.columns(ctx, t.conn, statusTable)
 	if err == nil && known != nil {
@@ -103,16 +101,16 @@ func (t *table) renewNumbers(ctx context.Context) error {
 	return t.restart(ctx, client.Checkpoint{})
 }
 
-// load reads which columns there are. If the table is missing, or somebody has dropped a column, all rows
-// must be written again.
+// load reads the table's columns. If the table is missing or a column was dropped, it resets the checkpoint so that all
+// rows are rewritten.
 func (t *table) load(ctx context.Context) error {
-	// Both are read as of one moment, because another mirror may make columns meanwhile.
+	// Read the column registry and the schema in one snapshot, because another mirror may be adding columns.
 	tx, err := t.conn.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelRepeatableRead, ReadOnly: true})
 	if err != nil {
 		return err
 	}
 	var all []column
-	made, of, err := t.mirrored(ctx, tx) // first: SQLite's moment begins with a table that is read
+	made, of, err := t.mirrored(ctx, tx) // must come first, because SQLite's snapshot starts at the first table read
 	if err == nil {
 		all, err = t.db.dialect.columns(ctx, tx, t.name)
 	}
@@ -120,7 +118,7 @@ func (t *table) load(ctx context.Context) error {
 		return err
 	}
 	if all != nil && of != "" && of != t.projection {
-		return &TableError{t.name, fmt.Sprintf("has the rows of projection %s: keep those of %s in another schema or database, or drop the table if nobody needs it any more", of, t.projection)}
+		return &TableError{t.name, fmt.Sprintf("has the rows of projection %s: keep those of %s in another schema or database, or drop the table if it is no longer needed", of, t.projection)}
 	}
 	var repairs []string
 	if all == nil {
@@ -163,7 +161,7 @@ func (t *table) load(ctx context.Context) error {
 	return nil
 }
 
-// tryKey returns an error if rows can't be replaced by their keys. It stores nothing.
+// tryKey returns an error if the table does not support upserts by key. It writes nothing.
 func (t *table) tryKey(ctx context.Context) error {
 	defer t.warnSlow()()
 	name := quote(t.name)
@@ -184,7 +182,7 @@ func (t *table) mirrored(ctx context.Context, q querier) (made map[string]bool, 
 	return made, projection, err
 }
 
-// dropEmpty drops the columns in which no row has a value, but not those that keep names.
+// dropEmpty drops the columns that are NULL in every row, except those for which keep returns true.
 func (t *table) dropEmpty(ctx context.Context, keep func(name string) bool) error {
 	var statements []string
 	for _, c := range t.columns[1:] {
@@ -206,7 +204,7 @@ func (t *table) dropEmpty(ctx context.Context, keep func(name string) bool) erro
 	return t.restart(ctx, t.at, statements...)
 }
 
-// restart changes the table. Without a checkpoint all rows are compared from then on.
+// restart runs statements and sets the checkpoint in one transaction. A zero checkpoint forces a full comparison.
 func (t *table) restart(ctx context.Context, to client.Checkpoint, statements ...string) error {
 	before := t.before
 	if to == (client.Checkpoint{}) && t.at != to {

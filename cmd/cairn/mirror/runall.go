@@ -10,9 +10,9 @@ import (
 	"cairn/internal/sleep"
 )
 
-// RunAll runs mirrors at the same time. A fault stops one table alone. Without once it is tried again from time to
-// time, so it goes on when somebody has mended it. RunAll returns when ctx is done or no table goes on, with the
-// faults of all tables.
+// RunAll runs mirrors concurrently. A failure stops only the affected table. Unless once is set, a stopped table is
+// retried periodically, so it resumes when the cause is fixed. RunAll returns when ctx is done, or with the errors of
+// all tables when none is running.
 func RunAll(ctx context.Context, mirrors []*Mirror, once bool) error {
 	running, stop := context.WithCancel(ctx)
 	defer stop()
@@ -35,9 +35,9 @@ func RunAll(ctx context.Context, mirrors []*Mirror, once bool) error {
 				if once {
 					return
 				}
-				if !m.status.Since.Equal(reported) && running.Err() == nil { // also the same fault again, after the table went on
+				if !m.status.Since.Equal(reported) && running.Err() == nil { // report each new stop, even if its cause is the same as before
 					reported = m.status.Since
-					m.Logf("table %s has stopped, the others go on: %v; trying again every %s", TableName(m.Projection), err, m.Database.limits.retry)
+					m.Logf("table %s has stopped, the others continue: %v; trying again every %s", TableName(m.Projection), err, m.Database.limits.retry)
 				}
 				if sleep.For(running, m.Database.limits.retry) != nil {
 					return
@@ -52,7 +52,7 @@ func RunAll(ctx context.Context, mirrors []*Mirror, once bool) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	var together error // in one line
+	var together error // unlike errors.Join, keep the message on one line
 	for _, err := range faults {
 		if together == nil || err == nil {
 			together = cmp.Or(together, err)

@@ -11,33 +11,33 @@ import (
 	"cairn/client"
 )
 
-// Status says how a table is.
+// Status is the replication status of a mirrored table.
 type Status struct {
 	Table      string    `json:"table"`
 	Projection string    `json:"projection"`
 	State      string    `json:"state"`
 	Reason     string    `json:"reason,omitzero"`   // why it is not complete
-	Position   uint64    `json:"position,omitzero"` // as of which the table had its rows then; 0 = that is not known
+	Position   uint64    `json:"position,omitzero"` // the table's log position when the status changed; zero if unknown
 	Since      time.Time `json:"since"`
 }
 
 // These are the states of a table.
 const (
-	StateComplete   = "complete"   // it has all that the projection has
-	StateIncomplete = "incomplete" // it goes on, but rows have stopped, or a column has lost values
-	StateWaiting    = "waiting"    // an error may pass by itself, and the mirror tries again
-	StateStopped    = "stopped"    // somebody must change something
+	StateComplete   = "complete"   // the table contains all data of the projection
+	StateIncomplete = "incomplete" // updates continue, but rows have stopped or a column has lost values
+	StateWaiting    = "waiting"    // the mirror is retrying after a possibly transient error
+	StateStopped    = "stopped"    // manual intervention is required
 )
 
-// statusTable is the table that has the status of each table, for people and their queries. Nothing depends on it.
+// statusTable stores each mirrored table's status for users to query. Mirroring works without it.
 const statusTable = "cairn_tables"
 
-// IncompleteError says that a table has all changes, but lacks something that it had or should have.
+// IncompleteError reports that a table has caught up, but has stopped rows or has lost values.
 type IncompleteError struct{ Table, Reason string }
 
 func (e *IncompleteError) Error() string { return "table " + e.Table + " is incomplete: " + e.Reason }
 
-// setStatus notes the status of the table if it is another one.
+// setStatus stores and reports the table's status if it has changed.
 func (m *Mirror) setStatus(ctx context.Context, state, reason string, position uint64) {
 	isSame := m.status.State == state && m.status.Reason == reason
 	if isSame && !m.statusPending {
@@ -57,7 +57,8 @@ func (m *Mirror) setStatus(ctx context.Context, state, reason string, position u
 	}
 }
 
-// storeStatus stores the status over the connection of the table if there is one: a user may have no further ones.
+// storeStatus writes the status, using the table's connection if it is open, because the database user may be at its
+// connection limit.
 func (m *Mirror) storeStatus(ctx context.Context) error {
 	var q querier = m.Database
 	if m.conn != nil {
@@ -65,7 +66,7 @@ func (m *Mirror) storeStatus(ctx context.Context) error {
 	}
 	s := &m.status
 	values := []string{literal(s.Table), literal(s.Projection), literal(s.State), literal(strings.ReplaceAll(s.Reason, "\x00", "")), literal(s.Since.Format(time.RFC3339))}
-	if !m.opened { // there may be no such table, nor be a right to make one
+	if !m.opened { // best effort: the status table may not exist, and creating it may be forbidden
 		_ = execute(ctx, q, "UPDATE "+statusTable+" SET state = "+values[2]+", reason = "+values[3]+", since = "+values[4]+" WHERE name = "+values[0])
 		return nil
 	}
@@ -81,7 +82,7 @@ func (m *Mirror) storeStatus(ctx context.Context) error {
 	return nil
 }
 
-// updateStatus finds out what the table lacks, and notes it. lost says which values a comparison has removed.
+// updateStatus sets the status to complete or incomplete. lost describes the values that a full comparison removed.
 func (m *Mirror) updateStatus(ctx context.Context, at client.Checkpoint, lost []string) error {
 	p, err := m.Client.Projection(ctx, m.Projection)
 	if err != nil {
@@ -92,14 +93,14 @@ func (m *Mirror) updateStatus(ctx context.Context, at client.Checkpoint, lost []
 		m.setStatus(ctx, StateComplete, "", at.Position)
 		return nil
 	}
-	if missing != m.status.Reason && !m.once { // otherwise Run returns it
+	if missing != m.status.Reason && !m.once { // in once mode, Run returns this as an error instead
 		m.Logf("table %s: %s", TableName(m.Projection), missing)
 	}
 	m.setStatus(ctx, StateIncomplete, missing, at.Position)
 	return nil
 }
 
-// stoppedRows says which rows of a projection have stopped.
+// stoppedRows describes the rows of a projection that have stopped.
 func stoppedRows(p *client.Projection) (texts []string) {
 	const most = 3
 	if p.Rows.Failed == 0 {

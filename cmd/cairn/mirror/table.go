@@ -19,36 +19,36 @@ import (
 
 const (
 	keyColumn  = "key"
-	moreColumn = "more" // an object with the members that have no column
-	// maxColumns is how many members get a column of their own.
+	moreColumn = "more" // JSON object holding the fields that have no column of their own
+	// maxColumns is the maximum number of fields that get their own column.
 	maxColumns = 100
-	maxName    = 63 // bytes of a name in Postgres
+	maxName    = 63 // maximum identifier length in Postgres, in bytes
 )
 
-// table is the table of a projection. Columns that no mirror writes belong to people, and are left alone.
+// table is a projection's mirrored table. Columns that no mirror writes belong to the user and are left alone.
 type table struct {
 	name       string
 	projection string
 	db         *Database
 	conn       *sql.Conn
-	file       os.FileInfo // that conn uses; nil = none
+	file       os.FileInfo // the SQLite file that conn has open; nil for Postgres
 	store      client.SQLCheckpoint
-	at         client.Checkpoint // as of which the table has the rows
+	at         client.Checkpoint // log position that the table's rows reflect
 	last       client.SQLCheckpoint
-	before     client.Checkpoint // at before it was last removed, so that all rows were compared
-	columns    []column          // that are written; the first is the key
-	others     map[string]column // by name in lower case
-	staging    *sql.Tx           // it has the stage; nil = the connection may have one
-	staged     bool              // there is a stage
+	before     client.Checkpoint // value of at before it was last reset to force a full comparison
+	columns    []column          // columns that the mirror writes; the first is the key
+	others     map[string]column // user-owned columns, by lower-case name
+	staging    *sql.Tx           // transaction that owns the staging table; nil if there is none or conn owns it
+	staged     bool              // the staging table exists
 	ended      []string          // keys of the rows that the last transaction removed, for try
-	hasStopped bool              // it had rows that have stopped
+	hasStopped bool              // the last transaction included stopped rows
 	hasOld     bool              // the database may still have data of removed rows
-	mixed      map[string]bool   // as in Mirror
+	mixed      map[string]bool   // shared with Mirror.mixed
 	logf       func(format string, args ...any)
 }
 
-// begin begins a transaction. What it sets ends with it: a pooler may give the next one another session, and this
-// session to others.
+// begin starts a transaction. Its settings are transaction-local, because a connection pooler may reassign sessions
+// between transactions.
 func (t *table) begin(ctx context.Context) (*sql.Tx, error) {
 	if err := t.db.isSameFile(t.file); err != nil {
 		return nil, err
@@ -63,8 +63,7 @@ func (t *table) begin(ctx context.Context) (*sql.Tx, error) {
 	return tx, nil
 }
 
-// change executes statements that change the table. They wait for its readers only a short time, because other
-// readers wait behind them.
+// change runs DDL statements with a short lock timeout, because new readers queue behind a waiting statement.
 func (t *table) change(ctx context.Context, q querier, statements []string) error {
 	if len(statements) == 0 {
 		return nil
@@ -72,8 +71,8 @@ func (t *table) change(ctx context.Context, q querier, statements []string) erro
 	return execute(ctx, q, append([]string{t.db.dialect.alter(&t.db.limits)}, statements...)...)
 }
 
-// dropOld removes the data of removed rows from the file of SQLite. Until a checkpoint its log has them. If somebody reads
-// as of an earlier moment, that is left for the next time.
+// dropOld checkpoints and truncates SQLite's write-ahead log, which still contains the data of removed rows. If a
+// reader holds an older snapshot, it leaves that to the next call.
 func (t *table) dropOld(ctx context.Context) error {
 	if t.db.path == "" {
 		t.hasOld = false
@@ -92,15 +91,15 @@ func (t *table) dropOld(ctx context.Context) error {
 	return errors.Join(err, execute(ctx, t.conn, usual))
 }
 
-// warnSlow tells a person if the function that it returns is not called soon.
+// warnSlow logs a warning unless the returned function is called within the notice limit.
 func (t *table) warnSlow() (done func() bool) {
 	return time.AfterFunc(t.db.limits.notice, func() {
-		t.logf("table %s: the database has worked on one transaction for %s; if that goes on, see whether the table is locked", t.name, t.db.limits.notice)
+		t.logf("table %s: the database has worked on one transaction for %s; if this persists, see whether the table is locked", t.name, t.db.limits.notice)
 	}).Stop
 }
 
-// move calls write in a transaction, and moves the checkpoint to the one that write returns. Nobody else can
-// move it meanwhile.
+// move calls write in a transaction and advances the checkpoint to the one that write returns. The checkpoint is locked
+// for the whole transaction.
 func (t *table) move(ctx context.Context, write func(tx *sql.Tx) (client.Checkpoint, error)) error {
 	defer t.warnSlow()()
 	tx, err := t.begin(ctx)
@@ -110,7 +109,7 @@ func (t *table) move(ctx context.Context, write func(tx *sql.Tx) (client.Checkpo
 	return t.moveIn(ctx, tx, write)
 }
 
-// moveIn is move in a transaction, which it ends.
+// moveIn is like move, but uses tx, which it commits or rolls back.
 func (t *table) moveIn(ctx context.Context, tx *sql.Tx, write func(tx *sql.Tx) (client.Checkpoint, error)) error {
 	defer func() { _ = tx.Rollback() }() // does nothing after Commit
 	if err := t.store.Move(ctx, tx, t.at, t.at); err != nil {
@@ -129,7 +128,7 @@ func (t *table) moveIn(ctx context.Context, tx *sql.Tx, write func(tx *sql.Tx) (
 	return err
 }
 
-// warnLostDigits tells a person of the first time that Postgres can't keep with all digits, once for each table.
+// warnLostDigits warns, once per table, about a timestamp that is more precise than Postgres can store.
 func (t *table) warnLostDigits(ctx context.Context, q querier, rows []row) error {
 	for i := 1; i < len(t.columns) && !t.columns[0].made; i++ {
 		c := &t.columns[i]
@@ -158,7 +157,7 @@ func (t *table) remove(ctx context.Context, q querier, keys []string) error {
 	return t.db.dialect.remove(ctx, q, t.name, t.columns[0], keys)
 }
 
-// write inserts rows, in place of those with the same keys.
+// write upserts rows by key, adding columns as needed.
 func (t *table) write(ctx context.Context, q querier, rows []row) error {
 	if len(rows) == 0 {
 		return nil
@@ -179,7 +178,7 @@ func (t *table) write(ctx context.Context, q querier, rows []row) error {
 	return ofRows(t.db.dialect.put(ctx, q, t.name, t.columns, fitted), rows)
 }
 
-// literal returns a text as SQL has it.
+// literal quotes s as a SQL string literal.
 func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 
 // put sends each column as one array.
@@ -222,7 +221,7 @@ func cellOf(c *column, r *row) *string {
 		s = plain(v)
 	}
 	if c.kind == timestamp {
-		s, _ = microseconds(s) // warnLostDigits has warned of that
+		s, _ = microseconds(s) // warnLostDigits has already warned about the truncation
 	}
 	return &s
 }
@@ -253,7 +252,7 @@ func (postgres) check(ctx context.Context, q querier, c *column, rows []row, cel
 }
 
 func (postgres) remove(ctx context.Context, q querier, table string, key column, keys []string) error {
-	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return strings.Contains(key, "\x00") }) // Postgres has no such texts
+	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return strings.Contains(key, "\x00") }) // Postgres text cannot contain NUL, so no such key is stored
 	_, err := q.ExecContext(ctx, "DELETE FROM "+quote(table)+` WHERE "key" = ANY($1::text[]::`+key.typ+"[])", keys)
 	return err
 }
@@ -287,8 +286,8 @@ func (sqlite) put(ctx context.Context, q querier, table string, columns []column
 	return errors.Join(err, insert.Close())
 }
 
-// sqliteValue returns a value as SQLite stores it. A whole number is an int64, also if a sender wrote it as 81.0. Another one
-// is rounded to a float64, because a text would be greater than each number. A column for texts gets all digits.
+// sqliteValue converts a JSON value for SQLite. An integer becomes an int64, even if written as 81.0. Other numbers are
+// rounded to float64, because SQLite sorts text after all numbers. A TEXT column gets all digits.
 func sqliteValue(typ string, v jsontext.Value) any {
 	switch v.Kind() {
 	case 0, 'n':
@@ -314,7 +313,7 @@ func sqliteValue(typ string, v jsontext.Value) any {
 	return plain(v)
 }
 
-// hasPart reports whether the name of a type has one of some parts. SQLite derives from that how it converts values
+// hasPart reports whether a type name contains any of parts. SQLite derives a column's affinity this way
 // (https://sqlite.org/datatype3.html#determination_of_column_affinity).
 func hasPart(typ string, parts ...string) bool {
 	typ = strings.ToUpper(typ)
@@ -329,12 +328,12 @@ func storesExactly(typ string, value any) bool {
 		return true
 	}
 	switch v := value.(type) {
-	case string: // it would become a number
+	case string: // SQLite would convert a numeric string to a number
 		_, err := strconv.ParseFloat(strings.TrimSpace(v), 64)
 		return err != nil
-	case int64: // it would become a floating-point number
+	case int64: // a REAL column would round a large integer
 		return !hasPart(typ, "REAL", "FLOA", "DOUB") || math.Abs(float64(v)) < 1<<53
-	case float64: // somebody wants whole numbers
+	case float64: // an INTEGER column cannot hold values beyond the int64 range exactly
 		return !hasPart(typ, "INT") || math.Abs(v) < 1<<63
 	}
 	return true
@@ -351,7 +350,7 @@ func (sqlite) remove(ctx context.Context, q querier, table string, _ column, key
 	return err
 }
 
-// upsert returns the end of a statement that inserts rows, for those that exist. The stage has none of them.
+// upsert returns the ON CONFLICT clause for an insert. The staging table needs none, because it starts empty.
 func upsert(table string, columns []column) string {
 	if table == stage {
 		return ""

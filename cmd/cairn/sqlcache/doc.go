@@ -1,15 +1,13 @@
-// Package sqlcache answers questions in SQL about the rows of projections and the events of a log, from tables in SQLite
-// files that it keeps.
+// Package sqlcache runs SQL queries over projection rows and events, which it caches in local SQLite files.
 //
-// Ask finds out which tables a query names, brings them to one position of the log, and runs the query on them as of
-// that moment. The query can't change anything.
+// Ask determines which tables a query uses, updates them to a single log position, and runs the query read-only on that
+// snapshot.
 //
-// Each log and token has a file of its own, because another token may read other things. A question first removes what
-// was erased or deleted since the last one, from all tables of its file. Files that can't be asked any more, that others
-// have left with such data, or that nobody has asked for a week, are deleted as soon as nobody reads an answer from them.
-// What is as of an earlier time has a file for that one question.
+// Each combination of log and token has its own file, because tokens differ in what they can read. Each query first
+// purges data erased or deleted since the previous query from all tables in its file. Files that can no longer be
+// queried, that belong to other tokens and may contain such data, or that have been unused for a week are deleted once
+// they have no readers. A point-in-time query uses a temporary file.
 //
-// One question at a time changes a file; others wait for it, and read meanwhile what they have begun to read. A crash
-// leaves tables as of different positions, which the next question brings together. Everything can be deleted at any
-// time.
+// Only one query at a time updates a file. Others wait for it, but queries that are already reading continue. A crash
+// can leave tables at different positions, which the next query reconciles. The cache can be deleted at any time.
 package sqlcache

@@ -19,30 +19,30 @@ import (
 
 const (
 	eventsTable = "events"
-	// mostEvents is how many events the table gets unless the question chooses some.
+	// mostEvents is the maximum size of the events table for a query without a category or time filter.
 	mostEvents = 1_000_000
 
 	eventsColumns = "CREATE TABLE " + eventsTable + eventsDefinition
-	// Times are texts that the functions of SQLite take, and JSON is text for its operators -> and ->>.
+	// Times are stored as text that SQLite's date functions accept, and JSON as text for the -> and ->> operators.
 	eventsDefinition = ` (position INTEGER PRIMARY KEY, time TEXT, stream TEXT, category TEXT, type TEXT, version INTEGER, id TEXT, data, meta TEXT,
 	tags TEXT, correlation_id TEXT, causation_id TEXT, compensates TEXT, content_type TEXT, erased INTEGER, by TEXT)`
 )
 
-// eventsKept has the tables of events in a file: each choice of events has one. forms says which columns it has and which schemas
-// the data of its events follows, and used when somebody asked for them.
+// eventsKept is the catalog of a file's event tables, of which there is one per filter. Its forms column records the
+// table's columns and event schemas, and used records the time of the last query.
 const (
 	eventsKept       = "cairn_events"
 	createEventsKept = "CREATE TABLE IF NOT EXISTS " + eventsKept + " (name TEXT PRIMARY KEY, position INTEGER, forms TEXT, used INTEGER)"
 )
 
-// filter chooses the events of the question. Those of the store's own streams are never among them.
+// filter returns the query's event filter, which always excludes system streams.
 func (t *tables) filter() event.Filter {
 	f := t.Events
 	f.Query.Items = []event.QueryItem{{}}
 	return f
 }
 
-// checkName returns why a column of the table of events can never have a name, or nil if it can.
+// checkName returns an error if a column of the events table can never have the value name.
 func (q *Question) checkName(column, name string) (err error) {
 	switch column {
 	case "category":
@@ -61,7 +61,7 @@ func (q *Question) checkName(column, name string) (err error) {
 		return nil
 	}
 	if err == nil && event.IsSystem(name) {
-		return fmt.Errorf("%s: %q can never match: the table events lacks the store's own streams", column, name)
+		return fmt.Errorf("%s: %q can never match: the table events excludes system streams", column, name)
 	}
 	return err
 }
@@ -84,7 +84,7 @@ func (t *tables) fillEvents(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	forms = append(forms, eventsDefinition...) // a table with other columns is read anew
+	forms = append(forms, eventsDefinition...) // a change to the columns also invalidates the cached table
 	chosen := sha256.Sum256(fmt.Appendf(nil, "%s %d %d", t.Events.Category, t.Events.FromTime, t.Events.ToTime))
 	t.events = eventsKept + "_" + hex.EncodeToString(chosen[:8])
 	tx, err := t.file.db.BeginTx(ctx, nil)
@@ -110,7 +110,7 @@ func (t *tables) fillEvents(ctx context.Context) error {
 	if err = insertEvents(ctx, tx, t.events, t.Client.AllEvents(ctx, t.filter(), o)); err != nil {
 		return err
 	}
-	if isNew { // much faster than before
+	if isNew { // creating indexes after the bulk load is much faster
 		for i, columns := range []string{"stream, version", "type, time", "time", "correlation_id", "id"} {
 			if _, err = tx.ExecContext(ctx, fmt.Sprintf("CREATE INDEX %s_%d ON %s (%s)", t.events, i, t.events, columns)); err != nil {
 				return err
@@ -123,7 +123,7 @@ func (t *tables) fillEvents(ctx context.Context) error {
 	return tx.Commit()
 }
 
-// checkAmount returns an error if the table would be larger than anybody expects.
+// checkAmount returns an error if an unfiltered events table would exceed mostEvents.
 func (t *tables) checkAmount(ctx context.Context) error {
 	if t.Events.Category != "" || t.Events.FromTime > 0 || t.at.Position <= mostEvents {
 		return nil
@@ -145,7 +145,7 @@ func insertEvents(ctx context.Context, tx *sql.Tx, table string, events iter.Seq
 		if err != nil {
 			return err
 		}
-		var data any = e.Data // bytes
+		var data any = e.Data // data that is not JSON is stored as a BLOB
 		if e.ContentType == "" {
 			data = textOf(string(e.Data))
 		}
@@ -169,7 +169,7 @@ func insertEvents(ctx context.Context, tx *sql.Tx, table string, events iter.Seq
 	return nil
 }
 
-// textOf returns a text, or NULL for "".
+// textOf returns s, or nil (SQL NULL) if s is empty.
 func textOf(s string) any {
 	if s == "" {
 		return nil

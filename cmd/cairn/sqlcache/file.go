@@ -23,26 +23,26 @@ import (
 
 const (
 	ending     = ".sqlite"
-	onceBegins = "once-"            // files for one question
-	unused     = 7 * 24 * time.Hour // after which a file is deleted
+	onceBegins = "once-"            // name prefix of temporary files for a single query
+	unused     = 7 * 24 * time.Hour // idle time after which a cache file is deleted
 )
 
-// file is an SQLite file with tables.
+// file is an open SQLite cache file.
 type file struct {
 	path   string
-	once   bool // it is deleted after the question
+	once   bool // the file is deleted after the query
 	db     *mirror.Database
-	unlock func() // others may change the file from then on
+	unlock func() // releases the lock, so that other queries can update the file
 }
 
-// fileName returns the name of the file for a log and a token, which it doesn't reveal. The number rises when rows are stored in
-// another way.
+// fileName returns the cache file name for a log and a token, which it hashes. Increment the leading format version
+// when the storage of rows changes.
 func fileName(log, token string) string {
 	sum := sha256.Sum256([]byte("2 " + log + " " + token))
 	return log + "." + hex.EncodeToString(sum[:8]) + ending
 }
 
-// openFile opens a file when no other question changes it. A damaged one begins anew.
+// openFile locks and opens a cache file. It recreates a corrupt one.
 func openFile(ctx context.Context, path string, once bool) (f *file, err error) {
 	f = &file{path: path, once: once}
 	if f.unlock, err = lock(ctx, path, time.Hour); err != nil {
@@ -61,7 +61,7 @@ func openFile(ctx context.Context, path string, once bool) (f *file, err error) 
 }
 
 func (f *file) close() error {
-	err := f.db.Close() // the last connection removes what SQLite has beside the file
+	err := f.db.Close() // closing the last connection removes SQLite's -wal and -shm files
 	if f.once {
 		err = errors.Join(err, removeFile(f.path))
 	}
@@ -74,8 +74,8 @@ func (f *file) close() error {
 
 func lockOf(path string) string { return strings.TrimSuffix(path, ending) + ".lock" }
 
-// lock waits until no other process has a file locked. The lock is one of SQLite on an empty database beside the file, so
-// it ends with the process. Who creates, changes or deletes a file has locked it; an answer is read without the lock.
+// lock acquires a cache file's cross-process lock. It is a SQLite lock on an empty adjacent database, so it is released
+// when the process exits. The lock must be held to create, modify or delete the file, but not to read results.
 func lock(ctx context.Context, path string, wait time.Duration) (unlock func(), err error) {
 	of := url.URL{Scheme: "file", Opaque: (&url.URL{Path: lockOf(path)}).EscapedPath(), RawQuery: fmt.Sprintf("_pragma=busy_timeout(%d)&_txlock=exclusive", wait.Milliseconds())}
 	db, err := sql.Open("sqlite", of.String())
@@ -92,7 +92,7 @@ func lock(ctx context.Context, path string, wait time.Duration) (unlock func(), 
 	}, nil
 }
 
-// removeFile deletes a file, with what SQLite has beside it.
+// removeFile deletes a cache file and SQLite's auxiliary files.
 func removeFile(path string) error {
 	var failed error
 	for _, suffix := range []string{"", "-wal", "-shm", "-journal"} {
@@ -101,7 +101,7 @@ func removeFile(path string) error {
 	return failed
 }
 
-// remove deletes a file unless another question has done so.
+// remove deletes a file. It succeeds if another query has already deleted it.
 func remove(path string) error {
 	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -109,8 +109,8 @@ func remove(path string) error {
 	return nil
 }
 
-// sweep deletes the files of a directory for which drop is true, and those that a crash or a long silence has left. A file
-// that is in use stays, and then left is true.
+// sweep deletes the cache files in dir for which drop is true, plus expired files and leftovers from crashes, except
+// the file but. It skips files that are in use, and then returns true.
 func sweep(ctx context.Context, dir, but string, drop func(path, log string) bool) (left bool, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -120,7 +120,7 @@ func sweep(ctx context.Context, dir, but string, drop func(path, log string) boo
 		name, isLock := strings.CutSuffix(entry.Name(), filepath.Ext(lockOf("")))
 		path := filepath.Join(dir, name+ending)
 		asked, err := entry.Info()
-		if !isLock || path == but || err != nil { // another question has deleted it
+		if !isLock || path == but || err != nil { // an error means that another query deleted the file
 			continue
 		}
 		unlock, err := lock(ctx, path, 0)
@@ -139,7 +139,7 @@ func sweep(ctx context.Context, dir, but string, drop func(path, log string) boo
 		if errors.Is(err, fs.ErrNotExist) {
 			err = nil
 		}
-		if err == nil && isOld && isGone { // others may wait for the lock of a younger one
+		if err == nil && isOld && isGone { // keep recent lock files, because other queries may be waiting on them
 			err = remove(lockOf(path))
 		}
 		if err != nil {
@@ -149,7 +149,7 @@ func sweep(ctx context.Context, dir, but string, drop func(path, log string) boo
 	return left, nil
 }
 
-// discard deletes a file that can't be used, unless somebody still reads an answer from it.
+// discard deletes an unusable cache file, unless a query is still reading from it.
 func discard(ctx context.Context, path string) error {
 	unlock, err := lock(ctx, path, time.Hour)
 	if err != nil {
@@ -160,8 +160,9 @@ func discard(ctx context.Context, path string) error {
 	return err
 }
 
-// removeUnused deletes a locked file if nobody reads an answer from it. Otherwise SQLite would mix up what it has beside this
-// file and the next one. It can end its write-ahead log only if there is no other connection.
+// removeUnused deletes a locked cache file if it has no readers. With readers, SQLite would confuse its auxiliary files
+// with those of the replacement. It detects readers by leaving WAL mode, which succeeds only if there is no other
+// connection.
 func removeUnused(ctx context.Context, path string) (done bool, err error) {
 	of := url.URL{Scheme: "file", Opaque: (&url.URL{Path: path}).EscapedPath(), RawQuery: "mode=rw"}
 	db, err := sql.Open("sqlite", of.String())
@@ -179,7 +180,7 @@ func removeUnused(ctx context.Context, path string) (done bool, err error) {
 	if code := codeOf(err); code == lib.SQLITE_BUSY || code == lib.SQLITE_LOCKED || err == nil && mode != "delete" {
 		return false, nil
 	}
-	return true, removeFile(path) // also a damaged one
+	return true, removeFile(path) // a corrupt file is deleted too
 }
 
 func codeOf(err error) int {
@@ -193,5 +194,5 @@ func isDamaged(err error) bool {
 	return slices.Contains([]int{lib.SQLITE_CORRUPT, lib.SQLITE_NOTADB}, codeOf(err))
 }
 
-// isFull reports whether a disk is full: that with the files, or that for temporary ones.
+// isFull reports whether err means that the cache disk or the temporary disk is full.
 func isFull(err error) bool { return codeOf(err) == lib.SQLITE_FULL }

@@ -15,7 +15,7 @@ import (
 	"cairn/event"
 )
 
-// removedTable has one row: the position up to which the file lacks all that was erased or deleted.
+// removedTable has one row: the position through which erasures and deletions have been purged from the file.
 const removedTable = "cairn_removed"
 
 // removals are the events that were erased or deleted after a position.
@@ -24,8 +24,8 @@ type removals struct {
 	newest          uint64 // position of the last erasure or deletion
 }
 
-// forget removes from the tables of events what was erased or deleted since the last question. The tables of projections
-// lose it when they are brought up to date. Files of other tokens are deleted if they may have it, too.
+// forget purges events erased or deleted since the last query from the event tables. Projection tables are purged when
+// they are updated. It also deletes other tokens' files that may contain the data.
 func (t *tables) forget(ctx context.Context) error {
 	db := t.file.db
 	if _, err := db.ExecContext(ctx, "CREATE TABLE IF NOT EXISTS "+removedTable+" (through INTEGER); "+createEventsKept); err != nil {
@@ -49,7 +49,7 @@ func (t *tables) forget(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if left { // the next question tries it again
+		if left { // a file was in use, so make the next query sweep again
 			t.forgotten = removed.newest - 1
 		}
 	}
@@ -63,7 +63,7 @@ func (t *tables) forget(ctx context.Context) error {
 	}
 	defer func() { _ = tx.Rollback() }() // does nothing after Commit
 	keep := time.Now().Add(-unused).Unix()
-	if isUnknown || renamed { // then all are read anew
+	if isUnknown || renamed { // drop all event tables, so that they are reloaded
 		keep = math.MaxInt64
 	}
 	old, err := namesOf(ctx, tx, "used < ?", keep)
@@ -82,14 +82,15 @@ func (t *tables) forget(ctx context.Context) error {
 			return err
 		}
 	}
-	// A new file has nothing yet. That must be known even if this question ends with an error after it has filled a table.
+	// A new file has nothing to purge. Record its position now, in case this query fails after filling a table.
 	if _, err := tx.ExecContext(ctx, fmt.Sprintf("INSERT INTO %s SELECT %d WHERE NOT EXISTS (SELECT 1 FROM %s)", removedTable, t.forgotten, removedTable)); err != nil {
 		return err
 	}
 	return tx.Commit()
 }
 
-// erasedToken reports whether the event that made a token may be among erased ones. Its name is then gone from the column by.
+// erasedToken reports whether the erased events may include a token's creation event. The token's name must then be
+// removed from the "by" column.
 func (t *tables) erasedToken(ctx context.Context, erased []uint64) (bool, error) {
 	if len(erased) == 0 {
 		return false, nil
@@ -109,7 +110,7 @@ func (t *tables) erasedToken(ctx context.Context, erased []uint64) (bool, error)
 	return false, nil
 }
 
-// forgotten returns the position up to which a file lacks all that was erased or deleted; 0 = unknown.
+// forgotten returns the position through which erasures and deletions have been purged from a file, or 0 if unknown.
 func forgotten(ctx context.Context, path string) (through uint64) {
 	db, err := mirror.Open(ctx, path)
 	if err != nil {
@@ -122,7 +123,7 @@ func forgotten(ctx context.Context, path string) (through uint64) {
 	return through
 }
 
-// from removes the events from a table.
+// from applies the deletions and erasures to the named table.
 func (r *removals) from(ctx context.Context, tx *sql.Tx, name string) error {
 	err := eachPart(r.deleted, func(list string) error {
 		_, err := tx.ExecContext(ctx, "DELETE FROM "+name+" WHERE position IN ("+list+")")
@@ -137,7 +138,7 @@ func (r *removals) from(ctx context.Context, tx *sql.Tx, name string) error {
 	})
 }
 
-// noteForgotten notes that no table of the file has what was erased or deleted up to the position of the question.
+// noteForgotten records that all tables in the file have been purged through t.forgotten.
 func (t *tables) noteForgotten(ctx context.Context) error {
 	_, err := t.file.db.ExecContext(ctx, fmt.Sprintf("BEGIN; DELETE FROM %s; INSERT INTO %s VALUES (%d); COMMIT", removedTable, removedTable, t.forgotten))
 	return err
@@ -148,7 +149,7 @@ func namesOf(ctx context.Context, tx *sql.Tx, condition string, args ...any) ([]
 	return mirror.QueryTexts(ctx, tx, "SELECT name FROM "+eventsKept+" WHERE "+condition, args...)
 }
 
-// eachPart calls f with some positions after the other, as a list in SQL.
+// eachPart calls f with batches of positions, each formatted as a SQL list.
 func eachPart(positions []uint64, f func(list string) error) error {
 	for part := range slices.Chunk(positions, 1000) {
 		if err := f(strings.Trim(strings.ReplaceAll(fmt.Sprint(part), " ", ", "), "[]")); err != nil {
@@ -158,8 +159,8 @@ func eachPart(positions []uint64, f func(list string) error) error {
 	return nil
 }
 
-// removedSince returns what was erased or deleted after a position and up to that of the question. A new file has nothing
-// yet, so that the newest removals are enough to know.
+// removedSince returns the events erased or deleted between after and the query's position. For a new file, which has
+// nothing to purge, it reads only the latest removals.
 func (t *tables) removedSince(ctx context.Context, after uint64) (all removals, err error) {
 	for _, stream := range []string{event.StreamErasures, event.StreamDeletions} {
 		events := t.Client.AllOfStream(ctx, stream, client.ReadOptions{Descending: true, AtPosition: t.at.Position, Log: t.at.Log})

@@ -15,23 +15,23 @@ import (
 	"cairn/cmd/cairn/mirror"
 )
 
-// tables brings the tables that a query names to one position.
+// tables updates the tables that a query uses to a single log position.
 type tables struct {
 	*Question
 	file        *file
-	at          client.Checkpoint // as of which they are; set with the first one
-	named       map[string]bool   // the tables of projections that the query names
-	projections []string          // that the token may read; nil = not known yet
-	events      string            // name of the table with the events; "" = the query doesn't name them
-	removed     bool              // other tables may have what was erased or deleted since the last question
-	forgotten   uint64            // no file has what was erased or deleted up to this position
+	at          client.Checkpoint // position of all tables; set when the first one is filled
+	named       map[string]bool   // projection tables that the query uses
+	projections []string          // projections that the token can read; nil until listed
+	events      string            // name of the cached event table; empty if the query does not use events
+	removed     bool              // unused tables may contain data erased or deleted since the last query
+	forgotten   uint64            // erasures and deletions through this position are purged from all files
 }
 
-// prepare finds out which tables the query names, and fills them. SQLite says it, one table after the other: the query is
-// compiled, never run, in an empty database that gets each table as soon as it is missing.
+// prepare finds and fills the tables that the query uses. It repeatedly compiles the query, without running it, in an
+// empty database, and adds each table that SQLite reports as missing.
 func (t *tables) prepare(ctx context.Context) error {
 	t.named = make(map[string]bool)
-	empty, err := sql.Open("sqlite", ":memory:?_dqs=0") // otherwise "totl" is a text if there is no such column
+	empty, err := sql.Open("sqlite", ":memory:?_dqs=0") // without _dqs=0, a misspelled "column" is treated as a string
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (t *tables) prepare(ctx context.Context) error {
 		return err
 	}
 	for last := ""; ; {
-		// In parentheses only a query is valid, and only one.
+		// Wrapping the text as a subquery rejects anything but a single query.
 		compiled, err := empty.QueryContext(ctx, "EXPLAIN SELECT * FROM ("+t.Query+"\n)")
 		if err == nil {
 			err = compiled.Close()
@@ -73,8 +73,9 @@ func (t *tables) prepare(ctx context.Context) error {
 // localTime matches the modifiers of SQLite's functions that use the local time.
 var localTime = regexp.MustCompile(`(?i)'(localtime|utc)'`)
 
-// checkLocalTime refuses a query that needs the local time if SQLite takes another one for it. This program has time
-// zones, but SQLite looks for them on the machine, and silently takes UTC where there are none, as in a container.
+// checkLocalTime rejects a query that uses local time if SQLite's time zone differs from Go's. This binary embeds the
+// time zone database, but SQLite uses the system's and silently falls back to UTC if it is missing, as in many
+// containers.
 func checkLocalTime(ctx context.Context, db *sql.DB, query string, local *time.Location) error {
 	if !localTime.MatchString(query) {
 		return nil
@@ -112,7 +113,7 @@ func (t *tables) explain(ctx context.Context, db *sql.DB, err error) error {
 		reason += "; several tables have it: write the name of one before it, such as orders.key"
 	case syntaxError.MatchString(reason):
 		word := syntaxError.FindStringSubmatch(reason)[1]
-		if _, err := db.ExecContext(ctx, "SELECT 1 AS "+word); err != nil { // SQL needs it for itself
+		if _, err := db.ExecContext(ctx, "SELECT 1 AS "+word); err != nil { // the word is a reserved keyword
 			reason += fmt.Sprintf(`; if a table or column is called %s, write its name in double quotes: "%s"`, word, word)
 		}
 	case strings.Contains(reason, "no such column"):
@@ -154,7 +155,7 @@ func (t *tables) update(ctx context.Context, projection string, onlyChanges bool
 	return m.Run(ctx, true)
 }
 
-// dropFormer drops a table of another projection, which was deleted.
+// dropFormer drops the table if it belongs to a deleted projection that had the same table name.
 func (t *tables) dropFormer(ctx context.Context, table, projection string) error {
 	known, err := t.file.db.Tables(ctx)
 	if of, there := known[mirror.TableName(projection)]; err == nil && there && of != projection {
@@ -163,7 +164,7 @@ func (t *tables) dropFormer(ctx context.Context, table, projection string) error
 	return err
 }
 
-// projectionOf returns the projection with a table.
+// projectionOf returns the name of the projection that maps to table.
 func (t *tables) projectionOf(ctx context.Context, table string) (string, error) {
 	if t.projections == nil {
 		if err := t.list(ctx); err != nil {
@@ -193,7 +194,7 @@ func (t *tables) projectionOf(ctx context.Context, table string) (string, error)
 	return "", &QueryError{fmt.Sprintf("%s would be in one table, %s: give all but one another name", strings.Join(of, " and "), table)}
 }
 
-// list asks which projections there are. A token with few rights may only know its own.
+// list loads the projection names. If the token may not list them, it uses those in the token's permissions.
 func (t *tables) list(ctx context.Context) error {
 	t.projections = []string{}
 	all, err := t.Client.Projections(ctx)
@@ -210,7 +211,7 @@ func (t *tables) list(ctx context.Context) error {
 	return err
 }
 
-// begin sets the position as of which all tables are, and removes what was erased or deleted up to there.
+// begin chooses the query's log position and purges data erased or deleted up to it.
 func (t *tables) begin(ctx context.Context, projection string) error {
 	var err error
 	switch {
@@ -233,7 +234,7 @@ func (t *tables) begin(ctx context.Context, projection string) error {
 		return err
 	}
 	if t.at.Log != t.Cluster.Log {
-		return errors.New("the cluster was restored from a backup a moment ago: ask again")
+		return errors.New("the cluster was restored from a backup a moment ago: run the query again")
 	}
 	if t.file.once {
 		return nil
@@ -241,11 +242,11 @@ func (t *tables) begin(ctx context.Context, projection string) error {
 	return t.forget(ctx)
 }
 
-// positionThen returns the position of the last event up to the time that the question is about.
+// positionThen returns the position of the last event at or before t.At.
 func (t *tables) positionThen(ctx context.Context, projection string) (client.Checkpoint, error) {
 	at := client.Checkpoint{Log: t.Cluster.Log}
 	filter := t.filter()
-	filter.Category, filter.FromTime, filter.ToTime = "", 0, t.At.UnixNano()+1 // the rows have all events up to then
+	filter.Category, filter.FromTime, filter.ToTime = "", 0, t.At.UnixNano()+1 // drop the filter, because projection rows reflect all events
 	last := client.ReadOptions{Limit: 1, Descending: true, Preview: 1}
 	before, err := t.Client.Events(ctx, filter, last)
 	if isForbidden(err) && projection == "" && t.Events.Category != "" {
@@ -253,7 +254,7 @@ func (t *tables) positionThen(ctx context.Context, projection string) (client.Ch
 		before, err = t.Client.Events(ctx, filter, last)
 	}
 	switch {
-	case isForbidden(err) && projection != "": // its rows, or their absence, have a position, too
+	case isForbidden(err) && projection != "": // fall back to a rows request, which reports its position even if it is empty
 		for _, err := range t.Client.Rows(ctx, projection, client.RowsOptions{Limit: 1, AsOf: &at.Position, StateOptions: client.StateOptions{AtTime: t.At}}) {
 			if err != nil {
 				return at, t.Explain(projection, err)
@@ -270,8 +271,8 @@ func (t *tables) positionThen(ctx context.Context, projection string) (client.Ch
 	return at, errors.New("there were no events yet at " + t.At.Format("2006-01-02 15:04:05 -0700"))
 }
 
-// forgetOthers brings the tables that the query doesn't name up to date if they may have what was erased or deleted. One
-// that needs all rows anew is emptied until a query names it, and one that can't be brought up to date is dropped.
+// forgetOthers updates the tables that the query does not use if they may contain erased or deleted data. A table that
+// needs a full reload is emptied until a query uses it, and one that cannot be updated is dropped.
 func (t *tables) forgetOthers(ctx context.Context) error {
 	if t.file.once || t.at.Position == 0 {
 		return nil

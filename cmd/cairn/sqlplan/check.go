@@ -9,11 +9,11 @@ import (
 	"strings"
 )
 
-// checker finds where a program compares or calculates in a way that misleads.
+// checker finds comparisons and arithmetic in a compiled query that may give misleading results.
 type checker struct {
 	*program
 	conn     *sql.Conn
-	examples map[string]sql.NullString // by the query that has looked for one
+	examples map[string]sql.NullString // cached example values, keyed by the query that searched for them
 	warnings []string
 }
 
@@ -21,7 +21,8 @@ func (c *checker) warn(format string, args ...any) {
 	c.warnings = append(c.warnings, fmt.Sprintf(format, args...))
 }
 
-// conversionBits are those of a comparison's p5 that say to which type it converts. They are 0 in SQLite's own comparisons.
+// conversionBits masks the type affinity in a comparison's p5 operand. It is 0 in comparisons that SQLite generates
+// internally.
 const conversionBits = 0x47
 
 func (c *checker) check(ctx context.Context, in *instruction) error {
@@ -34,11 +35,12 @@ func (c *checker) check(ctx context.Context, in *instruction) error {
 		if isEquality {
 			c.checkNames(left, right)
 		}
-		// A column with a type converts the other side. That is right, but for the order of numbers as texts.
+		// A typed column converts the other operand to its affinity. That is correct, except when numbers are ordered
+		// as text.
 		if to := in.p5 & conversionBits; to <= asIs || to == toText && !isEquality {
 			return c.checkComparison(ctx, left, right)
 		}
-	case in.op == "Found" || in.op == "NotFound": // IN, among others
+	case in.op == "Found" || in.op == "NotFound": // these opcodes implement IN, among other things
 		for i := range leadingNumber(in.p4) {
 			left, right := at(in.p3+i), c.stored(in.p1, i)
 			c.checkNames(left, right)
@@ -66,11 +68,12 @@ func (c *checker) check(ctx context.Context, in *instruction) error {
 
 // leadingNumber returns the number with which a text begins, or 0.
 func leadingNumber(text string) (n int) {
-	_, _ = fmt.Sscanf(text, "%d", &n) // n stays 0
+	_, _ = fmt.Sscanf(text, "%d", &n) // on a parse error, n remains 0
 	return n
 }
 
-// isConverted reports whether the values in a column of a temporary table get the type of what is looked up there.
+// isConverted reports whether a temporary table's column has a type affinity, which converts its values to the type
+// being looked up.
 func (p *program) isConverted(cursor, column int) bool {
 	for _, insert := range p.with("IdxInsert", cursor) {
 		for _, record := range p.writers(operand{insert, insert.p2}) {
@@ -82,14 +85,14 @@ func (p *program) isConverted(cursor, column int) bool {
 	return false
 }
 
-// checkComparison warns if one side can be a text and the other a number, or if numbers have lost digits.
+// checkComparison warns if one side can be a string and the other a number, or if numbers have lost precision.
 func (c *checker) checkComparison(ctx context.Context, left, right []*instruction) error {
 	if err := c.checkDigits(ctx, c.values(slices.Concat(left, right))); err != nil {
 		return err
 	}
 	for _, sides := range [][2][]*instruction{{left, right}, {right, left}} {
 		texts, numbers := c.values(sides[0]), c.values(sides[1])
-		if !texts.may(text) || !numbers.may(number) { // known without reading a table
+		if !texts.may(text) || !numbers.may(number) { // a mismatch is ruled out without reading any table
 			continue
 		}
 		aText, err := c.example(ctx, texts, text)
@@ -101,7 +104,7 @@ func (c *checker) checkComparison(ctx context.Context, left, right []*instructio
 		}
 		aNumber, err := c.example(ctx, numbers, number)
 		if aNumber != "" {
-			c.warn("the query compares texts (%s) with numbers (%s), so its answer may be wrong: '7' is neither equal to 7 nor less than 10. Convert one side, as in cast(x as real)",
+			c.warn("the query compares strings (%s) with numbers (%s), so its result may be wrong: '7' is neither equal to 7 nor less than 10. Convert one side, as in cast(x as real)",
 				aText, aNumber)
 		}
 		if aNumber != "" || err != nil {
@@ -114,17 +117,17 @@ func (c *checker) checkComparison(ctx context.Context, left, right []*instructio
 func (c *checker) checkDigits(ctx context.Context, vs values) error {
 	found, err := c.example(ctx, vs, huge)
 	if found != "" {
-		c.warn("the query compares numbers that are rounded to about 16 digits (%s), so different ones may count as equal. Send such numbers as texts", found)
+		c.warn("the query compares numbers that are rounded to about 16 digits (%s), so different ones may count as equal. Send such numbers as strings", found)
 	}
 	return err
 }
 
-// checkCalculation warns if a text is taken for a number, or a fraction is dropped.
+// checkCalculation warns if a non-numeric string is coerced to a number, or if % drops a fraction.
 func (c *checker) checkCalculation(ctx context.Context, in *instruction) error {
 	operands := c.values(c.sources(c.inputs(in)...))
 	found, err := c.example(ctx, operands, word)
 	if found != "" {
-		c.warn("the query calculates with texts that are no numbers (%s), so its answer may be wrong: '12,50' counts as 12, and 'none' as 0", found)
+		c.warn("the query calculates with non-numeric strings (%s), so its result may be wrong: '12,50' counts as 12, and 'none' as 0", found)
 	}
 	if in.op == "Remainder" && c.hasFraction(in, make(map[*instruction]bool)) {
 		c.warn("%% drops fractions in SQLite: 81.5 %% 2 is 1. mod(81.5, 2) is 1.5, as in Postgres")
@@ -132,7 +135,7 @@ func (c *checker) checkCalculation(ctx context.Context, in *instruction) error {
 	return err
 }
 
-// checkNames warns if one side is a column, and the other a text that it never has.
+// checkNames warns if a column is compared with a string literal that it can never contain.
 func (c *checker) checkNames(left, right []*instruction) {
 	for _, sides := range [][2][]*instruction{{left, right}, {right, left}} {
 		if len(sides[0]) != 1 {

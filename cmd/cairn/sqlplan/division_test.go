@@ -136,7 +136,7 @@ func TestMake_AnySpelling(t *testing.T) {
 				_, _ = fmt.Sscan(fmt.Sprint(answer[0]), &got) // NULL leaves NaN
 			}
 			isNear := math.Abs(got-want) <= 1e-9*max(1, math.Abs(want))
-			if err != nil || !isNear || strings.Contains(warnings, "cuts off") != e.cuts || strings.Contains(warnings, "texts") {
+			if err != nil || !isNear || strings.Contains(warnings, "cuts off") != e.cuts || strings.Contains(warnings, "strings") {
 				t.Fatalf("-seed %d: %s\ngot  %v, %v, %s\nwant %v, cut off: %t", *seed, query, answer, err, warnings, want, e.cuts)
 			}
 		}

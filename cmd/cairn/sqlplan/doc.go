@@ -1,14 +1,16 @@
-// Package sqlplan gives queries one rule for numbers, and finds what a person should know about their answers.
+// Package sqlplan rewrites SQLite queries so that division behaves consistently, and warns about results that may be
+// misleading.
 //
-// The rule: a division keeps its fraction, unless both sides are whole numbers that come from no field of a row and from
-// no event's data. Postgres divides so, because those fields are numeric there. SQLite alone would look at each value, and
-// cut off 81/2.
+// A division keeps its fraction unless both operands are integers that come from neither a row field nor event data.
+// This matches Postgres, where those fields are numeric. SQLite on its own decides per value, and would truncate 81/2.
 //
-// The text of a query is only searched for '/'. SQLite compiles the query, and its program (EXPLAIN) shows where each value
-// comes from. Names, aliases and subqueries are resolved by then, so the spelling of a query makes no difference. SQLite
-// doesn't promise to keep its instructions. The tests compare random queries with exact results, so an update shows a change.
+// The query text is searched only for '/'. SQLite compiles the query, and the bytecode (EXPLAIN) shows where each value
+// comes from. Names, aliases and subqueries are resolved by then, so the way a query is written does not matter.
+// SQLite's bytecode is not a stable interface, so the tests compare random queries with exact results to detect changes
+// after an upgrade.
 //
-// A warning is about the query and whole columns. It also comes if the query leaves out the rows that it is about.
+// Warnings are based on the query and on whole columns, so one can appear even if the query filters out the affected
+// rows.
 //
-// Package sqlcache calls it. Calls may be concurrent.
+// Package sqlcache is the caller. Calls may be concurrent.
 package sqlplan

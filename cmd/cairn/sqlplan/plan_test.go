@@ -114,7 +114,7 @@ func TestMake_Divisions(t *testing.T) {
 
 func TestMake_Warnings(t *testing.T) {
 	s := openShop(t)
-	const mixed = "compares texts (orders.amount has '7') with numbers"
+	const mixed = "compares strings (orders.amount has '7') with numbers"
 	for query, want := range map[string]string{
 		`select count(*) from orders where amount > 10`:                                      mixed + " (10)",
 		`select count(*) from orders where 10 <= "AMOUNT"`:                                   mixed,
@@ -132,18 +132,18 @@ func TestMake_Warnings(t *testing.T) {
 		`select min(3, total, amount) from orders`:                                           mixed,
 		`select rank() over (order by amount) from orders`:                                   mixed,
 		`select total from orders except select amount from orders`:                          mixed,
-		`select 1 from orders where digits > 10`:                                             "texts (orders.digits has '7')",
-		`select 1 from orders where total = '81'`:                                            "texts ('81') with numbers (orders.total has 81)",
-		`select 1 from orders a join orders b on a.total = b.key`:                            "texts (orders.key has '1')",
-		`select 1 from orders where key > 10`:                                                "texts (orders.key has '1')",
+		`select 1 from orders where digits > 10`:                                             "strings (orders.digits has '7')",
+		`select 1 from orders where total = '81'`:                                            "strings ('81') with numbers (orders.total has 81)",
+		`select 1 from orders a join orders b on a.total = b.key`:                            "strings (orders.key has '1')",
+		`select 1 from orders where key > 10`:                                                "strings (orders.key has '1')",
 		`select 1 from orders where sent >= 2026-02-01`:                                      "numbers (the result of a calculation)",
-		`select 1 from orders where strftime('%Y', sent) = 2026`:                             "texts (the result of strftime)",
-		`select 1 from orders where key < '3' and data->>'mixed' > 1`:                        "texts (orders.data->>'mixed' has '2')",
+		`select 1 from orders where strftime('%Y', sent) = 2026`:                             "strings (the result of strftime)",
+		`select 1 from orders where key < '3' and data->>'mixed' > 1`:                        "strings (orders.data->>'mixed' has '2')",
 		`select 1 from orders where key < '3' and json_extract(data->'in', '$.text') = 7`:    "has '7'",
-		`select 1 from orders where key < '3' and data->'n' = 1`:                             "texts (orders.data->'n' has '1')",
+		`select 1 from orders where key < '3' and data->'n' = 1`:                             "strings (orders.data->'n' has '1')",
 		`select count(distinct data->>'id') from orders where key < '3'`:                     "rounded to about 16 digits (orders.data->>'id' has 1.23456789",
-		`select sum(price) from orders`:                                                      "no numbers (orders.price has '12,50')",
-		`select date('now') - 1`:                                                             "no numbers (the result of date)",
+		`select sum(price) from orders`:                                                      "non-numeric strings (orders.price has '12,50')",
+		`select date('now') - 1`:                                                             "non-numeric strings (the result of date)",
 		`select t % 2 from (select total t from orders)`:                                     "81.5 % 2 is 1",
 		`select 1 from orders where key = 'a b'`:                                             `table orders: no key is "a b"`,
 		`select 1 from (select key k from orders) where k in ('1', '2', '3', 'a b')`:         `no key is "a b"`,

@@ -10,24 +10,24 @@ import (
 
 // instruction is a line of EXPLAIN. https://sqlite.org/opcode.html says what its operands mean.
 type instruction struct {
-	at          int // its place in the program
+	at          int // address in the program
 	op          string
 	p1, p2, p3  int
 	p4          string
 	p5          int
-	first, last int // of the registers that it writes
+	first, last int // range of registers that the instruction writes
 }
 
-// program is a compiled query. Its values are in numbered registers, which SQLite uses for one thing after another.
+// program is a query's SQLite bytecode. Values are held in numbered registers, which SQLite reuses.
 type program struct {
 	all     []*instruction
-	before  [][]edge // by place: how the program gets there
+	before  [][]edge // incoming control-flow edges, by address
 	byP1    map[int][]*instruction
-	written map[operand][]*instruction // what writers has found
-	tables  map[int]*table             // by the number of their first page
+	written map[operand][]*instruction // cached results of writers
+	tables  map[int]*table             // keyed by root page number
 }
 
-// edge is a way from one instruction to another.
+// edge is a control-flow edge between two instructions.
 type edge struct {
 	from *instruction
 	how  passage
@@ -36,7 +36,7 @@ type edge struct {
 type passage int
 
 const (
-	plainly passage = iota // also past a call
+	plainly passage = iota // a jump or fall-through, including stepping over a call
 	byCall
 	byReturn
 )
@@ -53,11 +53,11 @@ func wordsOf(list string) words {
 }
 
 var (
-	// jumps may go on at p2.
+	// jumps lists the opcodes that may jump to p2.
 	jumps = wordsOf(`Init Goto Yield InitCoroutine MustBeInt Once If IfNot IsType IfNullRow IfNotOpen IfNoHope IfEmpty IfSizeBetween IfPos IfNotZero
 		DecrJumpZero IsNull NotNull Eq Ne Lt Le Gt Ge ElseEq SeekLT SeekLE SeekGE SeekGT SeekRowid SeekScan NoConflict NotFound Found NotExists
 		IdxLT IdxLE IdxGE IdxGT Rewind Last Next Prev Sort SorterSort SorterNext SorterCompare SequenceTest RowSetRead RowSetTest Filter VFilter VNext`)
-	// ends never go on with the next instruction.
+	// ends lists the opcodes that never fall through to the next instruction.
 	ends = wordsOf("Init Goto EndCoroutine Jump Halt")
 
 	arithmetic  = wordsOf("Add Subtract Multiply Divide Remainder")
@@ -95,7 +95,7 @@ func compile(ctx context.Context, db *sql.DB, query string, parameters int, tabl
 	return p, rows.Err()
 }
 
-// with returns the instructions of one kind that have a value as p1.
+// with returns the instructions that have the given opcode and p1 operand.
 func (p *program) with(op string, p1 int) (found []*instruction) {
 	for _, in := range p.byP1[p1] {
 		if in.op == op {
@@ -105,8 +105,9 @@ func (p *program) with(op string, p1 int) (found []*instruction) {
 	return found
 }
 
-// link notes where the program can go on after an instruction. Subroutines and coroutines are known by the register with their
-// return address, which is p1. Who reads a coroutine calls it by a Yield with a p2, and it returns each row by a Yield without one.
+// link records the control-flow edges that leave an instruction. Subroutines and coroutines are identified by their
+// return-address register, p1. A consumer resumes a coroutine with a Yield that has a p2, and the coroutine returns
+// each row with a Yield that has none.
 func (p *program) link(in *instruction) {
 	add := func(to int, how passage) {
 		if to > 0 && to < len(p.all) {
@@ -168,15 +169,15 @@ func (in *instruction) results() (first, last int) {
 
 func (in *instruction) writes(register int) bool { return in.first <= register && register <= in.last }
 
-// operand is what a register has when an instruction begins.
+// operand is the value of a register at the start of an instruction.
 type operand struct {
 	of       *instruction
 	register int
 }
 
-// writers returns the instructions that can be the last to write an operand. It walks back through the program. At the call
-// of a subroutine it walks both past the call and into the subroutine. It doesn't come out at other calls, because the register
-// may have another use there.
+// writers returns the reaching definitions of an operand: the instructions that may have written it last. It walks the
+// control flow backwards. At a subroutine call it both steps over the call and enters the subroutine, but it does not
+// exit to other call sites, where the register may have another use.
 func (p *program) writers(o operand) (found []*instruction) {
 	if found, known := p.written[o]; known {
 		return found
@@ -215,7 +216,7 @@ func (in *instruction) function() string {
 	return ""
 }
 
-// inputs returns what an instruction makes its result of.
+// inputs returns the operands from which an instruction computes its result.
 func (p *program) inputs(in *instruction) (all []operand) {
 	switch {
 	case arithmetic[in.op] || in.op == "Concat":

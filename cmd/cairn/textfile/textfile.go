@@ -1,5 +1,5 @@
-// Package textfile reads the texts that people give to cairn, in whatever encoding their programs have saved them.
-// Its errors say what to do about a file that can't be read. It has no state.
+// Package textfile decodes the text files that users pass to cairn, in any common encoding. Its errors explain how to
+// convert a file that cannot be read. It has no state.
 package textfile
 
 import (
@@ -13,8 +13,8 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// ToUTF8 returns a text as UTF-8 without a byte order mark. It converts UTF-16, which Windows uses
-// for files and pipes. UTF-16 is recognized by its mark, or by a zero byte in its first character.
+// ToUTF8 returns a reader of r as UTF-8 without a byte order mark. It converts UTF-16, which Windows uses for files and
+// pipes, and detects it by its byte order mark or a zero byte in the first character.
 func ToUTF8(r io.Reader) *bufio.Reader {
 	text := bufio.NewReaderSize(r, 64<<10)
 	if err := checkFormat(text); err != nil {
@@ -40,7 +40,7 @@ func ToUTF8(r io.Reader) *bufio.Reader {
 	return bufio.NewReaderSize(transform.NewReader(text, unicode.UTF16(order, unicode.UseBOM).NewDecoder()), 64<<10)
 }
 
-// otherFormats are files that people mistake for text files, by their first bytes.
+// otherFormats lists the magic bytes of unsupported formats that users often pass as text files.
 var otherFormats = []struct{ begin, what string }{
 	{"\x1f\x8b", "compressed with gzip: zcat FILE | cairn …"},
 	{"\x28\xb5\x2f\xfd", "compressed with zstd: zstdcat FILE | cairn …"},

@@ -1,5 +1,5 @@
-// Package words writes numbers, positions and texts as the commands of cairn show them to people, and reads
-// positions back. All functions are pure.
+// Package words formats numbers, log positions and strings for cairn's human-readable output, and parses positions. All
+// functions are pure.
 package words
 
 import (
@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Printable escapes control characters, so that a terminal shows them instead of obeying them.
+// Printable escapes control characters, so that a terminal displays them instead of interpreting them.
 func Printable(s string) string {
 	unsafe := func(r rune) bool {
 		return r < 0x20 || 0x7f <= r && r < 0xa0 || r == 0x2028 || r == 0x2029 || 0x202a <= r && r <= 0x202e || 0x2066 <= r && r <= 0x2069
@@ -26,7 +26,7 @@ func Printable(s string) string {
 	return b.String()
 }
 
-// Thousands writes n with separators: 12,345.
+// Thousands formats n with thousands separators, such as 12,345.
 func Thousands[N int | int64 | uint64](n N) string {
 	s := fmt.Sprint(n)
 	for i := len(s) - 3; i > 0; i -= 3 {
@@ -35,10 +35,10 @@ func Thousands[N int | int64 | uint64](n N) string {
 	return s
 }
 
-// Counted writes a number and what it counts: "1 event", "2,000 events".
+// Counted formats a count with a regular noun, such as "1 event" or "2,000 events".
 func Counted[N int | int64 | uint64](n N, noun string) string { return Plural(n, noun, noun+"s") }
 
-// Plural returns a number with the text for one or that for several.
+// Plural formats n followed by the singular or plural phrase.
 func Plural[N int | int64 | uint64](n N, one, several string) string {
 	if n == 1 {
 		return "1 " + one
@@ -46,5 +46,5 @@ func Plural[N int | int64 | uint64](n N, one, several string) string {
 	return Thousands(n) + " " + several
 }
 
-// OneLine returns a text as one printable line.
+// OneLine collapses whitespace in s and escapes control characters.
 func OneLine(s string) string { return Printable(strings.Join(strings.Fields(s), " ")) }

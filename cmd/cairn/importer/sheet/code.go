@@ -7,23 +7,24 @@ import (
 	"unicode"
 )
 
-// codeFormat is a number format that makes a code of a number: a postcode, a phone number, INV-0042. It has a section for
-// each range of numbers. Formats of amounts are none, because they round, and depend on the country of who looks.
+// codeFormat is a spreadsheet number format that displays a number as an identifier, such as a postcode, a phone number
+// or INV-0042. It has one section per range of numbers. Formats for amounts are excluded, because they round and depend
+// on the viewer's locale.
 type codeFormat []section
 
 // section is the part of a number format between two semicolons.
 type section struct {
-	test   string // such as <=; "" = it takes all numbers that are left
+	test   string // comparison such as <=; empty matches all remaining numbers
 	limit  float64
-	places []place // nil = it shows no code
+	places []place // nil if the section does not format an identifier
 	end    string  // the text after the last digit
 	point  int     // how many places are behind the decimal point
 }
 
-// place is the place of a digit.
+// place is a digit placeholder in a number format.
 type place struct {
-	before string // the text before it
-	zero   bool   // it shows 0 if the number has no digit for it
+	before string // literal text before the digit
+	zero   bool   // pad with 0 if the number has no digit here
 }
 
 var (
@@ -45,12 +46,12 @@ func parseSection(parts []string) (s section) {
 	isAmount, pointAt := false, -1
 	for _, part := range parts {
 		switch part[0] {
-		case '[': // also a colour, a language or a currency
+		case '[': // a condition, colour, locale or currency
 			if found := condition.FindStringSubmatch(part); found != nil {
 				s.test = found[1]
-				s.limit, _ = strconv.ParseFloat(found[2], 64) // a wrong limit is 0
+				s.limit, _ = strconv.ParseFloat(found[2], 64) // an invalid limit is treated as 0
 			}
-		case '_', '*': // they fill the cell
+		case '_', '*': // padding directives produce no text
 		case '"':
 			s.end += strings.Trim(part, `"`)
 		case '\\':
@@ -86,7 +87,7 @@ func isCode(places []place) bool {
 		return true
 	}
 	for i, p := range places[1:] {
-		isGroup := (len(places)-1-i)%3 == 0 && places[len(places)-1].zero && strings.Trim(inASCII(p.before), " '.") == "" // # ##0
+		isGroup := (len(places)-1-i)%3 == 0 && places[len(places)-1].zero && strings.Trim(inASCII(p.before), " '.") == "" // a thousands separator, as in # ##0
 		if places[i].zero || p.before != "" && !isGroup {
 			return true
 		}
@@ -127,7 +128,7 @@ func (s *section) show(plain string) string {
 	for i, p := range s.places {
 		b.WriteString(p.before)
 		switch at := len(digits) - len(s.places) + i; {
-		case at >= 0 && i == 0: // the first place takes all digits that have none
+		case at >= 0 && i == 0: // the first placeholder takes all excess leading digits
 			b.WriteString(digits[:at+1])
 		case at >= 0:
 			b.WriteByte(digits[at])

@@ -10,11 +10,11 @@ import (
 	"strings"
 )
 
-// maxRow is how long a row of a text may be, in bytes. It is more than any event needs.
+// maxRow is the maximum length of a CSV row in bytes. It exceeds the size of any valid event.
 const maxRow = 16 << 20
 
-// OpenCSV reads a text as a table. Its first line is the given one. The lines that r has buffered show which separator its
-// cells have. More are read only if these leave a doubt, so that a pipe gives each row at once.
+// OpenCSV reads CSV text as a table, numbering lines from line. It detects the separator from the data buffered in r,
+// and reads more only if that is ambiguous, so that piped rows are returned without delay.
 func OpenCSV(r *bufio.Reader, line int, o Options) (*Table, error) {
 	o.setDefaults()
 	isGiven := o.Separator != 0
@@ -39,13 +39,13 @@ func OpenCSV(r *bufio.Reader, line int, o Options) (*Table, error) {
 	return t, nil
 }
 
-// csvRows reads the rows of a text. A row with a fault costs no other one: what follows its first line is read again.
+// csvRows reads CSV rows. After a malformed row it resumes at that row's second line, so that no other rows are lost.
 type csvRows struct {
 	r           *bufio.Reader
-	again       [][]byte // lines that come before those of r, the last one first
+	again       [][]byte // stack of lines to reread before continuing with r
 	line        int      // number of the next line
 	separator   rune
-	plainQuotes bool // quotation marks are characters like others
+	plainQuotes bool // treat quotation marks as literal characters
 	row         *bufio.Reader
 }
 
@@ -57,7 +57,7 @@ func (c *csvRows) next() sourceRow {
 		row.err = err
 		return row
 	}
-	first = bytes.TrimPrefix(first, byteOrderMark) // files that were joined have one each
+	first = bytes.TrimPrefix(first, byteOrderMark) // concatenated files can each have a byte order mark
 	if c.plainQuotes || !bytes.Contains(first, quotationMark) {
 		if text := bytes.TrimRight(first, "\r\n"); len(text) > 0 {
 			row.cells = trimmed(strings.Split(string(text), string(c.separator)))
@@ -66,7 +66,7 @@ func (c *csvRows) next() sourceRow {
 	}
 	lines := [][]byte{first}
 	size := len(first)
-	for n := bytes.Count(first, quotationMark); n%2 == 1 && size < maxRow; { // a cell goes on in the next line
+	for n := bytes.Count(first, quotationMark); n%2 == 1 && size < maxRow; { // a quoted cell continues on the next line
 		line, err := c.nextLine()
 		if err != nil {
 			break
@@ -80,8 +80,8 @@ func (c *csvRows) next() sourceRow {
 			c.again = append(c.again, line)
 			c.line--
 		}
-		if _, _, err = c.parse(lines[:1], false); errors.Is(err, csv.ErrBareQuote) { // in 27" monitor it is a part of the text
-			if row.cells, row.quoted, err = c.parse(lines[:1], true); slices.ContainsFunc(row.cells, beginsQuoted) { // , "x" encloses x all the same
+		if _, _, err = c.parse(lines[:1], false); errors.Is(err, csv.ErrBareQuote) { // accept a literal quote, as in 27" monitor
+			if row.cells, row.quoted, err = c.parse(lines[:1], true); slices.ContainsFunc(row.cells, beginsQuoted) { // but reject a quoted cell after a space, as in , "x"
 				err = csv.ErrQuote
 			}
 		}
@@ -100,7 +100,7 @@ var (
 	byteOrderMark = []byte("\ufeff")
 )
 
-// nextLine returns a line with its end.
+// nextLine returns the next line, including its line ending.
 func (c *csvRows) nextLine() (line []byte, err error) {
 	if last := len(c.again) - 1; last >= 0 {
 		line, c.again = c.again[last], c.again[:last]
@@ -113,7 +113,7 @@ func (c *csvRows) nextLine() (line []byte, err error) {
 			err = nil
 		}
 		if line = append(line, part...); len(line) > maxRow {
-			return nil, fmt.Errorf("it is longer than %d bytes; the file may be no table", maxRow)
+			return nil, fmt.Errorf("it is longer than %d bytes; the file may not be a table", maxRow)
 		}
 	}
 	if len(line) == 0 {
@@ -130,7 +130,7 @@ func (c *csvRows) parse(lines [][]byte, lazy bool) (cells []string, quoted []boo
 		c.row = bufio.NewReader(nil)
 	}
 	c.row.Reset(bytes.NewReader(row))
-	rd := csv.NewReader(c.row) // it takes over this buffer
+	rd := csv.NewReader(c.row) // csv.NewReader reuses this bufio.Reader instead of allocating one
 	rd.Comma, rd.LazyQuotes, rd.FieldsPerRecord = c.separator, lazy, -1
 	cells, err = rd.Read()
 	if err == nil && rd.InputOffset() < int64(len(row)) {

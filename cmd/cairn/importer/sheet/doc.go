@@ -1,8 +1,8 @@
-// Package sheet reads tables as people and spreadsheets save them: with a title above the header, a
-// total below the rows, decimal commas, and dates in the order of some country.
+// Package sheet reads CSV and .xlsx tables as users and spreadsheet applications save them, including titles above the
+// header, total rows, decimal commas and locale-specific dates.
 //
-// All lines of a file show how it is written: the separator, the decimal mark and the order of dates are those
-// with which they agree. Where a value still has two meanings, the error names the cell and the flag of `cairn
-// import` that decides. What is guessed all the same is said. Memory does not grow with the file. One goroutine
-// uses a Table.
+// It infers the separator, decimal mark and date order from the rows of the file. If a value remains ambiguous, the
+// error names the cell and the `cairn import` flag that resolves it. Any remaining guess is reported as a note. Rows
+// are streamed, so memory use does not grow with the file, except that a workbook's shared strings are held in memory.
+// A Table is not safe for concurrent use.
 package sheet

@@ -12,10 +12,10 @@ import (
 	"unicode"
 )
 
-// maxTitleLines is how many lines may stand above the header.
+// maxTitleLines is the number of lines searched for the header.
 const maxTitleLines = 50
 
-// readTop reads rows until one is surely the header, and returns which one it is.
+// readTop reads rows until it can identify the header. It returns the rows read and the header's index.
 func readTop(read source, o *Options) (rows []sourceRow, header int, err error) {
 	for len(rows) < maxTitleLines {
 		r := read()
@@ -33,7 +33,7 @@ func readTop(read source, o *Options) (rows []sourceRow, header int, err error) 
 	return rows, header, err
 }
 
-// isHeader reports whether no line after this one needs to be seen to find the header.
+// isHeader reports whether the search for the header can stop at r.
 func isHeader(r *sourceRow, o *Options) bool {
 	switch {
 	case o.Header > 0:
@@ -44,10 +44,10 @@ func isHeader(r *sourceRow, o *Options) bool {
 	return countFilled(r.cells) > 1
 }
 
-// names reports whether the options name columns.
+// names reports whether the options refer to any column by name.
 func (o *Options) names() bool { return len(o.Wanted)+len(o.Numbers)+len(o.Dates) > 0 }
 
-// missing returns a column that a row of names lacks, or "".
+// missing returns the first required column that is not in names, or "".
 func (o *Options) missing(names []string) string {
 	for _, name := range slices.Concat(o.Wanted, o.Numbers, o.Dates) {
 		if Find(names, name) < 0 {
@@ -57,8 +57,8 @@ func (o *Options) missing(names []string) string {
 	return ""
 }
 
-// findHeader returns which of the first rows is the header: the one with all columns that the options
-// name. If they name none, it is the first row, unless that is surely a title.
+// findHeader returns the index of the row that contains all columns named in the options. If they name none, it chooses
+// the first row, unless that is clearly a title.
 func findHeader(rows []sourceRow, o *Options) (int, error) {
 	if len(rows) == 0 {
 		return 0, io.EOF
@@ -84,10 +84,11 @@ func findHeader(rows []sourceRow, o *Options) (int, error) {
 	return last, nil
 }
 
-// cents matches the digits of an amount. It leaves out shares such as 0.25, because they are also names of columns.
+// cents matches a monetary amount with two decimals. It excludes fractions such as 0.25, which also occur as column
+// names.
 var cents = regexp.MustCompile(`^[1-9].*[.,]\d\d$`)
 
-// kindOf returns what a cell looks like.
+// kindOf classifies a cell as a number, a date or text.
 func kindOf(cell string) kind {
 	switch {
 	case IsNumber(cell):
@@ -98,18 +99,19 @@ func kindOf(cell string) kind {
 	return text
 }
 
-// checkHeader compares the header with the first row, because a file may have none. Its first row would be lost then.
+// checkHeader compares the header with the first row to detect a file without a header, whose first record would
+// otherwise be lost.
 //
-// Dates and prices are also the titles of pivot tables, so a date above a date or a number above a number only gets a warning.
-// But such titles are of one kind. The line is refused if it has a date, an amount and a text, and no cell of another
-// kind than the one below it.
+// Pivot tables use dates and prices as column names, so a date above a date or a number above a number causes only a
+// warning. Such names are all of one kind, though. The header is rejected if it has a date, an amount and a text cell,
+// and every cell is of the same kind as the one below it.
 func (t *Table) checkHeader(first []string) error {
-	isConfirmed := t.o.Header > 0 || t.o.names() // the user gave the line of the header, or names in it
+	isConfirmed := t.o.Header > 0 || t.o.names() // the user specified the header's line or some column names
 	if isConfirmed || len(first) != len(t.Columns) || isCounted(t.Columns) {
 		return nil
 	}
 	const advice = "add a first line with the names of the columns. If this line has them, add --header %d"
-	var day, amount, word, doubtful string // cells above one of their kind
+	var day, amount, word, doubtful string // header cells that are of the same kind as the cell below
 	differs := false
 	for i, name := range t.Columns {
 		if name == "" || first[i] == "" {
@@ -134,12 +136,12 @@ func (t *Table) checkHeader(first []string) error {
 		return fmt.Errorf("it looks like a row and not like a header, because it has %s and %s: "+advice, day, amount, t.Line)
 	}
 	if doubtful != "" {
-		t.o.Note(fmt.Sprintf("warning: line %d is taken for the header, but it has %s. If it is a row, "+advice, t.Line, doubtful, t.Line))
+		t.o.Note(fmt.Sprintf("warning: line %d is treated as the header, but it has %s. If it is a row, "+advice, t.Line, doubtful, t.Line))
 	}
 	return nil
 }
 
-// isCounted reports whether columns are called 0, 1, 2, as pandas does it. A column of its index has no name.
+// isCounted reports whether the columns are named 0, 1, 2, … as in pandas output, where the index column has no name.
 func isCounted(names []string) bool {
 	if names[0] == "" {
 		names = names[1:]
@@ -152,8 +154,8 @@ func isCounted(names []string) bool {
 	return true
 }
 
-// repeatsHeader reports whether a row is the header once more, as printed pages and joined files have it. A header with other
-// columns is an error, because the cells below it would get the wrong names.
+// repeatsHeader reports whether a row repeats the header, as in paginated or concatenated files. A header with
+// different columns is an error, because the cells below it would get the wrong names.
 func (t *Table) repeatsHeader(cells []string) (bool, error) {
 	isName := func(cell, name string) bool { return strings.EqualFold(cell, name) }
 	if slices.Equal(cells, t.RawColumns) || len(cells) > 1 && slices.EqualFunc(cells, t.RawColumns, isName) {
@@ -171,7 +173,7 @@ func (t *Table) repeatsHeader(cells []string) (bool, error) {
 	return false, nil
 }
 
-// wordsOf returns the names of a header that are words. Numbers and dates may be values, too.
+// wordsOf returns the column names that are words. It omits numbers and dates, which could also occur as values.
 func wordsOf(names []string) map[string]bool {
 	words := make(map[string]bool)
 	for _, name := range names {

@@ -10,30 +10,30 @@ import (
 	"unicode/utf8"
 )
 
-// separators are those that are recognized. Of two that fit equally well, the first one is taken.
+// separators lists the field separators that can be detected. Ties go to the earlier one.
 var separators = []rune{',', ';', '\t', '|'}
 
-// fit says how well a separator cuts the lines of a text into cells. The fields are in the order in which they count.
+// fit scores how well a separator splits a text into cells. The scores are declared in order of priority.
 type fit struct {
 	separator rune
-	named     int // 1 = a line has all columns that the options name
-	agree     int // lines with as many cells as most, without those that have others further down
-	values    int // cells of these lines that are numbers
-	cells     int // of each of these lines
-	lines     int // with so many cells
+	named     int // 1 if some line has all columns named in the options
+	agree     int // lines with the most common cell count, minus later lines that deviate
+	values    int // number of numeric cells in the lines with that count
+	cells     int // the most common number of cells per line
+	lines     int // number of lines with the most common cell count
 }
 
 func (f *fit) compare(g *fit) int {
 	return cmp.Or(f.named-g.named, f.agree-g.agree, f.values-g.values, f.cells-g.cells)
 }
 
-// separatorOf finds the separator with which most lines agree. It takes what r has buffered, and reads on only while that
-// leaves a doubt.
+// separatorOf detects the separator that fits the most lines. It uses the data buffered in r, and reads more only while
+// the result is ambiguous.
 func separatorOf(r *bufio.Reader, o *Options) rune {
 	_, err := r.Peek(1)
 	for seen := -1; ; _, err = r.Peek(r.Buffered() + 1) {
 		text, _ := r.Peek(r.Buffered())
-		if err == nil { // the last line may go on
+		if err == nil { // ignore the last line, which may be incomplete
 			text = text[:bytes.LastIndexByte(text, '\n')+1]
 		}
 		if len(text) == seen && err == nil {
@@ -55,12 +55,12 @@ func separatorOf(r *bufio.Reader, o *Options) rune {
 	}
 }
 
-// fitOf tries a separator.
+// fitOf scores a candidate separator.
 func fitOf(text []byte, separator rune, o *Options) fit {
 	f := fit{separator: separator}
 	rows := csvRows{r: bufio.NewReader(bytes.NewReader(text)), separator: separator, plainQuotes: o.PlainQuotes}
 	var all [][]string
-	with := map[int]int{} // lines by their number of cells
+	with := map[int]int{} // number of lines for each cell count
 	for {
 		r := rows.next()
 		if r.final() {
@@ -94,12 +94,12 @@ func fitOf(text []byte, separator rune, o *Options) fit {
 	return f
 }
 
-// hasSeparator reports whether a text may be several cells.
+// hasSeparator reports whether s contains any detectable separator.
 func hasSeparator(s string) bool {
 	return strings.ContainsFunc(s, func(r rune) bool { return slices.Contains(separators, r) })
 }
 
-// nameOf returns how messages and people call a separator.
+// nameOf returns a separator's name for use in messages.
 func nameOf(separator rune) string {
 	if separator == '\t' {
 		return "tab"
@@ -114,7 +114,7 @@ func ParseSeparator(name string) (rune, error) {
 	case strings.EqualFold(name, "tab") || name == `\t`:
 		return '\t', nil
 	case size < len(name) || r == utf8.RuneError || strings.ContainsRune("\"\r\n", r):
-		return 0, fmt.Errorf("%q is no separator: give one character, or tab", name)
+		return 0, fmt.Errorf("%q is not a separator: use one character, or tab", name)
 	}
 	return r, nil
 }

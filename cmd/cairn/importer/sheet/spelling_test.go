@@ -77,7 +77,7 @@ func TestTable_Spellings(t *testing.T) {
 		{"At\n24/03/05\n", `2 "2005-03-24"`, "If it is 2024-03-05, add --date-order ymd", dates(Values{})},
 		{"At\n24-03-05\n", `2: At: "24-03-05" is a date only if you name its order`, "", dates(Values{})},
 		{"At\n12.25.2024\n", `2: At: "12.25.2024" is a date only if you name its order`, "", dates(Values{})},
-		{"At\n13.04.2024\n", `2: At: "13.04.2024" is not a date as --date-order mdy says`, "", dates(Values{Order: "mdy"})},
+		{"At\n13.04.2024\n", `2: At: "13.04.2024" is not a date according to --date-order mdy`, "", dates(Values{Order: "mdy"})},
 		{"At\n1.2.55\n", `2: At: "1.2.55" is not a date such as 2024-12-31: the years 30 to 68 need four digits`, "", dates(Values{})},
 		{"At\n2024-03-31 02:30\n", `2 "2024-03-31T03:30:00+02:00"`, "skip 2024-03-31T02:30:00", dates(Values{Zone: berlin})},
 		{"At\n2024-10-27 02:30\n", `2 "2024-10-27T02:30:00+02:00"`, "show 2024-10-27T02:30:00 twice", dates(Values{Zone: berlin})},

@@ -10,35 +10,35 @@ import (
 	"strings"
 )
 
-// Options say how to read a table.
+// Options controls how a table is parsed.
 type Options struct {
 	Wanted  []string // columns that the header must have
 	Numbers []string // columns of numbers
 	Dates   []string // columns of dates
-	// FillDown are columns whose empty cells have the value above them, as merged cells do.
+	// FillDown lists the columns whose empty cells inherit the value above, like merged cells.
 	FillDown []string
-	Header   int // line of the header; 0 = to be found
-	Last     int // the last line with a row; 0 = to be found
-	// Strict refuses rows that hardly can be rows, such as a source below the table. Files that were
-	// always read without it may have such rows.
+	Header   int // line number of the header; zero to detect it
+	Last     int // line number of the last row; zero to detect it
+	// Strict rejects lines that are unlikely to be data, such as a footnote below the table. It is optional because
+	// files that were always imported without it may contain such rows.
 	Strict bool
-	// Separator is between the cells of a text; 0 = to be found.
+	// Separator is the CSV field separator. Zero means that it is detected.
 	Separator rune
-	// PlainQuotes takes quotation marks for a part of the cells.
+	// PlainQuotes treats quotation marks as literal characters.
 	PlainQuotes bool
-	// KeepApostrophes takes the apostrophes that Guard writes for a part of the cells.
+	// KeepApostrophes keeps the formula-escaping apostrophes that Guard adds, instead of removing them.
 	KeepApostrophes bool
-	// QuotedEmpty takes a cell that is written as "" for an empty text, and not for no value.
+	// QuotedEmpty treats a cell written as "" as an empty string instead of a missing value.
 	QuotedEmpty bool
-	// Empty are texts that stand for no value, such as - or NULL.
+	// Empty lists strings that represent a missing value, such as - or NULL.
 	Empty []string
-	// StoredResults uses the results of formulas also if the spreadsheet asks to calculate them anew.
+	// StoredResults uses cached formula results even if the workbook requests recalculation.
 	StoredResults bool
-	Values        *Values // nil = the zero value
+	Values        *Values // parses numbers and dates; nil means the defaults
 	// LeftOut, if set, is called for each row that is left out, with the reason.
 	LeftOut func(line int, why string)
-	// Note, if set, is called for what may be read in another way than its author means. With Tell it also says how the
-	// table is read where that is in no doubt.
+	// Note, if set, receives warnings about input that may have been misinterpreted. If Tell is set, it also receives
+	// the formats that were detected unambiguously.
 	Note func(text string)
 	Tell bool
 }
@@ -57,12 +57,12 @@ func (o *Options) setDefaults() {
 
 // Cell is one cell of a row.
 type Cell struct {
-	Raw    string // as it stands, without spaces around it
-	OldRaw string // Raw of earlier versions, if they read the cell in another way
-	Text   string // as a spreadsheet shows it, but a number as JSON, and a date as RFC 3339 writes it
-	Former string // Text of release 0.4, if that was another one
+	Raw    string // the cell's original text, without surrounding spaces
+	OldRaw string // Raw as earlier releases read it, if that differs
+	Text   string // the displayed text, with numbers as JSON and dates as RFC 3339
+	Former string // Text as release 0.4 read it, if that differs
 	Number bool
-	// EmptyText means that the cell has a value, though Text is empty.
+	// EmptyText is true if the cell is an empty string rather than a missing value.
 	EmptyText bool
 }
 
@@ -76,14 +76,14 @@ type Row struct {
 // source returns the next row that is not empty. After the last one the error is io.EOF.
 type source func() sourceRow
 
-// sourceRow is a row that Next has not returned yet, or the end.
+// sourceRow is an unprocessed row, or the error that ends the input.
 type sourceRow struct {
 	cells  []string
-	oldRaw []string       // Cell.Was by column; it may be shorter
-	codes  map[int]string // by column: what a spreadsheet shows instead of a number
-	quoted []bool         // by column: the cell is written as ""; nil = none is
-	line   int            // on which it begins
-	err    error          // a *rowError, or final
+	oldRaw []string       // Cell.OldRaw by column; may be shorter than cells
+	codes  map[int]string // by column, the formatted text that a spreadsheet displays for a number
+	quoted []bool         // by column, whether the cell is written as ""; nil if none is
+	line   int            // line on which the row begins
+	err    error          // a *rowError, or any other error, which ends the input
 }
 
 func (r *sourceRow) setCode(column int, code string) {
@@ -96,7 +96,7 @@ func (r *sourceRow) setCode(column int, code string) {
 	r.codes[column] = code
 }
 
-// rowError is the fault of one row. Later ones can be read.
+// rowError is an error that affects only one row. Later rows can still be read.
 type rowError struct{ error }
 
 // final reports whether no row follows.
@@ -105,7 +105,7 @@ func (r *sourceRow) final() bool {
 	return r.err != nil && !ofRow
 }
 
-// widthError means that a row has more or fewer cells than the header.
+// widthError returns the error for a row with more or fewer cells than the header.
 func widthError(cells, header, columns int) error {
 	has := fmt.Sprintf("%d cells", cells)
 	if cells == 1 {
@@ -114,36 +114,36 @@ func widthError(cells, header, columns int) error {
 	return &rowError{fmt.Errorf("it has %s, but the header in line %d has %d", has, header, columns)}
 }
 
-// unreadable stands for a cell that can't be read. Its row has an error.
+// unreadable is the placeholder for a cell that cannot be read. Its row has an error.
 const unreadable = "\u2370"
 
-// Table reads rows.
+// Table reads the rows of a CSV file or worksheet.
 type Table struct {
 	Columns    []string // names in the header
-	RawColumns []string // the same, with the apostrophes of Guard
-	Line       int      // of the header
+	RawColumns []string // Columns before formula-escaping apostrophes were removed
+	Line       int      // line number of the header
 
 	o         Options
 	read      source
-	ahead     []sourceRow     // rows that were read to see how the file writes its values
-	words     map[string]bool // see wordsOf
-	kinds     []kind          // by column
-	typed     bool            // its numbers have numericPoint
-	atEnd     func()          // is called after the last row; nil = nothing
+	ahead     []sourceRow     // rows read ahead to detect the number and date formats
+	words     map[string]bool // column names that are words, to detect repeated headers
+	kinds     []kind          // value type of each column
+	typed     bool            // the source is a workbook, so numeric cells use numericPoint
+	atEnd     func()          // if not nil, called after the last row
 	begun     bool            // the first row was compared with the header
 	lost      bool            // a note about lost digits was given
-	asked     bool            // a note about a doubtful decimal mark was given
+	asked     bool            // a note about an ambiguous decimal mark was given
 	unguarded bool            // a note about an apostrophe was given
 	mixed     bool            // a note about two kinds of empty cells was given
-	empties   []empties       // by column
+	empties   []empties       // styles of empty cell seen in each column
 	sums      sums
-	above     []above // by column, for fillDown
+	above     []above // last value of each column, for fillDown
 }
 
-// empties are the spellings of empty cells that a column has had.
+// empties records whether a column has had unquoted and quoted empty cells.
 type empties struct{ bare, quoted bool }
 
-// above is the last value of a column. If that can't be read, lost is its line.
+// above is the last value in a column. If that value was unreadable, lost is its line number.
 type above struct {
 	cell, code string
 	lost       int
@@ -159,7 +159,7 @@ const (
 
 func (k kind) String() string { return [...]string{"texts", "numbers", "dates"}[k] }
 
-// maxAhead is how many rows are read to see what a cell means.
+// maxAhead is the maximum number of rows read ahead to resolve an ambiguous value.
 const maxAhead = 10_000
 
 func newTable(columns []string, line int, read source, o Options) (*Table, error) {
@@ -196,8 +196,7 @@ func (t *Table) missing(name string) error {
 	return fmt.Errorf("there is no column %q in this line, but %s", name, strings.Join(t.Columns, ", "))
 }
 
-// Find returns the index of a column by its name, -1 if there is none. Without a column of exactly this name it is the only
-// one that differs in case alone.
+// Find returns the index of the named column, or -1. Without an exact match, it accepts a unique case-insensitive one.
 func Find(columns []string, name string) int {
 	name = oneLine(unguard(name))
 	like := -1
@@ -218,11 +217,11 @@ func Find(columns []string, name string) int {
 	return like
 }
 
-// oneLine writes a name of several lines in one.
+// oneLine collapses each run of whitespace, including line breaks, to one space.
 func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 
-// Next returns the next row. After the last one the error is io.EOF. Any error is final; the row has its
-// line.
+// Next returns the next row, or io.EOF after the last one. Any returned error ends the table, and Row.Line then gives
+// its line.
 func (t *Table) Next() (Row, error) {
 	for {
 		r := t.next()
@@ -251,7 +250,7 @@ func (t *Table) Next() (Row, error) {
 			t.o.LeftOut(r.line, "it ends a code fence")
 			continue
 		}
-		var doubt error // whether it is a row
+		var doubt error // set if the line may be a total or a note instead of data
 		if t.o.Last == 0 {
 			left, err := t.sums.classify(r.cells, t.o.Strict)
 			if left != "" {
@@ -273,9 +272,9 @@ func (t *Table) Next() (Row, error) {
 	}
 }
 
-// fillDown gives empty cells of some columns the value above them, also if that is in a row with an error elsewhere. It
-// returns an error if that value can't be read. A total below the table has none, so it comes after classify, for which
-// such a column is not filled.
+// fillDown fills the empty cells of the FillDown columns with the value above, even if that row had an error in another
+// cell. It returns an error if the value was unreadable. It must run after classify, so that a total row is classified
+// without inherited values.
 func (t *Table) fillDown(r *sourceRow, isRow bool) (err error) {
 	for _, name := range t.o.FillDown {
 		i := Find(t.Columns, name)
@@ -297,7 +296,7 @@ func (t *Table) fillDown(r *sourceRow, isRow bool) (err error) {
 	return err
 }
 
-// next returns the next row, after it has read on as far as is needed to understand it.
+// next returns the next row, reading ahead as far as needed to resolve its ambiguous values.
 func (t *Table) next() sourceRow {
 	if len(t.ahead) == 0 {
 		t.readAhead()
@@ -313,7 +312,7 @@ func (t *Table) next() sourceRow {
 	return r
 }
 
-// readAhead reads a row, and learns from it how the file writes its values.
+// readAhead buffers one more row and uses it to infer the file's number and date formats.
 func (t *Table) readAhead() {
 	r := t.read()
 	trimmed(r.cells)
@@ -333,7 +332,7 @@ func (t *Table) readAhead() {
 	})
 }
 
-// isAmbiguous reports whether a row has a value that can mean two, as far as is known.
+// isAmbiguous reports whether a row has a value with two possible readings that the rows so far do not resolve.
 func (t *Table) isAmbiguous(cells []string) (ambiguous bool) {
 	t.each(cells, func(cell string, k kind) bool {
 		as, convention := t.o.Values.readings(cell, k)
@@ -372,7 +371,7 @@ func (t *Table) row(r sourceRow) Row {
 		row.Cells[i] = Cell{Raw: raw, OldRaw: was, Text: raw}
 		if t.kinds[i] == text && !t.lost && lostDigits.MatchString(raw) {
 			t.lost = true
-			t.o.Note(fmt.Sprintf("line %d: %s is %s: so a spreadsheet saves a number or date that does not fit in its column. Widen the column, or format it as a number or text, and save the file again",
+			t.o.Note(fmt.Sprintf("line %d: %s is %s, which a spreadsheet saves for a number or date that does not fit in its column. Widen the column, or format it as a number or text, and save the file again",
 				r.line, t.Columns[i], raw))
 		}
 		var err error
@@ -380,7 +379,7 @@ func (t *Table) row(r sourceRow) Row {
 		case cell == "":
 			row.Cells[i].EmptyText = was == "" && t.isEmptyText(&r, i)
 		case t.kinds[i] == number:
-			if t.typed && r.codes[i] != "" && areDigits(cell) { // only its format has the zeros
+			if t.typed && r.codes[i] != "" && areDigits(cell) { // the leading zeros come from the cell format, not from the value
 				cell = cmp.Or(strings.TrimLeft(cell, "0"), "0")
 			}
 			row.Cells[i].Number = true
@@ -389,7 +388,7 @@ func (t *Table) row(r sourceRow) Row {
 			isGuessed := !t.o.Values.numbers.known && p.isAmbiguous()
 			if err == nil && isGuessed && !t.asked {
 				t.asked = true
-				t.o.Note(fmt.Sprintf("line %d: %s is taken for %s, and no other cell shows whether it is %s: --decimal says it", r.line, cell, p[0], p[1]))
+				t.o.Note(fmt.Sprintf("line %d: %s is read as %s, and no other cell shows whether it is %s: use --decimal to choose", r.line, cell, p[0], p[1]))
 			}
 		case t.kinds[i] == date:
 			var d Date
@@ -411,8 +410,8 @@ func (t *Table) row(r sourceRow) Row {
 	return row
 }
 
-// isEmptyText reports whether an empty cell is an empty text. Databases write that as "", and NULL as nothing. Other programs
-// put all cells in quotation marks, so only a column with both spellings gets a note.
+// isEmptyText reports whether an empty cell is an empty string rather than a missing value. Databases write an empty
+// string as "" and NULL as nothing. Other tools quote every cell, so only a column that has both styles gets a note.
 func (t *Table) isEmptyText(r *sourceRow, column int) bool {
 	if t.kinds[column] != text {
 		return false
@@ -429,7 +428,7 @@ func (t *Table) isEmptyText(r *sourceRow, column int) bool {
 	return false
 }
 
-// shown returns the text of a cell as its author sees it.
+// shown returns a cell's text as a spreadsheet would display it.
 func (t *Table) shown(r *sourceRow, column int, raw string) string {
 	if t.typed {
 		return cmp.Or(r.codes[column], raw)
@@ -449,7 +448,8 @@ func (t *Table) shown(r *sourceRow, column int, raw string) string {
 	return shown
 }
 
-// tableOf finds the header among rows. In a text a row has a cell for each column. Spreadsheets leave out those at the end.
+// tableOf finds the header and returns the table. If isText is set (CSV), each row must have a cell for every column.
+// Workbooks omit trailing empty cells.
 func tableOf(read source, o Options, isText bool) (*Table, error) {
 	rows, found, err := readTop(read, &o)
 	if err != nil {
@@ -461,7 +461,7 @@ func tableOf(read source, o Options, isText bool) (*Table, error) {
 	}
 	isTitle := func(r sourceRow) bool { return countFilled(r.cells) > 0 }
 	if o.Header == 0 && !o.names() && slices.ContainsFunc(rows[:found], isTitle) {
-		o.Note(fmt.Sprintf("line %d is taken for the header, and what is above it for a title: --header names another line", top))
+		o.Note(fmt.Sprintf("line %d is treated as the header, and the lines above it as a title: --header selects another line", top))
 	}
 	fewest := len(cut(header, 0))
 	if !isText {
@@ -490,7 +490,7 @@ func tableOf(read source, o Options, isText bool) (*Table, error) {
 	}, o)
 }
 
-// cut cuts empty cells off the end of a row until it has n.
+// cut removes trailing empty cells, keeping at least n cells.
 func cut(cells []string, n int) []string {
 	for len(cells) > n && cells[len(cells)-1] == "" {
 		cells = cells[:len(cells)-1]

@@ -84,7 +84,7 @@ func TestTable(t *testing.T) {
 		{"point, as ever", "Total\n1.459\n", `2 1.459`, Options{Numbers: total, Values: &Values{Points: true}}},
 		{"point, with semicolons", "No;Total\n7;1.000\n8;2.500\n", `2: Total: "1.000" can mean 1.000 or 1000, and no other cell shows which: add --decimal , or --decimal .`, Options{Numbers: total, Values: &Values{Points: true}}},
 		{"comma, in doubt as ever", "No;Total\n7;1,459\n", `2: Total: "1,459" can mean 1459 or 1.459, and no other cell shows which: add --decimal , or --decimal .`, Options{Numbers: total, Values: &Values{Points: true}}},
-		{"two ways", "No;Total\n7;2,50\n8;3.75\n", `2 "7" 2.50 3: Total: "3.75" is written in another way than "2,50" in line 2: correct one of them`, Options{Numbers: total}},
+		{"two ways", "No;Total\n7;2,50\n8;3.75\n", `2 "7" 2.50 3: Total: "3.75" has a different format than "2,50" in line 2: correct one of them`, Options{Numbers: total}},
 		{"currencies", "Total\n€ 2.50\n3.75 €\n$1.10\n", `2 2.50 3 3.75 4: Total: "$1.10" is not in €, like line 2`, Options{Numbers: total}},
 		{"day first, seen later", "Date\n01/02/2024\n13/02/2024\n", `2 "2024-02-01" 3 "2024-02-13"`, Options{Dates: date}},
 		{"month first, seen later", "Date\n01/02/2024 1:30 PM\n2/13/2024 0:00\n", `2 "2024-01-02T13:30:00" 3 "2024-02-13T00:00:00"`, Options{Dates: date}},
@@ -148,8 +148,8 @@ func TestTable_Guesses(t *testing.T) {
 		{"No;Total\n7;2,50\n", "", Options{}},
 		{"No;Net, EUR\n7;2,50\n", `line 1: the columns are No | Net, EUR, with the separator ";"; --separator names another one`, Options{}},
 		{"No;Net, EUR\n7;2,50\n", "", Options{Separator: ';'}},
-		{"No,Total\n7,1.234\n8,1.235\n", "line 2: 1.234 is taken for 1.234, and no other cell shows whether it is 1234: --decimal says it", Options{Numbers: []string{"Total"}, Values: &Values{Points: true}}},
-		{"Name\nAnn, Oslo\n", "line 2 is taken for the header, and what is above it for a title: --header names another line", Options{}},
+		{"No,Total\n7,1.234\n8,1.235\n", "line 2: 1.234 is read as 1.234, and no other cell shows whether it is 1234: use --decimal to choose", Options{Numbers: []string{"Total"}, Values: &Values{Points: true}}},
+		{"Name\nAnn, Oslo\n", "line 2 is treated as the header, and the lines above it as a title: --header selects another line", Options{}},
 		{"No\tTotal\n7\t1.234\n8\t2,5\n", `line 1: the columns are No | Total, with the separator "tab"; --separator names another one; numbers are written as in line 3, where 2,5 is 2.5`,
 			Options{Numbers: []string{"Total"}, Tell: true}},
 	} {
@@ -230,7 +230,7 @@ func TestDate(t *testing.T) {
 
 // The first row of a file without a header is not lost in silence, if its values show that it is one.
 func TestTable_NoHeader(t *testing.T) {
-	const refused, warned = "1: it looks like a row", "warning: line 1 is taken for the header"
+	const refused, warned = "1: it looks like a row", "warning: line 1 is treated as the header"
 	for _, test := range []struct {
 		file   string
 		header int

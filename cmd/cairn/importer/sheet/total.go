@@ -8,20 +8,20 @@ import (
 	"strings"
 )
 
-// sums tell a total below the rows from a row.
+// sums keeps running column sums, to distinguish total rows from data rows.
 type sums struct {
 	rows    int
-	fewest  int // filled cells of the row with the fewest
+	fewest  int // smallest number of non-empty cells in any row
 	columns []columnSum
 }
 
-// columnSum is the sum of a column, for each decimal mark. A text in the column ends it.
+// columnSum is a column's running sum under each decimal mark. A non-numeric cell invalidates it.
 type columnSum struct {
-	filled bool   // in every row
+	filled bool   // every row so far has a value in this column
 	last   string // the last cell that is not empty
 	ended  [2]bool
 	sum    [2]int64   // in units of 0.000001
-	groups [][2]int64 // sum at the end of each group that has a subtotal; one of several groups replaces theirs
+	groups [][2]int64 // running sum at each subtotal; a subtotal of several groups replaces their entries
 }
 
 // maxGroups limits columnSum.groups.
@@ -68,8 +68,8 @@ func micros(cell string) (amounts [2]int64, ok [2]bool) {
 	return amounts, ok
 }
 
-// classify decides whether cells are a total or a note, and no row. left says why it is surely no row. The
-// error says why it hardly is one.
+// classify detects totals and footnotes. If cells are certainly not data, left is the reason for skipping them. If they
+// are probably not data, it returns an error.
 func (s *sums) classify(cells []string, strict bool) (left string, err error) {
 	if s.rows == 0 {
 		return "", nil
@@ -90,11 +90,11 @@ func (s *sums) classify(cells []string, strict bool) (left string, err error) {
 	return "", nil
 }
 
-// looksLikeNote reports whether only the first cell is filled. Notes stand in the first column.
+// looksLikeNote reports whether only the first cell is filled, as in a footnote.
 func looksLikeNote(cells []string) bool { return cells[0] != "" && countFilled(cells) == 1 }
 
-// numbered reports whether cells begin with a number of their own, as all rows do and totals don't: order 18 of a
-// customer called Total.
+// numbered reports whether cells begin with a record number, which data rows have and totals lack. An example is order
+// 18 of a customer named Total.
 func (s *sums) numbered(cells []string) bool {
 	first := &s.columns[0]
 	if p, _ := readNumber(cells[0]); p == (readings{}) || !first.filled || len(cells) != len(s.columns) {
@@ -104,8 +104,8 @@ func (s *sums) numbered(cells []string) bool {
 	return !ok[0] || first.ended[0] || amounts[0] != first.sum[0]
 }
 
-// named reports whether cells name a total, and whether there are other texts beside the name. The total of a
-// group may repeat what the rows of the group have.
+// named reports whether cells contain a label for a total, and whether they contain other text. A subtotal may repeat
+// values from its group's rows.
 func (s *sums) named(cells []string) (named, texts bool) {
 	ofGroup, repeated := false, false
 	for i, cell := range cells {
@@ -132,8 +132,8 @@ func (s *sums) named(cells []string) (named, texts bool) {
 	return named || ofGroup, repeated && !ofGroup
 }
 
-// adds reports whether a cell is the sum of its column, or with groups of the last rows of a group. A shorter
-// row may have lost cells before it.
+// adds reports whether some cell equals the sum of its column or, if groups is set, of the rows since an earlier
+// subtotal. In a short row, a cell may belong to any column.
 func (s *sums) adds(cells []string, groups bool) bool {
 	for i, cell := range cells {
 		if cell == "" {
@@ -160,7 +160,8 @@ func (s *sums) adds(cells []string, groups bool) bool {
 	return false
 }
 
-// begin returns how many groups stand before the rows whose sum is an amount, -1 if there are no such rows.
+// begin returns the number of groups that precede the trailing rows that sum to amount, or -1 if there are no such
+// rows.
 func (c *columnSum) begin(way int, amount int64) int {
 	if amount == c.sum[way] {
 		return 0
@@ -173,7 +174,7 @@ func (c *columnSum) begin(way int, amount int64) int {
 	return -1
 }
 
-// endGroup notes that a subtotal follows the rows of all groups from one on.
+// endGroup records a subtotal that covers all groups from index from onward.
 func (s *sums) endGroup(from int) {
 	for i := range s.columns {
 		c := &s.columns[i]

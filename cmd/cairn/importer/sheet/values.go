@@ -9,23 +9,22 @@ import (
 	"unicode"
 )
 
-// Values reads numbers and dates in the way of one file. What can be read in two ways, such as 1.234
-// or 01/02/2024, is read like the other cells of the file.
+// Values parses the numbers and dates of one file. It resolves ambiguous values, such as 1.234 or 01/02/2024, by the
+// format of the file's other cells.
 type Values struct {
-	Decimal byte           // decimal mark, '.' or ','; 0 = as the file shows
-	Order   string         // order of 01/02/2024: "dmy", "mdy" or "ymd"; "" = as the file shows
-	Zone    *time.Location // of times that don't say theirs; nil = not known
-	// Points says that 1.234 has a decimal point if the file shows no other way. It was always read so
-	// without a --map. Where semicolons separate the cells, numbers usually have decimal commas, so that it
-	// stays in doubt.
+	Decimal byte           // decimal mark, '.' or ','; zero to detect it
+	Order   string         // date order: "dmy", "mdy" or "ymd"; empty to detect it
+	Zone    *time.Location // time zone for times without an offset; nil if unknown
+	// Points reads 1.234 with a decimal point unless the file indicates otherwise, as imports without --map always
+	// have. It does not apply to semicolon-separated files, which usually have decimal commas.
 	Points bool
-	// Note, if set, is called for a date that may mean another one.
+	// Note, if set, receives warnings about ambiguous dates.
 	Note func(text string)
 
 	semicolons     bool
 	numbers, dates convention
-	units          map[string]unit   // by column
-	series         map[string]series // by column
+	units          map[string]unit   // currency of each column
+	series         map[string]series // time order of each column, to resolve daylight saving changes
 	zoneNotes      int
 	yearNoted      bool // a note about a short year was given
 }
@@ -36,12 +35,11 @@ func (v *Values) note(line int, text string) {
 	}
 }
 
-// convention is in which of two ways a file writes its values. The first cell that has only one meaning
-// decides.
+// convention records which of two formats a file uses for numbers or dates. The first unambiguous cell decides.
 type convention struct {
 	known bool
 	way   int
-	by    string // the cell that decided; "" = a flag
+	by    string // the cell that determined the format; empty if a flag did
 	line  int
 }
 
@@ -51,12 +49,12 @@ type unit struct {
 	line int
 }
 
-// readings is a cell as read in each of the two ways; "" = impossible.
+// readings holds a cell's value under each of the two candidate formats, or "" where it is invalid.
 type readings [2]string
 
 func (p readings) isAmbiguous() bool { return p[0] != "" && p[1] != "" && p[0] != p[1] }
 
-// learn notes what a cell shows.
+// learn fixes the format if it is still unknown and the cell is valid under only one.
 func (c *convention) learn(p readings, cell string, line int) {
 	if !c.known && (p[0] == "") != (p[1] == "") {
 		*c = convention{known: true, by: cell, line: line}
@@ -66,7 +64,8 @@ func (c *convention) learn(p readings, cell string, line int) {
 	}
 }
 
-// choose returns what a cell means. what names its kind, and flag decides.
+// choose returns a cell's value under the file's format. For error messages, what names the expected type, and flag
+// names the option that sets the format.
 func (c *convention) choose(p readings, cell, what, flag string) (string, error) {
 	switch {
 	case p[0] == p[1] && p[0] != "":
@@ -80,12 +79,12 @@ func (c *convention) choose(p readings, cell, what, flag string) (string, error)
 	case p[c.way] != "":
 		return p[c.way], nil
 	case c.by == "":
-		return "", fmt.Errorf("%q is not a %s as %s says", cell, what, flag)
+		return "", fmt.Errorf("%q is not a %s according to %s", cell, what, flag)
 	}
-	return "", fmt.Errorf("%q is written in another way than %q in line %d: correct one of them", cell, c.by, c.line)
+	return "", fmt.Errorf("%q has a different format than %q in line %d: correct one of them", cell, c.by, c.line)
 }
 
-// Begin forgets what another file has shown. A Table calls it itself.
+// Begin resets the formats detected in a previous file. A Table calls it automatically.
 func (v *Values) Begin() {
 	v.series, v.zoneNotes, v.yearNoted = nil, 0, false
 	v.semicolons, v.numbers, v.dates = false, convention{}, convention{}
@@ -122,10 +121,10 @@ func IsNumber(cell string) bool {
 // shortYear matches a date with a year that yearOf refuses.
 var shortYear = regexp.MustCompile(`^\d\d?[-./ ]\w{1,9}[-./ ](?:[3-5]\d|6[0-8])\b`)
 
-// orders are the two ways to write dates that a file can show by itself.
+// orders lists the two date orders that can be detected from a file.
 var orders = [2]string{"dmy", "mdy"}
 
-// readDate reads a cell in both ways. With an order of the user there is only that one.
+// readDate parses a cell in both detectable date orders, or only in the given order if it is set.
 func readDate(cell, given string) (p readings) {
 	for way, order := range orders {
 		if d, ok := parseDate(cell, cmp.Or(given, order), given != ""); ok {
@@ -135,8 +134,8 @@ func readDate(cell, given string) (p readings) {
 	return p
 }
 
-// Plain returns one text for all spellings of a number or date, such as -700 for -700,00. It returns other texts as they
-// are, and so values that can mean two things.
+// Plain returns the canonical form of a number or date, such as -700 for -700,00. It returns other text and ambiguous
+// values unchanged.
 func Plain(cell string) (plain string, isDate bool) {
 	if !strings.ContainsAny(cell, "0123456789") {
 		return cell, false
@@ -185,14 +184,14 @@ func (v *Values) Number(column, cell string, line int) (string, error) {
 	return v.numbers.choose(p, cell, "number such as 1234.50", "--decimal , or --decimal .")
 }
 
-// Date returns a date of a column. If it does not say its zone, it gets that of v. It must be called in the order of the lines.
+// Date parses a date in a column, using v.Zone if it has no offset. It must be called in line order.
 func (v *Values) Date(column, cell string, line int) (Date, error) {
 	p := readDate(cell, v.Order)
 	v.dates.learn(p, cell, line)
 	if p == (readings{}) {
 		for _, order := range []string{"dmy", "mdy", "ymd"} {
 			if _, ok := parseDate(cell, order, true); ok && v.Order != "" {
-				return Date{}, fmt.Errorf("%q is not a date as --date-order %s says", cell, v.Order)
+				return Date{}, fmt.Errorf("%q is not a date according to --date-order %s", cell, v.Order)
 			} else if ok {
 				return Date{}, fmt.Errorf("%q is a date only if you name its order: add --date-order with dmy, mdy or ymd", cell)
 			}
@@ -208,7 +207,7 @@ func (v *Values) Date(column, cell string, line int) (Date, error) {
 	if v.Order == "" && !v.yearNoted {
 		if other, ok := parseDate(cell, "ymd", true); ok && other.String() != d.String() {
 			v.yearNoted = true
-			v.note(line, fmt.Sprintf("%s is taken for %s. If it is %s, add --date-order ymd", cell, d, other))
+			v.note(line, fmt.Sprintf("%s is read as %s. If it is %s, add --date-order ymd", cell, d, other))
 		}
 	}
 	if !d.Zoned && v.Zone != nil {

@@ -21,19 +21,19 @@ import (
 type workbook struct {
 	files         *zip.Reader
 	main          string    // the part that lists the sheets
-	epoch         time.Time // day 0 of its dates
-	old           bool      // its results of formulas are to be calculated anew
-	texts         []string  // that cells share, with their escapes
-	styles        []format  // of numbers, by style
-	stylesIgnored bool      // earlier versions did not find the styles
+	epoch         time.Time // day zero of the workbook's date system
+	old           bool      // the workbook marks its cached formula results as needing recalculation
+	texts         []string  // shared strings, still escaped
+	styles        []format  // number formats, indexed by style
+	stylesIgnored bool      // earlier releases did not find this workbook's styles part
 }
 
 // format is how a style shows a number.
 type format struct {
 	date    bool
-	hours   bool // it is a time that may be longer than a day, such as 36:00
+	hours   bool // an elapsed time that can exceed a day, such as 36:00
 	clock   bool // it shows a time of day, and no date
-	digits  int  // a number such as a postcode has at least so many
+	digits  int  // minimum number of digits, zero-padded as for a postcode
 	code    codeFormat
 	percent bool
 }
@@ -74,7 +74,7 @@ func (b *workbook) open(part string) (io.ReadCloser, error) {
 func (b *workbook) decode(part string, v any) error {
 	f, err := b.open(part)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the parts that must be there are looked for by their contents
+		return nil // callers detect a missing required part by its empty contents
 	}
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (b *workbook) decode(part string, v any) error {
 // links are the relationships of a part: what belongs to it, and where that is.
 type links []struct {
 	ID     string `xml:"Id,attr"`
-	Type   string `xml:"Type,attr"` // a URL; the last word counts
+	Type   string `xml:"Type,attr"` // a URL whose last path element identifies the relationship
 	Target string `xml:"Target,attr"`
 }
 
@@ -162,7 +162,7 @@ func (b *workbook) read(name string) (found []sheetPart, err error) {
 	if len(found) == 0 {
 		return nil, fmt.Errorf("the spreadsheet has no sheet %q", name)
 	}
-	const styles, texts = "xl/styles.xml", "xl/sharedStrings.xml" // for files that don't link them
+	const styles, texts = "xl/styles.xml", "xl/sharedStrings.xml" // default locations, used if there is no relationship
 	at := cmp.Or(links.first("styles"), styles)
 	b.stylesIgnored = at != styles
 	return found, errors.Join(b.readStyles(at), b.readTexts(cmp.Or(links.first("sharedStrings"), texts)))
@@ -206,7 +206,7 @@ func (b *workbook) readStyles(part string) error {
 		f.percent = strings.Contains(shown, "%") || !own && (s.Format == 9 || s.Format == 10)
 		f.hours = elapsed.MatchString(code) || !own && s.Format == 46
 		f.clock = !f.hours && timeAlone.MatchString(shown)
-		if !own { // the formats that every program knows; 27 to 36 and 50 to 58 are dates in East Asia
+		if !own { // built-in formats; 27 to 36 and 50 to 58 are East Asian dates
 			n := s.Format
 			f.date = n >= 14 && n <= 22 || n >= 27 && n <= 36 || n >= 45 && n <= 47 || n >= 50 && n <= 58
 			f.clock = n >= 18 && n <= 21 || n == 32 || n == 33 || n == 45 || n == 47
@@ -238,7 +238,7 @@ func (t *richText) String() string {
 func (b *workbook) readTexts(part string) error {
 	f, err := b.open(part)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // a sheet may have no texts, or its own
+		return nil // a workbook may have no strings, or only inline ones
 	}
 	if err != nil {
 		return err
@@ -275,7 +275,7 @@ func unescape(s string) string {
 	return lineEnds.Replace(escapes.ReplaceAllStringFunc(s, func(run string) string {
 		var units []uint16
 		for ; run != ""; run = run[len("_x000D_"):] {
-			n, _ := strconv.ParseUint(run[2:6], 16, 16) // the expression allows nothing else
+			n, _ := strconv.ParseUint(run[2:6], 16, 16) // the regexp guarantees four hex digits
 			units = append(units, uint16(n))
 		}
 		return string(utf16.Decode(units))

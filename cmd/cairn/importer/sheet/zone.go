@@ -6,11 +6,12 @@ import (
 	"time"
 )
 
-// series is what the times of a column have shown so far. Their order decides in the hour that clocks show twice.
+// series tracks the order of the times in a column, to resolve times in the hour that repeats when daylight saving time
+// ends.
 type series struct {
 	last  time.Time
-	step  time.Duration // from the time before last
-	trend int           // steps forward, less steps back
+	step  time.Duration // interval between the last two times
+	trend int           // number of forward steps minus backward steps
 }
 
 func (s *series) add(at time.Time) {
@@ -20,13 +21,14 @@ func (s *series) add(at time.Time) {
 	s.last = at
 }
 
-// choose returns the first of two moments that keeps the order of the column, which may have the newest time first.
+// choose returns the first of two candidate instants that preserves the column's order, which may be ascending or
+// descending.
 func (s *series) choose(early, late time.Time) time.Time {
 	first, second, forward := early, late, 1
 	if s.trend < 0 {
 		first, second, forward = late, early, -1
 	}
-	isHourly := s.last.Equal(first) && s.step == second.Sub(first) // 01:00, 02:00, 02:00
+	isHourly := s.last.Equal(first) && s.step == second.Sub(first) // an hourly series such as 01:00, 02:00, 02:00
 	isPassed := !s.last.IsZero() && s.last.Compare(first) == forward && s.last.Compare(second) != forward
 	if isHourly || isPassed {
 		return second
@@ -34,8 +36,8 @@ func (s *series) choose(early, late time.Time) time.Time {
 	return first
 }
 
-// momentsOf returns the moments at which the clocks of a zone show what wall shows in UTC, the earlier one first. If the clocks
-// skip that time, ok is false, and the moment is that at which they would have shown it.
+// momentsOf returns, earliest first, the instants at which the local time in zone equals wall's UTC reading. If a clock
+// change skips that time, it returns false and the instant under the previous offset.
 func momentsOf(wall time.Time, zone *time.Location) (moments []time.Time, ok bool) {
 	var skipped []time.Time
 	for _, near := range []time.Time{wall.AddDate(0, 0, -1), wall.AddDate(0, 0, 1)} {
@@ -53,10 +55,10 @@ func momentsOf(wall time.Time, zone *time.Location) (moments []time.Time, ok boo
 	return moments, true
 }
 
-// maxZoneNotes is how many times of a file get a note about summer time.
+// maxZoneNotes is the maximum number of daylight saving notes per file.
 const maxZoneNotes = 10
 
-// inZone gives a date of a column the zone of v.
+// inZone interprets a date without an offset in v.Zone.
 func (v *Values) inZone(column string, d Date, line int) Date {
 	if v.series == nil {
 		v.series = make(map[string]series)
@@ -68,12 +70,12 @@ func (v *Values) inZone(column string, d Date, line int) Date {
 	d.former = time.Date(year, month, day, hour, minute, second, d.Time.Nanosecond(), v.Zone)
 	d.Time, d.Zoned = moments[0], true
 	switch {
-	case !d.Clock: // a day begins with its first moment
+	case !d.Clock: // a date without a time uses the earliest instant of the day
 	case !exists:
-		doubt = "the clocks of %s skip %s, so check --zone. It is taken for %s"
+		doubt = "the clocks of %s skip %s, so check --zone. It is read as %s"
 	case len(moments) > 1:
 		d.Time = s.choose(moments[0], moments[1])
-		doubt = "the clocks of %s show %s twice. By the order of the lines it is taken for %s"
+		doubt = "the clocks of %s show %s twice. By the order of the lines it is read as %s"
 	}
 	s.add(d.Time)
 	v.series[column] = s
@@ -81,7 +83,7 @@ func (v *Values) inZone(column string, d Date, line int) Date {
 		if v.zoneNotes++; v.zoneNotes <= maxZoneNotes {
 			v.note(line, fmt.Sprintf(doubt, v.Zone, wall, d))
 		} else if v.zoneNotes == maxZoneNotes+1 {
-			v.note(line, "more times lie in a change of summer time, and are read in the same way")
+			v.note(line, "more times fall in a daylight saving change, and are read in the same way")
 		}
 	}
 	return d
