@@ -2,39 +2,39 @@ package cluster
 
 import "time"
 
-// An entry costs about the same whether it holds one append or many, so it pays to fill it.
+// A Raft entry costs about the same whether it holds one append or many, so larger batches raise throughput.
 //
-// Clients often append again as soon as they get a response. Without a delay they would split into
-// two halves: while the responses to one entry are on their way, the next entry leaves with the other
-// half. So after an entry was applied, the next one may wait a moment for the clients that were in
-// it. It does so only as long as nearly all of these clients come back in time.
+// Clients often append again as soon as they get a response. Without a delay they would split into two alternating
+// halves: while the responses to one entry are in transit, the next entry is proposed with the other half. So after an
+// entry is applied, the next batch may wait briefly for that entry's clients. The queue backs off from delaying unless
+// nearly all of those clients return in time.
 
 const (
-	// maxBatchDelay bounds the delay after an entry with few clients. Half of the time that the entry took
-	// bounds it, too.
+	// maxBatchDelay caps the base delay of a batch, which is half the latency of the previous entry.
 	maxBatchDelay = 2 * time.Millisecond
-	// delayPerClient is added for each client, up to maxDelayed: their next appends come one after the other.
+	// delayPerClient is added to the batch delay for each client, up to maxDelayed clients, because their next appends
+	// arrive sequentially.
 	delayPerClient = 50 * time.Microsecond
 	maxDelayed     = 256
-	// maxSkipped is after how many entries at most a delay is tried again when the last one was useless.
+	// maxSkipped caps the backoff: the number of entries proposed without a delay after a delay has timed out.
 	maxSkipped = 256
 )
 
-// longestDelay returns how long a batch waits at most for the clients of an entry that took so long.
+// longestDelay returns the maximum time that the next batch waits, given the previous entry's latency and number of
+// clients.
 func longestDelay(took time.Duration, clients int) time.Duration {
 	return min(took/2, maxBatchDelay) + time.Duration(min(clients, maxDelayed))*delayPerClient
 }
 
-// batchDelay is the part of a queue about the batch that waits for more proposals. The queue's mutex
-// guards it.
+// batchDelay is a queue's state for holding back a batch until more proposals arrive. The queue's mutex guards it.
 type batchDelay struct {
-	want    int // how many proposals the batch waits for; 0 = no batch waits
-	skip    int // how many entries go without a delay after a useless one; it doubles each time
-	skipped int // how many of them are left
+	want    int // number of proposals that the delayed batch waits for; 0 if no batch is delayed
+	skip    int // backoff length in entries; doubles each time a delay times out
+	skipped int // entries still to be proposed without a delay in the current backoff
 }
 
-// delayNext decides whether the next batch waits for the clients of a batch that was just applied.
-// If it returns true, that batch leaves when enough proposals have come, or when endDelay is called.
+// delayNext decides whether the next batch waits for the clients of the batch that was just applied. If it returns
+// true, the next batch is sent when enough proposals have arrived or when endDelay is called.
 func (q *queue) delayNext(applied int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -51,8 +51,8 @@ func (q *queue) delayNext(applied int) bool {
 	return true
 }
 
-// endDelayLocked reports whether enough proposals have come for the batch that waits. If so, it is
-// to be sent now.
+// endDelayLocked ends the delay if enough proposals have arrived for the delayed batch. If it returns true, the caller
+// must send the batch.
 func (q *queue) endDelayLocked() bool {
 	if q.want == 0 || q.count < q.want {
 		return false
@@ -61,7 +61,8 @@ func (q *queue) endDelayLocked() bool {
 	return true
 }
 
-// endDelay ends the delay of a batch whose time is up, and reports whether there was one.
+// endDelay ends a batch delay that has timed out and increases the backoff. It reports whether a batch was being
+// delayed.
 func (q *queue) endDelay() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -11,9 +11,9 @@ import (
 	"cairn/cluster/membership"
 )
 
-// Close stops the node. It first transfers leadership, so that the others need not wait for an
-// election, and lets calls in progress end as long as ctx allows. After that their outcome is
-// unknown. The caller closes the state machine and the snapshot store afterwards.
+// Close stops the node. It first transfers leadership, so that the other nodes need not wait for an election timeout,
+// and then lets in-flight calls finish until ctx is done. Calls that are still running then have an unknown outcome.
+// The caller closes the state machine and the snapshot store afterwards.
 func (n *Node) Close(ctx context.Context) error {
 	n.closeOnce.Do(func() { n.closeErr = n.shutDown(ctx) })
 	return n.closeErr
@@ -36,10 +36,10 @@ func (n *Node) shutDown(ctx context.Context) error {
 	return n.undo()
 }
 
-// undo ends what Start has begun, in reverse order. A step of Start may never have run.
+// undo stops the components that Start started, in reverse order. It also handles a Start that failed partway.
 func (n *Node) undo() error {
 	var errs []error
-	n.sm.End() // an entry being applied may otherwise fold a projection for hours
+	n.sm.End() // otherwise the entry being applied could spend hours building a projection
 	within := func(f func(ctx context.Context) error) {
 		ctx, cancel := context.WithTimeout(context.Background(), endTimeout)
 		defer cancel()
@@ -64,12 +64,14 @@ func (n *Node) undo() error {
 		shut = n.raft.Shutdown()
 	}
 	n.served.close()
-	// Before waiting for the end of Raft: its goroutines may hang in messages to unreachable nodes.
+	// Close the network before waiting for Raft to shut down, because Raft's goroutines may be blocked in RPCs to
+	// unreachable nodes.
 	if n.network != nil {
 		errs = append(errs, n.network.Close())
 	}
 	if shut != nil {
-		// Raft's goroutines, but not one that hangs in a disk write: the process is about to end.
+		// Wait for Raft's goroutines with a timeout: one may be stuck in a disk write, and the process is about to exit
+		// anyway.
 		within(func(ctx context.Context) error {
 			if _, err := membership.RaftWait(ctx, func() raft.Future { return shut }); err != nil {
 				return fmt.Errorf("shut Raft down: %w", err)
@@ -88,15 +90,15 @@ func (n *Node) undo() error {
 	return errors.Join(errs...)
 }
 
-// awaitFutures waits for answers from Raft, which may never come once it is shut down.
+// awaitFutures waits for pending Raft futures, which may never resolve once Raft is shut down.
 func (n *Node) awaitFutures(ctx context.Context) error {
 	if await(ctx, func() bool { return n.futures.Load() == 0 }) != nil {
-		n.logger.Warn("raft has not answered all calls", "count", n.futures.Load())
+		n.logger.Warn("closing with unresolved raft futures", "count", n.futures.Load())
 	}
 	return nil
 }
 
-// await waits until done returns true, as long as ctx allows.
+// await polls until done returns true or ctx is done.
 func await(ctx context.Context, done func() bool) error {
 	for !done() {
 		if !membership.Pause(ctx, time.Millisecond, nil) {

@@ -24,41 +24,42 @@ type Members = membership.Config
 type Config struct {
 	Members
 
-	StableDB string // file of Raft's term and vote
-	WAL      string // directory of Raft's entries
+	StableDB string // path of the file that stores the Raft term and vote
+	WAL      string // directory of the Raft log
 
-	Secret       []byte                // shared by all nodes of a cluster; empty = none
-	Certificates wire.CertificateFiles // of a PKI, in addition to the secret
+	Secret       []byte                // cluster secret, shared by all nodes; may be empty
+	Certificates wire.CertificateFiles // PKI certificates for peer connections, used in addition to the secret
 
-	// Requests answers requests of other nodes to URLs from Peers; nil = there are none.
+	// Requests handles the HTTP requests that other nodes send to the URLs from Node.Peers. If nil, such requests are
+	// rejected.
 	Requests http.Handler
 
 	SegmentSize int64 // size of the event log's segments in bytes, if this node creates the log; 0 = 64 MiB
 
-	// A follower without a heartbeat for this time calls an election; 0 = 1 s. Heartbeats wait
-	// for its writes to the disk, so the timeout must be longer than the slowest of these. The leader sends five to
-	// ten of them in that time. They are most of what an idle cluster does.
+	// HeartbeatTimeout is how long a follower waits for a heartbeat before it starts an election. The default is 1 s.
+	// Heartbeats queue behind the follower's disk writes, so the timeout must exceed the slowest write. The leader
+	// sends five to ten heartbeats per timeout, which is most of the work of an idle cluster.
 	HeartbeatTimeout time.Duration
-	LeaseTimeout     time.Duration // a leader without contact to a majority for this time steps down; 0 = 500 ms, or four fifths of a shorter HeartbeatTimeout
-	CommitTimeout    time.Duration // after this time Raft repeats the commit index to idle followers, which wire.Commits has usually told before; 0 = 5 ms
-	StallTimeout     time.Duration // a write to Raft's log that takes longer ends the node; 0 = 15 s
+	LeaseTimeout     time.Duration // a leader steps down after this long without quorum contact; 0 = the lesser of 500 ms and 4/5 of HeartbeatTimeout
+	CommitTimeout    time.Duration // interval at which Raft resends the commit index to idle followers (wire.Commits usually sends it sooner); 0 = 5 ms
+	StallTimeout     time.Duration // a Raft log write that takes longer than this is a fatal error; 0 = 15 s
 
-	SnapshotBytes int64 // bytes of entries between two snapshots, at most; 0 = 96 MiB
-	TrailingBytes int64 // bytes of entries kept after a snapshot for live followers that lack them, a quarter of it always; 0 = 64 MiB
-	CacheBytes    int64 // bytes of the newest entries kept in memory, for followers and for applying; 0 = 4 MiB: reused memory costs less than new memory
+	SnapshotBytes int64 // maximum bytes of Raft entries written between two snapshots; 0 = 96 MiB
+	TrailingBytes int64 // maximum bytes of entries kept after a snapshot for lagging live followers; a quarter is always kept; 0 = 64 MiB
+	CacheBytes    int64 // size of the cache of recent Raft entries; 0 = 4 MiB, small because reusing memory is cheaper than growing the heap
 
-	ReleaseSpace func() bool // frees reserved space for a write that found none, and returns true if it did; nil = can't
-	AwaitSpace   func() bool // the same, but waits for free space; returns false when the node ends
+	ReleaseSpace func() bool // frees reserved disk space after a write hits a full disk, and reports success; may be nil
+	AwaitSpace   func() bool // like ReleaseSpace, but blocks until space is free; returns false on shutdown
 
-	// Calls are further calls that other nodes may make (AskVoters), by name.
+	// Calls maps names to additional RPC handlers, which other nodes invoke with AskVoters or AskServer.
 	Calls map[string]func(ctx context.Context, body []byte) ([]byte, error)
 
-	Preparer Preparer // downloads snapshots before they are installed; nil = Raft sends them
+	Preparer Preparer // downloads snapshots before they are installed; if nil, Raft streams them
 
-	OnFatal    func(error)           // called once, when the process must end at once: see doc.go
+	OnFatal    func(error)           // called once, when the process must exit immediately; see the package comment
 	Registerer prometheus.Registerer // nil = no metrics
 
-	// Replacements for TCP and files in a simulation; nil = the real ones.
+	// Network and Stores replace TCP and files in simulations. If nil, the real implementations are used.
 	Network func(wire.Options) (wire.Network, error)
 	Stores  *Stores
 
@@ -86,10 +87,10 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// MaxExpect is how many nodes may form a cluster; more may join it.
+// MaxExpect is the maximum number of nodes that can bootstrap a cluster. More nodes can join later.
 const MaxExpect = membership.MaxSize
 
-// Validate reports all faults of a Config at once. Start sets the defaults before.
+// Validate returns all problems of the Config as one error. Start applies the defaults before calling it.
 func (c *Config) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
@@ -100,7 +101,7 @@ func (c *Config) Validate() error {
 		bad("the paths of Raft's stable store and log are needed")
 	}
 	if c.OnFatal == nil {
-		bad("OnFatal is needed: it ends the process after a fatal error")
+		bad("OnFatal is required: it must exit the process after a fatal error")
 	}
 	if c.Expect < 0 || c.Expect > MaxExpect {
 		bad("a new cluster may have 1 to %d nodes, not %d", MaxExpect, c.Expect)
@@ -119,10 +120,10 @@ func (c *Config) Validate() error {
 		bad("commit timeout (%s) or stall timeout (%s) is too short", c.CommitTimeout, c.StallTimeout)
 	}
 	if c.UpgradeAfter < 0 {
-		bad("the cluster version can't rise after %s", c.UpgradeAfter)
+		bad("the delay before a cluster version upgrade must not be negative, got %s", c.UpgradeAfter)
 	}
 	if c.ReplaceAfter < c.HeartbeatTimeout {
-		bad("a server can't count as dead after %s: that is less than the heartbeat timeout (%s)", c.ReplaceAfter, c.HeartbeatTimeout)
+		bad("the delay before a dead server is replaced (%s) must be at least the heartbeat timeout (%s)", c.ReplaceAfter, c.HeartbeatTimeout)
 	}
 	if min(c.SegmentSize, c.SnapshotBytes, c.TrailingBytes, c.CacheBytes) < 0 {
 		bad("sizes must not be negative")
@@ -133,8 +134,8 @@ func (c *Config) Validate() error {
 	return fmt.Errorf("configuration: %w", errors.Join(errs...))
 }
 
-// Stores are the stores that a node has in addition to the event log. The node never closes stores
-// that it is given.
+// Stores holds a node's persistent stores other than the event log. The node never closes stores supplied by the
+// caller.
 type Stores struct {
 	Log     raft.LogStore
 	Stable  raft.StableStore

@@ -12,27 +12,31 @@ import (
 	"cairn/cluster/membership"
 )
 
-// Step 3 of a linearizable read (readindex.go) needs the terms of a majority. Every call costs processor time on two nodes,
-// so a round asks only as many voters as it needs: those that were the quickest before. It asks the others too if one of
-// these fails or is late, and once in a while to find out who is the quickest now.
+// To confirm its leadership for a linearizable read (step 3 in readindex.go), the leader needs the Raft terms of a
+// quorum. Each RPC costs CPU time on two nodes, so a round queries only as many voters as it needs, choosing those that
+// responded fastest before. It also queries the rest if one of those fails or is late, and periodically to find out
+// which voters are now the fastest.
 const (
 	askAllEvery = time.Second
-	// An answer is late after this time, and four times what the last round took that asked all.
+	// A voter's response counts as late after leastPatience plus four times the duration of the last round that queried
+	// all voters.
 	leastPatience = 5 * time.Millisecond
-	// A call goes on when its round is over, because a cancelled one loses its connection. So many may wait for one voter.
+	// callsPerVoter limits the outstanding term RPCs per voter. An RPC may outlive its round, because cancelling it
+	// would drop its connection.
 	callsPerVoter = 4
 )
 
-// termCalls is what rounds remember of their calls.
+// termCalls tracks, across read index rounds, which voters respond fastest and how many term RPCs are outstanding.
 type termCalls struct {
 	mu       sync.Mutex
-	quickest []raft.ServerID // made the majority when all were asked; under mu, as is the rest
-	until    time.Time       // from then on all are asked again
+	quickest []raft.ServerID // voters that responded first when all were last queried; mu guards all fields
+	until    time.Time       // when quickest expires and all voters are queried again
 	patience time.Duration
-	open     map[raft.ServerID]int // calls without an answer
+	open     map[raft.ServerID]int // number of outstanding RPCs per voter
 }
 
-// split returns which of the other voters are asked at once, which only if necessary, and after how long that is.
+// split divides the other voters into those to query immediately and the rest, which are queried only after a failure
+// or once patience has elapsed.
 func (c *termCalls) split(others []raft.Server, needed int) (first, rest []raft.Server, patience time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -49,14 +53,14 @@ func (c *termCalls) split(others []raft.Server, needed int) (first, rest []raft.
 	return first, rest, c.patience
 }
 
-// remember notes the result of a round that has asked all. took is the time since it did so.
+// remember records the fastest voters of a round that queried all voters, and how long they took to respond.
 func (c *termCalls) remember(quickest []raft.ServerID, took time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.quickest, c.until, c.patience = quickest, time.Now().Add(askAllEvery), leastPatience+4*took
 }
 
-// begin reports whether a voter may get another call. Then end must follow.
+// begin reserves an RPC slot for a voter and reports whether one was free. If so, the caller must release it with end.
 func (c *termCalls) begin(id raft.ServerID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -78,13 +82,14 @@ func (c *termCalls) end(id raft.ServerID) {
 	}
 }
 
-// termAnswer is the term of a voter; 0 = it does not answer.
+// termAnswer is the Raft term that a voter reported. The term is 0 if the voter did not respond.
 type termAnswer struct {
 	id   raft.ServerID
 	term uint64
 }
 
-// askTerms sends one answer for each voter to the channel, within roundTimeout. The channel must have room for them.
+// askTerms queries the voters' Raft terms concurrently and sends one termAnswer per voter within roundTimeout. The
+// channel must have capacity for all of them.
 func (n *Node) askTerms(voters []raft.Server, answers chan<- termAnswer) {
 	for _, s := range voters {
 		if !n.termCalls.begin(s.ID) {
@@ -101,7 +106,8 @@ func (n *Node) askTerms(voters []raft.Server, answers chan<- termAnswer) {
 	}
 }
 
-// otherVoters returns the voters except this node, and how many of them make a majority, together with this node if it votes.
+// otherVoters returns the voters other than this node, and how many of them are needed for a quorum, given that this
+// node counts if it is a voter.
 func (n *Node) otherVoters() (others []raft.Server, needed int) {
 	voters := 0
 	for _, s := range membership.Servers(n.raft) {
@@ -115,8 +121,8 @@ func (n *Node) otherVoters() (others []raft.Server, needed int) {
 	return others, voters/2 + 1 - (voters - len(others))
 }
 
-// confirmTerm returns nil when a majority of the voters, including this node, is in the given term
-// and no answer has a later one. Every answer is given after the call began.
+// confirmTerm returns nil once a quorum of voters, including this node, has reported the given Raft term and none has
+// reported a later one. It uses only responses to RPCs sent after the call began.
 func (n *Node) confirmTerm(term uint64) error {
 	others, needed := n.otherVoters()
 	if !n.leads(term) {
@@ -163,14 +169,16 @@ func (n *Node) confirmTerm(term uint64) error {
 	return nil
 }
 
-// ownTerm is the body with which a follower asks for the read index: its term, 8 bytes little-endian, and its id. That is
-// its answer for step 3, if it is taken after the readers came. Older leaders ignore it.
+// ownTerm returns the body of a follower's read index request: its Raft term (8 bytes, little-endian) followed by its
+// ID. The leader counts it as the follower's confirmation of leadership (step 3 in readindex.go), so it must be
+// computed after the reads began. Leaders running older releases ignore it.
 func (n *Node) ownTerm() []byte {
 	return append(binary.LittleEndian.AppendUint64(nil, n.raft.CurrentTerm()), n.cfg.NodeID...)
 }
 
-// confirmedBy reports whether this node and the follower that asks are a majority in the given term, as two of three are. Both
-// were in that term after the follower's reads began. So no later leader had been elected by then, and nobody else need be asked.
+// confirmedBy reports whether this leader and the requesting follower form a quorum in the given term, as two of three
+// voters do. Both were in that term after the follower's reads began, so no later leader had been elected by then and
+// no other voter needs to be queried.
 func (n *Node) confirmedBy(ownTerm []byte, term uint64) bool {
 	if len(ownTerm) <= 8 || binary.LittleEndian.Uint64(ownTerm) != term {
 		return false

@@ -1,57 +1,56 @@
-// Package cluster makes several nodes agree on one log. It runs Raft, manages the members, proposes
-// appends in batches, and provides reads that are never stale.
+// Package cluster replicates the event log with Raft. It manages membership, proposes appends in batches, and provides
+// linearizable reads.
 //
-// Guarantees. An append for which Propose has returned an outcome is fsynced on a majority and
-// applied here or on the leader. After any error except *UnknownError nothing was written. When
-// ReadIndex has returned nil, the local state machine has applied everything that any node had
-// acknowledged before the call.
+// # Guarantees
 //
-// It never decides about an append: the state machine does, in log order. It does not retry an
+// When Propose reports an append as accepted, the append has been fsynced on a quorum and applied on the leader. After
+// any error other than *UnknownError, nothing was written. When ReadIndex returns nil, the local state machine has
+// applied everything that any node had acknowledged before the call.
+//
+// The state machine, not this package, accepts or rejects each append, in log order. This package does not retry an
 // append whose outcome is unknown.
 //
-// A refusal is as true as an acknowledgement. The state machine may refuse an append before it is
-// proposed, by what this node has applied. That may be outdated, also on a node that believes it
-// leads: a deletion undoes a conflict, and a new schema a violation. So such a refusal counts only if
-// the check gives it again after ReadIndex. What Apply decides is in the order of the log, and needs no
-// read round.
+// Rejections are linearizable too. The state machine may reject an append before it is proposed, based on the locally
+// applied state. That state may be stale, even on a node that believes it is the leader: a deletion can remove a
+// conflict, and a new schema can remove a violation. An early rejection is therefore returned only if the check fails
+// again after ReadIndex. Rejections by Apply are in log order and need no such confirmation.
 //
-// If the log or the term may not be on disk, or a committed entry can't be applied, the node calls
-// Config.OnFatal, once. The process must then end at once and stop serving. From then on nothing is
-// stored or applied. OnFatal may run on Raft's own goroutine, so it must not wait for this package.
+// If the Raft log or term may not have reached the disk, or a committed entry cannot be applied, the node calls
+// Config.OnFatal once and stores and applies nothing further. The process must then stop serving and exit immediately.
+// OnFatal may run on a Raft goroutine, so it must not wait for this package.
 //
-// Package node creates a Node from a Config, a state machine and a snapshot store. httpapi calls
-// its methods, which may all be called concurrently. Close joins every goroutine that Start has
-// started.
+// Package node creates a Node from a Config, a state machine and a snapshot store. Package httpapi calls its methods,
+// which are all safe for concurrent use. Close joins every goroutine that Start started.
 //
-// # Where to find what
+// # Layout
 //
-//	propose.go, queue.go          an append, from the call to its result
-//	proposer.go, forwarder.go     the leader makes entries, a follower asks the leader
-//	leadership.go, leader.go      who leads, and what a new leader does
-//	readindex.go                  reads that are never stale
-//	replica.go, replay.go         how entries reach the state machine
-//	snapshotpolicy.go, forget.go  snapshots, and which entries are dropped
+//	propose.go, queue.go          the path of an append, from the call to its result
+//	proposer.go, forwarder.go     batching on the leader, forwarding on followers
+//	leadership.go, leader.go      leader tracking, and the steps after winning an election
+//	readindex.go                  linearizable reads
+//	replica.go, replay.go         delivery of entries to the state machine
+//	snapshotpolicy.go, forget.go  snapshots and Raft log compaction
 //	membership/                   which nodes belong to the cluster, and which ones vote
-//	storage/                      Raft's log, term and vote on disk
-//	wire/                         connections, calls and Raft's messages between nodes
+//	storage/                      the Raft log, term and vote on disk
+//	wire/                         connections, RPCs and Raft messages between nodes
 //
 // # The Raft library
 //
-// hashicorp/raft (v1.7.3) and raft-wal (v0.4.2) behave unexpectedly in some places. The code that
-// handles this explains it. Check these places before you use another version:
+// These files work around behaviour of hashicorp/raft (v1.7.3) and raft-wal (v0.4.2). Review them before changing
+// either version:
 //
-//	leader.go                     futures that never return
-//	transfer.go                   transfers of leadership that never end
-//	readindex.go                  VerifyLeader, which proves too little
-//	replay.go                     a start that waits for a leader before it applies anything
-//	membership/change.go          changes of the configuration that wait across elections
-//	storage/leaderwrites.go       a leader that counts its own disk before it has written
-//	storage/raftstores.go         logs that end before the snapshot, or have another entry there
+//	leader.go                     futures that never resolve
+//	transfer.go                   leadership transfers that never finish
+//	readindex.go                  VerifyLeader is too weak for linearizable reads
+//	replay.go                     nothing is applied after a restart until a leader is found
+//	membership/change.go          configuration changes that stay queued across elections
+//	storage/leaderwrites.go       the leader counts itself towards the quorum once StoreLogs returns
+//	storage/raftstores.go         logs that end before the snapshot or conflict with it
 //	storage/stable.go             votes that are written in two steps
-//	storage/wal.go                a crash while raft-wal begins another file
-//	wire/leadertransport.go       followers that commit entries that are not the leader's, or hear nothing for seconds
+//	storage/wal.go                a crash while raft-wal rotates to a new file
+//	wire/leadertransport.go       followers that commit stale entries, or get no messages for seconds
 //	wire/progress.go              deadlines that a slow link never meets
 //	wire/pipeline.go              pipelines that deadlock
-//	wire/transport.go             heartbeats that change the term beside Raft's main goroutine
+//	wire/transport.go             heartbeats that change the term outside Raft's main goroutine
 //	wire/votetransport.go         votes that are stored by address
 package cluster

@@ -6,21 +6,21 @@ import (
 	"cairn/cluster/wire"
 )
 
-// Errors of a Node's methods. After these errors of Propose and ReadIndex nothing was written.
+// Errors returned by the methods of Node. If Propose returns one of them, nothing was written.
 var (
 	ErrNoLeader   = wire.ErrNoLeader   // no leader was found in time
-	ErrOverloaded = wire.ErrOverloaded // the leader or this node has too much to do
-	ErrTimeout    = wire.ErrTimeout    // the time was up before anything was sent
+	ErrOverloaded = wire.ErrOverloaded // the leader or this node is shedding load
+	ErrTimeout    = wire.ErrTimeout    // the deadline passed before anything was sent
 	ErrClosed     = wire.ErrClosed     // the node is closing
 )
 
-// Errors of Remove and Transfer, beside those.
+// Additional errors returned by Remove and Transfer.
 var (
 	ErrUnknownMember  = wire.ErrUnknownMember  // no member has this id
-	ErrSeveralServers = wire.ErrSeveralServers // the node id belongs to several servers
+	ErrSeveralServers = wire.ErrSeveralServers // the node ID matches several Raft servers
 	ErrLastVoter      = wire.ErrLastVoter      // there is no voter except the one to remove
-	ErrNoQuorum       = wire.ErrNoQuorum       // too few of the remaining voters are alive to decide anything
-	ErrNotPossible    = wire.ErrNotPossible    // the current state of the cluster does not allow it
+	ErrNoQuorum       = wire.ErrNoQuorum       // too few of the remaining voters are alive to form a quorum
+	ErrNotPossible    = wire.ErrNotPossible    // the current state of the cluster does not allow the operation
 )
 
 // DiskFullError means that too few voters have free disk space for an append. Nothing was written.
@@ -29,7 +29,8 @@ type DiskFullError = wire.DiskFullError
 // UnknownError means that an append may or may not have been accepted.
 type UnknownError = wire.UnknownError
 
-// RolledBackError ends a node whose disk was rolled back. It is a new server when it starts again.
+// RolledBackError is the fatal error of a node whose disk was reverted to an earlier state. After a restart the node
+// joins under a new Raft server ID.
 type RolledBackError = membership.RolledBackError
 
 // StartError means that a node must not start with the data on its disk.

@@ -7,10 +7,9 @@ import (
 	"cairn/cluster/wire"
 )
 
-// Forget takes a snapshot and drops all entries that it covers, including those that a follower may
-// lack, which then gets the snapshot. It reports whether all files of Raft's log with entries up to
-// index are removed. If not, more must be written first: call it again after the next entry. Only
-// one goroutine may call it.
+// Forget purges Raft entries up to index from the disk. It takes a snapshot and drops all entries that the snapshot
+// covers, so a lagging follower will need the snapshot. It reports whether every Raft log file with entries up to index
+// has been deleted. If not, call it again after the next entry is written. Only one goroutine may call it.
 func (n *Node) Forget(ctx context.Context, index uint64) (done bool, err error) {
 	if !n.gate.enter() {
 		return false, wire.ErrClosed

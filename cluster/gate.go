@@ -10,12 +10,12 @@ import (
 // gate counts calls in progress, so that Close can wait for them.
 type gate struct {
 	mu     sync.Mutex
-	inside int           // under mu
-	closed bool          // under mu
-	empty  chan struct{} // under mu; made by close, closed when the last call has left
+	inside int           // number of calls in progress; guarded by mu
+	closed bool          // guarded by mu
+	empty  chan struct{} // guarded by mu; created by close, and closed when the last call has finished
 }
 
-// enter lets a call in, unless the gate is closed.
+// enter registers a call in progress. It returns false if the gate is closed.
 func (g *gate) enter() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -35,7 +35,7 @@ func (g *gate) run(f func() error) error {
 	return f()
 }
 
-// leave ends a call that has entered.
+// leave unregisters a call after a successful enter.
 func (g *gate) leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -44,7 +44,7 @@ func (g *gate) leave() {
 	}
 }
 
-// close refuses further calls. It may be called once.
+// close rejects further calls. It must be called at most once.
 func (g *gate) close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -54,7 +54,7 @@ func (g *gate) close() {
 	}
 }
 
-// wait waits until the last call has left. The gate must be closed.
+// wait blocks until all calls in progress have finished or ctx is done. The gate must be closed.
 func (g *gate) wait(ctx context.Context) error {
 	select {
 	case <-g.empty:

@@ -13,16 +13,15 @@ import (
 	"cairn/event"
 )
 
-// followElections runs lead whenever this node is the leader, once for each election it
-// has won, and ends it when leadership is lost.
+// followElections runs lead once for each election that this node wins, and cancels it when leadership is lost.
 func (n *Node) followElections(ctx context.Context) {
 	stop := func() {}
 	defer func() { stop() }()
-	won := uint64(0) // the election for which lead runs; 0 = it doesn't
+	won := uint64(0) // sequence number of the election win that lead is running for; 0 if lead is not running
 	for ctx.Err() == nil {
 		l := n.leadership.load()
 		if l.won != won {
-			stop() // even if this node leads again: it is another term
+			stop() // even if this node was re-elected, because the Raft term has changed
 			stop, won = func() {}, l.won
 			n.stats.elections.Inc()
 			if won != 0 {
@@ -36,7 +35,7 @@ func (n *Node) followElections(ctx context.Context) {
 	}
 }
 
-// startLeading runs lead on its own goroutine and returns a function that ends it.
+// startLeading runs lead on its own goroutine and returns a function that cancels it and waits for it.
 func (n *Node) startLeading(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
@@ -52,8 +51,8 @@ func (n *Node) startLeading(ctx context.Context) (stop func()) {
 	}
 }
 
-// lead prepares this node for appends and reads, and then manages the members until ctx ends. The
-// node is ready when it has applied all that was committed before its election.
+// lead prepares a newly elected leader for appends and reads, and then manages membership until ctx is done. The leader
+// is ready once it has applied every entry committed before its election.
 func (n *Node) lead(ctx context.Context) {
 	term, err := n.takeOver(ctx)
 	if err != nil {
@@ -68,8 +67,8 @@ func (n *Node) lead(ctx context.Context) {
 	n.logger.Info("no longer leading", "term", term)
 }
 
-// takeOver applies a barrier and, if the log is empty, creates it. It retries until leadership is
-// lost, which ends ctx.
+// takeOver applies a Raft barrier and initializes the event log if it is empty. It retries until leadership is lost,
+// which cancels ctx.
 func (n *Node) takeOver(ctx context.Context) (term uint64, err error) {
 	for {
 		if term, err = n.barrier(ctx); err == nil {
@@ -88,14 +87,13 @@ func (n *Node) takeOver(ctx context.Context) (term uint64, err error) {
 	}
 }
 
-// transient reports whether a leader that could not take over should try again
-// before it has lost its leadership.
+// transient reports whether takeOver should retry after err, which it should while this node is still a healthy leader.
 func (n *Node) transient(err error) bool {
 	return !errors.Is(err, raft.ErrRaftShutdown) && n.fatal.Check() == nil && n.raft.State() == raft.Leader
 }
 
-// barrier applies everything in the log. It returns the term in which this node has led
-// throughout.
+// barrier waits until all entries in the Raft log are applied and returns the current term. It fails unless this node
+// was the leader of that term throughout.
 func (n *Node) barrier(ctx context.Context) (uint64, error) {
 	term := n.raft.CurrentTerm()
 	if err := n.waitFuture(ctx, func() raft.Future { return n.raft.Barrier(enqueueTimeout) }); err != nil {
@@ -121,7 +119,7 @@ func (n *Node) createLog(ctx context.Context) error {
 		return err
 	}
 	commands := [][]byte{event.EncodeCommand(nil, &created)}
-	if size != 0 { // in the same entry: the next leader would not know the size
+	if size != 0 { // use the same entry, because a successor would not know the cluster size if this leader failed in between
 		c, err := event.SystemCommand(event.StreamMembers, event.TypeClusterSize, event.ClusterSize{Size: size})
 		if err != nil {
 			return err
@@ -141,11 +139,10 @@ func (n *Node) createLog(ctx context.Context) error {
 	return nil
 }
 
-// waitFuture asks Raft for something and waits for it, but no longer than ctx
-// allows: once Raft is shut down, most futures never return. Close waits for those
-// that were requested before.
+// waitFuture starts a Raft operation and waits for its future or for ctx, because most futures never resolve once Raft
+// is shut down. Close waits for pending futures before it shuts Raft down.
 func (n *Node) waitFuture(ctx context.Context, ask func() raft.Future) error {
-	n.futures.Add(1) // before the check: either Close sees this future, or this sees that the node ends
+	n.futures.Add(1) // increment first, so that either Close sees this future or the check below sees the shutdown
 	if n.ending.Err() != nil {
 		n.futures.Add(-1)
 		return wire.ErrClosed

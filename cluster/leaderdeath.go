@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// A follower can notice the death of its leader's process long before the heartbeat timeout. It
-// keeps a call open that the leader never answers, and the leader's operating system closes the
-// connection when the process ends. If the leader's port then refuses a connection, no process
-// there can send heartbeats any more. The follower then shortens its timeouts to the leader's
-// lease. A leader that is cut off, paused or slow refuses no connection: for that one the usual
-// timeout applies. Raft is safe with any timeout, and pre-votes prevent harm if the follower is
-// wrong.
+// A follower can detect that the leader's process has died long before the heartbeat timeout. It keeps a watch RPC
+// open, to which the leader does not respond. The leader's operating system closes that connection when the process
+// exits. If the leader's port then refuses connections, no more heartbeats can come, so the follower shortens its
+// timeouts to the leader lease.
+//
+// A leader that is partitioned, paused or slow does not refuse connections, so the normal timeout applies. Raft is safe
+// with any timeout, and pre-vote prevents disruption if the follower is wrong.
 const (
 	callWatch    = "watch"
-	watchTimeout = 40 * time.Second // of one call; then the next one begins
+	watchTimeout = 40 * time.Second // duration of one watch RPC, after which the follower starts another
 	watchPause   = 50 * time.Millisecond
 	// refusedTimeout bounds the check whether the leader's port refuses connections.
 	refusedTimeout = 250 * time.Millisecond
@@ -25,12 +25,12 @@ const (
 	shortTimeoutLimit = 5 * time.Second
 )
 
-// watchLeader watches the current leader, until ctx ends.
+// watchLeader shortens the election timeouts whenever the leader's process dies. It runs until ctx is done.
 func (n *Node) watchLeader(ctx context.Context) {
 	for ctx.Err() == nil {
 		v := n.leadership.load()
 		if v.forward == nil {
-			_ = n.leadership.await(ctx, v, watchTimeout) // the loop looks at ctx
+			_ = n.leadership.await(ctx, v, watchTimeout) // the loop condition handles cancellation
 			continue
 		}
 		if n.leaderDied(ctx, v) {
@@ -40,8 +40,8 @@ func (n *Node) watchLeader(ctx context.Context) {
 	}
 }
 
-// leaderDied returns true if the leader's process has ended. It returns false when another node
-// leads, when the call ends by itself, or when the leader may be alive.
+// leaderDied blocks on a watch RPC and returns true if the leader's process has exited. It returns false if the leader
+// changes, the RPC times out or completes, or the leader may still be alive.
 func (n *Node) leaderDied(ctx context.Context, v *leadership) bool {
 	watch, cancel := v.bound(ctx, &n.running)
 	defer cancel()
@@ -57,7 +57,8 @@ func (n *Node) leaderDied(ctx context.Context, v *leadership) bool {
 	return errors.Is(err, syscall.ECONNREFUSED)
 }
 
-// serveWatch does not answer as long as the caller waits.
+// serveWatch blocks until the caller cancels or this node shuts down. Followers use the open RPC to detect a crash of
+// the leader.
 func (n *Node) serveWatch(ctx context.Context, _ []byte) ([]byte, error) {
 	select {
 	case <-ctx.Done():
@@ -66,17 +67,17 @@ func (n *Node) serveWatch(ctx context.Context, _ []byte) ([]byte, error) {
 	return nil, nil
 }
 
-// shortenTimeouts lets this node call an election when the lease of a dead leader is over, instead
-// of one to two heartbeat timeouts after its last message. The timeouts stay short until a node
-// leads. A random part keeps the followers from all doing so at the same time.
+// shortenTimeouts makes this node start an election when a dead leader's lease expires, instead of one to two heartbeat
+// timeouts after its last message. The timeouts stay short until a new leader is elected, for at most
+// shortTimeoutLimit. Jitter keeps the followers from campaigning simultaneously.
 func (n *Node) shortenTimeouts(ctx context.Context, dead *leadership) {
 	lease := n.cfg.LeaseTimeout
 	hasty := min(lease+time.Millisecond+rand.N(lease/4), n.cfg.HeartbeatTimeout)
 	n.logger.Info("leader died", "leader", string(dead.leader))
 	n.setTimeouts(hasty)
 	defer n.setTimeouts(0)
-	// Raft checks the timeout when its timer fires, or when it gets a shorter one. Setting it again
-	// when the time is up skips the rest of the timer.
+	// Raft checks the heartbeat timeout only when its timer fires or the timeout is reduced. Wait until the timeout has
+	// elapsed and then reduce it again, to force an immediate check.
 	if n.leadership.await(ctx, dead, hasty-time.Since(n.raft.LastContact())) != nil {
 		return
 	}

@@ -12,24 +12,25 @@ import (
 	"cairn/cluster/wire"
 )
 
-// leadership is what a node knows about who leads. It is immutable: when something changes, a new one
-// replaces it and changed is closed.
+// leadership is a node's immutable view of the current leader. On any change a new value replaces it, and its changed
+// channel is closed.
 type leadership struct {
 	leader raft.ServerID      // "" = unknown
-	addr   raft.ServerAddress // of the leader, as Raft has it
-	since  time.Time          // when this leader, or that there is none, became known
-	won    uint64             // while this node leads: the number of elections that it has won
-	// term is not 0 while this node leads, has applied all that was committed
-	// before its election, and accepts appends.
+	addr   raft.ServerAddress // the leader's address according to Raft
+	since  time.Time          // when the leader field last changed
+	won    uint64             // number of elections that this node has won, if it is the leader; otherwise 0
+	// term is the Raft term in which this node accepts appends as the leader, having applied every entry committed
+	// before its election. Otherwise it is 0.
 	term    uint64
-	forward *forwarder // to the leader; nil if the leader is unknown or is this node
+	forward *forwarder // sends commands to the leader; nil if the leader is unknown or is this node
 	changed chan struct{}
 }
 
 // accepts reports whether this node accepts appends as the leader.
 func (l *leadership) accepts() bool { return l.term != 0 }
 
-// bound returns a context that ends with ctx, or when the leadership changes. running is joined by Close.
+// bound returns a child of ctx that is cancelled when the leadership changes. Its goroutine is tracked in running,
+// which Close waits for.
 func (l *leadership) bound(ctx context.Context, running *sync.WaitGroup) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	running.Go(func() {
@@ -42,16 +43,16 @@ func (l *leadership) bound(ctx context.Context, running *sync.WaitGroup) (contex
 	return ctx, cancel
 }
 
-// leaderTracker holds the current leadership. Raft's goroutines and the leader's loop change
-// it, any goroutine reads it.
+// leaderTracker holds the current leadership. Raft's goroutines and the leader loop update it, and any goroutine may
+// read it.
 type leaderTracker struct {
 	self         raft.ServerID
 	newForwarder func(addr raft.ServerAddress, id raft.ServerID) *forwarder
-	ending       <-chan struct{} // closed when the node ends
+	ending       <-chan struct{} // closed when the node shuts down
 
-	mu      sync.Mutex    // held by every change
-	wins    uint64        // under mu; elections that this node has won
-	former  []*leadership // under mu; those whose forwarders may still have batches in flight
+	mu      sync.Mutex    // serializes updates
+	wins    uint64        // guarded by mu; elections that this node has won
+	former  []*leadership // guarded by mu; past leaderships whose forwarders may still have batches in flight
 	current atomic.Pointer[leadership]
 }
 
@@ -65,8 +66,8 @@ func newLeaderTracker(self raft.ServerID, newForwarder func(raft.ServerAddress, 
 
 func (t *leaderTracker) load() *leadership { return t.current.Load() }
 
-// refresh notes who leads, as Raft says. It runs on Raft's main goroutine at each change and does not
-// block. It asks Raft under the lock, so that the newest answer is the one that stays.
+// refresh records the leader that Raft reports. It runs on Raft's main goroutine at each change and does not block. It
+// queries Raft while holding the lock, so that a stale value cannot overwrite a newer one.
 func (t *leaderTracker) refresh(leader func() (raft.ServerAddress, raft.ServerID)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -88,13 +89,13 @@ func (t *leaderTracker) refresh(leader func() (raft.ServerAddress, raft.ServerID
 	t.replaceLocked(old, next)
 }
 
-// accept notes that this node accepts appends as the leader of a term; 0 = it no longer does.
+// accept records that this node accepts appends as the leader of term. A term of 0 records that it no longer does.
 func (t *leaderTracker) accept(term uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	old := t.load()
 	if old.term == term || term != 0 && old.leader != t.self {
-		return // it lost leadership before it was ready to lead
+		return // nothing changed, or this node lost leadership before it became ready
 	}
 	t.replaceLocked(old, &leadership{leader: old.leader, addr: old.addr, won: old.won, term: term, forward: old.forward})
 }
@@ -111,10 +112,10 @@ func (t *leaderTracker) replaceLocked(old, next *leadership) {
 	}
 	close(old.changed)
 	if next.leader == "" {
-		return // the old leader may still lead, and decide what it was sent
+		return // keep in-flight batches, because the old leader may still be the leader and commit them
 	}
 	t.former = slices.DeleteFunc(t.former, func(f *leadership) bool {
-		other := f.leader != next.leader || f.addr != next.addr // at another address it is another process
+		other := f.leader != next.leader || f.addr != next.addr // a different address means a different process
 		if other {
 			f.forward.abandon()
 		}
@@ -122,7 +123,7 @@ func (t *leaderTracker) replaceLocked(old, next *leadership) {
 	})
 }
 
-// close ends the last forwarder.
+// close closes the queue of the current forwarder, if there is one.
 func (t *leaderTracker) close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -131,9 +132,9 @@ func (t *leaderTracker) close() {
 	}
 }
 
-// await returns nil when old is no longer the current leadership or when d has passed. It returns the
-// error of ctx, or ErrClosed when the node ends. The change is what callers wait for; d is only for
-// changes that are not visible here, such as a connection that works again.
+// await returns nil when old is no longer the current leadership or after d. It returns ctx.Err() if ctx is done, and
+// ErrClosed on shutdown. The timeout d lets callers retry after changes that the tracker cannot see, such as a restored
+// connection.
 func (t *leaderTracker) await(ctx context.Context, old *leadership, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -7,19 +7,19 @@ import (
 	"cairn/internal/nodeid"
 )
 
-// memberCollector reports the state of the members. Only the leader knows it, so only the leader
-// reports it. So each member has one value in the whole cluster, and none while no node leads.
+// memberCollector exports per-member metrics. Only the leader knows and exports them, so each member has one time
+// series in the whole cluster, and none while there is no leader.
 type memberCollector struct{ members memberships }
 
 var (
 	memberAlive = prometheus.NewDesc("cairn_member_alive",
-		"1 if the leader hears of the member, else 0; only the leader tells.", []string{"member", "role"}, nil)
+		"1 if the leader considers the member alive, otherwise 0. Reported only by the leader.", []string{"member", "role"}, nil)
 	memberLag = prometheus.NewDesc("cairn_member_lag_events",
-		"Positions by which the member is behind the leader; only the leader tells.", []string{"member", "role"}, nil)
+		"Number of events by which the member lags behind the leader. Reported only by the leader.", []string{"member", "role"}, nil)
 	survivable = prometheus.NewDesc("cairn_survivable_failures",
-		"How many voters may fail now until nothing can be written; only the leader tells.", nil, nil)
+		"Number of voters that can fail without the cluster losing its quorum. Reported only by the leader.", nil, nil)
 	wantedVoters = prometheus.NewDesc("cairn_wanted_voters",
-		"How many voters the cluster is to have; only the leader tells.", nil, nil)
+		"Target number of voters. Reported only by the leader.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.
@@ -44,7 +44,7 @@ func (c memberCollector) Collect(out chan<- prometheus.Metric) {
 	seen := map[string]bool{}
 	for _, m := range st.Members {
 		node := nodeid.Of(m.ID)
-		if seen[node] { // the node's former server, whose disk was lost
+		if seen[node] { // a node that lost its disk is also listed under its former server ID
 			continue
 		}
 		seen[node] = true

@@ -10,50 +10,53 @@ import (
 	"cairn/cluster/wire"
 )
 
-// memberships is the membership as this package uses it; tests replace it. All methods except Start
-// and Close may be called concurrently, and none may block Raft's main goroutine unless it says so.
+// memberships is the subset of the membership component that this package uses. Tests replace it. All methods except
+// Start and Close are safe for concurrent use, and none may block Raft's main goroutine unless documented otherwise.
 type memberships interface {
-	// Start joins the gossip and starts the loops that find other nodes, form the cluster once and
-	// keep addresses current. Raft runs already. It returns without waiting for a cluster. An error
-	// means that this node can't take part.
+	// Start joins the gossip and starts the loops that discover nodes, bootstrap the cluster and keep addresses
+	// current. Raft must already be running. Start does not wait for a cluster to form. An error means that this node
+	// cannot participate.
 	Start(ctx context.Context) error
 	// Address returns a member's Raft address from gossip. It is called for every message, so it
 	// must not block or allocate much.
 	Address(id raft.ServerID) (raft.ServerAddress, bool)
-	// Answers reports whether a server has answered a call in the last seconds.
+	// Answers reports whether a server has responded to an RPC in the last few seconds.
 	Answers(id raft.ServerID) bool
-	// Established asks the others whether the cluster still waits for this node's vote. It returns when they have answered.
+	// Established reports whether the cluster is no longer waiting for this node to become a voter. It blocks while it
+	// queries the other nodes.
 	Established(ctx context.Context) bool
 	// LogID returns the id of the log that this node belongs to, "" if it belongs to none yet.
 	LogID() string
-	// Emptied reports whether the data directory is empty, though there was a log in its place before, or the archive has one.
+	// Emptied reports whether the data directory is empty although it previously held a log or the archive contains
+	// one.
 	Emptied() bool
-	// Unjoined returns why a restored node takes no appends yet, or one whose log has a rival; nil if it takes them.
+	// Unjoined returns an error if this node must reject appends, because it was restored and is waiting for other
+	// nodes to join, or because a rival log exists.
 	Unjoined() error
-	// Bind binds this node, which belongs to no log, to a log, durably.
+	// Bind durably assigns a log ID to this node, which must not have one yet.
 	Bind(logID string) error
-	// Contacts: none of its methods blocks, except Handshake.
+	// The methods of Contacts do not block, except for Handshake.
 	wire.Contacts
-	// HasSpace reports whether a server has disk space for entries, as it said itself. DiskFull returns
-	// why appends are to be refused, nil if they are not. They do not block.
+	// HasSpace reports whether a server last reported enough disk space for new entries. DiskFull returns an error if
+	// appends must be rejected for lack of space. Neither blocks.
 	HasSpace(id raft.ServerID) bool
 	DiskFull() error
-	// CheckOwnDisk brings DiskFull up to date with this node's disk.
+	// CheckOwnDisk refreshes the result of DiskFull with the current state of this node's disk.
 	CheckOwnDisk()
-	// AwaitSpace returns nil when the disks have space for so many bytes of appends, and otherwise why they are refused. After
-	// nil, SpaceUsed must follow when the appends have their outcomes.
+	// AwaitSpace reserves disk space for the given bytes of appends, or returns the error with which to reject them.
+	// After a successful call, the caller must call SpaceUsed once the appends have completed.
 	AwaitSpace(ctx context.Context, bytes int) error
 	SpaceUsed(bytes int)
-	// Founding returns what the first event of the log says: the log's id, "" = any new one, the cluster
-	// version that all founding nodes know, and how many voters the cluster wants, 0 = it need not say.
+	// Founding returns the values for a new log's first entry: the log ID ("" to generate one), the cluster version
+	// that all founding nodes support, and the target number of voters (0 if it need not be recorded).
 	Founding() (logID string, version uint32, size int)
 	// HTTPURL returns a member's HTTP address, "" if unknown.
 	HTTPURL(id string) string
-	// Peers returns URLs for requests to the other live members, by id. Their hosts may be an id and
-	// membership.NodeHost.
+	// Peers returns the URLs of the other live members, by ID. A URL's host may be a pseudo-host: a server ID followed
+	// by membership.NodeHost.
 	Peers() map[string]string
-	// Plain reports whether the node at an address supports only unencrypted connections; "" =
-	// whether there may be any such node.
+	// Plain reports whether the node at addr supports only unencrypted connections. If addr is empty, it reports
+	// whether any such node may exist.
 	Plain(addr string) bool
 	// Slowest returns the index of the first entry that the slowest live follower lacks, on a
 	// leader that knows it; otherwise 0.
@@ -61,29 +64,30 @@ type memberships interface {
 	// ClockStamp returns the leader's time in nanoseconds, within 1 s of the median of the voters'
 	// clocks. It is called once per entry.
 	ClockStamp() int64
-	// LogTime returns the time that an entry would get now. Clock is the same, but does not depend on the
-	// times of earlier events; it is 0 while the clocks of most voters are not known.
+	// LogTime returns the timestamp that an entry proposed now would get. Clock is similar but ignores the timestamps
+	// of earlier events, and returns 0 until the clocks of a quorum are known.
 	LogTime() int64
 	Clock() int64
-	// ClockOffset returns how far this node's clock is ahead of that median.
+	// ClockOffset returns how far this node's clock is ahead of the median of the voters' clocks.
 	ClockOffset() time.Duration
-	// TimeAhead returns how far the log's time is ahead of that median.
+	// TimeAhead returns how far the log's latest timestamp is ahead of the median of the voters' clocks.
 	TimeAhead() time.Duration
-	// Lead runs while this node leads, after its barrier. It keeps Raft's configuration in line
-	// with the members, and returns when ctx ends, which is when leadership is lost.
+	// Lead reconciles the Raft configuration with the gossip members. The leader calls it after its barrier, and
+	// cancels ctx when it loses leadership.
 	Lead(ctx context.Context)
 	// Status describes the cluster as this node sees it.
 	Status(ctx context.Context) membership.Status
 	// Watched describes the members as the leader knows them, without calling them. On any other
 	// node it is empty.
 	Watched() membership.Status
-	// Remove removes a member permanently and returns which server that was. Any node may be asked.
+	// Remove removes a member permanently and returns its server ID. It may be called on any node.
 	Remove(ctx context.Context, name string) (server string, err error)
-	// Resize sets how many voters the cluster wants; any node may be asked.
+	// Resize sets the target number of voters. It may be called on any node.
 	Resize(ctx context.Context, size int) error
-	// Upgrade raises the cluster version now, or holds it; any node may be asked.
+	// Upgrade raises the cluster version immediately or, if hold is set, suspends automatic upgrades. It may be called
+	// on any node.
 	Upgrade(ctx context.Context, hold bool) error
-	// Close leaves the gossip and ends every goroutine of Start. Raft and calls between nodes still
-	// work meanwhile.
+	// Close leaves the gossip and stops the goroutines that Start started. Raft and peer RPCs are still available while
+	// it runs.
 	Close() error
 }

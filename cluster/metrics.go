@@ -54,9 +54,9 @@ func newMetrics() *metrics {
 
 	m.forwards = counter("forwarded_batches_total", "Batches of appends sent to the leader.")
 	m.forwardAppends = counter("forwarded_appends_total", "Appends sent to the leader.")
-	m.forwardErrors = counter("forward_errors_total", "Batches sent to the leader that came to nothing as a whole.")
+	m.forwardErrors = counter("forward_errors_total", "Batches forwarded to the leader whose call failed.")
 
-	m.readRounds = counter("read_index_rounds_total", "Rounds by which this node, as the leader, confirmed that it still leads.")
+	m.readRounds = counter("read_index_rounds_total", "Read index rounds that this node ran as the leader to confirm its leadership.")
 	m.elections = counter("leadership_changes_total", "Times that this node won or lost leadership.")
 	m.snapshots = counter("raft_snapshots_total", "Raft snapshots taken here.")
 	m.installs = counter("raft_installs_total", "Raft snapshots received from the leader and installed.")
@@ -107,29 +107,29 @@ func (n *Node) registerMetrics(r prometheus.Registerer) error {
 	gauge("raft_term", "Raft's current term.", func() float64 { return float64(n.raft.CurrentTerm()) })
 	gauge("raft_commit_index", "Last index known to be committed.", func() float64 { return float64(n.raft.CommitIndex()) })
 	gauge("raft_last_index", "Last index in Raft's log.", func() float64 { return float64(n.raft.LastIndex()) })
-	gauge("leader", "1 if this node leads and takes appends.", func() float64 {
+	gauge("leader", "1 if this node is the leader and accepts appends.", func() float64 {
 		if n.leadership.load().accepts() {
 			return 1
 		}
 		return 0
 	})
 	gauge("leaderless_seconds", "How long this node has known no leader; 0 if it knows one.", func() float64 { return n.Leaderless().Seconds() })
-	gauge("cluster_version", "Version of the cluster's forms that is in force; 0 before there is a log.", func() float64 { return float64(n.sm.ClusterVersion()) })
-	gauge("raft_contact_seconds", "Time since the leader was last heard of; 0 on the leader.", func() float64 {
+	gauge("cluster_version", "Active cluster version; 0 until the log is created.", func() float64 { return float64(n.sm.ClusterVersion()) })
+	gauge("raft_contact_seconds", "Time since the last contact with the leader; 0 on the leader.", func() float64 {
 		if last := n.raft.LastContact(); n.raft.State() != raft.Leader && !last.IsZero() {
 			return time.Since(last).Seconds()
 		}
 		return 0
 	})
-	gauge("clock_offset_seconds", "How far this node's clock is ahead of the median of the voters'.", func() float64 { return n.members.ClockOffset().Seconds() })
+	gauge("clock_offset_seconds", "How far this node's clock is ahead of the median of the voters' clocks.", func() float64 { return n.members.ClockOffset().Seconds() })
 	gauge("log_time_ahead_seconds", "How far the time of the newest event is ahead of the voters' clocks.", func() float64 { return n.members.TimeAhead().Seconds() })
 	gauge("applied_index", "Index of the last command applied.", func() float64 {
 		index, _ := n.sm.Applied()
 		return float64(index)
 	})
-	gauge("raft_log_cache_bytes", "Newest entries of Raft's log kept in memory.", func() float64 { return float64(n.cache.Size()) })
+	gauge("raft_log_cache_bytes", "Bytes of recent Raft entries cached in memory.", func() float64 { return float64(n.cache.Size()) })
 	gauge("raft_log_pending_bytes", "Bytes written to Raft's log since the last snapshot.", func() float64 { return float64(n.log.Sizes.Fresh.Load()) })
-	gauge("propose_queue_appends", "Appends that wait on the leader to be proposed.", func() float64 {
+	gauge("propose_queue_appends", "Appends queued on the leader and not yet proposed.", func() float64 {
 		count, _ := n.proposer.queue.depth()
 		return float64(count)
 	})

@@ -16,16 +16,16 @@ type VoterAnswer struct {
 	Err    error
 }
 
-// AskVoters calls all other voters at once; the name is one of their Config.Calls. The channel
-// receives their answers as they come, as many as others says. It need not be read to the end.
-// voters includes this node, if it is one.
+// AskVoters concurrently invokes the Config.Calls handler name on all other voters. The channel receives one response
+// per called voter, in arrival order, and need not be drained. others is the number of voters called, and voters is the
+// total, including this node if it votes.
 func (n *Node) AskVoters(ctx context.Context, name string, body []byte) (answers <-chan VoterAnswer, others, voters int, err error) {
 	if !n.gate.enter() {
 		return nil, 0, 0, wire.ErrClosed
 	}
 	defer n.gate.leave()
 	all := membership.Servers(n.raft)
-	given := make(chan VoterAnswer, len(all)) // has room for all: a late answer blocks nothing
+	given := make(chan VoterAnswer, len(all)) // buffered for all responses, so that senders never block
 	for _, s := range all {
 		if s.Suffrage != raft.Voter {
 			continue
@@ -43,7 +43,7 @@ func (n *Node) AskVoters(ctx context.Context, name string, body []byte) (answers
 	return given, others, voters, nil
 }
 
-// AskServer calls one server.
+// AskServer invokes the Config.Calls handler name on one server.
 func (n *Node) AskServer(ctx context.Context, id, name string, body []byte) ([]byte, error) {
 	if !n.gate.enter() {
 		return nil, wire.ErrClosed

@@ -10,7 +10,7 @@ import (
 	"cairn/snapshot"
 )
 
-// PromiseFile is a membership.PromiseStore in a file.
+// PromiseFile is a file-backed membership.PromiseStore.
 type PromiseFile struct {
 	FS   vfs.FS
 	Path string

@@ -11,8 +11,8 @@ import (
 	"cairn/event"
 )
 
-// Pauses between attempts while the leadership stays the same. Most of what an attempt waits for is a
-// change of leadership; a connection that works again, for example, is not.
+// Bounds of the exponential backoff between attempts. A leadership change triggers a retry immediately. The backoff
+// covers other recoveries, such as a restored connection.
 const (
 	firstPause   = 5 * time.Millisecond
 	longestPause = 100 * time.Millisecond
@@ -21,39 +21,38 @@ const (
 // proposeTimeout bounds calls whose context has no deadline.
 const proposeTimeout = 10 * time.Second
 
-// errSchemaChanged is why an append is checked again. Callers never see it.
-var errSchemaChanged = errors.New("the schemas known here are not those in force")
+// errSchemaChanged triggers a retry of an append that was validated against outdated schemas. Callers see it only as
+// the detail of a timeout.
+var errSchemaChanged = errors.New("this node's schemas are out of date")
 
-// Propose has an append decided, on any node, and returns when the outcome is
-// applied on the leader. It waits for a leader, and retries what was
-// certainly not written, until ctx ends or, without a deadline, for
-// proposeTimeout. After an *UnknownError the append may have been written. After every other
-// error nothing was written: ErrNoLeader, ErrOverloaded, ErrTimeout, ErrClosed, *DiskFullError and the
-// errors of the state machine's checks.
+// Propose submits an append on any node and returns its outcome once the leader has applied it. It waits for a leader
+// and retries attempts that were certainly not written, until ctx is done or, if ctx has no deadline, for
+// proposeTimeout.
+//
+// After an *UnknownError the append may have been written. After any other error nothing was written: ErrNoLeader,
+// ErrOverloaded, ErrTimeout, ErrClosed, *DiskFullError and errors from the state machine's checks.
 func (n *Node) Propose(ctx context.Context, a *event.Append) (event.Outcome, error) {
 	r := n.propose(ctx, &request{appends: []*event.Append{a}, commands: make([][]byte, 1), link: event.KindAppend})[0]
 	return r.outcome, r.err
 }
 
-// ProposeAll is Propose for several appends. They are decided in their order, each by itself. Those
-// without conditions are written together or not at all, if their commands have at most 512 KiB: then
-// none overtakes another, even if the leader changes. So there is one error for all of them, which
-// means the same as that of Propose. An append that Precheck may refuse belongs into a call of its own:
-// if that refusal was outdated, the append is tried again after the others.
+// ProposeAll is like Propose for several appends, which are accepted or rejected individually and in order. If the
+// encoded commands total at most 512 KiB, unconditional appends are written together or not at all, so they keep their
+// order even across a leader change. A single error covers all appends and has the same meaning as for Propose. An
+// append that Precheck may reject should be proposed separately, because it is retried after the others if the
+// rejection was based on stale state.
 //
-// link says how each append depends on the one before it: KindAppend means by its streams alone. If
-// Chains returns true it may be KindFollowing or KindDependent; then the commands must not have more
-// than those 512 KiB.
+// link specifies how each append depends on its predecessor. KindAppend means only through shared streams. If Chains
+// returns true, link may also be KindFollowing or KindDependent, and the commands must then not exceed 512 KiB.
 func (n *Node) ProposeAll(ctx context.Context, appends []*event.Append, link event.CommandKind) ([]event.Outcome, error) {
 	return joinResults(n.propose(ctx, &request{appends: appends, commands: make([][]byte, len(appends)), link: link}))
 }
 
-// Chains reports whether all nodes know KindFollowing and KindDependent.
+// Chains reports whether the cluster version supports KindFollowing and KindDependent commands.
 func (n *Node) Chains() bool { return n.sm.ClusterVersion() >= event.ClusterVersionDependent }
 
-// ProposeSystem has an event of the store's own decided, which goes to a '$' stream, on any node;
-// otherwise it is like Propose. Such a command may be proposed again when its
-// outcome is unknown: the state machine ignores a repetition.
+// ProposeSystem is like Propose for a command that appends system events to a '$' stream. It is safe to propose the
+// command again after an unknown outcome, because the state machine ignores duplicates.
 func (n *Node) ProposeSystem(ctx context.Context, c event.Command) (event.Outcome, error) {
 	c.Append.ByNumber = n.authorNumber(&c.Append)
 	r := n.propose(ctx, &request{
@@ -62,8 +61,7 @@ func (n *Node) ProposeSystem(ctx context.Context, c event.Command) (event.Outcom
 	return r.outcome, r.err
 }
 
-// proposeAsLeader proposes a command of the cluster itself. It works only on the leader and does not
-// retry.
+// proposeAsLeader proposes a cluster management command. It works only on the leader and does not retry.
 func (n *Node) proposeAsLeader(ctx context.Context, c event.Command) (event.Outcome, error) {
 	if !n.leadership.load().accepts() {
 		return event.Outcome{}, wire.ErrNoLeader
@@ -72,8 +70,8 @@ func (n *Node) proposeAsLeader(ctx context.Context, c event.Command) (event.Outc
 	return r.outcome, r.err
 }
 
-// joinResults returns the outcomes of appends that were proposed together, or one error for all of
-// them. The error leaves open whether something was written, unless that is certain of every append.
+// joinResults returns the outcomes of appends that were proposed together, or a single error if any of them failed. The
+// error is an *UnknownError unless it is certain that none was written.
 func joinResults(results []result) ([]event.Outcome, error) {
 	outcomes := make([]event.Outcome, len(results))
 	var failed error
@@ -98,12 +96,12 @@ func isUnknown(err error) bool {
 	return errors.As(err, &unknown)
 }
 
-// request is a call of Propose, ProposeAll or ProposeSystem. One goroutine uses it.
+// request is the state of one call to Propose, ProposeAll or ProposeSystem. It is used by a single goroutine.
 type request struct {
 	appends  []*event.Append
-	commands [][]byte // encoded appends; nil = the next attempt encodes it
+	commands [][]byte // encoded appends; the next attempt encodes those that are nil
 	link     event.CommandKind
-	results  []result // final, but for pending
+	results  []result // one per append; final unless its index is in pending
 	pending  []int    // indexes of the appends that need another attempt, ascending
 }
 
@@ -121,12 +119,12 @@ func (n *Node) propose(ctx context.Context, r *request) []result {
 	for i := range r.pending {
 		r.pending[i] = i
 	}
-	n.decide(ctx, r)
+	n.proposeWithRetries(ctx, r)
 	return r.results
 }
 
-// decide makes attempts until every append has its final result or ctx ends.
-func (n *Node) decide(ctx context.Context, r *request) {
+// proposeWithRetries proposes or forwards the pending appends until each has a final result or ctx is done.
+func (n *Node) proposeWithRetries(ctx context.Context, r *request) {
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		l := n.leadership.load()
 		switch {
@@ -144,22 +142,22 @@ func (n *Node) decide(ctx context.Context, r *request) {
 		}
 		if err := n.leadership.await(ctx, l, pause); err != nil {
 			for _, i := range r.pending {
-				r.results[i].err = n.tooLate(err, r.results[i].err)
+				r.results[i].err = n.timeoutError(err, r.results[i].err)
 			}
 			return
 		}
 	}
 }
 
-// fail gives all pending appends the same error. Nothing of them was written.
+// fail sets err as the result of all pending appends, none of which was written.
 func (r *request) fail(err error) {
 	for _, i := range r.pending {
 		r.results[i] = result{err: err}
 	}
 }
 
-// keepUnwritten removes the appends from pending that have their final result. An append that was
-// checked against outdated schemas is checked again.
+// keepUnwritten reduces pending to the appends that must be retried. These include appends that were validated against
+// outdated schemas, which are validated again.
 func (r *request) keepUnwritten() {
 	r.pending = slices.DeleteFunc(r.pending, func(i int) bool {
 		switch got := &r.results[i]; {
@@ -173,9 +171,9 @@ func (r *request) keepUnwritten() {
 	})
 }
 
-// tooLate is the error of a call that ended with cause while it waited for a
-// leader; last is why its last attempt failed.
-func (n *Node) tooLate(cause, last error) error {
+// timeoutError returns the error for a call that stopped retrying because of cause. last is the error of its last
+// attempt.
+func (n *Node) timeoutError(cause, last error) error {
 	switch {
 	case errors.Is(cause, wire.ErrClosed):
 		return wire.ErrClosed
@@ -185,20 +183,19 @@ func (n *Node) tooLate(cause, last error) error {
 	return fmt.Errorf("%w: %w (%w)", wire.ErrTimeout, cause, last)
 }
 
-// prepare encodes the pending appends and returns the indexes of those to propose. Appends that are
-// refused before that get their outcome. The leader can refuse more of them than a follower. If a
-// check fails with an error, all pending appends get it and none is proposed: no append may
-// overtake one before it.
+// prepare validates and encodes the pending appends, and returns the indexes of those to propose. It sets the outcome
+// of those that it rejects. Every node checks schemas, and the leader also checks append conditions. If a check returns
+// an error, all pending appends fail with it, so that none can overtake an earlier one.
 func (n *Node) prepare(ctx context.Context, r *request, leads bool) (ready []int) {
 	ready = make([]int, 0, len(r.pending))
 	for k, i := range r.pending {
 		r.results[i] = result{}
-		if r.link == event.KindDependent && k > len(ready) { // one before it was refused
+		if r.link == event.KindDependent && k > len(ready) { // an earlier append in the chain was rejected
 			r.results[i].outcome.Code = event.NotAttempted
 			continue
 		}
 		a, got := r.appends[i], &r.results[i]
-		ok := r.commands[i] != nil || n.confirmed(ctx, got, func() bool { return n.check(a, got) })
+		ok := r.commands[i] != nil || n.checkLinearizable(ctx, got, func() bool { return n.check(a, got) })
 		if ok && r.commands[i] == nil {
 			c := event.Command{Kind: event.KindAppend, Seed: event.NewSeed(), Append: *r.appends[i]}
 			if len(ready) > 0 {
@@ -208,7 +205,7 @@ func (n *Node) prepare(ctx context.Context, r *request, leads bool) (ready []int
 			r.commands[i] = event.EncodeCommand(make([]byte, 0, commandSize(r.appends[i])), &c)
 		}
 		if ok && leads {
-			ok = n.confirmed(ctx, got, func() bool { return n.precheck(ctx, a, r.commands[i], got) })
+			ok = n.checkLinearizable(ctx, got, func() bool { return n.precheck(ctx, a, r.commands[i], got) })
 		}
 		if err := r.results[i].err; err != nil {
 			r.fail(err)
@@ -221,7 +218,8 @@ func (n *Node) prepare(ctx context.Context, r *request, leads bool) (ready []int
 	return ready
 }
 
-// authorNumber returns the number of the token that appends a, 0 while not all nodes can read it.
+// authorNumber returns the number of the access token that submitted a, or 0 if the cluster version does not yet
+// support that field.
 func (n *Node) authorNumber(a *event.Append) uint64 {
 	if a.ByNumber != 0 && n.sm.ClusterVersion() < event.ClusterVersionAccess {
 		return 0
@@ -229,9 +227,9 @@ func (n *Node) authorNumber(a *event.Append) uint64 {
 	return a.ByNumber
 }
 
-// confirmed makes a check that the state machine does outside of Apply, and reports whether the append
-// has passed. A refusal counts only when this node is current; see the package comment.
-func (n *Node) confirmed(ctx context.Context, r *result, check func() bool) (ok bool) {
+// checkLinearizable runs a pre-proposal check and reports whether the append passed. Local state may be stale, so it
+// confirms a rejection by repeating the check after ReadIndex.
+func (n *Node) checkLinearizable(ctx context.Context, r *result, check func() bool) (ok bool) {
 	if ok = check(); ok || r.err != nil {
 		return ok
 	}
@@ -242,8 +240,7 @@ func (n *Node) confirmed(ctx context.Context, r *result, check func() bool) (ok 
 	return check()
 }
 
-// check lets the state machine refuse an append whose data does not fit its schemas, as of what is
-// applied here.
+// check validates an append against the locally applied schemas. On failure it stores the rejection or error in r.
 func (n *Node) check(a *event.Append, r *result) (ok bool) {
 	refused, err := n.sm.Check(a)
 	switch {
@@ -257,8 +254,7 @@ func (n *Node) check(a *event.Append, r *result) (ok bool) {
 	return false
 }
 
-// commandSize is about what an append takes, so that encoding it needs one
-// allocation.
+// commandSize estimates the encoded size of an append, so that encoding needs only one allocation.
 func commandSize(a *event.Append) int {
 	size := 64 + 128*len(a.Conditions)
 	for i := range a.Events {
@@ -274,13 +270,13 @@ func commandSize(a *event.Append) int {
 	return size
 }
 
-// precheck lets the state machine refuse an append as of what is applied here.
-// If it does not refuse it, the command says up to which position its conditions were checked.
+// precheck evaluates an append's conditions against the locally applied state. On success it records in command the log
+// position up to which they were verified. On failure it stores the rejection or error in r.
 func (n *Node) precheck(ctx context.Context, a *event.Append, command []byte, r *result) (ok bool) {
 	verifiedTo, refused, err := n.sm.Precheck(ctx, a)
 	switch {
-	case err != nil && ctx.Err() != nil: // nothing was proposed
-		r.err = n.tooLate(context.Cause(ctx), err)
+	case err != nil && ctx.Err() != nil: // ctx expired during the check, so nothing was proposed
+		r.err = n.timeoutError(context.Cause(ctx), err)
 	case err != nil:
 		r.err = fmt.Errorf("check conditions: %w", err)
 	case refused != nil:
@@ -292,8 +288,8 @@ func (n *Node) precheck(ctx context.Context, a *event.Append, command []byte, r 
 	return false
 }
 
-// proposeLocal has commands decided on this node, which leads, if the voters' disks have space for
-// them and the state machine keeps up. It sets the results of the commands whose indexes are ready.
+// proposeLocal proposes the commands at the indexes in ready on the leader, and sets their results. It rejects them if
+// the state machine is overloaded, or if the voters' disks are full and the command may not use reserved space.
 func (n *Node) proposeLocal(ctx context.Context, commands [][]byte, ready []int, results []result) {
 	if err := n.members.Unjoined(); err != nil {
 		for _, i := range ready {
@@ -325,7 +321,7 @@ func (n *Node) proposeLocal(ctx context.Context, commands [][]byte, ready []int,
 	}
 }
 
-// proposeGroup has a group decided on this node, if the state machine keeps up.
+// proposeGroup proposes g and waits for its results, or fails it with ErrOverloaded if the state machine is overloaded.
 func (n *Node) proposeGroup(ctx context.Context, g *group) {
 	if !n.sm.Overloaded() {
 		n.proposer.queue.propose(ctx, g)
@@ -336,14 +332,14 @@ func (n *Node) proposeGroup(ctx context.Context, g *group) {
 	}
 }
 
-// diskFull returns why appends are refused because of the disks as they are now, or nil.
+// diskFull rechecks the local disk and returns an error if appends must be rejected for lack of space.
 func (n *Node) diskFull() error {
 	n.members.CheckOwnDisk()
 	return n.members.DiskFull()
 }
 
-// mayUseReserve reports whether a command may use the reserved space of a full disk. Of the commands
-// that clients send, these are the ones that free space.
+// mayUseReserve reports whether a command may use the space reserved for when the disk is full. Among client commands,
+// only those that free space may.
 func (n *Node) mayUseReserve(command []byte) bool {
 	c, err := event.DecodeCommand(command)
 	return err == nil && c.Kind == event.KindSystem && !slices.ContainsFunc(c.Append.Events, func(e event.Event) bool {

@@ -15,42 +15,40 @@ import (
 )
 
 const (
-	// entryBytes is the size up to which an entry is filled. A single larger append is
-	// an entry by itself. Raft does not limit the bytes of a message, so this
-	// and MaxAppendEntries do.
+	// entryBytes is the maximum size of a batch of commands in one Raft entry. A larger append gets an entry to itself.
+	// Raft has no byte limit on messages, so entryBytes and MaxAppendEntries bound their size.
 	entryBytes = 512 << 10
-	// entriesInFlight is how many entries are proposed but not yet applied. With two, each entry would be
-	// half as large, and its fixed cost paid twice as often.
+	// entriesInFlight limits the entries that are proposed but not yet applied. With two, each entry would be half as
+	// large and the fixed cost per entry would be paid twice as often.
 	entriesInFlight = 1
-	// queueAppends and queueBytes bound what may wait to be proposed or forwarded.
+	// queueAppends and queueBytes limit the number and total size of commands waiting to be proposed or forwarded.
 	queueAppends = 16 << 10
 	queueBytes   = 64 << 20
-	// enqueueTimeout bounds the wait for a place in Raft's own queue, which has
-	// more places than entries may be in flight.
+	// enqueueTimeout bounds the wait for a slot in Raft's internal queue, whose capacity exceeds entriesInFlight.
 	enqueueTimeout = 5 * time.Second
 )
 
-// applier is what a proposer needs of Raft.
+// applier is the subset of raft.Raft that a proposer uses.
 type applier interface {
 	ApplyLog(l raft.Log, timeout time.Duration) raft.ApplyFuture
 }
 
-// proposer turns the proposals of its queue into entries of Raft's log, on the leader. A caller whose
-// proposal may leave at once makes the entry itself; the goroutine that waits for entries makes the
-// next one from the proposals that have come meanwhile. Entries are proposed in the order in which
-// groups were put into the queue.
+// proposer batches queued proposals into Raft entries on the leader. If a proposal can be sent immediately, the
+// caller's goroutine builds the entry. Otherwise awaitEntries builds the next entry from the proposals that arrived in
+// the meantime. Proposals keep their queue order.
 type proposer struct {
 	queue *queue
 	raft  applier
 	stamp func() int64
 	stats *metrics
-	// diskFull returns why appends are to be refused now, or nil. It is set before the queue is opened.
+	// diskFull returns an error if appends must be rejected for lack of disk space. It is set before the queue is
+	// opened.
 	diskFull func() error
 
-	sending sync.Mutex // keeps the order of entries; taken before the queue's
+	sending sync.Mutex // keeps entries in order; acquired before the queue's mutex
 	entries chan inFlightEntry
 	delay   *time.Timer   // runs while a batch waits for more proposals
-	done    chan struct{} // closed when the goroutine has ended
+	done    chan struct{} // closed when awaitEntries has returned
 }
 
 // inFlightEntry is an entry that was handed to Raft.
@@ -77,11 +75,11 @@ func newProposer(q *queue, r applier, stamp func() int64, stats *metrics) *propo
 	return p
 }
 
-// send proposes the next batch as one entry. If nothing waits, one batch less is in flight.
+// send proposes the next batch as one Raft entry. If the queue is empty, it releases the in-flight slot instead.
 func (p *proposer) send() {
 	p.sending.Lock()
 	defer p.sending.Unlock()
-	if full := p.diskFull(); full != nil { // there may be more in the queue than the reserve can take
+	if full := p.diskFull(); full != nil { // check again, because the queued commands may exceed the reserved disk space
 		p.queue.refuseWaiting(full)
 	}
 	batch := p.queue.nextBatch()
@@ -93,16 +91,17 @@ func (p *proposer) send() {
 		commands[i] = b.command
 		size += len(b.command) + 4
 	}
-	// A new slice each time: Raft keeps it, even after the future has returned.
+	// Allocate a new buffer for each entry, because Raft retains it even after the future resolves.
 	entry := event.EncodeEntry(make([]byte, 0, size+32), p.stamp(), commands)
 	f := inFlightEntry{batch: batch, begun: time.Now()}
 	f.future = p.raft.ApplyLog(raft.Log{Data: entry}, enqueueTimeout)
 	p.stats.proposed(len(batch), len(entry))
-	p.entries <- f // never blocks: it has room for all that may be in flight
+	p.entries <- f // never blocks, because the channel's capacity is the in-flight limit
 }
 
-// awaitEntries waits for entries, in order, until close. The future of an entry that Raft had not
-// finished when it was shut down never returns; close does not wait for it then.
+// awaitEntries waits for each in-flight entry in order, starts the next batch and delivers the results. It runs until
+// close. If Raft shuts down with an entry unfinished, that future never resolves, and close does not wait for this
+// goroutine.
 func (p *proposer) awaitEntries() {
 	defer close(p.done)
 	for f := range p.entries {
@@ -141,9 +140,9 @@ func entryResults(f raft.ApplyFuture, commands int, err error) []result {
 	return sameError(commands, proposeError(err))
 }
 
-// proposeError says what an error of Raft means for an entry. Raft returns these
-// four only before it has written the entry. It may return all others afterwards,
-// and another leader may still commit an entry that was written.
+// proposeError classifies an error from Raft as retryable or as an unknown outcome. Raft returns the four retryable
+// errors only before it writes the entry. Any other error may occur after the write, and a later leader may still
+// commit the entry.
 func proposeError(err error) error {
 	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) ||
 		errors.Is(err, raft.ErrEnqueueTimeout) || errors.Is(err, storage.ErrNoSpace) {
@@ -152,14 +151,14 @@ func proposeError(err error) error {
 	return &wire.UnknownError{Cause: err}
 }
 
-// close shuts the queue and waits for the entries in flight, as long as ctx allows. Callers that
-// still wait afterwards are released when queue.stopped is closed. Raft must still run.
+// close closes the queue and waits for in-flight entries until ctx is done. Callers that are still waiting are released
+// when queue.stopped is closed. Raft must still be running.
 func (p *proposer) close(ctx context.Context) error {
 	p.queue.shut()
 	if err := await(ctx, p.queue.idle); err != nil {
 		return fmt.Errorf("wait for entries in flight: %w", err)
 	}
 	close(p.entries)
-	<-p.done // all results are set
+	<-p.done // wait until all results are delivered
 	return nil
 }

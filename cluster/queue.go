@@ -12,56 +12,54 @@ import (
 
 // How a command gets its result.
 //
-// Commands that are proposed together are a group; queue.propose puts it into a queue and waits for
-// it. On the leader that is the queue of the proposer, which makes entries of Raft's log from it. On
-// a follower it is the queue of the forwarder, which sends batches to the leader.
+// Commands that are proposed together form a group. queue.propose enqueues the group and waits for it. On the leader
+// the queue belongs to the proposer, which builds Raft entries. On a follower it belongs to the forwarder, which sends
+// batches to the leader.
 //
-// Every command of a group gets exactly one result. queue.finishLocked sets it, and ignores all later
-// ones, so a caller that has given up is not overtaken by an outcome that arrives afterwards. These
-// methods call it:
+// Every command gets exactly one result. queue.finishLocked sets the first and ignores later ones, so a late outcome
+// cannot overwrite the result of a caller that has stopped waiting. These methods set results:
 //
-//	put      the queue is closed or full
+//	put            the queue is closed or full
 //	refuseWaiting  the disks have become full
-//	finish   the batch was decided, or failed
-//	abandon  the caller's time is up, or the node is closing
-//	shut     this queue is no longer the way to the leader
+//	finish         the batch was applied or failed
+//	abandon        the caller's context is done, or the node is closing
+//	shut           the leader has changed
 //
-// The error of a result says what is known:
+// The error of a result indicates whether the command was written:
 //
-//	nil                 the state machine has decided: see the outcome
-//	*retryError         not written; Node.decide tries again
+//	nil                 the state machine accepted or rejected it: see the outcome
+//	*retryError         not written; Node.proposeWithRetries retries it
 //	*wire.UnknownError  it may have been written
-//	any other           not written, and a retry is the caller's choice
+//	any other           not written; the caller may retry
 
-// result is what became of a command.
+// result is the outcome or error of one proposed command.
 type result struct {
 	outcome event.Outcome
 	err     error
 }
 
-// retryError says that a command was not written, and that it may succeed once
-// another node leads or this one is ready.
+// retryError indicates that a command was not written, and that a retry may succeed once a leader is ready.
 type retryError struct{ cause error }
 
 func (e *retryError) Error() string { return e.cause.Error() }
 func (e *retryError) Unwrap() error { return e.cause }
 
-// sameError returns n results with one error.
+// sameError returns n results that all carry err.
 func sameError(n int, err error) []result {
 	return slices.Repeat([]result{{err: err}}, n)
 }
 
-// group is a number of commands that are proposed together. They keep their order. If they fit into
-// one batch they go in one batch, so that all are written or none.
+// group is a sequence of commands that are proposed together, in order. A group that fits into one batch is never
+// split, so its commands are written together or not at all.
 type group struct {
 	proposals  []proposal
-	bytes      int           // of the commands
-	needsSpace bool          // it is refused if the disks become full before it is sent
-	left       int           // proposals without a result; under the queue's mutex
+	bytes      int           // total size of the encoded commands
+	needsSpace bool          // reject the group if the disks fill up before it is sent
+	left       int           // number of proposals without a result; guarded by the queue's mutex
 	done       chan struct{} // closed when left is 0; from then on the results don't change
 }
 
-// newGroup returns a group of the commands whose indexes are ready. Their results will be at the same indexes of
+// newGroup returns a group of the commands at the indexes in ready. Each result is stored at its command's index in
 // results.
 func newGroup(commands [][]byte, ready []int, results []result) *group {
 	g := &group{proposals: make([]proposal, len(ready)), left: len(ready), done: make(chan struct{})}
@@ -76,41 +74,42 @@ func newGroup(commands [][]byte, ready []int, results []result) *group {
 type proposal struct {
 	command []byte
 	group   *group
-	state   proposalState // under the queue's mutex
-	result  *result       // under the queue's mutex; valid once the proposal is finished
+	state   proposalState // guarded by the queue's mutex
+	result  *result       // guarded by the queue's mutex; valid once the proposal is finished
 }
 
 type proposalState uint8
 
 const (
-	waiting  proposalState = iota // in the queue: nothing of it has left
+	waiting  proposalState = iota // queued and not yet sent
 	sent                          // in a batch that is in flight
-	finished                      // it has its result
+	finished                      // the result is set
 )
 
-// finishedKept is how many proposals that were given up may stay in the queue.
+// finishedKept is how many abandoned proposals the queue tolerates, beyond one per live proposal, before it compacts
+// itself.
 const finishedKept = 1024
 
-// queue collects proposals into batches: while as many batches are in flight as may be, the next one
-// fills. The queue is bounded by count and by bytes.
+// queue collects proposals into batches. While maxInFlight batches are in flight, the next one accumulates. The queue
+// is bounded by count and by bytes.
 type queue struct {
 	maxCount    int
 	maxBytes    int64
-	maxInFlight int             // batches
-	batchBytes  int             // size of a batch, unless one proposal is larger
-	send        func()          // called when one more batch may be in flight; it must call nextBatch
-	stopped     <-chan struct{} // closed when results are no longer waited for; nil = never
+	maxInFlight int             // maximum number of batches in flight
+	batchBytes  int             // maximum size of a batch, unless a single proposal is larger
+	send        func()          // called when another batch may be sent; must call nextBatch
+	stopped     <-chan struct{} // closed at shutdown to release waiting callers; may be nil
 
 	mu       sync.Mutex
-	closed   bool        // under mu
-	waiting  []*proposal // under mu; oldest first, some of them finished
-	count    int         // under mu; of those waiting, without the finished ones
-	bytes    int64       // under mu; of the same
-	inFlight int         // under mu; batches, with the one that is delayed
+	closed   bool        // guarded by mu
+	waiting  []*proposal // guarded by mu; oldest first; may include finished proposals
+	count    int         // guarded by mu; number of unfinished proposals in waiting
+	bytes    int64       // guarded by mu; total size of the unfinished proposals in waiting
+	inFlight int         // guarded by mu; number of batches in flight, including a delayed batch
 	batchDelay
 }
 
-// propose has a group decided, and returns when each of its commands has its result.
+// propose enqueues g and blocks until each of its commands has a result.
 func (q *queue) propose(ctx context.Context, g *group) {
 	if q.put(g) {
 		q.send()
@@ -124,7 +123,7 @@ func (q *queue) propose(ctx context.Context, g *group) {
 	}
 }
 
-// proposeAll has commands decided as one group, and returns their results.
+// proposeAll proposes commands as one group and returns their results.
 func (q *queue) proposeAll(ctx context.Context, commands ...[]byte) []result {
 	g, results := groupOfAll(commands)
 	q.propose(ctx, g)
@@ -139,8 +138,8 @@ func groupOfAll(commands [][]byte) (*group, []result) {
 	return newGroup(commands, all, results), results
 }
 
-// put adds a group, or refuses it: then its proposals are finished. If it returns true, one more batch
-// is in flight, and the caller must see to it that nextBatch is called.
+// put enqueues g, or fails its proposals if the queue is closed or full. If it returns true, the caller holds an
+// in-flight slot and must ensure that nextBatch is called.
 func (q *queue) put(g *group) (send bool) {
 	bytes := int64(g.bytes)
 	q.mu.Lock()
@@ -182,7 +181,8 @@ func (q *queue) finishLocked(p *proposal, r result) {
 	}
 }
 
-// refuseWaiting refuses the groups that need space and of which nothing was sent yet.
+// refuseWaiting fails with err every queued group that needs disk space, unless part of the group has already been
+// sent.
 func (q *queue) refuseWaiting(err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -195,8 +195,7 @@ func (q *queue) refuseWaiting(err error) {
 	}
 }
 
-// nextBatch removes the next batch from the queue. If nothing waits it returns none, and one batch less is
-// in flight.
+// nextBatch dequeues the next batch. If the queue is empty, it releases the caller's in-flight slot and returns nil.
 func (q *queue) nextBatch() []*proposal {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -246,8 +245,8 @@ func (q *queue) finish(batch []*proposal, results []result) {
 	}
 }
 
-// abandon finishes what is left of a group for which nobody waits any longer. Proposals that were not
-// sent leave the queue: they are not written later.
+// abandon fails the unfinished proposals of g after its caller stops waiting. Unsent proposals fail with
+// wire.ErrTimeout and are never written. Sent proposals fail with wire.UnknownError, because they may still commit.
 func (q *queue) abandon(g *group, cause error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -263,14 +262,14 @@ func (q *queue) abandon(g *group, cause error) {
 			q.finishLocked(p, result{err: &wire.UnknownError{Cause: cause}})
 		}
 	}
-	// Clients may come and give up for a long time without a batch being taken.
+	// Compact the queue, because abandoned proposals would otherwise accumulate while no batch is dequeued.
 	if len(q.waiting) > 2*q.count+finishedKept {
 		q.waiting = slices.DeleteFunc(q.waiting, func(p *proposal) bool { return p.state == finished })
 	}
 }
 
-// shut closes the queue until reopen, and finishes what waits in it as not written. Batches in flight
-// are not touched.
+// shut closes the queue until reopen, and fails the queued proposals with a retryable error. In-flight batches are
+// unaffected.
 func (q *queue) shut() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -281,21 +280,21 @@ func (q *queue) shut() {
 	q.waiting, q.count, q.bytes = nil, 0, 0
 }
 
-// reopen lets the queue take groups again.
+// reopen makes the queue accept proposals again after shut.
 func (q *queue) reopen() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed = false
 }
 
-// idle reports whether no batch is in flight. It stays true only while no group is put.
+// idle reports whether no batch is in flight. The next put can invalidate the result.
 func (q *queue) idle() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.inFlight == 0
 }
 
-// depth returns how much waits.
+// depth returns the number and total size of the queued proposals.
 func (q *queue) depth() (count int, bytes int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

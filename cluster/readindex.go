@@ -13,44 +13,43 @@ import (
 	"cairn/cluster/wire"
 )
 
-// A linearizable read needs an index that is at least the commit index at some time after the read
-// began. The leader of term T knows such an index if it still leads at that time, and it must prove
-// this. VerifyLeader does not: it counts non-voters, and responses to messages that were sent
-// before the read.
+// A linearizable read needs a read index: an index that is at least the commit index at some moment after the read
+// began. The leader of term T knows such an index if it can prove that it was still the leader at that moment.
+// raft.VerifyLeader is not sufficient, because it counts non-voters and responses to messages sent before the read.
 //
-//  1. After it has won term T, the leader applies a barrier, so that its commit index includes all
-//     that earlier terms have committed (leader.go).
-//  2. For a read it takes c, its commit index.
-//  3. After that it asks the voters for their terms. If a majority, including itself, is still in
-//     T, no later leader had been elected at step 2, so no other node had committed anything
-//     (confirmterm.go).
-//  4. The result is the last *command* at or before c, because no-ops, barriers and configurations
-//     never reach the state machine.
+//  1. After winning term T, the leader applies a barrier, so that its commit index covers
+//     everything committed in earlier terms (leader.go).
+//  2. For a read, it records its commit index c.
+//  3. It then queries the voters' terms. If a quorum, including itself, is still in T, no later
+//     leader had been elected at step 2, so no other node had committed anything (confirmterm.go).
+//  4. The read index is that of the last command entry at or before c, because no-op, barrier and
+//     configuration entries never reach the state machine.
 //
-// Reads are batched: while one round runs, the next one collects readers.
+// One execution of steps 2 to 4 is a round. Reads are batched: while one round runs, the next one collects readers.
 const (
 	callTerm      = wire.CallTerm
 	callReadIndex = wire.CallReadIndex
-	// roundTimeout bounds one round. The reader retries until its own time is up.
+	// roundTimeout bounds one read index round. A reader retries until its own deadline.
 	roundTimeout = 2 * time.Second
 )
 
-// ErrOwnDiskFull is part of the error of a read that has waited in vain on a node whose disk is full.
+// ErrOwnDiskFull is wrapped in the error of a linearizable read that timed out on a node whose disk is full.
 var ErrOwnDiskFull = errors.New("this node's disk is full")
 
 var (
 	errDeposed   = errors.New("no longer the leader")
-	errNoQuorum  = errors.New("no majority of the voters answers")
-	errOtherNode = errors.New("another node answers at this address")
+	errNoQuorum  = errors.New("no quorum of voters responded")
+	errOtherNode = errors.New("a different node responded at this address")
 )
 
-// readRounds batches readers: each joins a round that begins after it came.
+// readRounds batches concurrent read index requests into rounds. For linearizability, each reader joins a round that
+// starts after the reader arrived.
 type readRounds struct {
 	run func() (uint64, error)
 
 	mu      sync.Mutex
-	next    *readRound // under mu; collects readers, has not begun
-	running bool       // under mu
+	next    *readRound // guarded by mu; the round that is collecting readers and has not started
+	running bool       // guarded by mu
 }
 
 type readRound struct {
@@ -59,8 +58,8 @@ type readRound struct {
 	err   error
 }
 
-// join returns a round that has not begun, and starts it when the one before has ended. start runs
-// a function on a goroutine that the caller owns.
+// join returns the next read index round, which starts when the current one finishes. start must run its argument on a
+// goroutine that the caller owns.
 func (r *readRounds) join(start func(func())) *readRound {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -75,7 +74,7 @@ func (r *readRounds) join(start func(func())) *readRound {
 	return joined
 }
 
-// read joins a round and returns its result, or the error of ctx.
+// read joins the next round and returns its read index, or ctx.Err() if ctx is done first.
 func (r *readRounds) read(ctx context.Context, start func(func())) (uint64, error) {
 	joined := r.join(start)
 	select {
@@ -101,16 +100,17 @@ func (r *readRounds) loop() {
 	}
 }
 
-// ReadIndex returns nil when the local state machine has applied everything that any node had
-// acknowledged before the call. It retries while no leader answers, until ctx ends or, without a
-// deadline, for proposeTimeout. Then it returns ErrNoLeader or ErrTimeout.
+// ReadIndex returns nil once the local state machine has applied everything that any node had acknowledged before the
+// call, which makes a subsequent read linearizable. While no leader responds, it retries until ctx is done, for at most
+// proposeTimeout, and then returns ErrNoLeader or ErrTimeout.
 func (n *Node) ReadIndex(ctx context.Context) error {
 	return n.gate.run(func() error { return n.readIndex(ctx) })
 }
 
-// readIndex is ReadIndex for the node itself: Close does not wait for it.
+// readIndex implements ReadIndex. Background goroutines call it directly, so that Close cancels the call instead of
+// waiting for it.
 func (n *Node) readIndex(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout) // an earlier deadline of ctx stays
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout) // an earlier deadline of ctx still applies
 	defer cancel()
 	defer context.AfterFunc(n.ending, cancel)()
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
@@ -126,17 +126,17 @@ func (n *Node) readIndex(ctx context.Context) error {
 		}
 		if cause := n.leadership.await(ctx, v, pause); cause != nil {
 			if n.ending.Err() != nil {
-				cause = wire.ErrClosed // the end of the node has ended ctx, too
+				cause = wire.ErrClosed // shutdown also cancels ctx, so report the real cause
 			}
 			if n.cfg.Room().Full {
 				err = fmt.Errorf("%w: %w", ErrOwnDiskFull, err)
 			}
-			return n.tooLate(cause, err)
+			return n.timeoutError(cause, err)
 		}
 	}
 }
 
-// askReadIndex joins a round on this node if it leads, or one that asks the leader.
+// askReadIndex obtains a read index: locally if this node is the leader, and otherwise from the leader.
 func (n *Node) askReadIndex(ctx context.Context, v *leadership) (uint64, error) {
 	r := n.remoteReads
 	switch {
@@ -148,13 +148,13 @@ func (n *Node) askReadIndex(ctx context.Context, v *leadership) (uint64, error) 
 	return r.read(ctx, n.running.Go)
 }
 
-// readRemote is a round of a follower: it asks the leader.
+// readRemote runs one read index round on a follower by querying the leader.
 func (n *Node) readRemote() (uint64, error) {
 	v := n.leadership.load()
 	if v.forward == nil {
 		return 0, wire.ErrNoLeader
 	}
-	// A leader that hangs must not delay readers once another one leads.
+	// Cancel on a leader change, so that an unresponsive former leader does not delay readers.
 	ctx, cancel := v.bound(n.ending, &n.running)
 	defer cancel()
 	ctx, cancel = context.WithTimeout(ctx, roundTimeout)
@@ -169,7 +169,7 @@ func (n *Node) readRemote() (uint64, error) {
 	return binary.LittleEndian.Uint64(b), nil
 }
 
-// serveReadIndex answers the round of a follower.
+// serveReadIndex handles a follower's read index request.
 func (n *Node) serveReadIndex(ctx context.Context, ownTerm []byte) ([]byte, error) {
 	v := n.leadership.load()
 	if !v.accepts() {
@@ -189,15 +189,15 @@ func (n *Node) serveReadIndex(ctx context.Context, ownTerm []byte) ([]byte, erro
 	return binary.LittleEndian.AppendUint64(nil, index), nil
 }
 
-// readLocal is a round of the leader, steps 2 to 4.
+// readLocal runs one read index round on the leader: it records the commit index and confirms leadership with a quorum.
 func (n *Node) readLocal() (uint64, error) {
 	n.stats.readRounds.Inc()
 	term := n.leadership.load().term
 	if term == 0 || !n.leads(term) {
 		return 0, errDeposed
 	}
-	// The index is determined before the round. Otherwise readers on followers would also wait for
-	// what is committed during it.
+	// Take the index before confirming leadership. Otherwise readers on followers would also wait for entries committed
+	// during the confirmation.
 	committed := n.raft.CommitIndex()
 	index, err := lastCommand(n.cache, committed, n.sm.Applied)
 	if err != nil {
@@ -210,25 +210,25 @@ func (n *Node) leads(term uint64) bool {
 	return n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term
 }
 
-// voterState is a voter's answer about itself: 16 bytes, little-endian. It is zero if the voter
-// does not answer.
+// voterState is a voter's response to the term RPC, encoded as 16 little-endian bytes. The zero value means that the
+// voter did not respond.
 type voterState struct {
 	term uint64
-	last uint64 // index of its last entry
+	last uint64 // index of the voter's last Raft entry
 }
 
-// askVoter asks a voter about itself. The body of the call is the id of the server that is meant.
+// askVoter queries a voter's Raft term and last index. The request body is the ID of the intended server.
 func (n *Node) askVoter(ctx context.Context, s raft.Server) voterState {
 	b, err := n.ask(ctx, s, callTerm, []byte(s.ID))
 	if err != nil || len(b) != 16 {
-		n.logger.Debug("no answer about a voter's term", "node_id", s.ID, "error", err)
+		n.logger.Debug("voter did not report its term", "node_id", s.ID, "error", err)
 		return voterState{}
 	}
 	return voterState{term: binary.LittleEndian.Uint64(b), last: binary.LittleEndian.Uint64(b[8:])}
 }
 
-// serveTerm returns this node's state to a leader that expects this node. After a change of
-// addresses the leader may have reached another one.
+// serveTerm returns this node's Raft term and last index. It rejects a request intended for another server, which can
+// arrive after addresses change.
 func (n *Node) serveTerm(_ context.Context, body []byte) ([]byte, error) {
 	if string(body) != n.cfg.NodeID {
 		return nil, errOtherNode
@@ -237,16 +237,16 @@ func (n *Node) serveTerm(_ context.Context, body []byte) ([]byte, error) {
 	return binary.LittleEndian.AppendUint64(b, n.raft.LastIndex()), nil
 }
 
-// lastCommand returns the index of the last command at or before a committed index. applied returns the
-// index of the last command that was applied. A later command that was applied is committed too, and
-// is just as good.
+// lastCommand returns the index of the last command entry at or before committed. applied returns the index of the last
+// applied command. If that is later, lastCommand returns it instead, because it is also committed and thus a valid read
+// index.
 func lastCommand(log raft.LogStore, committed uint64, applied func() (index, position uint64)) (uint64, error) {
 	known, _ := applied()
 	var l raft.Log
 	for i := committed; i > known; i-- {
 		switch err := log.GetLog(i, &l); {
 		case errors.Is(err, raft.ErrLogNotFound):
-			// The log drops only what was applied, which may have happened just now.
+			// Only applied entries are compacted, so this one was applied in the meantime. Reload the applied index.
 			known, _ = applied()
 			return known, nil
 		case err != nil:

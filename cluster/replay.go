@@ -10,14 +10,14 @@ import (
 	"cairn/cluster/storage"
 )
 
-// replay applies the entries after the savepoint that this node had applied before it ended. They
-// are committed, or the event log would not have their frames. Raft takes them as applied
-// (RaftSnapshots.List) and continues after them. Raft could apply them itself, but only after it
-// has found a leader, and it reads them while the leader waits for an answer. After a crash of all
-// nodes that took so long that the leader gave up.
+// replay reapplies, at startup, the entries after the savepoint (the local durable checkpoint) that this node had
+// applied before it stopped. They must be committed, because the event log contained their frames. Raft treats them as
+// applied (RaftSnapshots.List) and continues after them. Raft could apply them itself, but only after finding a leader,
+// and it would read them while the leader waits for a response. After a crash of all nodes, that can take long enough
+// for the leader to step down.
 //
-// replay ends before Raft starts. Raft does not hand barriers to the state machine. So it could
-// otherwise pass a barrier, and take a snapshot there, while entries before it are missing.
+// replay must finish before Raft starts. Raft does not pass barriers to the state machine, so it could otherwise
+// complete a barrier, and take a snapshot there, while earlier entries are still unapplied.
 func (n *Node) replay(ctx context.Context, _ storage.Snapshots) error {
 	if n.replayed == nil {
 		return nil
@@ -28,7 +28,7 @@ func (n *Node) replay(ctx context.Context, _ storage.Snapshots) error {
 	if err != nil {
 		return err
 	}
-	last := n.replayed.Index + 1 // Raft applies this one, too, which changes nothing; but it may never get to it
+	last := n.replayed.Index + 1 // include the entry that Raft resumes with: Raft may never reach it, and applying it twice is harmless
 	batch := make([]*raft.Log, 0, maxAppendEntries)
 	for i := max(first, durable+1); i <= last; i++ {
 		l := new(raft.Log)

@@ -12,8 +12,8 @@ import (
 	"cairn/cluster/wire"
 )
 
-// replica is the state machine as Raft sees it. It passes on only entries whose checksum matches,
-// and none after a fatal error.
+// replica wraps the state machine as the FSM given to Raft. It applies only entries whose checksum matches, and none
+// after a fatal error.
 type replica struct {
 	StateMachine
 	fatal   *fatal
@@ -22,17 +22,17 @@ type replica struct {
 	commits *wire.Commits
 	stats   *metrics
 
-	installed install   // owned by Raft's state machine goroutine, as are the next two
-	begun     time.Time // when that install began
-	again     int       // how often the same snapshot came again, with no entry between
+	installed install   // the last installed snapshot; Raft's FSM goroutine owns this and the next two fields
+	begun     time.Time // when the last snapshot install began
+	again     int       // number of times the same snapshot was reinstalled with no entry in between
 }
 
-// maxAgain is how often the same snapshot may come again directly. The leader also repeats it when
-// the response was lost.
+// maxAgain is how many consecutive reinstalls of the same snapshot are tolerated. Some are normal, because the leader
+// resends a snapshot if the response was lost.
 const maxAgain = 3
 
-// answerTimeout is how long leaders with older programs wait for the end of an install. Then they
-// send the snapshot again, which is no sign of a wrong log.
+// answerTimeout is how long leaders running older releases wait for a snapshot install before resending it. A repeat
+// after this time does not indicate a mismatched log.
 const answerTimeout = 10 * time.Second
 
 var _ raft.BatchingFSM = (*replica)(nil)
@@ -40,14 +40,14 @@ var _ raft.BatchingFSM = (*replica)(nil)
 // install identifies an installed snapshot.
 type install struct {
 	index, term uint64
-	stores      uint64 // number of writes to Raft's log up to then
+	stores      uint64 // number of Raft log writes before the install
 }
 
 // Apply applies one entry.
 func (r *replica) Apply(l *raft.Log) any { return r.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch applies entries, either all of them or, after an error, none. An error ends the node:
-// it must not skip an entry that the others have applied.
+// ApplyBatch verifies all entries, waits until they are on the local disk, and applies them. Any error is fatal,
+// because the node must not skip an entry that other nodes have applied.
 func (r *replica) ApplyBatch(logs []*raft.Log) []any {
 	if err := r.fatal.Check(); err != nil {
 		return allErrors(len(logs), err)
@@ -60,12 +60,12 @@ func (r *replica) ApplyBatch(logs []*raft.Log) []any {
 	if err := r.log.Await(logs[len(logs)-1].Index); err != nil {
 		return allErrors(len(logs), err)
 	}
-	r.news.Add() // followers may apply them now
+	r.news.Add() // wake the replication senders, because followers may now apply these entries
 	r.commits.Add(logs[len(logs)-1])
 	responses := r.StateMachine.ApplyBatch(logs)
 	for i, response := range responses {
 		if err, ok := response.(error); ok {
-			_ = r.fatal.Fail(fmt.Errorf("apply entry %d: %w", logs[i].Index, err)) // the response has the error, too
+			_ = r.fatal.Fail(fmt.Errorf("apply entry %d: %w", logs[i].Index, err)) // the response already carries the error
 			break
 		}
 	}
@@ -74,8 +74,8 @@ func (r *replica) ApplyBatch(logs []*raft.Log) []any {
 
 func allErrors(n int, err error) []any { return slices.Repeat([]any{err}, n) }
 
-// Snapshot returns an error after a fatal error. Raft counts entries as applied although replica
-// has refused them. It would drop these entries, although the snapshot does not include them.
+// Snapshot takes a snapshot of the state machine, unless a fatal error has occurred. In that case Raft counts entries
+// as applied that replica rejected, and would compact them although the snapshot lacks them.
 func (r *replica) Snapshot() (raft.FSMSnapshot, error) {
 	if err := r.fatal.Check(); err != nil {
 		return nil, err
@@ -83,9 +83,9 @@ func (r *replica) Snapshot() (raft.FSMSnapshot, error) {
 	return r.StateMachine.Snapshot()
 }
 
-// Restore installs a snapshot from the leader. If the same one comes again and again, without any
-// entry between, this node's log does not fit to it, and the leader will send it forever
-// (hashicorp/raft#697). Then the node ends: the next start corrects the log.
+// Restore installs a snapshot from the leader. If the same snapshot arrives repeatedly with no entry in between, this
+// node's Raft log conflicts with it and the leader would resend it forever (hashicorp/raft#697). Restore then fails the
+// node, and the next start repairs the log.
 func (r *replica) Restore(source io.ReadCloser) error {
 	if err := r.fatal.Check(); err != nil {
 		return err

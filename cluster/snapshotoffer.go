@@ -13,55 +13,53 @@ import (
 	"cairn/cluster/wire"
 )
 
-// Installing a snapshot. Raft sends it as one stream from the leader. During that time the
-// follower's Raft does nothing else, and after every fault the stream begins again. So the leader
-// first offers the manifest. The follower downloads the files that it lacks, from any node, while
-// its Raft continues, and reports its progress. When all files are there, Raft's message carries
-// only the manifest, and the install takes a moment.
+// Raft normally sends a snapshot as one stream from the leader. The follower's Raft is blocked meanwhile, and every
+// failure restarts the stream. To avoid this, the leader first offers the snapshot's manifest. The follower downloads
+// the missing files from any node while Raft keeps running, and reports its progress. Once it has all files, the
+// InstallSnapshot RPC carries only the manifest and completes quickly.
 //
-// A follower that can't download the files asks for the stream. This happens after several failed
-// downloads, or if the leader's URL stays unknown, as in a cluster with older programs. So both
-// ways stay.
+// Streaming remains as a fallback. A follower requests it after several failed downloads, or if the leader's URL stays
+// unknown, as it does with nodes running older releases.
 const (
 	callOffer    = "offer"
-	offerPause   = 200 * time.Millisecond // between two questions about a follower's progress
-	offerTimeout = 5 * time.Second        // of one question, on a link with offerRate
-	offerRate    = 64 << 10               // bytes per second
-	offerTries   = 3                      // questions in a row that may be lost
-	maxOffer     = wire.MaxCallBody / 2   // bytes of a manifest; it travels as base64
+	offerPause   = 200 * time.Millisecond // interval at which the leader polls a follower's download progress
+	offerTimeout = 5 * time.Second        // timeout of one offer RPC, plus the time to send the manifest at offerRate
+	offerRate    = 64 << 10               // assumed minimum bandwidth, in bytes per second
+	offerTries   = 3                      // consecutive failed offer RPCs after which the leader gives up
+	maxOffer     = wire.MaxCallBody / 2   // maximum manifest size in bytes; leaves room for base64 encoding
 )
 
 // Offer is a snapshot that the leader wants to install on this node.
 type Offer struct {
-	Leader   string `json:"leader"`   // node id
-	Server   string `json:"server"`   // the receiver; "" from an older program
-	Snapshot string `json:"snapshot"` // its id on the leader
-	Manifest []byte `json:"manifest"` // empty if the node has it already and is only asked for its progress
+	Leader   string `json:"leader"`   // the leader's ID
+	Server   string `json:"server"`   // ID of the intended receiver; older releases leave it empty
+	Snapshot string `json:"snapshot"` // the snapshot's ID on the leader
+	Manifest []byte `json:"manifest"` // empty if the receiver already has the manifest and the leader is only polling
 }
 
-// Preparation is a node's progress with a snapshot that it was offered.
+// Preparation is a follower's progress in downloading an offered snapshot.
 type Preparation struct {
-	Stream  bool   `json:"stream,omitempty"`  // it can't download the files: Raft must send them
-	Ready   bool   `json:"ready,omitempty"`   // all files are there
-	Fetched int64  `json:"fetched,omitempty"` // bytes
-	Total   int64  `json:"total,omitempty"`   // bytes of the missing files
-	Error   string `json:"error,omitempty"`   // why it gave up; the next offer starts again
-	Known   bool   `json:"known,omitempty"`   // it has the manifest, which need not be sent again
+	Stream  bool   `json:"stream,omitempty"`  // the follower cannot download the files, so Raft must stream them
+	Ready   bool   `json:"ready,omitempty"`   // the follower has all files
+	Fetched int64  `json:"fetched,omitempty"` // bytes downloaded so far
+	Total   int64  `json:"total,omitempty"`   // total bytes to download
+	Error   string `json:"error,omitempty"`   // why the download failed; the next offer restarts it
+	Known   bool   `json:"known,omitempty"`   // the follower has the manifest, so the leader need not resend it
 }
 
 // Preparer downloads the files of snapshots to this node.
 type Preparer interface {
-	// Offered returns at once. The first call with a snapshot starts the download, further ones
-	// return its progress. Without a manifest it starts nothing.
+	// Offered starts the download on the first call for a snapshot, and returns its progress on later calls. It does
+	// not block. An offer without a manifest never starts a download.
 	Offered(o Offer) Preparation
 }
 
-// serveOffer answers the leader.
+// serveOffer handles the leader's snapshot offer and returns the download progress.
 func (n *Node) serveOffer(_ context.Context, o Offer) (Preparation, error) {
 	switch {
 	case o.Server != "" && o.Server != n.cfg.NodeID:
-		// A node that was replaced is still a member. With every question for the other node, this
-		// one would start its own download again.
+		// The offer is for a replaced server that had this address and is still a member. Accepting it would restart
+		// this node's own download at every poll.
 		return Preparation{Error: "another server is at its address: " + n.cfg.NodeID}, nil
 	case !n.members.AcceptsEntries():
 		return Preparation{Error: "its disk is full"}, nil
@@ -71,8 +69,8 @@ func (n *Node) serveOffer(_ context.Context, o Offer) (Preparation, error) {
 	return n.cfg.Preparer.Offered(o), nil
 }
 
-// offer makes a server prepare a snapshot. It returns true when the server is ready, and false if
-// it wants the stream. It gives up when this node no longer leads.
+// offer asks a server to download a snapshot, and polls its progress. It returns true when the server has all files,
+// and false if the snapshot must be streamed. It fails if this node loses leadership.
 func (n *Node) offer(id raft.ServerID, addr, name string, manifest []byte) (ready bool, err error) {
 	if len(manifest) > maxOffer {
 		return false, nil

@@ -13,13 +13,13 @@ import (
 	"cairn/cluster/wire"
 )
 
-// snapshotPause is the time between two attempts at a snapshot. The state machine takes none while
-// it writes a savepoint, and Raft takes none during a change of its configuration.
+// snapshotPause is the interval between snapshot attempts. An attempt fails while the state machine is writing a
+// savepoint or a Raft configuration change is in progress.
 const snapshotPause = 250 * time.Millisecond
 
-// compact takes a snapshot whenever enough bytes were written to Raft's log since the last one, and
-// drops the entries before it. The library's own trigger is off because it counts entries, and ours
-// have from one append to thousands.
+// compact takes a snapshot and compacts the Raft log whenever enough bytes have been written since the last snapshot.
+// The Raft library's trigger is disabled because it counts entries, and an entry can hold anywhere from one append to
+// thousands.
 func (n *Node) compact(ctx context.Context) {
 	for {
 		select {
@@ -28,27 +28,27 @@ func (n *Node) compact(ctx context.Context) {
 			return
 		}
 		if n.takeSnapshot(ctx, n.log.Sizes.Due) != nil {
-			return // the node ends
+			return // the node is shutting down
 		}
 	}
 }
 
-// planSnapshot sets after how many bytes of entries the next snapshot is due: up to a quarter less
-// than Config.SnapshotBytes. Without this random part all nodes would write their savepoints at the
-// same time, because all write the same entries.
+// planSnapshot sets the byte threshold for the next snapshot to a random value between 75% and 100% of
+// Config.SnapshotBytes. All nodes write the same entries, so without jitter they would all write their savepoints at
+// the same time.
 func (n *Node) planSnapshot() {
 	most := n.cfg.SnapshotBytes
 	n.log.Sizes.Limit.Store(most - rand.N(most/4+1))
 }
 
-// Snapshot takes a snapshot of what this node has applied, and returns when it is complete. If
-// there is nothing new, it returns at once.
+// Snapshot takes a snapshot of the applied state and waits for it to complete. It returns immediately if nothing has
+// changed.
 func (n *Node) Snapshot(ctx context.Context) error {
 	return n.gate.run(func() error { return n.takeSnapshot(ctx, func() bool { return true }) })
 }
 
-// takeSnapshot repeats snapshot until there is one or nothing to take one of, as long as it is
-// wanted: an attempt may take the snapshot and fail afterwards.
+// takeSnapshot retries snapshot until it succeeds or there is nothing new to snapshot. It also stops when wanted
+// returns false, because an attempt can take the snapshot and fail afterwards.
 func (n *Node) takeSnapshot(ctx context.Context, wanted func() bool) error {
 	for wanted() {
 		err := n.snapshot(ctx)
@@ -58,20 +58,20 @@ func (n *Node) takeSnapshot(ctx context.Context, wanted func() bool) error {
 		case errors.Is(err, raft.ErrRaftShutdown):
 			return wire.ErrClosed
 		}
-		if !membership.Pause(ctx, snapshotPause, nil) { // a savepoint is being written
+		if !membership.Pause(ctx, snapshotPause, nil) { // wait, typically for a savepoint that is still being written
 			return fmt.Errorf("take a snapshot: %w, the last try: %w", ctx.Err(), err)
 		}
 	}
 	return nil
 }
 
-// errNotConfirmed means that Raft takes no snapshot yet. After a start it must first learn that the
-// entry after those of replay is committed.
+// errNotConfirmed means that Raft cannot take a snapshot yet. After a restart it must first learn from a leader that
+// the entry following the replayed entries is committed.
 var errNotConfirmed = errors.New("no leader has been in contact since the start")
 
-// snapshot makes Raft take a snapshot, and drops entries that it covers. It keeps those that the
-// slowest live follower lacks, as far as Config.TrailingBytes allows. Raft would count them back from
-// the end of its log, which moves during a snapshot.
+// snapshot makes Raft take a snapshot and then compacts the log. It keeps the entries that the slowest live follower
+// lacks, up to Config.TrailingBytes. Raft's TrailingLogs setting is unsuitable, because it counts back from the end of
+// the log, which advances during a snapshot.
 func (n *Node) snapshot(ctx context.Context) error {
 	if err := n.snapshots.Acquire(ctx, 1); err != nil {
 		return err
@@ -98,8 +98,7 @@ func (n *Node) firstNeeded() uint64 {
 	return n.log.Sizes.KeepFrom(n.cfg.TrailingBytes, n.members.Slowest())
 }
 
-// dropEntries drops the entries that the newest snapshot covers, except its last one and those from
-// keep on.
+// dropEntries deletes the Raft entries that precede both keep and the index of the newest snapshot.
 func (n *Node) dropEntries(keep uint64) error {
 	list, err := n.snaps.List()
 	if err != nil || len(list) == 0 {

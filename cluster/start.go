@@ -47,7 +47,7 @@ func Start(ctx context.Context, cfg Config, sm StateMachine, snaps storage.Snaps
 	return n, nil
 }
 
-// startStores opens Raft's files and brings them and the state machine into agreement.
+// startStores opens the Raft stores and reconciles them with the state machine.
 func (n *Node) startStores(_ context.Context, snaps storage.Snapshots) error {
 	o := storage.Options{
 		StableDB: n.cfg.StableDB, WAL: n.cfg.WAL, StallTimeout: n.cfg.StallTimeout, CacheBytes: n.cfg.CacheBytes,
@@ -71,10 +71,10 @@ func (n *Node) startStores(_ context.Context, snaps storage.Snapshots) error {
 		return err
 	}
 	if n.fresh && n.cfg.Expect == 0 && len(n.cfg.Join) == 0 {
-		return &storage.StartError{Reason: "this node has no data, and its settings say neither how many nodes form a cluster nor which one to join", Remedy: "set -expect or -join"}
+		return &storage.StartError{Reason: "this node has no data, and is configured neither to form a cluster nor to join one", Remedy: "set -expect or -join"}
 	}
 	if n.fresh && n.cfg.Standby && len(n.cfg.Join) == 0 {
-		return &storage.StartError{Reason: "this standby has no data, and forms no cluster itself", Remedy: "give it the gossip addresses of the cluster as -join"}
+		return &storage.StartError{Reason: "this standby has no data, and a standby cannot form a cluster", Remedy: "give it the gossip addresses of the cluster as -join"}
 	}
 	n.machine = &replica{StateMachine: n.sm, fatal: n.fatal, log: n.log, news: &n.news, commits: &n.commits, stats: n.stats}
 	n.planSnapshot()
@@ -90,7 +90,7 @@ func (n *Node) tight() bool {
 // startNetwork opens the listener, so that the address is known to all later steps, and creates the
 // membership, which registers its handlers.
 func (n *Node) startNetwork(context.Context, storage.Snapshots) error {
-	kept := "" // the file for the keys of the cluster's secrets
+	kept := "" // path of the file that persists the keys derived from the cluster secrets
 	if n.cfg.Stores == nil {
 		kept = filepath.Join(filepath.Dir(n.cfg.StableDB), "keys.json")
 	}
@@ -98,7 +98,7 @@ func (n *Node) startNetwork(context.Context, storage.Snapshots) error {
 	if n.keys, err = wire.OpenKeys(kept, n.cfg.Secret); err != nil {
 		return err
 	}
-	// Other nodes may connect before the membership exists. They wait for it.
+	// Other nodes may connect before n.members is set, so the callbacks below block until made is closed.
 	made := make(chan struct{})
 	defer close(made)
 	exists := func() bool { <-made; return n.members != nil }
@@ -163,7 +163,8 @@ func (n *Node) startNetwork(context.Context, storage.Snapshots) error {
 	return err
 }
 
-// entry identifies an entry, and reports whether it is a command.
+// entry returns the term and checksum of the Raft entry at index, and whether it is a command. ok is false if the entry
+// cannot be read.
 func (n *Node) entry(index uint64) (e membership.Entry, command, ok bool) {
 	var l raft.Log
 	if n.cache.GetLog(index, &l) != nil {
@@ -172,7 +173,6 @@ func (n *Node) entry(index uint64) (e membership.Entry, command, ok bool) {
 	return membership.Entry{Index: index, Term: l.Term, Sum: crc32.ChecksumIEEE(l.Data)}, l.Type == raft.LogCommand, true
 }
 
-// makeMembers creates the membership.
 func (n *Node) makeMembers(deps membership.Deps) (memberships, error) {
 	c := &n.cfg
 	c.Keys, c.Fresh = n.keys, n.fresh
@@ -186,7 +186,7 @@ func (n *Node) makeMembers(deps membership.Deps) (memberships, error) {
 	}
 	m, err := membership.New(&c.Members, deps)
 	if err != nil {
-		return nil, err // not m: a nil pointer would become an interface that is not nil
+		return nil, err // returning m would wrap a nil pointer in a non-nil interface
 	}
 	return m, nil
 }
@@ -207,14 +207,14 @@ func (n *Node) startRaft(_ context.Context, snaps storage.Snapshots) error {
 	n.raft = &membership.Raft{Raft: r, Written: n.log.Written}
 	n.running.Go(func() { votes.Guard(n.ending.Done(), r, n.cfg.LeaseTimeout/4) })
 	n.stores.OnVote(n.noteWrite)
-	// The filter runs on Raft's main goroutine at each change, before the library does anything in
-	// its new state. So no notice is lost.
+	// Use the observer's filter as a synchronous callback. It runs on Raft's main goroutine before Raft acts in its new
+	// state, so no change is missed.
 	r.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
 		switch state := o.Data.(type) {
 		case raft.RaftState:
-			n.news.Add() // the senders of a leader end
-			// A shutdown of Raft must not wait for a disk that hangs. If Raft still handles a
-			// message it becomes a follower first, and closing the stores waits, too.
+			n.news.Add() // wake the replication senders, so that they exit if leadership was lost
+			// Skip this on shutdown, because Lead waits for pending writes and the disk may hang. That is safe: Raft
+			// becomes a follower before it handles another message, and closing the stores also waits for the writes.
 			if state != raft.Shutdown {
 				n.log.Lead(state == raft.Leader)
 			}
@@ -228,7 +228,7 @@ func (n *Node) startRaft(_ context.Context, snaps storage.Snapshots) error {
 	}))
 	q := &queue{
 		maxCount: queueAppends, maxBytes: queueBytes, maxInFlight: entriesInFlight, batchBytes: entryBytes, stopped: n.stopped,
-		closed: true, // until this node leads
+		closed: true, // opened when this node becomes the leader
 	}
 	n.proposer = newProposer(q, r, n.members.ClockStamp, n.stats)
 	n.proposer.diskFull = n.diskFull
@@ -246,10 +246,10 @@ func (n *Node) raftConfig() *raft.Config {
 		MaxAppendEntries:         maxAppendEntries,
 		BatchApplyCh:             true,
 		ShutdownOnRemove:         false,
-		NoSnapshotRestoreOnStart: true, // storage.Prepare has done it
+		NoSnapshotRestoreOnStart: true, // Stores.Prepare has already restored the state
 		SnapshotInterval:         neverSnapshot,
 		SnapshotThreshold:        math.MaxUint64,
-		TrailingLogs:             math.MaxUint64, // dropEntries drops them
+		TrailingLogs:             math.MaxUint64, // Node.dropEntries compacts the log instead of Raft
 		NoLegacyTelemetry:        true,
 		Logger:                   raftlogger.New(n.logger, "raft"),
 	}
@@ -257,7 +257,7 @@ func (n *Node) raftConfig() *raft.Config {
 
 // startLoops starts the goroutines of this package.
 func (n *Node) startLoops(context.Context, storage.Snapshots) error {
-	n.leadership.refresh(n.raft.LeaderWithID) // the observer was registered after Raft had started
+	n.leadership.refresh(n.raft.LeaderWithID) // pick up any leader elected before the observer was registered
 	n.running.Go(func() { n.followElections(n.ending) })
 	n.running.Go(func() { n.compact(n.ending) })
 	n.running.Go(func() { n.watchLeader(n.ending) })

@@ -8,53 +8,53 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// An election needs writes on several disks, one after the other: the candidate stores the new term
-// and then its own vote, and each voter does the same. If these writes take longer than the election
-// timeout, every candidate gives up before it has the votes, and the cluster has no leader as long as
-// the disks are slow. So a node that has seen a slow write, or has got a vote late, waits longer for
-// votes, until there is a leader.
+// An election requires sequential writes on several disks: the candidate stores the new term and its own vote, and then
+// each voter does the same. If these writes exceed the election timeout, every candidate times out, and the cluster has
+// no leader while the disks are slow. So a node that observes a slow write or a late vote extends its election timeout
+// until a leader is elected.
 const (
-	electionWrites     = 4 // the writes of an election, and one to spare
-	voteWrites         = 2 // those of a voter
+	electionWrites     = 4 // sequential disk writes that the election timeout allows for, including one as a margin
+	voteWrites         = 2 // disk writes that a voter needs to grant a vote
 	maxElectionTimeout = 30 * time.Second
 )
 
-// timeouts are the times that change while a node runs. Config has the usual ones: HeartbeatTimeout also
-// says how often the leader sends heartbeats.
+// timeouts holds the inputs for adjusting Raft's heartbeat and election timeouts at runtime. The baseline is
+// Config.HeartbeatTimeout, which also determines the leader's heartbeat interval.
 type timeouts struct {
-	mu        sync.Mutex    // held while Raft gets them
-	heartbeat time.Duration // under mu; time without a leader until an election; 0 = that of the configuration
-	write     time.Duration // under mu; how long the last write of a term or a vote took; 0 = there is a leader since
-	vote      time.Duration // under mu; how long the slowest voter took to answer; 0 likewise
+	mu        sync.Mutex    // also held while Raft reloads its configuration
+	heartbeat time.Duration // guarded by mu; overrides Config.HeartbeatTimeout unless 0
+	write     time.Duration // guarded by mu; latency of the last term or vote write; reset when a leader is elected
+	vote      time.Duration // guarded by mu; latency of the slowest vote response; reset when a leader is elected
 }
 
-// setTimeouts sets the time after which this node calls an election; 0 is that of the configuration.
+// setTimeouts overrides the heartbeat timeout, after which this node starts an election. Zero restores the configured
+// value.
 func (n *Node) setTimeouts(heartbeat time.Duration) {
 	n.changeTimeouts(func(t *timeouts) { t.heartbeat = heartbeat })
 }
 
-// elect calls an election at once, for a cluster that has just formed. A node that was alone before a restart
-// still waits for heartbeats: its disk may have been rolled back, and the cluster may have more nodes now.
-// Raft looks at its timeout when it gets a shorter one.
+// elect starts an election immediately in a newly bootstrapped cluster, by briefly reducing the heartbeat timeout,
+// which makes Raft check it. A restarted single node must instead wait for heartbeats, because its disk may have been
+// rolled back and the cluster may have more nodes by now.
 func (n *Node) elect() {
 	n.setTimeouts(n.cfg.LeaseTimeout)
 	n.setTimeouts(0)
 }
 
-// noteWrite notes how long a write of a term or a vote took.
+// noteWrite adjusts the election timeout to the latency of a term or vote write.
 func (n *Node) noteWrite(took time.Duration) {
 	n.changeTimeouts(func(t *timeouts) { t.write = took })
 }
 
-// noteVote notes how long a voter took to answer this node. It was asked because it had just answered
-// whether it would vote, so the time is that of its disk. An answer after the election says nothing.
+// noteVote adjusts the election timeout to the latency of a vote response. The voter has just responded to a pre-vote,
+// so the latency reflects its disk. Responses that arrive after the election are ignored.
 func (n *Node) noteVote(took time.Duration) {
 	if n.raft.State() == raft.Candidate {
 		n.changeTimeouts(func(t *timeouts) { t.vote = max(t.vote, took) })
 	}
 }
 
-// noteElected notes that there is a leader.
+// noteElected resets the election timeout after a leader is elected.
 func (n *Node) noteElected() {
 	n.changeTimeouts(func(t *timeouts) { t.write, t.vote = 0, 0 })
 }
@@ -72,6 +72,6 @@ func (n *Node) changeTimeouts(change func(*timeouts)) {
 		return
 	}
 	if err := n.raft.ReloadConfig(c); err != nil {
-		n.logger.Warn("raft refuses a timeout", "heartbeat", c.HeartbeatTimeout, "election", c.ElectionTimeout, "error", err)
+		n.logger.Warn("raft rejected the new timeouts", "heartbeat", c.HeartbeatTimeout, "election", c.ElectionTimeout, "error", err)
 	}
 }

@@ -21,14 +21,14 @@ const (
 	// drainTimeout is how long a transfer waits for entries in flight. Entries
 	// that are not applied by then end with an unknown outcome.
 	drainTimeout = 2 * time.Second
-	// pickTimeout is how long a transfer waits for the voters' answers about their logs.
+	// pickTimeout is how long a leadership transfer waits for the voters to report their last indexes.
 	pickTimeout = 300 * time.Millisecond
-	// probePause is the time between two attempts after a transfer failed.
+	// probePause is the retry interval while taking over, transferring or resuming leadership.
 	probePause = 100 * time.Millisecond
 )
 
-// Transfer transfers leadership to a voter, or to any voter if to is "". Any node
-// may be asked. When it returns nil, this node knows that another one leads.
+// Transfer transfers leadership to the given voter, or to any other voter if to is empty. It may be called on any node.
+// It returns nil once the old leader has seen the new one, or if to is already the leader.
 func (n *Node) Transfer(ctx context.Context, to string) error {
 	return n.gate.run(func() error {
 		l := n.leadership.load()
@@ -52,9 +52,8 @@ func (n *Node) giveUpLeadership(ctx context.Context, excluded ...string) error {
 	return n.transferFrom(ctx, "", excluded...)
 }
 
-// transferFrom is Transfer on the leader. It first stops accepting appends and lets
-// those in flight finish. If the next leader committed such an entry, its
-// clients here would never learn the outcome.
+// transferFrom implements Transfer on the leader. It first stops accepting appends and drains the in-flight entries,
+// because their clients would never learn the outcome if the next leader committed them.
 func (n *Node) transferFrom(ctx context.Context, to string, excluded ...string) error {
 	if err := n.transfers.Acquire(ctx, 1); err != nil {
 		return fmt.Errorf("%w: another transfer is in progress: %w", wire.ErrTimeout, err)
@@ -67,7 +66,7 @@ func (n *Node) transferFrom(ctx context.Context, to string, excluded ...string) 
 		return wire.ErrNoLeader
 	}
 	if to == n.cfg.NodeID || to == nodeid.Of(n.cfg.NodeID) {
-		return nil // it leads already
+		return nil // the target is already the leader
 	}
 	target, err := n.transferTarget(ctx, to, excluded)
 	if err != nil {
@@ -91,9 +90,9 @@ func (n *Node) transferFrom(ctx context.Context, to string, excluded ...string) 
 	return nil
 }
 
-// transferTarget finds the voter that is to lead. The voter must answer a call, because Raft would
-// wait for a dead one like for any other. If the caller leaves the choice, it is the voter with the
-// longest log now; Raft's own choice is the one that had the longest log when it last answered.
+// transferTarget selects the voter to transfer leadership to. The voter must respond to an RPC, because Raft would
+// otherwise wait for a dead one. If to is empty, it selects the voter that currently has the longest log, whereas Raft
+// would choose by possibly stale replication state.
 func (n *Node) transferTarget(ctx context.Context, to string, excluded []string) (raft.Server, error) {
 	var others []raft.Server
 	for _, s := range membership.Servers(n.raft) {
@@ -124,12 +123,12 @@ func (n *Node) longestLog(ctx context.Context, servers []raft.Server) (best raft
 		}
 	}
 	if longest == 0 {
-		return best, fmt.Errorf("%w: no voter that could lead answers", wire.ErrNoQuorum)
+		return best, fmt.Errorf("%w: no voter that could become the leader responded", wire.ErrNoQuorum)
 	}
 	return best, nil
 }
 
-// awaitOtherLeader waits until this node knows that another one leads.
+// awaitOtherLeader waits until another node is known to be the leader. It fails if this node is re-elected.
 func (n *Node) awaitOtherLeader(ctx context.Context) error {
 	for {
 		l := n.leadership.load()
@@ -145,9 +144,9 @@ func (n *Node) awaitOtherLeader(ctx context.Context) error {
 	}
 }
 
-// resumeLeading accepts appends again after a transfer that failed. It ends the node if Raft does
-// not resume: a transfer may stay "in progress" forever
-// (hashicorp/raft#696), and until the process ends the cluster could write nothing.
+// resumeLeading accepts appends again after a failed leadership transfer. If Raft does not resume within StallTimeout,
+// it fails the node: a transfer can stay "in progress" forever (hashicorp/raft#696), which blocks all writes until the
+// process exits.
 func (n *Node) resumeLeading(term uint64) {
 	ctx, cancel := context.WithTimeout(n.ending, n.cfg.StallTimeout)
 	defer cancel()
@@ -161,8 +160,8 @@ func (n *Node) resumeLeading(term uint64) {
 		case n.ending.Err() != nil:
 			return
 		case !n.leads(term):
-			// Another node leads, unless this one was elected again before
-			// it stopped accepting appends.
+			// The term is over. Continue only if this node was re-elected, which can happen before the transfer stopped
+			// it from accepting appends.
 			if term = n.raft.CurrentTerm(); !n.leads(term) {
 				return
 			}
@@ -174,9 +173,9 @@ func (n *Node) resumeLeading(term uint64) {
 	}
 }
 
-// replicates reports whether this node leads and the server is in the cluster's configuration. During
-// a transfer the transport must not wait for the next leader to answer: Raft accepts
-// no entry until it has tried to write to that server.
+// replicates reports whether this node is the leader and the server is in the Raft configuration. It returns false
+// during a leadership transfer, so that the transport does not wait for an unresponsive target: Raft accepts no entries
+// until its attempt to replicate to the target has returned.
 func (n *Node) replicates(id raft.ServerID) bool {
 	if n.ending.Err() != nil || n.transferring.Load() || n.leadership.load().leader != raft.ServerID(n.cfg.NodeID) {
 		return false
@@ -185,7 +184,7 @@ func (n *Node) replicates(id raft.ServerID) bool {
 	return listed
 }
 
-// votes reports whether a server is a voter, or this node doesn't lead.
+// votes reports whether a server is a voter. It also returns true if this node is not replicating to the server.
 func (n *Node) votes(id raft.ServerID) bool {
 	if !n.replicates(id) {
 		return true

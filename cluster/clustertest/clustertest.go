@@ -21,7 +21,7 @@ func NewLog() Log { return Log{raft.NewInmemStore()} }
 // IsMonotonic reports that the store refuses gaps.
 func (Log) IsMonotonic() bool { return true }
 
-// StoreLogs refuses to leave a gap.
+// StoreLogs stores entries, and fails if they would leave a gap in the indexes.
 func (s Log) StoreLogs(logs []*raft.Log) error {
 	if last, _ := s.LastIndex(); last > 0 && logs[0].Index != last+1 {
 		return errors.New("a gap")
@@ -29,7 +29,7 @@ func (s Log) StoreLogs(logs []*raft.Log) error {
 	return s.InmemStore.StoreLogs(logs)
 }
 
-// DeleteRange refuses to leave a hole.
+// DeleteRange deletes entries, and fails unless the range touches an end of the log.
 func (s Log) DeleteRange(first, last uint64) error {
 	lo, _ := s.FirstIndex()
 	hi, _ := s.LastIndex()

@@ -7,21 +7,19 @@ import (
 	"testing"
 )
 
-// Tap forwards connections to a node from its own address, and records all data in both directions.
-// It ends with the test.
+// Tap is a TCP proxy that records all traffic in both directions. It stops when the test ends.
 type Tap struct {
 	Addr    string
 	to      string
 	running sync.WaitGroup
 
 	mu     sync.Mutex
-	heard  bytes.Buffer // under mu, as are the next two
+	heard  bytes.Buffer // recorded traffic; mu guards this and the next two fields
 	conns  []net.Conn
 	closed bool
 }
 
-// NewTap returns a tap for an address on loopback. A node must listen there before the first
-// connection.
+// NewTap starts a loopback proxy to the address to. A node must be listening there before the first connection.
 func NewTap(t testing.TB, to string) *Tap {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -71,7 +69,8 @@ func (t *Tap) accept(l net.Listener) {
 	}
 }
 
-// pass copies data in one direction. It ends both directions when one ends.
+// pass copies and records data from src to dst. It closes dst on an error or EOF, which also stops the opposite
+// direction.
 func (t *Tap) pass(dst, src net.Conn) {
 	defer dst.Close()
 	b := make([]byte, 64<<10)

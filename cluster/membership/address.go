@@ -11,10 +11,10 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// This node's own address. Other nodes look up the names that it advertises for Raft and HTTP
-// whenever they connect, so these names may change their address at any time. In gossip a node
-// announces a plain address, which can't change. So if the name of its gossip address gets another
-// one, the node leaves the gossip and joins it again as a new instance of the same run.
+// Handling a change of this node's IP address. Other nodes resolve its advertised Raft and HTTP host names on every
+// connection, so those may change at any time. In gossip, however, a node announces a fixed IP address. If its gossip
+// host name starts to resolve to a different one, the node leaves the gossip and rejoins under a new gossip name with
+// the same run ID.
 
 // addressChanged reports whether the name of this node's gossip address no longer resolves to the
 // address that it has announced.
@@ -24,7 +24,7 @@ func (m *Membership) addressChanged(ctx context.Context) bool {
 	return err == nil && ownErr == nil && !slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return a.Addr() == own.Addr() })
 }
 
-// restartGossip joins the gossip again, with an empty roster. It can be repeated after an error.
+// restartGossip leaves the gossip, clears the roster and rejoins. It is safe to retry after an error.
 func (m *Membership) restartGossip(ctx context.Context) error {
 	before := m.GossipAddress()
 	if list := m.list.Swap(nil); list != nil {
@@ -36,27 +36,27 @@ func (m *Membership) restartGossip(ctx context.Context) error {
 	if err := m.enterGossip(ctx, ctx); err != nil {
 		return err
 	}
-	m.log.Info("this node has another address", "before", before, "gossip", m.GossipAddress())
+	m.log.Info("this node's address changed", "before", before, "gossip", m.GossipAddress())
 	return nil
 }
 
-// enterGossip joins the gossip. Its connections end with lifetime.
+// enterGossip starts memberlist. Its connections are closed when lifetime is done.
 func (m *Membership) enterGossip(ctx, lifetime context.Context) error {
 	list, err := m.openGossip(ctx, lifetime)
 	if err != nil {
 		return err
 	}
 	own := list.LocalNode().Address()
-	m.gossip.Store(&own) // other nodes may ask for it already
+	m.gossip.Store(&own) // stored atomically, because status RPCs may already be reading it
 	m.list.Store(list)
 	return nil
 }
 
-// leaveGossip tells the others that this instance leaves, which needs the list's goroutines, and
-// then ends these.
+// leaveGossip announces that this node is leaving and then shuts memberlist down. The order matters, because the
+// announcement needs memberlist's goroutines.
 func (m *Membership) leaveGossip(list *memberlist.Memberlist) error {
 	if err := list.Leave(m.tune.leave); err != nil {
-		m.log.Debug("the other nodes were not told that this node leaves the gossip", "error", err)
+		m.log.Debug("could not announce leaving the gossip", "error", err)
 	}
 	if err := list.Shutdown(); err != nil {
 		return fmt.Errorf("close gossip: %w", err)
@@ -64,5 +64,5 @@ func (m *Membership) leaveGossip(list *memberlist.Memberlist) error {
 	return nil
 }
 
-// errNoGossip is why no node can be joined for a moment.
+// errNoGossip is returned by join while memberlist is being restarted.
 var errNoGossip = errors.New("the gossip is not open")

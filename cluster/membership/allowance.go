@@ -12,28 +12,31 @@ import (
 	"cairn/internal/space"
 )
 
-// Between two polls, appends could fill more than the whole reserve. So each poll also says how many bytes the leader may
-// propose until the next one. When these are used up, appends wait for a poll, which then comes at once. On a large disk that
-// never happens. On a small one the steps get shorter as it fills, and the last one ends at the reserve.
+// Between two status polls, appends could consume more than the whole disk reserve. Each poll therefore sets a budget
+// of bytes that the leader may propose until the next poll. When the budget is exhausted, appends trigger an immediate
+// poll and wait for it. This never happens on a large disk. On a small one the budgets shrink as the disk fills, and
+// the last one ends at the reserve.
 
 const (
-	// diskBytes is how much disk one byte of an append may take: in Raft's log, in a segment, in the index and in rows.
+	// diskBytes is the assumed space amplification: the bytes on disk per appended byte, across the Raft log, the event
+	// log, the index and read models.
 	diskBytes = 4
-	// allowancePause is how often an append that waits looks for the result of a poll.
+	// allowancePause is the interval at which a blocked append checks whether its disk budget has been renewed.
 	allowancePause = 5 * time.Millisecond
 )
 
-// allowance counts the bytes of the appends that this node has proposed.
+// allowance is the leader's budget of append bytes between two polls of the voters' free disk space.
 type allowance struct {
 	mu       sync.Mutex
-	taken    int64 // under mu; of all appends that were let in
-	written  int64 // under mu; of those of them that have their outcome
-	measured int64 // under mu; written, when the last poll began
-	spare    int64 // under mu; how many more the disks had space for then
-	known    bool  // under mu; a poll has set measured and spare
+	taken    int64 // guarded by mu; total bytes of admitted appends
+	written  int64 // guarded by mu; total bytes of admitted appends that have completed
+	measured int64 // guarded by mu; value of written when the last poll began
+	spare    int64 // guarded by mu; append bytes that the disks had space for at the last poll
+	known    bool  // guarded by mu; a poll has set measured and spare
 }
 
-// take counts an append if the disks have space for it. The first one after a poll always passes, however large it is.
+// take charges an append to the budget and reports whether it fits. The first append after a poll is always admitted,
+// regardless of its size.
 func (a *allowance) take(bytes int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -44,7 +47,7 @@ func (a *allowance) take(bytes int64) bool {
 	return true
 }
 
-// addWritten counts appends that have their outcome, and returns the sum of all.
+// addWritten records the bytes of completed appends and returns the new total.
 func (a *allowance) addWritten(bytes int64) int64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -52,18 +55,18 @@ func (a *allowance) addWritten(bytes int64) int64 {
 	return a.written
 }
 
-// renew notes the result of a poll that began when so much was written.
+// renew resets the budget to spare bytes. written is the total of completed bytes when the poll began.
 func (a *allowance) renew(written, spare int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.measured, a.spare, a.known = written, spare, true
 }
 
-// spareBytes returns how many bytes of appends leave their reserve to a majority of the voters, and half of it to the leader,
-// which hands over then. known is false if too few have answered.
+// spareBytes returns how many bytes can be appended while a quorum of voters keeps its full disk reserve and the leader
+// keeps half of its own, below which it transfers leadership. known is false if no quorum responded.
 func spareBytes(voters []string, leader string, rooms map[string]space.Room) (spare int64, known bool) {
 	above := func(r space.Room, kept int64) int64 {
-		if r.Reserve == 0 { // it can't tell
+		if r.Reserve == 0 { // the node cannot measure its free space, so assume no limit
 			return math.MaxInt64
 		}
 		return r.Free - kept
@@ -83,20 +86,20 @@ func spareBytes(voters []string, leader string, rooms map[string]space.Room) (sp
 	return min(all[len(all)-majority], above(own, own.Reserve/2)) / diskBytes, true
 }
 
-// AwaitSpace returns nil when the disks have space for an append of so many bytes. Then the caller must call SpaceUsed when
-// it has the outcome. Otherwise the error is that of DiskFull, or wire.ErrTimeout.
+// AwaitSpace blocks until it can reserve disk space for an append of the given size. On success, the caller must call
+// SpaceUsed when the append completes. Otherwise it returns the error from DiskFull, or wire.ErrTimeout.
 func (m *Membership) AwaitSpace(ctx context.Context, bytes int) error {
 	for {
 		if err := m.DiskFull(); err != nil || m.allowance.take(int64(bytes)) {
 			return err
 		}
 		m.leaderSignal.notify()
-		m.pollSignal.notify() // if it no longer leads
+		m.pollSignal.notify() // pollLoop does the polling if this node is no longer the leader
 		if !Pause(ctx, allowancePause, nil) {
-			return fmt.Errorf("%w: the disks may be nearly full, and the nodes have not said in time how much is free: %w", wire.ErrTimeout, ctx.Err())
+			return fmt.Errorf("%w: the disks may be nearly full, and the nodes did not report their free space in time: %w", wire.ErrTimeout, ctx.Err())
 		}
 	}
 }
 
-// SpaceUsed ends what AwaitSpace has begun.
+// SpaceUsed records that an append admitted by AwaitSpace has completed.
 func (m *Membership) SpaceUsed(bytes int) { m.allowance.addWritten(int64(bytes)) }

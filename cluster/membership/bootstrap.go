@@ -17,64 +17,59 @@ import (
 	"cairn/internal/parallel"
 )
 
-// Forming a cluster.
+// Bootstrapping a cluster.
 //
-// The first configuration of Raft is an entry at index 1 and term 1 that no majority
-// has voted on. If two nodes wrote different configurations that share members, two
-// leaders could each win a majority in the same terms, and Raft, which considers
-// entries of equal index and term equal, would never notice. So all members
-// must agree to a configuration before a node writes it, and no node may
-// agree to two. Gossip can't ensure that: two nodes may see different
-// members for a while. The protocol is an atomic commit with one writer:
+// Raft's initial configuration is an entry at index 1 and term 1 that no quorum has voted on. If two nodes wrote
+// different configurations with overlapping members, two leaders could each win a quorum in the same term. Raft would
+// never notice, because it assumes that entries with the same index and term are equal. So all members must agree to a
+// configuration before it is written, and no node may agree to two. Gossip cannot ensure that, because nodes may
+// temporarily see different members. The protocol is an atomic commit with a single writer:
 //
-//  1. Gossip shows exactly N live members that expect N, none of them with a
-//     log. The one with the lowest id is the coordinator.
-//  2. probe: the coordinator asks each of them. None may have Raft state, and
-//     each must see the same members: ids and addresses, in order.
-//  3. promise: each checks that again and binds itself, durably, to this
-//     coordinator. From now on it agrees to no other coordinator.
-//  4. When all have promised, the coordinator, and no other node, writes the configuration.
-//     The others get it from Raft: a node without a configuration votes for any candidate.
+//  1. Gossip shows at least N live nodes with -expect N, and none has a log. The N lowest IDs
+//     are the founding members, and the lowest is the coordinator.
+//  2. probe: the coordinator queries each member. None may have Raft state, and each must see
+//     the same ordered list of IDs and addresses.
+//  3. promise: each member repeats that check and durably commits to this coordinator. From
+//     then on it rejects other coordinators.
+//  4. When all have promised, the coordinator alone writes the configuration. The others receive
+//     it through Raft, because a node without a configuration votes for any candidate.
 //
-// Why one writer. If every node wrote the configuration as soon as all agree, each would need to know
-// that no other node had changed its mind meanwhile. That is step 3 for N coordinators instead of one,
-// and a promise could never be withdrawn: no node could tell whether some member had written the
-// configuration. With one writer, the coordinator can tell. And since it writes only what all
-// have promised, two configurations that share a member can't both be
-// written: that member would have promised both.
+// Why a single writer: if every node wrote the configuration, each would need a promise from all others, and a promise
+// could never be withdrawn, because no node could tell whether some member had already written. A single coordinator
+// can tell. It writes only what all members have promised, so two overlapping configurations cannot both be written:
+// the shared member would have promised both.
 //
-// Withdrawing. A node whose members have changed asks its coordinator to give
-// the attempt up. The coordinator agrees unless it is writing or has
-// state. The attempt's id keeps a late answer from releasing a newer promise.
-// If the coordinator died for good between step 3 and the first election, no node can know
-// whether it wrote the configuration. But a configuration has no effect without a majority of its
-// servers. So when a majority of them, all without entries, agrees to another attempt, the first one is
-// over: it was for another log, whose connections each of them refuses from then on (Bind).
+// Withdrawing: a node whose member list has changed asks its coordinator to abort the attempt. The coordinator agrees
+// unless it is writing or has Raft state. The attempt ID keeps a late response from releasing a newer promise. If the
+// coordinator dies permanently between step 3 and the first election, no node can know whether it wrote the
+// configuration. But a configuration has no effect without a quorum of its servers. So once a quorum of them, all
+// without entries, agrees to another attempt, the first is superseded: it has a different log ID, whose connections
+// they reject from then on (Bind).
 //
-// Only once. A node with Raft state refuses to probe and to promise, and stops
-// trying to form a cluster when it has its first entry.
+// Bootstrap happens only once. A node with Raft state fails probes and rejects promises, and stops trying to bootstrap
+// when it has its first entry.
 
-// bootstrapCall is the body of the calls probe, pledge and withdraw.
+// bootstrapCall is the request body of the probe, pledge and withdraw RPCs.
 type bootstrapCall struct {
 	Promise promise `json:"pledge"`
-	To      string  `json:"to"` // id of the node that is meant: another node may be at its address now
+	To      string  `json:"to"` // ID of the intended receiver, because another node may now have its address
 }
 
 func (c bootstrapCall) receiver() string { return c.To }
 
-// probeReply says whether a node would take part in forming a cluster.
+// probeReply reports whether a node can take part in bootstrapping a cluster.
 type probeReply struct {
-	State   bool           `json:"state"` // it has Raft state
-	Torn    bool           `json:"torn"`  // it crashed while writing a configuration, and can't write one any more
-	Why     string         `json:"why"`   // why it sees no complete list of members; for people
+	State   bool           `json:"state"` // the node already has Raft state
+	Torn    bool           `json:"torn"`  // the node crashed while bootstrapping and cannot be the coordinator
+	Why     string         `json:"why"`   // human-readable reason why the node has no complete member list
 	Servers []listedServer `json:"servers"`
-	Promise *promise       `json:"held,omitempty"` // that binds it
+	Promise *promise       `json:"held,omitempty"` // the bootstrap promise that the node currently holds
 }
 
-// bootstrapReply answers the calls pledge and withdraw.
+// bootstrapReply is the response to the pledge and withdraw RPCs.
 type bootstrapReply struct {
 	OK  bool   `json:"ok"`
-	Why string `json:"why"` // if not; for people
+	Why string `json:"why"` // human-readable reason if OK is false
 }
 
 func replyBootstrap(err error) bootstrapReply {
@@ -84,8 +79,8 @@ func replyBootstrap(err error) bootstrapReply {
 	return bootstrapReply{OK: true}
 }
 
-// expect returns how many nodes form a cluster, as this one sees it. A node that
-// expects only itself but is given addresses of others wants to join them. So does a standby.
+// expect returns the number of nodes needed to bootstrap a cluster, or 0 if this node only joins one. That applies to a
+// standby, and to a node with -expect 1 whose -join lists other nodes.
 func (m *Membership) expect() int {
 	if m.cfg.Standby {
 		return 0
@@ -101,14 +96,14 @@ func (m *Membership) expect() int {
 // bootstrapLoop tries to form a cluster until this node is part of one.
 func (m *Membership) bootstrapLoop(ctx context.Context) {
 	var logged string
-	var at time.Time // of the last line: reasons may alternate quickly
+	var at time.Time // time of the last log message, for rate limiting: reasons may alternate quickly
 	begun := time.Now()
 	for {
 		r := m.deps.Raft()
 		if r.LastIndex() > 0 {
 			if bound := m.bootstrap.promised(); bound != nil {
 				if err := m.fulfilPromise(bound); err != nil {
-					m.log.Warn("promise not removed", "error", err) // it has no effect on a node with state
+					m.log.Warn("could not remove the bootstrap promise", "error", err) // harmless once the node has Raft state
 				}
 			}
 			return
@@ -119,12 +114,12 @@ func (m *Membership) bootstrapLoop(ctx context.Context) {
 				why := err.Error()
 				m.formless.Store(&why)
 			}
-			// joinLoop warns of addresses that it can't reach.
+			// If no other node is visible, joinLoop already warns about the unreachable addresses.
 			alone := len(m.roster.alive()) <= 1 && len(m.cfg.Join) > 0
 			switch {
 			case err != nil && time.Since(begun) > 3*m.tune.patience && !alone:
 				m.log.Warn("still no cluster", "reason", err,
-					"hint", "if there is one, the log of its leader says why it does not add this node")
+					"hint", "if a cluster exists, its leader logs why it does not add this node")
 			case err != nil && err.Error() != logged && time.Since(at) > m.tune.leaderTick:
 				logged, at = err.Error(), time.Now()
 				m.log.Info("no cluster yet", "reason", logged)
@@ -136,7 +131,8 @@ func (m *Membership) bootstrapLoop(ctx context.Context) {
 	}
 }
 
-// tryBootstrap makes one attempt. It returns nil when Raft has the configuration.
+// tryBootstrap makes one attempt to bootstrap the cluster. It returns nil after writing the initial configuration or
+// releasing a stale promise.
 func (m *Membership) tryBootstrap(ctx context.Context, r *Raft) error {
 	list, err := m.bootstrapList()
 	bound := m.bootstrap.promised()
@@ -158,7 +154,7 @@ func (m *Membership) tryBootstrap(ctx context.Context, r *Raft) error {
 		return err
 	}
 	if !slices.ContainsFunc(list, func(s listedServer) bool { return s.ID == m.cfg.NodeID }) {
-		return errors.New("other nodes form the cluster, and add this one then")
+		return errors.New("other nodes are forming the cluster, and will then add this one")
 	}
 	if torn(r) {
 		return errors.New("a crash interrupted this node while it formed a cluster: another one must do it")
@@ -166,7 +162,7 @@ func (m *Membership) tryBootstrap(ctx context.Context, r *Raft) error {
 	if err := m.probeAll(ctx, list); err != nil {
 		return err
 	}
-	if bound != nil { // its coordinator can't write any more, and this node is the next coordinator
+	if bound != nil { // the promised coordinator can no longer write, and this node is next, so withdraw first
 		return m.withdraw(ctx, bound)
 	}
 	p := &promise{Coordinator: m.cfg.NodeID, Attempt: event.NewID(), LogID: m.newLogID(), Servers: list, Over: over}
@@ -181,7 +177,7 @@ func (m *Membership) tryBootstrap(ctx context.Context, r *Raft) error {
 	}); err != nil {
 		return err
 	}
-	// The clocks of the founding nodes bound the time of the log's first event, too.
+	// Sample the founding nodes' clocks now, so that the first event's timestamp is also bounded by their median.
 	first := firstServers(list)
 	m.clock.update(voters(first), m.cfg.NodeID, m.askAll(ctx, m.addresses(first), m.tune.call))
 	if err := m.bootstrap.commit(p); err != nil {
@@ -190,8 +186,8 @@ func (m *Membership) tryBootstrap(ctx context.Context, r *Raft) error {
 	return m.writeConfiguration(ctx, r, first)
 }
 
-// fulfilPromise binds this node, which has its first entry, to the log that it has promised to form,
-// and removes the promise.
+// fulfilPromise adopts the log ID from the bootstrap promise and deletes the promise. It is called once this node has
+// its first Raft entry.
 func (m *Membership) fulfilPromise(bound *promise) error {
 	if bound.LogID != "" {
 		if err := m.Bind(bound.LogID); err != nil {
@@ -201,8 +197,8 @@ func (m *Membership) fulfilPromise(bound *promise) error {
 	return m.bootstrap.clear()
 }
 
-// newLogID makes the id of the new log, if all nodes know what to do with
-// it before the log exists. Older programs learn the id from the log itself.
+// newLogID generates the new log's ID. It returns "" if any node runs an older release, which cannot adopt a log ID
+// from a bootstrap promise and reads it from the log instead.
 func (m *Membership) newLogID() string {
 	for _, i := range m.roster.alive() {
 		if !i.Pledges {
@@ -212,8 +208,8 @@ func (m *Membership) newLogID() string {
 	return event.NewID()
 }
 
-// isOver reports whether an attempt can't succeed because most of its servers belong to
-// another log, permanently.
+// isOver reports whether a bootstrap attempt can no longer succeed, because a majority of its servers permanently
+// belong to another log.
 func (m *Membership) isOver(ctx context.Context, p *promise) bool {
 	if p.LogID == "" {
 		return false
@@ -227,9 +223,9 @@ func (m *Membership) isOver(ctx context.Context, p *promise) bool {
 	return elsewhere > len(p.Servers)/2
 }
 
-// findOver returns the attempts that are over when the nodes of a list agree to a new one:
-// those that bind some of these nodes, and most of whose servers are on the list. All
-// nodes must answer, and have no state.
+// findOver returns the IDs of the earlier bootstrap attempts that a new attempt with list would supersede, that is,
+// those promised by any listed node. It fails unless list contains a majority of each attempt's servers, and all listed
+// nodes respond and have no Raft state.
 func (m *Membership) findOver(ctx context.Context, list []listedServer, bound *promise) ([]string, error) {
 	binding := map[string]*promise{bound.Attempt: bound}
 	var mu sync.Mutex
@@ -281,19 +277,20 @@ func (m *Membership) writeConfiguration(ctx context.Context, r *Raft, first []ra
 		}
 	}
 	m.log.Info("cluster formed", "servers", len(first))
-	m.deps.Elect() // nobody else can lead: the others get the configuration from this node
+	m.deps.Elect() // only this node has the configuration, so only it can win the first election
 	if former, _ := m.cfg.Memory.Former(); former != "" {
-		m.log.Warn("this data directory was empty, and a new log begins in it; there was one before", "before", former,
-			"hint", "if its disk is only not mounted, stop this node, mount the disk and start the node again")
+		m.log.Warn("created a new log in an empty data directory that previously held another log", "before", former,
+			"hint", "if the data disk is merely not mounted, stop this node, mount the disk and restart the node")
 	}
 	return nil
 }
 
-// ErrArchived is a reason of Config.MayFound.
+// ErrArchived is returned by Config.MayFound to prevent bootstrapping a new cluster when the archive already contains a
+// log.
 var ErrArchived = errors.New("this data directory is empty, but the archive is not")
 
-// Emptied reports whether this node's data directory is empty, though there was a log in its place
-// before, or its archive has one. Such nodes found no new one.
+// Emptied reports whether this node's data directory is empty although it previously held a log or the archive contains
+// one. Such a node does not bootstrap a new cluster.
 func (m *Membership) Emptied() bool {
 	former, _ := m.cfg.Memory.Former()
 	return m.LogID() == "" && (former != "" && m.expect() > 1 || errors.Is(m.mayFound(), ErrArchived))
@@ -306,23 +303,23 @@ func (m *Membership) mayFound() error {
 	return m.cfg.MayFound()
 }
 
-// bootstrapList returns the members that would form a cluster now, by id, or why
-// they can't.
+// bootstrapList returns the nodes that would bootstrap a cluster now, sorted by ID, or an error that explains why they
+// cannot.
 func (m *Membership) bootstrapList() ([]listedServer, error) {
 	expect := m.expect()
-	former, file := m.cfg.Memory.Former() // each time: an operator may just have emptied the file
+	former, file := m.cfg.Memory.Former() // reread on every call, because an operator may have just emptied the file
 	switch {
 	case m.LogID() != "":
 		return nil, fmt.Errorf("this node belongs to log %s and waits until that cluster adds it", m.LogID())
 	case m.cfg.Standby:
 		return nil, errors.New("this standby waits for a cluster to add it, and does not count for -expect")
 	case expect == 0 && m.cfg.Expect == 1:
-		return nil, errors.New("waits for a cluster to add this node: with -expect 1 and -join it founds none itself; " +
-			"to found one of N nodes together, start each with -expect N")
+		return nil, errors.New("waits for a cluster to add this node: with -expect 1 and -join it does not form one itself; " +
+			"to form a new cluster of N nodes, start each with -expect N")
 	case expect == 0:
 		return nil, errors.New("waits for a cluster to add this node")
 	case expect > 1 && former != "":
-		return nil, fmt.Errorf("this data directory is empty, but there was one of log %s: start the nodes that have it, "+
+		return nil, fmt.Errorf("this data directory is empty, but it previously held log %s: start the nodes that have it, "+
 			"or restore a backup; to begin a new log, empty %s on all nodes", former, file)
 	}
 	var list []listedServer
@@ -347,7 +344,7 @@ func (m *Membership) bootstrapList() ([]listedServer, error) {
 		return nil, fmt.Errorf("%d of %d nodes are there", len(list), expect)
 	}
 	slices.SortFunc(list, func(a, b listedServer) int { return strings.Compare(a.ID, b.ID) })
-	return list[:expect], nil // the cluster adds the others
+	return list[:expect], nil // any surplus nodes join after the bootstrap
 }
 
 // probeAll asks all other nodes of a list whether this node may write the configuration.
@@ -367,7 +364,8 @@ func (m *Membership) probeAll(ctx context.Context, list []listedServer) error {
 	})
 }
 
-// withdraw asks the coordinator to which this node is bound to give its attempt up.
+// withdraw asks the coordinator that holds this node's promise to abort its attempt, and releases the promise if it
+// agrees.
 func (m *Membership) withdraw(ctx context.Context, bound *promise) error {
 	addr := m.addresses(firstServers(bound.Servers))[bound.Coordinator]
 	if addr == "" {
@@ -385,8 +383,7 @@ func (m *Membership) withdraw(ctx context.Context, bound *promise) error {
 	return m.bootstrap.release(bound.Attempt)
 }
 
-// callAll calls all other nodes of a list at once and returns the first
-// error in the list's order.
+// callAll sends an RPC to all other servers in p concurrently, and returns the first error in list order.
 func callAll[Reply any](ctx context.Context, m *Membership, name string, p promise, check func(listedServer, Reply) error) error {
 	ctx, cancel := context.WithTimeout(ctx, m.tune.call)
 	defer cancel()
@@ -403,7 +400,7 @@ func callAll[Reply any](ctx context.Context, m *Membership, name string, p promi
 	return cmp.Or(errs...)
 }
 
-// serveProbe answers a coordinator.
+// serveProbe reports this node's Raft state, promise and member list to a bootstrap coordinator.
 func (m *Membership) serveProbe(context.Context, bootstrapCall) (probeReply, error) {
 	r := m.deps.Raft()
 	reply := probeReply{State: hasState(r), Torn: torn(r), Promise: m.bootstrap.promised()}
@@ -415,7 +412,7 @@ func (m *Membership) serveProbe(context.Context, bootstrapCall) (probeReply, err
 	return reply, nil
 }
 
-// servePromise binds this node to a coordinator if both see the same members.
+// servePromise durably commits this node to a coordinator's bootstrap attempt if both see the same members.
 func (m *Membership) servePromise(_ context.Context, call bootstrapCall) (bootstrapReply, error) {
 	p := &call.Promise
 	list, err := m.bootstrapList()
@@ -433,7 +430,8 @@ func (m *Membership) servePromise(_ context.Context, call bootstrapCall) (bootst
 	return replyBootstrap(err), nil
 }
 
-// serveWithdraw gives up an attempt of this node.
+// serveWithdraw aborts this node's bootstrap attempt at a member's request, unless the configuration may already be
+// written.
 func (m *Membership) serveWithdraw(_ context.Context, call bootstrapCall) (bootstrapReply, error) {
 	if call.Promise.Coordinator != m.cfg.NodeID {
 		return bootstrapReply{}, errors.New("asked about an attempt of another node")

@@ -16,23 +16,23 @@ import (
 type changeKind string
 
 const (
-	changeRemove  changeKind = "remove"  // the log says that it was removed
-	changeDrop    changeKind = "drop"    // it is dead; if it comes back, it is added again
-	changeMove    changeKind = "move"    // it has another address
-	changeVacate  changeKind = "vacate"  // another server has its address now
-	changeAdd     changeKind = "add"     // as a non-voter
-	changePromote changeKind = "promote" // to voter
-	changeDemote  changeKind = "demote"  // to non-voter
+	changeRemove  changeKind = "remove"  // remove a server whose permanent removal is recorded in the event log
+	changeDrop    changeKind = "drop"    // remove a dead server, which is added again if it returns
+	changeMove    changeKind = "move"    // update a server's address
+	changeVacate  changeKind = "vacate"  // give a server a placeholder address, because another now uses its old one
+	changeAdd     changeKind = "add"     // add a server as a non-voter
+	changePromote changeKind = "promote" // make a non-voter a voter
+	changeDemote  changeKind = "demote"  // make a voter a non-voter
 )
 
-// change is one change of one server.
+// change is a single-server change to the Raft configuration.
 type change struct {
 	kind changeKind
 	id   string
-	addr string // new address; of changePromote the present one
+	addr string // the server's new address; for changePromote, its current address
 }
 
-// on returns a configuration after the change, as Raft makes it.
+// on returns the configuration that results from applying c to list.
 func (c change) on(list []raft.Server) []raft.Server {
 	list = slices.Clone(list)
 	at := slices.IndexFunc(list, func(s raft.Server) bool { return string(s.ID) == c.id })
@@ -51,15 +51,15 @@ func (c change) on(list []raft.Server) []raft.Server {
 	return list
 }
 
-// changer makes changes of Raft's configuration one at a time.
+// changer serializes changes to the Raft configuration.
 type changer struct {
-	*semaphore.Weighted // of 1: only its owner may change the configuration
-	// last is the index of the committed configuration that this node knows, 0 = unknown. The owner
-	// of the semaphore owns it.
+	*semaphore.Weighted // capacity 1; must be held to change the configuration
+	// last is the Raft index of the latest known committed configuration, or 0 if unknown. The semaphore guards it.
 	last uint64
 }
 
-// forget is called when leadership begins: another leader may have changed the configuration since.
+// forget clears the cached configuration index. It is called on becoming the leader, because another leader may have
+// changed the configuration.
 func (c *changer) forget(ctx context.Context) error {
 	if err := c.Acquire(ctx, 1); err != nil {
 		return err
@@ -69,17 +69,16 @@ func (c *changer) forget(ctx context.Context) error {
 	return nil
 }
 
-// apply makes one change and returns when it is committed. The caller has acquired the changer.
+// apply makes one configuration change and returns when it is committed. The caller must hold m.changer.
 //
-// A change waits in Raft until the one before is committed and the leader has committed an entry of
-// its term. It may wait while this node loses leadership and wins it again, and another leader may
-// change the configuration meanwhile. So a change names the index of the configuration that it was
-// planned for, and Raft refuses it if that is no longer the latest. GetConfiguration does not
-// return the index (it is always 0 in v1.7.3); only a change of this node does. So the first change
-// of a leadership changes nothing and returns the index.
+// Raft queues a change until the previous one is committed and the leader has committed an entry in its term. The
+// change can stay queued while this node loses and regains leadership, and another leader may alter the configuration
+// meanwhile. So each change carries the index of the configuration it was planned for, and Raft rejects it if that is
+// no longer the latest. GetConfiguration always reports index 0 in v1.7.3, so a new leader first makes a no-op change
+// to learn the index.
 //
-// The library changes a server's address under a lock and reads it without one, for some of its log
-// lines. It finds the same id before and after, so the worst result is a garbled line.
+// The Raft library updates a server's address under a lock but reads it without one for some log messages. The server
+// ID does not change, so the worst result of this race is a garbled message.
 func (m *Membership) apply(ctx context.Context, c change) error {
 	ctx, cancel := context.WithTimeout(ctx, m.tune.change)
 	defer cancel()
@@ -131,22 +130,23 @@ func awaitChange(ctx context.Context, r *Raft, start func(time.Duration) raft.In
 	return f.Index(), nil
 }
 
-// nudge appends an entry without effect from time to time, until ctx ends. It helps a change that makes
-// a server a voter. That server may confirm the change's entry before the library (v1.7.3) counts it as
-// a voter. Then the library forgets what it confirmed until the next entry. If there is none, the change
-// is never committed, and no other change can follow.
+// nudge periodically appends a barrier entry until ctx is done, to unblock a promotion. The promoted server may
+// acknowledge the configuration entry before hashicorp/raft v1.7.3 counts it as a voter. Raft then loses that
+// acknowledgement until the next entry. On an idle cluster the change would never commit, and would block all later
+// changes.
 func nudge(ctx context.Context, r *Raft) {
 	tick := time.NewTicker(nudgeAfter)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-			r.Barrier(nudgeAfter) // also answers if Raft is shut down
+			r.Barrier(nudgeAfter) // does not block, even if Raft is shut down
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// nudgeAfter is much longer than a change usually takes.
+// nudgeAfter is the interval between barriers while a configuration change is pending. It is much longer than a change
+// normally takes.
 const nudgeAfter = 500 * time.Millisecond

@@ -13,45 +13,43 @@ const (
 	maxAhead = time.Second
 	// sampleAge is how long a sample of a voter's clock is used.
 	sampleAge = time.Minute
-	// aheadRounds is after how many polls in a row with a clock too far ahead a leader transfers
+	// aheadRounds is the number of consecutive polls with its clock too far ahead after which a leader transfers
 	// leadership.
 	aheadRounds = 3
 )
 
-// clock keeps the leader's timestamps near the median of the voters' clocks: at most one second
-// above it, so that one wrong clock can't push the log's time years ahead, which would be
-// permanent. And at most one second below it, so that the log's time does not stand still while the
-// leader's clock is behind.
+// clock keeps the leader's timestamps within one second of the median of the voters' clocks. The upper bound stops one
+// wrong clock from permanently pushing the log's time years ahead. The lower bound keeps the log's time advancing while
+// the leader's clock is behind.
 //
-// A call samples a voter's clock, and half of the round trip is added. From then on the sample
-// advances with this node's monotonic clock. So a step of this node's wall clock changes neither
-// the samples nor the bound.
+// Each status RPC samples a voter's clock, corrected by half the round-trip time. The sample then advances with this
+// node's monotonic clock, so a step in this node's wall clock affects neither the samples nor the bound.
 type clock struct {
 	now   func() time.Time // the wall clock
-	mono  func() time.Time // used for its monotonic part
+	mono  func() time.Time // time source of which only the monotonic reading is used
 	bound atomic.Pointer[bound]
 
 	mu      sync.Mutex
-	samples map[string]sample // by node id; under mu
-	newest  tick              // the time of the newest event, and when it was at the latest; under mu
-	given   tick              // the last stamp; under mu
-	ahead   int               // polls in a row in which this node's clock was too far ahead; under mu
-	astray  int               // polls in a row in which it was too far off in either direction; under mu
+	samples map[string]sample // by node id; guarded by mu
+	newest  tick              // the newest event's timestamp, and the latest time it can have been issued; guarded by mu
+	given   tick              // the last timestamp that this node issued; guarded by mu
+	ahead   int               // polls in a row in which this node's clock was too far ahead; guarded by mu
+	astray  int               // consecutive polls in which this node's clock was too far ahead or behind; guarded by mu
 }
 
-// tick is a time in the log, and when by this node's monotonic clock it was given.
+// tick pairs a log timestamp with the local monotonic time at which it was issued.
 type tick struct {
 	time int64
 	at   time.Time
 }
 
-// sample is a voter's clock at a time of this node's clock.
+// sample pairs a reading of a voter's wall clock with the local monotonic time at which it arrived.
 type sample struct {
 	at    time.Time
 	clock int64
 }
 
-// bound is the median of the voters' clocks at a time of this node's clock.
+// bound pairs the median of the voters' clocks with the local monotonic time at which it was computed.
 type bound struct {
 	at     time.Time
 	median int64
@@ -65,8 +63,8 @@ func newClock(now func() time.Time) *clock {
 // known reports whether a majority of the clocks has been read at least once.
 func (c *clock) known() bool { return c.bound.Load() != nil }
 
-// wall returns this node's time, within a second of the median. As long as no majority of the clocks is
-// known it returns 0.
+// wall returns this node's wall time, clamped to within a second of the voters' median. It returns 0 until the clocks
+// of a quorum are known.
 func (c *clock) wall() int64 {
 	if !c.known() {
 		return 0
@@ -75,9 +73,8 @@ func (c *clock) wall() int64 {
 	return min(max(c.now().UnixNano(), now-int64(maxAhead)), now+int64(maxAhead))
 }
 
-// stamp returns the time for an entry: see logTime. As long as no majority of the clocks is known it
-// returns 0, which the state machine takes as "the time of the event before": a wrong timestamp could
-// not be undone.
+// stamp issues the timestamp for a new entry (see logTime). A wrong timestamp cannot be undone, so until the clocks of
+// a quorum are known it returns 0, which makes the state machine reuse the previous event's time.
 func (c *clock) stamp(last int64) int64 {
 	if !c.known() {
 		return 0
@@ -89,21 +86,21 @@ func (c *clock) stamp(last int64) int64 {
 	return stamp
 }
 
-// logTime returns the log's time as of now, which is more than last, the time of the newest event. It is
-// that of the clocks. If that event is ahead of them, because they were wrong, it goes on from there at
-// half speed, until the clocks reach it. So times show the order of events, leases and pauses of workers
-// end, and none ends early: between two events the log's time never advances more than the real one.
+// logTime returns the current log time, which is always greater than last, the newest event's timestamp. Normally it is
+// the clamped wall time. If last is in the future because the clocks were wrong, log time advances from there at half
+// speed until the clocks catch up. Timestamps thus stay ordered, and workers' leases and retry delays still expire, but
+// never early, because log time does not advance faster than real time.
 func (c *clock) logTime(last int64) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.mono()
 	switch {
-	case c.newest == tick{}: // nothing was asked yet
+	case c.newest == tick{}: // first call
 		c.newest = tick{last, now}
 	case last == c.newest.time:
 	case last == c.given.time:
 		c.newest = c.given
-	default: // from another leader: it is not known when it was given, but it was before
+	default: // issued by another leader at an unknown time, so conservatively assume now
 		c.newest = tick{last, now}
 	}
 	return max(last+1+int64(now.Sub(c.newest.at)/2), c.wall())
@@ -145,7 +142,7 @@ func (c *clock) wrong() (ids []string) {
 	return ids
 }
 
-// update processes the clocks of a poll.
+// update records the clock samples from a status poll and recomputes the median.
 func (c *clock) update(voters []string, self string, answers map[string]answer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -168,7 +165,7 @@ func (c *clock) update(voters []string, self string, answers map[string]answer) 
 		}
 	}
 	if len(clocks) <= len(voters)/2 {
-		return // the last bound stays in use
+		return // without samples from a quorum, keep the previous median
 	}
 	b := &bound{at: now, median: median(clocks)}
 	c.bound.Store(b)
@@ -182,8 +179,8 @@ func (c *clock) update(voters []string, self string, answers map[string]answer) 
 	}
 }
 
-// tooFarAhead reports that this node should not lead: its clock was more than a second above the
-// median for several polls. It then starts to count again.
+// tooFarAhead reports whether this node should give up leadership because its clock was more than a second ahead of the
+// median for aheadRounds polls. It resets the count when it returns true.
 func (c *clock) tooFarAhead() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -201,22 +198,22 @@ func (c *clock) isAstray() bool {
 	return c.astray >= aheadRounds
 }
 
-// ClockOffset returns how far this node's clock is ahead of the median of the voters'.
+// ClockOffset returns how far this node's clock is ahead of the median of the voters' clocks.
 func (m *Membership) ClockOffset() time.Duration {
 	return time.Duration(m.clock.now().UnixNano() - m.clock.median())
 }
 
-// TimeAhead returns how far the time of the newest event is ahead of the voters' clocks, 0 if it is
-// not. Until the clocks reach it, the times of events are wrong, but show their order.
+// TimeAhead returns how far the newest event's timestamp is ahead of the voters' median clock, or 0 if it is not ahead.
+// Until the clocks catch up, event timestamps are inaccurate but still ordered.
 func (m *Membership) TimeAhead() time.Duration {
 	return max(0, time.Duration(m.deps.Log.Time()-m.clock.median()))
 }
 
-// warnClocks logs wrong clocks: each node its own, and the leader that of the log.
+// warnClocks logs a warning if this node's clock is skewed. The leader also warns if the log's time is in the future.
 func (m *Membership) warnClocks() {
 	if m.clock.isAstray() {
 		m.log.Warn("this node's clock differs from that of most voters", "ahead", m.ClockOffset().Round(time.Millisecond),
-			"hint", "set it, and keep it correct with NTP")
+			"hint", "correct the clock, and keep it synchronized with NTP")
 	}
 	if ahead := m.TimeAhead(); ahead > maxAhead && m.leading.Load() {
 		m.log.Warn("the clock of an earlier leader was ahead: the times of events advance at half speed until the clocks reach them",
@@ -224,8 +221,8 @@ func (m *Membership) warnClocks() {
 	}
 }
 
-// median returns the middle one of the clocks. Of an even number it returns the lower one: of two
-// clocks it is not known which is wrong, and a timestamp that is too low does no lasting harm.
+// median returns the median of clocks. For an even count it returns the lower middle value, because either clock could
+// be the wrong one and a timestamp that is too low does no lasting harm.
 func median(clocks []int64) int64 {
 	sorted := slices.Sorted(slices.Values(clocks))
 	return sorted[(len(sorted)-1)/2]

@@ -9,28 +9,27 @@ import (
 	"cairn/internal/nodeid"
 )
 
-// The cluster versions that this program writes and reads. No release has created a log of the
-// first version, but data directories of that version exist (CONTRIBUTING.md).
+// The range of cluster versions that this binary supports. No release creates a log at the first version, but such data
+// directories exist (see CONTRIBUTING.md).
 const (
 	oldestClusterVersion = event.ClusterVersionFirst
 	newestClusterVersion = event.ClusterVersionNewest
 )
 
-// rise is the next step of the cluster version. Versions rise one step at a time, so that each step
-// must be safe only after the one before.
+// rise describes the next cluster version upgrade and what blocks it. The version is raised one step at a time, so each
+// step only has to be safe after its predecessor.
 type rise struct {
-	to    uint32        // 0 = this program knows no higher one
-	lacks []string      // nodes that do not answer, or run programs that do not know it
-	busy  bool          // one of them has only not answered in time
-	held  bool          // an operator holds it
-	in    time.Duration // until it rises by itself
+	to    uint32        // the next version; 0 if this binary supports no higher one
+	lacks []string      // nodes that do not respond or do not support the next version
+	busy  bool          // at least one node in lacks merely timed out and may respond to a retry
+	held  bool          // an operator has suspended the upgrade
+	in    time.Duration // time left until the automatic upgrade
 }
 
-// nextRise returns what prevents the next cluster version, as a poll has shown. Every server of
-// Raft's configuration, non-voters too, must answer and run a program that knows it. A server that
-// does not answer could run an older program, which would have to exit; and it could know that the
-// version is held. Only a standby that is away is left out, once it has been silent so long that any other
-// non-voter would have been removed.
+// nextRise determines from a status poll what blocks the next cluster version. Every server in the Raft configuration,
+// including non-voters, must respond and support that version. An unresponsive server might run an older release, which
+// would have to exit, or might have recorded a hold. The only exception is a standby that has been unreachable for so
+// long that any other non-voter would have been removed.
 func (m *Membership) nextRise(seen poll) rise {
 	from := m.deps.Log.ClusterVersion()
 	if from == 0 || from >= newestClusterVersion {
@@ -59,8 +58,8 @@ func (m *Membership) nextRise(seen poll) rise {
 	return next
 }
 
-// raiseVersion raises the cluster version when nothing prevents it. It does not wait for an operator's
-// upgrade, which may wait for a busy node: the leader's loop has other work, and calls it again.
+// raiseVersion raises the cluster version by one if nothing blocks it. It does nothing while a manual upgrade is in
+// progress, which may be waiting for a slow node, because the leader loop has other work and calls it again.
 func (m *Membership) raiseVersion(ctx context.Context, seen poll) error {
 	if !m.upgrade.raising.TryLock() {
 		return nil

@@ -14,115 +14,116 @@ import (
 
 // Config configures the membership of a node.
 type Config struct {
-	NodeID  string // permanently unique: a wiped disk gets a new one
-	Version string // of this program, for people
+	NodeID  string // Raft server ID, never reused: a node with a wiped disk gets a new one
+	Version string // release version of this binary, for display
 
 	HTTP   string        // this node's HTTP URL for clients
-	Raft   wire.Endpoint // Raft and the calls between nodes
-	Gossip wire.Endpoint // membership, TCP and UDP
+	Raft   wire.Endpoint // endpoint for Raft and peer RPCs
+	Gossip wire.Endpoint // endpoint for membership gossip, over TCP and UDP
 
 	Expect int      // how many nodes form a new cluster; 0 = this node only joins one
 	Join   []string // gossip addresses of some other nodes; may include this node's own
 
-	Standby bool // this node never becomes a voter, and forms no cluster
+	Standby bool // this node never becomes a voter and never bootstraps a cluster
 
-	ReadSecret   func() ([]byte, error) // reads the cluster's secret again, up to once a second; nil = it does not change
-	UpgradeAfter time.Duration          // how long all nodes must know the next cluster version until it rises by itself
-	ReplaceAfter time.Duration          // how long a server must be silent until a non-voter may replace it; 0 = 10 minutes
+	ReadSecret   func() ([]byte, error) // reloads the cluster secret, up to once a second; nil disables rotation
+	UpgradeAfter time.Duration          // how long all nodes must support the next cluster version before it is raised automatically
+	ReplaceAfter time.Duration          // how long a server must be unreachable before a non-voter may replace it; 0 = 10 minutes
 
-	Run     string            // run ID, stored in Memory; "" = a random one
-	Memory  Memory            // what this node's disk stores about its log, itself and other nodes
+	Run     string            // ID of this process start (run), as stored in Memory; "" = generate one
+	Memory  Memory            // durable membership state on this node's disk
 	Room    func() space.Room // free space on the disk of the node's data; nil = unlimited
-	Archive func() *Archive   // what this node knows of the log's archive; nil = nothing
+	Archive func() *Archive   // returns this node's status of the log archive; may be nil
 	Logger  *slog.Logger
 
-	// CertificateExpires returns when the first of this node's certificates expires, or zero if that is not known. nil = it has none.
+	// CertificateExpires returns the earliest expiry of this node's certificates, or zero if unknown. It is nil if the
+	// node has none.
 	CertificateExpires func() time.Time
 
-	// MayFound returns why this node must form no new cluster; nil = it may. It does not block.
+	// MayFound returns an error if this node must not bootstrap a new cluster. It must not block, and may be nil.
 	MayFound func() error
-	// JustRestored reports whether the log was restored, and no client has appended since; nil = it was not.
+	// JustRestored reports whether the log was restored from a backup and no client has appended since. It may be nil.
 	JustRestored func() (bool, error)
 
-	// Replacements for TCP, UDP and the wall clock in a simulation; nil = the real ones.
+	// GossipNet and ClockOffset replace the network and skew the clock in simulations. Both may be nil.
 	GossipNet   func() (memberlist.NodeAwareTransport, error)
-	ClockOffset func() time.Duration // how far this node's wall clock is off
+	ClockOffset func() time.Duration // simulated skew of this node's wall clock
 
 	// Package cluster sets these.
-	Keys    *wire.Keys   // of the cluster's secret; nil = there is none
+	Keys    *wire.Keys   // keys derived from the cluster secret; nil if there is no secret
 	Fresh   bool         // Raft has never run on this node's disk
-	Promise PromiseStore // keeps the promise to form a cluster
+	Promise PromiseStore // persists this node's promise to a bootstrap coordinator
 }
 
-// Log is what the log says about the cluster, as far as this node has applied it.
+// Log provides the cluster metadata recorded in the event log, as far as this node has applied it.
 type Log interface {
-	// Applied returns index and last position of the last *command* that was applied. Other kinds
-	// of entries do not count.
+	// Applied returns the Raft index of the last applied command entry, ignoring other entry types, and the last event
+	// position.
 	Applied() (index, position uint64)
 	// Time returns the time of the newest event, in nanoseconds.
 	Time() int64
 	// LogID returns the log's id, "" before it exists.
 	LogID() string
-	// Ancestors returns the logs that this one continues, oldest first.
+	// Ancestors returns the logs from which this one was restored or recovered, oldest first.
 	Ancestors() []event.Ancestor
-	// ClusterVersion returns the cluster version in force, 0 before the log exists.
+	// ClusterVersion returns the active cluster version, or 0 before the log exists.
 	ClusterVersion() uint32
-	// Size returns how many voters the cluster wants, 0 if the log does not say.
+	// Size returns the target number of voters, or 0 if the log does not record one.
 	Size() int
-	// Removed reports whether the log says that a server was removed permanently.
+	// Removed reports whether the log records the permanent removal of a server.
 	Removed(server string) bool
 	// RemovedServers returns all removed servers, sorted.
 	RemovedServers() []string
 }
 
-// Deps is what the membership uses of the rest of the node.
+// Deps holds the parts of the node that Membership depends on.
 type Deps struct {
-	// Raft returns the node's Raft, nil until it runs. It runs before Start.
+	// Raft returns the node's Raft instance, or nil if it is not running yet. It is running by the time Start is
+	// called.
 	Raft func() *Raft
 	Log  Log
 	// Peers calls other nodes at their Raft address. Server holds the handlers for such calls,
 	// which New registers.
 	Peers  *wire.Client
 	Server wire.Server
-	// ProposeAsLeader proposes a command for one of the cluster's own streams. It works only on the
-	// leader (ErrNoLeader elsewhere) and returns when the command is applied here.
+	// ProposeAsLeader proposes a command for a system stream and returns once it is applied locally. It returns
+	// ErrNoLeader on any node but the leader.
 	ProposeAsLeader func(ctx context.Context, c event.Command) (event.Outcome, error)
-	// Handover transfers leadership to another voter, but to none of the excluded ones, if this
-	// node leads. It returns when another node leads.
+	// Handover transfers leadership to a voter that is not excluded, and waits for the new leader. It does nothing if
+	// this node is not the leader.
 	Handover func(ctx context.Context, excluded ...string) error
 	// Elect calls an election now, instead of after the heartbeat timeout.
 	Elect func()
-	// Entry identifies an entry of Raft's log, if it still exists, and reports whether it is a
-	// command.
+	// Entry returns the term and checksum of the Raft entry at index, and whether it is a command. ok is false if the
+	// entry is not in the log.
 	Entry func(index uint64) (e Entry, command, ok bool)
-	// Diverged ends the node: the cluster continues without entries that this node has applied.
+	// Diverged shuts the node down because the cluster has continued without entries that this node applied.
 	Diverged func()
-	// Expel ends the node, which has no place in the cluster.
+	// Expel shuts the node down because it may no longer be a member of the cluster.
 	Expel func(error)
 }
 
-// tuning has the periods and timeouts of the membership. They decide how fast things happen, never
-// whether they are correct. Tests shorten them.
+// tuning holds the membership intervals and timeouts. They affect only liveness, never safety. Tests shorten them.
 type tuning struct {
-	leaderTick    time.Duration // between two polls of the leader
-	busyTick      time.Duration // the same while a member is being added
-	idleTick      time.Duration // between two polls of any other node
-	bootstrapTick time.Duration // between two attempts to form a cluster
-	selfTick      time.Duration // between two looks at the own state machine, until the others know what it says
-	handshakeTick time.Duration // between two handshakes with the other servers
-	call          time.Duration // a call to another node
-	statusCalls   time.Duration // the calls of one Status
-	change        time.Duration // a change of Raft's configuration, until it is committed
-	insist        time.Duration // a request of an operator whose context has no deadline
-	gone          time.Duration // how long a server must be silent until another one may have taken its place
-	joinMin       time.Duration // first pause after an address was not reached
-	joinMax       time.Duration // longest pause
-	leave         time.Duration // telling the others that this node leaves
-	secretTick    time.Duration // between two looks at the cluster's secret
-	secretOverlap time.Duration // how long all nodes use a new secret until the old one is dropped; calls that it began are over by then
-	patience      time.Duration // how long another node may be silent before it is logged; a restart takes less
+	leaderTick    time.Duration // interval between the leader's status polls
+	busyTick      time.Duration // shorter poll interval while a member is being added
+	idleTick      time.Duration // interval between status polls on followers
+	bootstrapTick time.Duration // interval between bootstrap attempts
+	selfTick      time.Duration // interval between checks that gossip has this node's current profile
+	handshakeTick time.Duration // interval between handshakes with each other server
+	call          time.Duration // timeout of one peer RPC
+	statusCalls   time.Duration // timeout of the RPCs made by Status
+	change        time.Duration // timeout for committing a Raft configuration change
+	insist        time.Duration // how long to retry an operator request whose context has no deadline
+	gone          time.Duration // how long a server must be unreachable before it is dropped in favour of its replacement
+	joinMin       time.Duration // initial backoff after failing to reach a gossip address
+	joinMax       time.Duration // maximum backoff between attempts to reach a gossip address
+	leave         time.Duration // timeout for announcing that this node leaves the gossip
+	secretTick    time.Duration // interval between reloads of the cluster secret
+	secretOverlap time.Duration // how long the old secret stays valid after all nodes use the new one, so that RPCs can finish
+	patience      time.Duration // how long a node may be unreachable before a warning is logged; longer than a restart
 
-	probeInterval  time.Duration // of memberlist, as are the next four
+	probeInterval  time.Duration // this and the next four fields are memberlist settings
 	probeTimeout   time.Duration
 	gossipInterval time.Duration
 	pushPull       time.Duration

@@ -7,20 +7,19 @@ import (
 	"time"
 )
 
-// Two nodes may run with copies of one data directory. Raft must never talk to both: one voter
-// would vote twice. So as long as the run of a server that is stored is alive, no node makes a
-// handshake with another run of that server at another address. It gets the address of the first
-// one instead, and makes a handshake with it.
+// Detecting cloned data directories. Two processes that run from copies of one data directory have the same server ID.
+// Raft must never talk to both, or one voter could vote twice. So while the recorded run (process start) of a server is
+// alive, other nodes refuse handshakes from a different run of that server at another address. They return the first
+// run's address instead, and the two clones perform a handshake with each other.
 //
-// One of the two must end: the one that started later. Only the run with the lesser run ID decides
-// which one that is. If both decided, both might end, because the ages that they compare take a
-// moment to arrive.
+// The clone that started later must exit. Only the one with the smaller run ID makes that decision. If both decided,
+// network delay could skew the uptimes that they compare, and both might exit.
 
-// ErrCopied ends a node whose data directory is a copy of that of a running node.
+// ErrCopied is the fatal error of a node whose data directory is a clone of a running node's.
 var ErrCopied = errors.New("another node runs with a copy of this data directory, and started earlier: stop one of them, and start it with an empty directory")
 
-// otherRun returns the address of the stored run of a server that is still alive, if the handshake
-// comes from another run at another address; "" = there is none.
+// otherRun detects whether the sender of h is a clone. If the previously recorded run of that server is still alive at
+// another address, it returns that address. Otherwise it returns "".
 func (m *Membership) otherRun(ctx context.Context, h *handshake) string {
 	m.handshakes.mu.Lock()
 	before, at := m.metLocked(h.Server), []string{m.handshakes.addresses[h.Server]}
@@ -50,7 +49,7 @@ func (m *Membership) otherRun(ctx context.Context, h *handshake) string {
 	return ""
 }
 
-// handshakeWithCopy makes a handshake with another live node that has this server's id.
+// handshakeWithCopy contacts another live node with this server's ID, to determine which of the two must exit.
 func (m *Membership) handshakeWithCopy(ctx context.Context, addr string) {
 	ctx, cancel := context.WithTimeout(ctx, m.tune.call)
 	defer cancel()
@@ -65,17 +64,17 @@ func (m *Membership) handshakeWithCopy(ctx context.Context, addr string) {
 			m.deps.Expel(ErrCopied)
 			return
 		case !m.mustDecide(&other):
-			return // the other one has decided that this one continues
+			return // the clone has decided to exit, so this node keeps running
 		}
 		own.EndsOther = true
 	}
 }
 
-// serveCopy answers the handshake of a node with this server's id.
+// serveCopy handles a handshake from a node with this server's ID, and determines which of the two must exit.
 func (m *Membership) serveCopy(h *handshake) handshake {
 	reply := m.newHandshake(m.cfg.NodeID)
 	switch {
-	case h.Run == m.run: // this node itself
+	case h.Run == m.run: // the handshake came from this very process
 	case h.EndsOther, m.mustDecide(h) && m.startedEarlier(h):
 		m.deps.Expel(ErrCopied)
 	case m.mustDecide(h):
@@ -84,11 +83,11 @@ func (m *Membership) serveCopy(h *handshake) handshake {
 	return reply
 }
 
-// mustDecide reports whether this node decides which of the two ends.
+// mustDecide reports whether this node, rather than its clone, decides which of the two exits.
 func (m *Membership) mustDecide(other *handshake) bool { return m.run < other.Run }
 
-// startedEarlier reports whether the other node started earlier. The first answer stays: ages that
-// are compared again may differ by the time that messages take.
+// startedEarlier reports whether the clone started before this node. The first result is cached, because network delay
+// could make a second comparison of uptimes come out differently.
 func (m *Membership) startedEarlier(other *handshake) bool {
 	m.handshakes.mu.Lock()
 	defer m.handshakes.mu.Unlock()

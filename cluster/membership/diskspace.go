@@ -15,22 +15,21 @@ import (
 	"cairn/internal/space"
 )
 
-// An append uses disk space on a majority of the voters, permanently. So the leader refuses
-// appends, before it proposes them, as soon as fewer than a majority of the voters have more free
-// space than their reserve. The reserve is for what must still work: savepoints, starts, and the
-// removal of members and of projections.
+// An append permanently uses disk space on a quorum of voters. So the leader rejects appends before proposing them once
+// fewer than a quorum of voters have more free space than their reserve. The reserve keeps essential operations
+// working: savepoints, restarts, and removing members and projections.
 //
-// A single voter with a full disk stops no appends. While the others are a majority without it, it
-// accepts no entries and does not lead. It gets the missing entries once it has space. If the
-// others are no majority, there are no appends, and it accepts the few entries that there are.
+// A single voter with a full disk does not stop appends. While the others form a quorum, it rejects entries and gives
+// up leadership, and it catches up once it has space. If the others do not form a quorum, appends stop, and it accepts
+// the few entries that are still written.
 
-// polledDisks is what a poll has shown about the disks. It is never changed.
+// polledDisks is an immutable record of the nodes' disk space at one status poll.
 type polledDisks struct {
 	voters []string
-	rooms  map[string]space.Room // of those who answered, by id
+	rooms  map[string]space.Room // disk space of each node that responded, by ID
 }
 
-// noteDiskSpace processes what a poll has shown about the voters' disks.
+// noteDiskSpace updates the disk-full state and the append budget from a status poll.
 func (m *Membership) noteDiskSpace(seen poll) {
 	rooms := make(map[string]space.Room, len(seen.answers))
 	for id, a := range seen.answers {
@@ -47,7 +46,8 @@ func (m *Membership) noteDisks(d *polledDisks) {
 	m.diskFull.Store(diskFull(lowDisks(d.voters, d.rooms), d.rooms))
 }
 
-// CheckOwnDisk makes DiskFull know it at once if this node's disk has become low since the last poll. Another program may have filled it.
+// CheckOwnDisk updates DiskFull without waiting for the next poll if this node's disk has run low, for example because
+// another program filled it.
 func (m *Membership) CheckOwnDisk() {
 	own, known := m.cfg.Room(), m.disks.Load()
 	if !own.Low || known == nil {
@@ -62,9 +62,8 @@ func (m *Membership) CheckOwnDisk() {
 	m.leaderSignal.notify()
 }
 
-// lowDisks returns the voters with too little free disk space, if the others are no majority. A
-// voter that does not answer is not counted as having space. But if no voter is low, the disks are
-// not the reason.
+// lowDisks returns the voters that are low on disk space, or nil if a quorum has enough. An unresponsive voter counts
+// as neither, so a lost quorum alone is not reported as a full disk.
 func lowDisks(voters []string, rooms map[string]space.Room) (low []string) {
 	enough := 0
 	for _, id := range voters {
@@ -80,7 +79,7 @@ func lowDisks(voters []string, rooms map[string]space.Room) (low []string) {
 	return low
 }
 
-// diskFull returns why appends are refused; nil if no disk is low.
+// diskFull builds the error for rejecting appends, which lists the low disks. It returns nil if low is empty.
 func diskFull(low []string, rooms map[string]space.Room) *wire.DiskFullError {
 	if len(low) == 0 {
 		return nil
@@ -95,7 +94,7 @@ func diskFull(low []string, rooms map[string]space.Room) *wire.DiskFullError {
 		"); nothing was written. Free some space there, or enlarge the disks: appends then work again"}
 }
 
-// DiskFull returns why appends are refused, nil if they are not.
+// DiskFull returns an error if appends must be rejected because too few voters have disk space.
 func (m *Membership) DiskFull() error {
 	if short := m.diskFull.Load(); short != nil {
 		return short
@@ -103,8 +102,7 @@ func (m *Membership) DiskFull() error {
 	return nil
 }
 
-// startShare is the part of the reserve, one in so many, that entries of other nodes must not use:
-// the next start needs it.
+// Replicated entries must leave 1/startShare of the disk reserve free, because the next restart needs it.
 const startShare = 8
 
 // AcceptsEntries reports whether this server has space for entries.
@@ -113,7 +111,7 @@ func (m *Membership) AcceptsEntries() bool {
 	return !r.Full || m.diskFull.Load() != nil && r.Free >= r.Reserve/startShare
 }
 
-// HasSpace reports whether a server had space for entries at its last answer.
+// HasSpace reports whether a server had disk space for entries in its last status response.
 func (m *Membership) HasSpace(id raft.ServerID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -136,8 +134,9 @@ func (m *Membership) checkDiskSpace(ctx context.Context, seen poll) {
 	m.handOver(ctx, low...)
 }
 
-// pollPause is the time between two polls of a node that does not lead. A node whose disk is low
-// must know about the disks of the others. What the status says of standbys comes from polls.
+// pollPause returns the interval between a follower's status polls. It is shorter while the follower needs fresh data:
+// when the clocks or the leader are unknown, when its own disk is low, or when there are standbys, whose status comes
+// only from polls.
 func (m *Membership) pollPause() time.Duration {
 	_, leader := m.deps.Raft().LeaderWithID()
 	switch {

@@ -1,14 +1,20 @@
-// Package membership knows which nodes belong to a cluster, and where they are.
+// Package membership tracks which nodes belong to a cluster and at which addresses, and manages the Raft configuration.
 //
-// Gossip only proposes which nodes seem to be alive (gossip.go, roster.go, join.go). Calls to the
-// nodes themselves and the log decide what counts: which nodes form a cluster, once (bootstrap.go,
-// promise.go), how many voters it wants (size.go), what the leader therefore changes in Raft's
-// configuration (nextchange.go, change.go), which servers are removed (remove.go), when an upgrade
-// can no longer be undone (clusterversion.go, upgrade.go), and how far the leader's clock is
-// trusted (clock.go). Two nodes exchange votes and entries only after a handshake, which detects a
-// disk that was rolled back (handshake.go), a history that diverged (divergence.go) and a copied
-// data directory (copies.go). A standby never votes (standby.go).
+// Gossip is only a hint about which nodes are alive (gossip.go, roster.go, join.go). Decisions rely on direct RPCs and
+// on the replicated log: bootstrapping (bootstrap.go, promise.go), the target number of voters (size.go), configuration
+// changes (nextchange.go, change.go), removals (remove.go), irreversible cluster version upgrades (clusterversion.go,
+// upgrade.go), and the bounds on the leader's clock (clock.go). Two nodes exchange votes and entries only after a
+// handshake, which detects a rolled-back disk (handshake.go), a diverged history (divergence.go) and a cloned data
+// directory (copies.go).
 //
-// A Membership is created before the network serves, and started once Raft runs. Its methods may be
-// called concurrently, except for Start and Close.
+// Terms used in this package:
+//
+//   - A server is a node with one particular disk, and is what Raft identifies. A node whose disk is wiped or rolled
+//     back gets a new server ID.
+//   - A run is one process start of a server, identified by a random run ID.
+//   - The log ID identifies an event log and thus a cluster. A restore or recovery creates a new one.
+//   - A standby is a non-voter that is never promoted (standby.go).
+//
+// Create a Membership before the network starts serving, and start it once Raft is running. All methods except Start
+// and Close are safe for concurrent use.
 package membership

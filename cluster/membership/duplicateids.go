@@ -17,13 +17,13 @@ func (m *Membership) duplicatesLoop(ctx context.Context) {
 	}
 }
 
-// resolveDuplicates decides which instance counts if gossip shows several live ones with the same
-// id. Usually one of them is the last run of a node that was restarted elsewhere, and gossip has
-// not noticed its end yet. It does not answer a call, so the new one counts at once.
+// resolveDuplicates selects the authoritative instance when gossip shows several live ones with the same ID. Usually a
+// node has restarted and gossip has not yet noticed that the old process is dead. That one does not respond to an RPC,
+// so the new one is selected immediately.
 //
-// If two answer, two nodes have the same id, for example because a data directory was copied. Raft
-// must never talk to both, or one voter would vote twice. Then the instance in Raft's configuration
-// keeps the id, or else the one that was there first, and the other one is refused.
+// If two respond, two nodes share an ID, for example because a data directory was copied. Raft must never talk to both,
+// or one voter could vote twice. The instance at the address in the Raft configuration keeps the ID or, failing that,
+// the one seen first. The other is rejected.
 func (m *Membership) resolveDuplicates(ctx context.Context) {
 	for id, rivals := range m.roster.duplicates() {
 		for _, i := range rivals {
@@ -49,7 +49,7 @@ func (m *Membership) resolveDuplicates(ctx context.Context) {
 			}
 		}
 		for _, i := range answers {
-			if i.Run != winner.Run { // with the same run ID it is one node that has moved
+			if i.Run != winner.Run { // an equal run ID means one process whose address changed, not a duplicate
 				m.roster.once(i.name, func() {
 					m.log.Error("node refused: its id belongs to another live node",
 						"server", id, "refused", i.Raft, "kept", winner.Raft)
@@ -63,12 +63,12 @@ func (m *Membership) resolveDuplicates(ctx context.Context) {
 	}
 }
 
-// answering returns the instances that answer a call with the run ID that gossip reports.
+// answering returns the instances that respond to a status RPC with the run ID that gossip reports for them.
 func (m *Membership) answering(ctx context.Context, list []instance) []instance {
 	ctx, cancel := context.WithTimeout(ctx, m.tune.call)
 	defer cancel()
 	return slices.Concat(parallel.Map(list, func(i instance) []instance {
-		if i.Run != m.run { // otherwise it is this node
+		if i.Run != m.run { // no RPC is needed for this process itself
 			if s, err := m.askStatus(ctx, i.Raft); err != nil || s.ID != i.ID || s.Run != i.Run {
 				return nil
 			}

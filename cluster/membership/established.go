@@ -7,7 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Established asks the voters whether one more of them may fail, as far as this node matters. No cluster waits for the vote of a standby.
+// Established queries the other servers and reports whether the cluster's fault tolerance no longer depends on this
+// node becoming a voter. It is always true for a standby.
 func (m *Membership) Established(ctx context.Context) bool {
 	if m.cfg.Standby {
 		return true
@@ -16,8 +17,8 @@ func (m *Membership) Established(ctx context.Context) bool {
 	return established(m.cfg.NodeID, list, m.size(list), m.askAll(ctx, m.addresses(list), m.tune.call))
 }
 
-// established reports that a server votes, and that all voters know it: one that doesn't would not elect it. Or the
-// cluster has its voters without this server.
+// established reports whether self is a voter in the configuration of every live voter, since one that is unaware of
+// the promotion might not elect it. For a non-voter, it reports whether the cluster already has size live voters.
 func established(self string, list []raft.Server, size int, answers map[string]answer) bool {
 	all := voters(list)
 	alive, aware := 0, 0

@@ -16,14 +16,13 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// gossipLabel stands before every packet and stream. It keeps out the gossip of other programs that
-// use memberlist.
+// gossipLabel prefixes every gossip packet and stream, so that traffic from other memberlist applications is ignored.
 const gossipLabel = "cairn/1"
 
 // lookupTimeout bounds a DNS lookup.
 const lookupTimeout = 5 * time.Second
 
-// profile returns what this node says about itself now.
+// profile returns the metadata that this node currently advertises in gossip.
 func (m *Membership) profile() profile {
 	oldest := uint32(oldestClusterVersion)
 	if m.cfg.Standby {
@@ -44,18 +43,17 @@ func (m *Membership) profile() profile {
 		Parent:  m.parent(),
 	}
 	if p.Parent != "" && len(p.encode()) > memberlist.MetaMaxSize {
-		p.Parent = "" // a node with very long names must still start after a recovery
+		p.Parent = "" // omit this optional field, so that a node with very long names can still start after a recovery
 	}
 	return p
 }
 
-// raftAddress is this node's Raft address for the others.
+// raftAddress returns this node's advertised Raft address.
 func (m *Membership) raftAddress() string {
 	return cmp.Or(m.cfg.Raft.Advertise, m.cfg.Raft.Bind)
 }
 
-// openGossip starts memberlist. ctx bounds the lookup of the addresses; the connections end with
-// lifetime.
+// openGossip starts memberlist. ctx bounds the DNS lookups. Connections are closed when lifetime is done.
 func (m *Membership) openGossip(ctx, lifetime context.Context) (*memberlist.Memberlist, error) {
 	bind, err := m.lookup(ctx, m.cfg.Gossip.Bind, netip.IPv4Unspecified())
 	if err != nil {
@@ -80,7 +78,7 @@ func (m *Membership) openGossip(ctx, lifetime context.Context) (*memberlist.Memb
 	}
 	list, err := memberlist.Create(conf)
 	if err != nil {
-		_ = conf.Transport.Shutdown() // a second call does nothing
+		_ = conf.Transport.Shutdown() // harmless if Create has already shut the transport down
 		return nil, fmt.Errorf("start gossip: %w", err)
 	}
 	return list, nil
@@ -107,16 +105,16 @@ func (m *Membership) openTransport(lifetime context.Context, bind netip.AddrPort
 	return nil
 }
 
-// gossipConfig is memberlist's profile for a LAN, but a suspected node has half of the time to answer: a dead
-// one is detected in about four seconds. More probes would cost an idle cluster a tenth of its processor time.
+// gossipConfig returns memberlist's LAN defaults with half the suspicion timeout, which detects a dead node in about
+// four seconds. Probing more often instead would add about a tenth to an idle cluster's CPU use.
 func (m *Membership) gossipConfig() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
-	c.Name = fmt.Sprintf("%s#%s.%d", m.cfg.NodeID, m.run, m.instances.Add(1)) // an instance that has left can't come back at another address
+	c.Name = fmt.Sprintf("%s#%s.%d", m.cfg.NodeID, m.run, m.instances.Add(1)) // unique per join, because memberlist does not let a name return at another address
 	c.Label = gossipLabel
 	c.AdvertisePort = 0
 	c.Delegate = &gossipDelegate{m}
 	c.Events = (*gossipEvents)(m.roster)
-	// This package logs what matters itself. memberlist's lines are for debugging the gossip.
+	// Log memberlist's messages at debug level, because this package logs the important events itself.
 	c.Logger = slog.NewLogLogger(m.log.With("source", "memberlist").Handler(), slog.LevelDebug)
 	c.ProbeInterval = m.tune.probeInterval
 	c.SuspicionMult = 2
@@ -171,15 +169,15 @@ func listenGossip(bind netip.AddrPort, conf *memberlist.Config) (*memberlist.Net
 			BindPort:  int(bind.Port()),
 			Logger:    conf.Logger,
 		})
-		// memberlist does not wrap the cause.
+		// Match on the text, because memberlist does not wrap the cause.
 		if err == nil || bind.Port() != 0 || tries == 0 || !strings.Contains(err.Error(), "address already in use") {
 			return t, err
 		}
 	}
 }
 
-// gossipTransport is memberlist's transport with connections that end with the node. memberlist has
-// no contexts, so an address that does not answer would otherwise delay Close.
+// gossipTransport wraps memberlist's transport to close its connections on shutdown. memberlist does not support
+// contexts, so an unresponsive address would otherwise delay Close.
 type gossipTransport struct {
 	*memberlist.NetTransport
 	lifetime context.Context
@@ -214,9 +212,8 @@ func (c *boundConn) Close() error {
 	return c.Conn.Close()
 }
 
-// gossipEvents passes memberlist's events to the roster. memberlist holds its own lock during these
-// calls, so they must not block or call memberlist. It also changes the node later, so they copy
-// the data.
+// gossipEvents forwards memberlist's events to the roster. memberlist holds its lock during these callbacks, so they
+// must not block or call memberlist. They copy the node's data, because memberlist modifies it later.
 type gossipEvents roster
 
 // NotifyJoin is called when a node appears.
@@ -233,12 +230,12 @@ func (e *gossipEvents) NotifyLeave(n *memberlist.Node) { (*roster)(e).gone(n.Nam
 // gossipDelegate gives memberlist this node's profile. The gossip carries nothing else.
 type gossipDelegate struct{ m *Membership }
 
-// NodeMeta returns the profile; New made sure that it fits.
+// NodeMeta returns the encoded profile. New has verified that it fits memberlist's size limit.
 func (d *gossipDelegate) NodeMeta(int) []byte {
 	return d.m.profile().encode()
 }
 
-// NotifyMsg does nothing, like the rest of them.
+// NotifyMsg does nothing, because Cairn sends no user messages over gossip.
 func (d *gossipDelegate) NotifyMsg([]byte) {}
 
 // GetBroadcasts returns nothing.
@@ -247,5 +244,5 @@ func (d *gossipDelegate) GetBroadcasts(int, int) [][]byte { return nil }
 // LocalState returns nothing.
 func (d *gossipDelegate) LocalState(bool) []byte { return nil }
 
-// MergeRemoteState ignores what it gets.
+// MergeRemoteState does nothing, because Cairn exchanges no user state over gossip.
 func (d *gossipDelegate) MergeRemoteState([]byte, bool) {}

@@ -15,76 +15,74 @@ import (
 	"cairn/internal/nodeid"
 )
 
-// Detecting a disk that was rolled back.
+// Detecting a rolled-back disk.
 //
-// A node's disk can be rolled back, for example by restoring a snapshot of its virtual machine or
-// an old copy of its data directory. The node then lacks entries that it had acknowledged and votes
-// that it had cast. Together with another node that lacks them it would be a majority, which could
-// lose acknowledged events. The node can't detect that alone.
+// A node's disk can be rolled back, for example by restoring a virtual machine snapshot or an old copy of its data
+// directory. The node then lacks entries that it acknowledged and votes that it cast. Together with another node that
+// lacks them it could form a quorum and lose acknowledged events. The node cannot detect this alone.
 //
-// So every start creates a run ID and stores it on disk. Servers exchange their run IDs, and how
-// far they have applied the log, in a handshake: once after each start and then every second, whichever begins. Each
-// stores the last run ID and the highest applied index of the others. A node whose disk lacks the
-// run ID that another server knows was rolled back, and so was one whose log ends before the index
-// that the other knows. It rejoins as a new server without a vote (RolledBackError).
+// So every process start (run) generates a run ID and stores it on disk. Servers exchange their run IDs and applied
+// indexes in a handshake, after each start and then every second, initiated by either side. Each server stores the
+// latest run ID and highest applied index of every peer. A node has been rolled back if its disk lacks the run ID that
+// a peer recorded for it, or if its log ends before the index that a peer recorded. It then rejoins as a non-voter with
+// a new server ID (RolledBackError).
 //
-// Two servers exchange votes only after a handshake in the current run of both. The same holds for
-// entries, if the receiver has applied any. A server stores a new run ID only if the other one has
-// proved that it knows the run ID stored before. Otherwise a node that was rolled back would make
-// the others forget the evidence.
+// Two servers exchange votes only after a handshake in the current run of both. The same applies to entries, if the
+// receiver has applied any. A server stores a peer's new run ID only after the peer has confirmed the previously stored
+// one. Otherwise a rolled-back node would overwrite the evidence.
 
-// handshake is the message that two servers send each other. The JSON members keep the names of the
-// releases before.
+// handshake is the message that two servers exchange to detect rolled-back, diverged or cloned data. The JSON field
+// names must stay compatible with earlier releases.
 type handshake struct {
-	To      string `json:"to"` // the receiver: another server may be at its address now
+	To      string `json:"to"` // ID of the intended receiver, because another server may now have its address
 	Server  string `json:"server"`
 	Run     string `json:"run"`
-	Raft    string `json:"raft"`    // its address
-	Applied uint64 `json:"applied"` // Raft index up to which it has applied
-	Since   int64  `json:"since"`   // age of this run in nanoseconds
+	Raft    string `json:"raft"`    // the sender's Raft address
+	Applied uint64 `json:"applied"` // the sender's applied Raft index
+	Since   int64  `json:"since"`   // the sender's uptime in nanoseconds
 	Standby bool   `json:"standby,omitzero"`
 
 	Last     Entry `json:"last"`   // the last command that both have applied, as far as the sender knows
-	Diverged bool  `json:"parted"` // the two have applied different entries
+	Diverged bool  `json:"parted"` // sender and receiver have applied different entries
 	Leads    bool  `json:"leads"`
 
-	Told  bool           `json:"told"`  // the sender has received a handshake of the receiver in this run; Met is valid
-	Met   nodeid.Meeting `json:"met"`   // what the sender's disk has stored about the receiver
-	Knows string         `json:"knows"` // run ID of the sender that the receiver has stored, which the sender's disk knows
+	Told  bool           `json:"told"`  // the sender has had a handshake from the receiver since starting, so Met is valid
+	Met   nodeid.Meeting `json:"met"`   // the receiver's run ID and applied index as recorded by the sender
+	Knows string         `json:"knows"` // echoes the sender's run ID as recorded by the receiver, confirming that it is on the sender's disk
 
 	Rival     string `json:"rival"`  // address of another live node with a copy of the receiver's data directory
-	EndsOther bool   `json:"second"` // the receiver has a copy of the sender's data directory and started later: it must end
+	EndsOther bool   `json:"second"` // the receiver is a clone of the sender and started later, so it must exit
 }
 
 func (h handshake) receiver() string { return h.To }
 
-// RolledBackError ends a node whose disk was rolled back. With the next start it is a new server,
-// which has made no promises.
+// RolledBackError is the fatal error of a node whose disk was reverted to an earlier state. After a restart it joins
+// under a new server ID, to which its earlier votes and acknowledgements do not apply.
 type RolledBackError struct {
-	Why    string // the evidence
-	Server string // its new server id
+	Why    string // the evidence for the rollback
+	Server string // the node's new server ID
 }
 
 func (e *RolledBackError) Error() string {
 	return fmt.Sprintf("the data directory was rolled back: %s; this node has no vote any more and rejoins as a new server, %s", e.Why, e.Server)
 }
 
-// handshakes is what this run of the node knows of the other servers, in addition to what the disk
-// has stored.
+// handshakes is the in-memory state of the rollback detection handshakes with other servers. Config.Memory holds the
+// durable part.
 type handshakes struct {
-	saving     sync.Mutex // held while the disk is written; taken before mu
+	saving     sync.Mutex // serializes disk writes; acquired before mu
 	mu         sync.Mutex
-	known      map[string]string         // by server: the run ID of this node that it has stored; under mu
-	last       map[string]time.Time      // by server: time of the last complete handshake; under mu
-	suspicions map[string]struct{}       // servers whose records say that this node was rolled back; under mu
-	diverged   map[string]bool           // servers that have applied other entries than this one; under mu
-	applied    map[string]uint64         // by server: Raft index up to which it has applied, if it sent a handshake in this run; under mu
-	addresses  map[string]string         // by server: the address of the run that is stored; under mu
-	unsaved    map[string]nodeid.Meeting // by server: what is not stored on disk yet; under mu
-	earlier    map[string]bool           // by run ID of a copy of this data directory: it started earlier; under mu
+	known      map[string]string         // per peer: the run ID that it has recorded for this node; guarded by mu
+	last       map[string]time.Time      // by server: time of the last complete handshake; guarded by mu
+	suspicions map[string]struct{}       // peers whose records suggest that this node was rolled back; guarded by mu
+	diverged   map[string]bool           // peers that have applied different entries than this node; guarded by mu
+	applied    map[string]uint64         // per peer: the applied Raft index from its last handshake; guarded by mu
+	addresses  map[string]string         // per peer: the Raft address of its recorded run; guarded by mu
+	unsaved    map[string]nodeid.Meeting // per peer: the run ID and applied index not yet persisted; guarded by mu
+	earlier    map[string]bool           // per run ID of a clone: whether it started before this node; guarded by mu
 	begun      time.Time
-	rolledBack atomic.Bool // this node was rolled back: it does not vote any more
-	ended      sync.Once   // makes the node end once
+	rolledBack atomic.Bool // this node's disk was rolled back, so it no longer votes
+	ended      sync.Once   // ensures that a rollback triggers only one shutdown
 }
 
 func newHandshakes() handshakes {
@@ -95,8 +93,8 @@ func newHandshakes() handshakes {
 	}
 }
 
-// HandshakeDone reports whether this run has completed a handshake with a server, so that the two
-// may exchange votes. If not, it starts one.
+// HandshakeDone reports whether this process has completed a handshake with a server and is not suspected of a
+// rollback, so that the two may exchange votes. It triggers a handshake if there was none.
 func (m *Membership) HandshakeDone(server string) bool {
 	m.handshakes.mu.Lock()
 	defer m.handshakes.mu.Unlock()
@@ -111,9 +109,8 @@ func (m *Membership) doneLocked(server string) bool {
 	return met && !m.handshakes.rolledBack.Load()
 }
 
-// Handshake repeats the handshake with a server before that is asked for its vote, unless the last
-// one was a moment ago. If a virtual machine was rolled back together with its memory, this is how
-// the node learns of it.
+// Handshake repeats the handshake with a server before requesting its vote, unless the last one was very recent. This
+// is how a virtual machine that was reverted together with its memory detects the rollback.
 func (m *Membership) Handshake(server string) {
 	if m.gossip.Load() == nil {
 		return // Raft is not running yet
@@ -123,7 +120,7 @@ func (m *Membership) Handshake(server string) {
 	}
 }
 
-// handshakeLoop makes handshakes with all servers, at once and then every second.
+// handshakeLoop performs a handshake with every server at startup and then every second.
 func (m *Membership) handshakeLoop(ctx context.Context) {
 	for {
 		list := Servers(m.deps.Raft())
@@ -135,7 +132,7 @@ func (m *Membership) handshakeLoop(ctx context.Context) {
 		}
 		calls.Wait()
 		if err := m.saveRuns(); err != nil {
-			m.log.Warn("what the other servers have applied is not noted", "error", err)
+			m.log.Warn("could not store the applied indexes of the other servers", "error", err)
 		}
 		if !Pause(ctx, m.tune.handshakeTick, m.handshakeSignal) {
 			return
@@ -143,8 +140,8 @@ func (m *Membership) handshakeLoop(ctx context.Context) {
 	}
 }
 
-// handshakeWith makes a handshake with a server. After a start it takes two messages: only the second
-// one says that this node has heard of the server's run, without which the server gives no vote.
+// handshakeWith performs a handshake with a server. After a restart it takes two round trips, because only the second
+// confirms that this node has recorded the server's run ID, which the server requires before it votes.
 func (m *Membership) handshakeWith(ctx context.Context, server, addr string) {
 	ctx, cancel := context.WithTimeout(ctx, m.tune.call)
 	defer cancel()
@@ -152,7 +149,7 @@ func (m *Membership) handshakeWith(ctx context.Context, server, addr string) {
 		own, reply := m.newHandshake(server), handshake{}
 		err := m.deps.Peers.Ask(ctx, addr, "meet", own, &reply)
 		if refused, ok := errors.AsType[*wire.PeerError](err); ok && refused.Code == wire.CodeNoHandler {
-			reply, err = handshake{Server: server, Told: true}, nil // an older program, which stores nothing
+			reply, err = handshake{Server: server, Told: true}, nil // the peer runs an older release without handshakes
 		}
 		if reply.Rival != "" {
 			m.handshakeWithCopy(ctx, reply.Rival)
@@ -160,11 +157,11 @@ func (m *Membership) handshakeWith(ctx context.Context, server, addr string) {
 		}
 		if err == nil && reply.Server == server {
 			if m.otherRun(ctx, &reply) != "" {
-				return // that server learns it with its next handshake
+				return // the peer is a clone, and is told so when it initiates a handshake
 			}
 			if m.diverges(&reply) {
 				if own := m.newHandshake(server); own.Leads {
-					_ = m.deps.Peers.Ask(ctx, addr, "meet", own, &reply) // if this is lost, the next handshake repeats it
+					_ = m.deps.Peers.Ask(ctx, addr, "meet", own, &reply) // tell the peer that it diverged from the leader; the next handshake retries on error
 				}
 				return
 			}
@@ -181,7 +178,7 @@ func (m *Membership) handshakeWith(ctx context.Context, server, addr string) {
 	}
 }
 
-// serveHandshake answers a handshake.
+// serveHandshake handles a peer's handshake and returns this node's own.
 func (m *Membership) serveHandshake(ctx context.Context, h handshake) (reply handshake, err error) {
 	if h.Server == m.cfg.NodeID {
 		return m.serveCopy(&h), nil
@@ -201,23 +198,22 @@ func (m *Membership) serveHandshake(ctx context.Context, h handshake) (reply han
 	return m.newHandshake(h.Server), nil
 }
 
-// noteHandshake notes that a handshake with a server was complete: each knows the run of the other.
+// noteHandshake records the time of a completed handshake, after which each side knows the other's run ID.
 func (m *Membership) noteHandshake(server string) {
 	m.handshakes.mu.Lock()
 	defer m.handshakes.mu.Unlock()
 	m.handshakes.last[server] = time.Now()
 }
 
-// freshHandshake reports whether the last complete handshake with a server was a moment ago.
+// freshHandshake reports whether a handshake with server completed within the last half handshakeTick.
 func (m *Membership) freshHandshake(server string) bool {
 	m.handshakes.mu.Lock()
 	defer m.handshakes.mu.Unlock()
 	return time.Since(m.handshakes.last[server]) < m.tune.handshakeTick/2
 }
 
-// newHandshake returns this node's message to a server. While this node may have been rolled back,
-// it says only how far it has applied the log, which shows whether the two have diverged, and
-// nothing that its disk has stored.
+// newHandshake builds this node's handshake message for a server. While this node suspects that it was rolled back, it
+// omits its stored record of the receiver, but still includes its applied state so that divergence can be detected.
 func (m *Membership) newHandshake(server string) handshake {
 	m.handshakes.mu.Lock()
 	defer m.handshakes.mu.Unlock()
@@ -238,7 +234,7 @@ func (m *Membership) newHandshake(server string) handshake {
 	return h
 }
 
-// metLocked returns the last known run of a server, from the disk or newer.
+// metLocked returns the recorded run ID and applied index of a server, preferring values that are not yet persisted.
 func (m *Membership) metLocked(server string) nodeid.Meeting {
 	if now, ok := m.handshakes.unsaved[server]; ok {
 		return now
@@ -246,8 +242,8 @@ func (m *Membership) metLocked(server string) nodeid.Meeting {
 	return m.cfg.Memory.Met(server)
 }
 
-// receive processes a handshake: first what it says about this node, then what it says about the
-// sender.
+// receive checks a handshake for evidence that this node was rolled back, and then records the sender's run ID and
+// applied index.
 func (m *Membership) receive(h *handshake) error {
 	switch last := max(m.deps.Raft().LastIndex(), m.appliedIndex()); {
 	case !h.Told:
@@ -270,14 +266,14 @@ func (m *Membership) receive(h *handshake) error {
 	m.handshakes.unsaved[h.Server], m.handshakes.addresses[h.Server] = now, h.Raft
 	m.handshakes.mu.Unlock()
 	if before.Run == now.Run {
-		return nil // a new applied index is stored with the next round
+		return nil // only the applied index changed, and handshakeLoop persists that later
 	}
 	return m.saveRuns()
 }
 
-// saveRuns stores on disk what has changed since the last time.
+// saveRuns persists the peers' run IDs and applied indexes that changed since the last call.
 func (m *Membership) saveRuns() error {
-	m.handshakes.saving.Lock() // older values must not be written later
+	m.handshakes.saving.Lock() // keeps a concurrent call from overwriting newer values with older ones
 	defer m.handshakes.saving.Unlock()
 	m.handshakes.mu.Lock()
 	met := maps.Clone(m.handshakes.unsaved)
@@ -294,12 +290,12 @@ func (m *Membership) saveRuns() error {
 	return nil
 }
 
-// errSuspected says that this node may have been rolled back.
+// errSuspected indicates that this node's disk may have been rolled back.
 var errSuspected = errors.New("this node may have been rolled back, and does not vote until that is clear")
 
-// suspectRollback notes that a server's record contradicts this node's disk, and ends this node if
-// that is still so a moment later. The server may instead belong to a diverged history: diverges
-// detects that and removes the suspicion.
+// suspectRollback records that a peer's record contradicts this node's disk, and shuts this node down if the suspicion
+// remains after two handshake intervals. The delay lets diverges clear the suspicion if the peer belongs to a diverged
+// history.
 func (m *Membership) suspectRollback(server, why string) error {
 	m.handshakes.mu.Lock()
 	defer m.handshakes.mu.Unlock()
@@ -317,7 +313,7 @@ func (m *Membership) suspectRollback(server, why string) error {
 	return errSuspected
 }
 
-// rolledBack gives this node a new server id and ends it.
+// rolledBack stores a new server ID for the next start and shuts this node down.
 func (m *Membership) rolledBack(why string) error {
 	err := &RolledBackError{Why: why, Server: nodeid.NewServer(m.cfg.NodeID)}
 	m.handshakes.rolledBack.Store(true)

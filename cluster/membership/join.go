@@ -26,7 +26,7 @@ func (m *Membership) joinLoop(ctx context.Context) {
 	reached := map[string]bool{}
 	tried := sync.OnceFunc(func() { close(m.joinTried) })
 	wait := m.tune.joinMin
-	var since time.Time // the first of the failures that still last; zero = all targets were reached
+	var since time.Time // start of the current streak of failures; zero if all targets were reached
 	for {
 		if m.list.Load() == nil || m.addressChanged(ctx) {
 			if err := m.restartGossip(ctx); err != nil {
@@ -54,9 +54,8 @@ func (m *Membership) joinLoop(ctx context.Context) {
 			}
 			continue
 		}
-		// The signal does not end this pause: otherwise frequent changes of the roster would make
-		// this a busy loop. The random part keeps nodes that were started together from connecting
-		// at the same time.
+		// Ignore joinSignal during the backoff, because frequent roster changes would turn this into a busy loop.
+		// Jitter keeps nodes that started together from connecting simultaneously.
 		if !Pause(ctx, wait/2+rand.N(wait), nil) {
 			return
 		}
@@ -64,22 +63,21 @@ func (m *Membership) joinLoop(ctx context.Context) {
 	}
 }
 
-// secretFaults are memberlist's errors when two nodes have different secrets. It has no types for
-// them.
+// secretFaults are substrings of the untyped errors that memberlist returns when two nodes have different secrets.
 var secretFaults = []string{"no installed keys could decrypt", "encryption is not configured", "remote state is not encrypted"}
 
-// logJoinFailure logs why a gossip address is not reached. A wrong secret is a warning at once. An
-// address of -join is one after a while, if it is not known to be that of a server: the leader
-// warns of servers.
+// logJoinFailure logs why a gossip address is unreachable. A secret mismatch is a warning immediately. An unreachable
+// -join address becomes a warning after a while, unless it belongs to a known server, which the leader warns about.
 func (m *Membership) logJoinFailure(target string, err error, silent time.Duration) {
 	wrong := func(fault string) bool { return strings.Contains(err.Error(), fault) }
 	switch {
 	case slices.ContainsFunc(secretFaults, wrong):
-		// The address is an error, because those don't tell lines apart: one wrong secret is one line.
+		// Log the address as an error value, which log deduplication ignores, so that one wrong secret produces one
+		// warning.
 		m.log.Warn("not allowed to join: the node there has another cluster secret", "address", errors.New(target),
 			"hint", "give all nodes of a cluster the same -secret-file")
 	case silent >= m.tune.patience && slices.Contains(m.cfg.Join, target) && !slices.Contains(m.missing(nil), target):
-		m.log.Warn("an address of -join is not reached", "address", target, "error", err,
+		m.log.Warn("a -join address is unreachable", "address", target, "error", err,
 			"hint", "start the node there, or remove the address from -join")
 	default:
 		m.log.Debug("gossip address not reached", "address", target, "error", err)
@@ -124,10 +122,9 @@ func (m *Membership) missing(alive []instance) []string {
 	return list
 }
 
-// join exchanges all membership data with the nodes at a gossip address. A name may resolve to many
-// nodes. Some may have found each other while the others have, too, so this node joins all that it
-// does not know to be alive. It returns nil when at least one is there, even if that is this node.
-// memberlist would look up the name without a context, so it gets plain addresses.
+// join exchanges gossip state with the nodes at target. A host name may resolve to many nodes, which may have formed
+// separate gossip groups, so join contacts every one that is not known to be alive. It succeeds if at least one is
+// reachable, even this node itself. It resolves the name itself, because memberlist's lookup cannot be cancelled.
 func (m *Membership) join(ctx context.Context, target string) error {
 	addrs, err := m.lookupAll(ctx, target, netip.Addr{})
 	if err != nil {
@@ -153,7 +150,7 @@ func (m *Membership) join(ctx context.Context, target string) error {
 			return nil
 		}
 		_, err := list.Join([]string{a.String()})
-		return cmp.Or(errors.Unwrap(err), err) // memberlist wraps the error in a list of one
+		return cmp.Or(errors.Unwrap(err), err) // unwrap memberlist's single-element multierror
 	})
 	if slices.Contains(errs, nil) {
 		return nil

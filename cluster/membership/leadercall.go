@@ -14,10 +14,10 @@ import (
 	"cairn/internal/nodeid"
 )
 
-// Requests of operators to change the cluster. Any node accepts them; the leader carries them out.
+// This file routes operator requests that change the cluster. Any node accepts them and forwards them to the leader.
 
-// retry repeats try until it succeeds or is refused, across changes of leadership, as long as ctx
-// lasts. After an *UnknownError an attempt may have succeeded.
+// retry repeats try across leader changes until it succeeds, fails permanently or ctx is done. It returns an
+// *UnknownError if an attempt may have taken effect.
 func (m *Membership) retry(ctx context.Context, try func() error) error {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
@@ -41,20 +41,21 @@ func (m *Membership) retry(ctx context.Context, try func() error) error {
 	}
 }
 
-// request is the body of a call with which an operator's request reaches the leader.
+// request is the body of an RPC that forwards an operator request to the leader.
 type request interface {
-	// with returns a context for work on behalf of the asker.
+	// with returns a context that carries the identity of the requesting client.
 	with(ctx context.Context) context.Context
 }
 
-// handleRequest registers the call of a request; here carries it out if this node leads.
+// handleRequest registers here as the RPC handler that executes a forwarded operator request on the leader.
 func handleRequest[In request](m *Membership, name string, here func(context.Context, In) error) {
 	wire.HandleJSON(m.deps.Server, name, func(ctx context.Context, call In) (done struct{}, err error) {
 		return done, wire.Coded(here(call.with(ctx), call))
 	})
 }
 
-// atLeader runs here if this node leads. Otherwise it calls the leader.
+// atLeader executes an operator request on the leader: by calling the function here if this node is the leader, and
+// otherwise through the named RPC.
 func atLeader[In request](ctx context.Context, m *Membership, name string, call In, here func(context.Context, In) error) error {
 	r := m.deps.Raft()
 	addr, leader := r.LeaderWithID()
@@ -70,16 +71,16 @@ func atLeader[In request](ctx context.Context, m *Membership, name string, call 
 	refused, unsent := (*wire.PeerError)(nil), (*wire.NotSentError)(nil)
 	switch {
 	case errors.As(err, &refused) && refused.Code == wire.CodeNoHandler:
-		return wire.NotPossible("the leader, %s, runs an older program: upgrade it first", nodeid.Of(string(leader)))
+		return wire.NotPossible("the leader, %s, runs an older release: upgrade it first", nodeid.Of(string(leader)))
 	case err == nil || errors.As(err, &refused):
 		return wire.Decoded(err)
 	case errors.As(err, &unsent):
-		return fmt.Errorf("%w: %w", wire.ErrNotLeader, err) // a new leader will be known soon
+		return fmt.Errorf("%w: %w", wire.ErrNotLeader, err) // retryable: the leader is unreachable, so a new one should be elected soon
 	}
 	return fmt.Errorf("%w: %w", wire.ErrUndecided, err)
 }
 
-// asker is the part of a call that says on whose behalf a node calls the leader.
+// asker identifies the client on whose behalf a node forwards a request to the leader.
 type asker struct {
 	By uint64 `json:"by,omitempty"` // number of the client's token, as in event.Append
 }
@@ -90,8 +91,8 @@ func (a asker) with(ctx context.Context) context.Context {
 	return access.With(ctx, &access.Caller{Number: a.By})
 }
 
-// proposeEvent writes an event to the log if this node leads. An event that changes nothing is a
-// success, too.
+// proposeEvent appends a system event. It works only on the leader. An event that changes nothing also counts as a
+// success.
 func (m *Membership) proposeEvent(ctx context.Context, stream, typ string, body any) error {
 	c, err := event.SystemCommand(stream, typ, body)
 	if err != nil {

@@ -7,11 +7,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// caughtUp is how many entries a non-voter may be behind to become a voter.
+// caughtUp is the maximum lag, in Raft entries, at which a non-voter may be promoted.
 const caughtUp = 64
 
-// Lead keeps Raft's configuration in line with the members, checks the clock and the disk, and
-// raises the cluster version, as long as this node leads.
+// Lead runs the leader's maintenance loop until ctx is done. It reconciles the Raft configuration with the members,
+// checks the clock and the disk, and raises the cluster version.
 func (m *Membership) Lead(ctx context.Context) {
 	m.leading.Store(true)
 	defer m.leading.Store(false)
@@ -30,7 +30,7 @@ func (m *Membership) Lead(ctx context.Context) {
 		m.checkStandby(ctx)
 		m.countNear(seen, near)
 		if err := m.noteSize(ctx); err != nil && ctx.Err() == nil {
-			m.log.Warn("size of the cluster not written to the log", "error", err)
+			m.log.Warn("could not record the cluster size in the log", "error", err)
 		}
 		busy := m.reconcile(ctx, seen, near)
 		if err := m.raiseVersion(ctx, seen); err != nil && ctx.Err() == nil {
@@ -55,8 +55,8 @@ func (m *Membership) checkClock(ctx context.Context) {
 	m.handOver(ctx, m.clock.wrong()...)
 }
 
-// checkRemoval transfers leadership if the log says that this node is removed: a leader can't
-// remove itself from the configuration.
+// checkRemoval transfers leadership if the event log records this node's removal, because the leader never removes
+// itself from the configuration.
 func (m *Membership) checkRemoval(ctx context.Context) {
 	if m.deps.Log.Removed(m.cfg.NodeID) && m.votes(m.cfg.NodeID) {
 		m.handOver(ctx)
@@ -71,10 +71,10 @@ func (m *Membership) handOver(ctx context.Context, not ...string) {
 	}
 }
 
-// countNear counts, for each non-voter, the polls in a row in which it had almost caught up with
-// what was there when it was asked. Other nodes may have delayed the poll since. Two numbers must
-// be near: Raft's index says that entries were handed to the state machine, and the command's index
-// that they were applied.
+// countNear counts, for each non-voter, the consecutive polls in which it had nearly caught up. It compares against the
+// leader's indexes from before the RPC, because slow nodes may have delayed the poll. Two indexes must be close: Raft's
+// applied index shows that entries were queued for the state machine, and the command index that they were actually
+// applied.
 func (m *Membership) countNear(seen poll, near map[string]int) {
 	for _, s := range seen.servers {
 		id := string(s.ID)
@@ -87,9 +87,8 @@ func (m *Membership) countNear(seen poll, near map[string]int) {
 	}
 }
 
-// reconcile makes the changes that this poll calls for, one after the other. Each is planned from
-// the configuration that the one before has left. It reports whether more changes are likely to
-// follow soon.
+// reconcile applies the configuration changes that a poll calls for, one at a time, replanning after each. It reports
+// whether more changes are likely to follow soon.
 func (m *Membership) reconcile(ctx context.Context, seen poll, near map[string]int) (busy bool) {
 	failed := map[change]bool{}
 	for m.changer.Acquire(ctx, 1) == nil {
@@ -104,7 +103,7 @@ func (m *Membership) reconcile(ctx context.Context, seen poll, near map[string]i
 		if err != nil {
 			failed[next] = true
 			if ctx.Err() == nil {
-				m.log.Warn("change of servers failed", "change", string(next.kind), "server", next.id, "error", err)
+				m.log.Warn("raft configuration change failed", "change", string(next.kind), "server", next.id, "error", err)
 			}
 			continue
 		}
@@ -113,7 +112,7 @@ func (m *Membership) reconcile(ctx context.Context, seen poll, near map[string]i
 	return false
 }
 
-// clusterState collects what the next change depends on.
+// clusterState gathers the inputs for planning the next configuration change.
 func (m *Membership) clusterState(list []raft.Server, seen poll, near map[string]int) *clusterState {
 	o := &clusterState{
 		self: m.cfg.NodeID, list: list, size: m.deps.Log.Size(),
@@ -137,8 +136,8 @@ func (m *Membership) clusterState(list []raft.Server, seen poll, near map[string
 	return o
 }
 
-// mayAdd reports whether a node that is alive in gossip may become a server. It must answer a call,
-// have this cluster's log or none, and know the cluster version in force.
+// mayAdd reports whether a live gossip member may be added to the Raft configuration. It must have responded to the
+// poll, have this cluster's log ID or none, and support the active cluster version.
 func (m *Membership) mayAdd(list []raft.Server, i instance, seen poll) bool {
 	a, ok := seen.answers[i.ID]
 	if _, listed := FindServer(list, i.ID); listed || !ok || a.Run != i.Run || m.deps.Log.Removed(i.ID) {
@@ -154,8 +153,8 @@ func (m *Membership) mayAdd(list []raft.Server, i instance, seen poll) bool {
 		})
 		return false
 	}
-	// It may have entries but no log id: then a cluster has added it, and it has not applied the
-	// log's first event yet. It was this cluster if its configuration has one of these servers.
+	// A node can have Raft entries but no log ID if a cluster added it and it has not applied the first event yet. It
+	// belongs to this cluster if its configuration shares a server with ours.
 	ours := a.LogID == own || a.LogID == "" && (a.LastIndex == 0 || slices.ContainsFunc(a.Servers, func(id string) bool {
 		_, ok := FindServer(list, id)
 		return ok

@@ -21,19 +21,18 @@ import (
 	"cairn/event"
 )
 
-// Membership is the half of a node that knows the other nodes. Gossip only proposes: it says which
-// nodes seem to be alive, and where. What counts is decided by calls to the nodes themselves
-// (forming a cluster, telling two nodes of one id apart) and by Raft and the log (which nodes are
-// members or were removed).
+// Membership tracks a node's peers and manages the Raft configuration. Gossip only suggests which nodes are alive and
+// where. Direct RPCs decide bootstrapping and duplicate IDs, and Raft and the event log decide which nodes are members
+// or were removed.
 //
-// Several loops run from Start to Close, and Lead runs while this node leads. Each waits only with
-// its context.
+// Several background loops run from Start to Close, and Lead runs while this node is the leader. Each returns when its
+// context is cancelled.
 type Membership struct {
 	cfg  *Config
 	deps Deps
 	log  *slog.Logger
 	tune tuning
-	dns  func(ctx context.Context, network, host string) ([]netip.Addr, error) // looks up names
+	dns  func(ctx context.Context, network, host string) ([]netip.Addr, error) // resolves host names
 	run  string                                                                // run ID: random, new with each start
 
 	roster    *roster
@@ -44,38 +43,38 @@ type Membership struct {
 	// Signals that wake the loops. A change of the roster sends most of them.
 	duplicatesSignal, joinSignal, bootstrapSignal, pollSignal, leaderSignal, handshakeSignal signal
 
-	list      atomic.Pointer[memberlist.Memberlist] // nil before start, and while this node moves
-	keyring   atomic.Pointer[memberlist.Keyring]    // its keys; nil without a secret
-	cancel    context.CancelFunc                    // ends the loops; set by Start before any runs
+	list      atomic.Pointer[memberlist.Memberlist] // nil before Start and while gossip restarts at a new address
+	keyring   atomic.Pointer[memberlist.Keyring]    // gossip encryption keys; nil without a secret
+	cancel    context.CancelFunc                    // stops the background loops; set by Start before they run
 	loops     sync.WaitGroup
 	gossip    atomic.Pointer[string] // this node's gossip address, nil before Start
 	closed    atomic.Bool
-	instances atomic.Int32 // how often this run has joined the gossip
-	leading   atomic.Bool  // Lead runs, and polls the nodes
+	instances atomic.Int32 // number of times this process has joined the gossip
+	leading   atomic.Bool  // Lead is running and polls the nodes instead of pollLoop
 
 	handshakes handshakes
 	upgrade    upgrade
 	allowance  allowance
 
-	diskFull atomic.Pointer[wire.DiskFullError] // why appends are refused; nil = they are not
-	disks    atomic.Pointer[polledDisks]        // as of the last poll; nil = there was none
-	formless atomic.Pointer[string]             // why there is no cluster yet; nil = nothing was tried
+	diskFull atomic.Pointer[wire.DiskFullError] // error with which appends are rejected; nil if there is enough space
+	disks    atomic.Pointer[polledDisks]        // disk space at the last status poll; nil before the first
+	formless atomic.Pointer[string]             // why the last bootstrap attempt failed; nil if none has failed
 
-	succeeded atomic.Pointer[succession] // nil = no standby is known to have become a cluster
+	succeeded atomic.Pointer[succession] // set if one of this cluster's standbys was recovered as a new cluster
 
 	joinTried chan struct{} // closed when each address of -join was tried once
 
-	removed  atomic.Bool  // other nodes say that this node was removed permanently
-	joinedUp atomic.Bool  // awaitedNodes has returned nil, and always will
+	removed  atomic.Bool  // a peer reported that this node was permanently removed
+	joinedUp atomic.Bool  // set permanently once this node need not wait for others to join after a restore
 	removals atomic.Int32 // calls of Remove in progress
 
 	mu     sync.Mutex
-	seen   map[string]answer    // last answer of each server; under mu
-	joined map[string]bool      // gossip addresses to which -join has resolved; under mu
-	silent map[string]time.Time // since when servers do not answer, by id; under mu
+	seen   map[string]answer    // last status response of each server; guarded by mu
+	joined map[string]bool      // gossip addresses to which -join has resolved; guarded by mu
+	silent map[string]time.Time // when each unreachable server stopped responding; guarded by mu
 }
 
-// New registers the calls from other nodes and starts nothing.
+// New creates a Membership and registers its RPC handlers. It starts no goroutines.
 func New(cfg *Config, deps Deps) (*Membership, error) {
 	if err := checkStandbyVersion(cfg, deps.Log); err != nil {
 		return nil, err
@@ -109,15 +108,14 @@ func New(cfg *Config, deps Deps) (*Membership, error) {
 	if err := m.bootstrap.load(); err != nil {
 		return nil, err
 	}
-	// A node that has only exchanged handshakes, perhaps with a cluster that no longer exists, has
-	// nothing of its log and is free to join another one.
+	// A node may have adopted a log ID from a mere connection handshake, perhaps with a cluster that no longer exists.
+	// It has no data from that log, so it is free to join another.
 	if cfg.Fresh && m.bootstrap.promise == nil && deps.Log.LogID() == "" && cfg.Memory.LogID() != "" {
 		if err := cfg.Memory.ForgetLogID(); err != nil {
 			return nil, fmt.Errorf("forget the log of which this node has no entry: %w", err)
 		}
 	}
-	// The profile is measured with a log id of full length, so that it still fits when the node
-	// gets one.
+	// Check the gossip profile's size with a full-length log ID, so that it still fits once the node has one.
 	full := m.profile()
 	full.Parent, full.LogID = "", "00000000-0000-0000-0000-000000000000"
 	if size := len(full.encode()); size > memberlist.MetaMaxSize {
@@ -134,11 +132,11 @@ func New(cfg *Config, deps Deps) (*Membership, error) {
 	return m, nil
 }
 
-// addressed is the request of a call that only one node may answer.
+// addressed is an RPC request that specifies its intended receiver.
 type addressed interface{ receiver() string }
 
-// handle registers a call that is meant for one node. Any other node refuses it, and so does this one
-// before its Raft runs.
+// handle registers an RPC handler that rejects requests intended for another node, and all requests before Raft is
+// running.
 func handle[In addressed, Out any](m *Membership, name string, serve func(context.Context, In) (Out, error)) {
 	wire.HandleJSON(m.deps.Server, name, func(ctx context.Context, in In) (out Out, err error) {
 		if to := in.receiver(); to != m.cfg.NodeID {
@@ -155,7 +153,7 @@ func handle[In addressed, Out any](m *Membership, name string, serve func(contex
 func (m *Membership) Start(ctx context.Context) error {
 	m.roster.setLogID(m.LogID())
 	m.upgrade.begin(m.deps.Raft().CurrentTerm())
-	// Only Close ends the loops, not the context of Start.
+	// Detach from the context of Start, so that only Close stops the loops.
 	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	if err := m.enterGossip(ctx, lifetime); err != nil {
 		cancel()
@@ -168,8 +166,7 @@ func (m *Membership) Start(ctx context.Context) error {
 	return nil
 }
 
-// Close ends the loops, which use the gossip, tells the other nodes that this node leaves, and ends
-// the gossip.
+// Close stops the background loops, which use the gossip, and then leaves the gossip and shuts it down.
 func (m *Membership) Close() error {
 	if m.cancel == nil || m.closed.Swap(true) {
 		return nil
@@ -191,7 +188,7 @@ func (m *Membership) rosterChanged() {
 	m.leaderSignal.notify()
 }
 
-// Address returns where a member's Raft listener is, as gossip knows it.
+// Address returns a member's Raft address according to gossip.
 func (m *Membership) Address(id raft.ServerID) (raft.ServerAddress, bool) {
 	i, ok := m.roster.get(string(id))
 	if !ok || i.Raft == "" {
@@ -200,8 +197,8 @@ func (m *Membership) Address(id raft.ServerID) (raft.ServerAddress, bool) {
 	return raft.ServerAddress(i.Raft), true
 }
 
-// LogID returns the id of the log that this node belongs to, "" if it belongs to none yet. A node
-// belongs to a log before it has any of its events.
+// LogID returns the ID of the log that this node belongs to, or "" if there is none yet. A node adopts a log ID before
+// it receives any events.
 func (m *Membership) LogID() string {
 	if id := m.deps.Log.LogID(); id != "" {
 		return id
@@ -209,12 +206,11 @@ func (m *Membership) LogID() string {
 	return m.cfg.Memory.LogID()
 }
 
-// Bind binds this node, which has no log yet, to the log of a node that connects to it. This is
-// permanent, unless the node has taken no vote and no entry of that log at its next start. Bind is
-// called before anything is taken.
+// Bind makes a node without a log adopt logID, before it accepts anything from a peer of that log. This is permanent,
+// unless the node still has no Raft state at its next start.
 func (m *Membership) Bind(logID string) error {
 	bound := m.bootstrap.promised()
-	founds := bound != nil && bound.LogID != "" // then it doesn't matter where -join leads
+	founds := bound != nil && bound.LogID != "" // a bootstrap promise takes precedence over the -join addresses
 	if founds && bound.LogID != logID {
 		return fmt.Errorf("this node has promised to form log %s, not %s", bound.LogID, logID)
 	}
@@ -229,14 +225,14 @@ func (m *Membership) Bind(logID string) error {
 	return m.cfg.Memory.SetLogID(logID)
 }
 
-// joinLogs returns the ids of the logs to which -join leads. Clusters that have met stay in
-// one gossip, where the leader of each would take an empty node in. After a start it waits a moment,
-// until each address of -join was tried; known is false if that takes longer.
+// joinLogs returns the log IDs of the nodes at the -join addresses. They identify the intended cluster when two
+// clusters share a gossip group and both leaders would add an empty node. After startup it waits briefly until each
+// address has been tried. known is false if that times out.
 func (m *Membership) joinLogs() (logs []string, known bool) {
 	if logs = m.joinedLogs(); len(logs) > 0 {
 		return logs, true
 	}
-	wait := time.NewTimer(m.tune.call / 2) // the other node waits for an answer no longer than tune.call
+	wait := time.NewTimer(m.tune.call / 2) // stay well within the peer's RPC timeout
 	defer wait.Stop()
 	select {
 	case <-m.joinTried:
@@ -259,12 +255,11 @@ func (m *Membership) joinedLogs() (logs []string) {
 	return logs
 }
 
-// NodeHost ends the host name of URLs that only nodes can reach, at each other's Raft address.
+// NodeHost is the suffix of pseudo host names in URLs that only nodes can reach, through the peer's Raft address.
 const NodeHost = ".cairn-node.invalid"
 
-// Peers returns URLs at which nodes send requests to the other live members, by id. For programs
-// that accept such requests only from nodes, the host is the id and NodeHost. Older programs take them
-// where clients connect.
+// Peers returns the base URLs for HTTP requests to the other live members, by ID. The host is the server ID followed by
+// NodeHost, except for older releases, which serve these requests on their client port.
 func (m *Membership) Peers() map[string]string {
 	urls := make(map[string]string)
 	for _, i := range m.roster.alive() {
@@ -292,11 +287,11 @@ func (m *Membership) HTTPURL(id string) string {
 	return m.seen[id].HTTP
 }
 
-// slowAge is how old a follower's last answer may be to count when entries are dropped. The leader
-// asks once a second.
+// slowAge is the maximum age of a server's last status response for it to count as alive, for example in log
+// compaction. The leader polls once a second.
 const slowAge = 3 * time.Second
 
-// Answers reports whether a server has answered lately.
+// Answers reports whether a server has responded to a status RPC within slowAge.
 func (m *Membership) Answers(id raft.ServerID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -326,20 +321,20 @@ func (m *Membership) Slowest() uint64 {
 	return least
 }
 
-// ClockStamp returns the leader's time, kept near the voters' median.
+// ClockStamp issues the timestamp for a new entry, kept near the median of the voters' clocks.
 func (m *Membership) ClockStamp() int64 { return m.clock.stamp(m.deps.Log.Time()) }
 
 // LogTime returns the time that an entry would get now.
 func (m *Membership) LogTime() int64 { return m.clock.logTime(m.deps.Log.Time()) }
 
-// Clock returns this node's time, kept near the voters' median, or 0.
+// Clock returns this node's time, clamped to near the median of the voters' clocks, or 0 if that median is unknown.
 func (m *Membership) Clock() int64 { return m.clock.wall() }
 
-// selfLoop updates what gossip says about this node, and ends the node when it was removed and the
-// others no longer need its vote. A call of Remove on this node gets its answer first.
+// selfLoop keeps this node's gossip profile current. It also shuts the node down once it has been removed and is no
+// longer a voter, after letting any local Remove call respond.
 func (m *Membership) selfLoop(ctx context.Context) {
-	logID := ""   // as the roster knows it
-	ends := false // the last look found that it may end
+	logID := ""   // the log ID last passed to the roster
+	ends := false // the previous iteration already found that the node may shut down
 	for {
 		removed := m.removed.Load() || m.deps.Log.Removed(m.cfg.NodeID) && !m.votes(m.cfg.NodeID)
 		mayEnd := removed && m.removals.Load() == 0
@@ -376,5 +371,5 @@ func (m *Membership) publishProfile() {
 	}
 }
 
-// errNotReady answers calls that come before this node's Raft runs.
+// errNotReady is returned for RPCs that arrive before this node's Raft is running.
 var errNotReady = errors.New("node is starting")

@@ -11,48 +11,47 @@ import (
 	"cairn/internal/nodeid"
 )
 
-// The leader keeps Raft's configuration in line with the cluster: which server becomes or stays a
-// voter, which one is added, and which one is removed because it is dead (remove.go). A dead voter is
-// replaced after ReplaceAfter (config.go), which is ten minutes unless -replace-after says otherwise.
+// This file plans the leader's changes to the Raft configuration: which servers to add, promote or demote, and which to
+// remove as dead (remove.go). A dead voter is replaced after Config.ReplaceAfter (-replace-after, ten minutes by
+// default).
 //
-// A cluster has a wanted number of voters, its size. All other nodes are non-voters: they have all
-// data and no vote. When a voter is dead and a non-voter has caught up, the leader first removes
-// the dead voter and then promotes the non-voter. In the other order, a failure of the non-voter
-// between the two changes could leave too few voters to decide anything. A dead server that comes
-// back is a non-voter. A node that comes back with an empty disk is a new server, and gets the seat
-// of its old one.
+// A cluster has a target number of voters, its size. All other nodes are non-voters, which replicate all data. When a
+// voter is dead and a non-voter has caught up, the leader first removes the dead voter and then promotes the non-voter.
+// In the opposite order, a failure of the new voter between the two changes could lose the quorum. A dead server that
+// returns becomes a non-voter. A node that returns with an empty disk has a new server ID, and has priority to replace
+// its old server as a voter.
 //
-// The next change depends only on what the leader sees, and not on its own earlier changes. So
-// another leader can continue at any point.
+// The next change depends only on the observed state, not on earlier changes, so a new leader can take over at any
+// point.
 
-// usualSize is the size of a cluster whose log does not record one. That is so if three nodes
-// formed the cluster, or a single node that others join later.
+// usualSize is the target number of voters if the log does not record one, which is the case for clusters bootstrapped
+// by one or three nodes.
 const usualSize = 3
 
 // serverState is what the leader knows about a server, whether it is in the configuration or not.
 type serverState struct {
-	addr        string        // its address in gossip; "" = gossip does not report it alive
-	answers     bool          // it answered the last poll
-	noHandshake bool          // but there was no handshake with the leader: it accepts no entries, and may have been rolled back
-	near        bool          // it has caught up, as a voter must have
-	silent      time.Duration // time since its last answer
-	removed     bool          // removed permanently, as the log says
-	welcome     bool          // it is not in the configuration, and may be added
-	standby     bool          // it must not become a voter (standby.go)
+	addr        string        // the server's Raft address from gossip; "" if gossip does not report it alive
+	answers     bool          // the server responded to the last status poll
+	noHandshake bool          // the server has no handshake with the leader, so it rejects entries and may have been rolled back
+	near        bool          // the server has caught up enough to be promoted
+	silent      time.Duration // how long the server has been unreachable
+	removed     bool          // the event log records the server's permanent removal
+	welcome     bool          // the server is not in the configuration and may be added
+	standby     bool          // the server must never be promoted (standby.go)
 }
 
-// clusterState is what the next change depends on.
+// clusterState is the input for planning the next Raft configuration change.
 type clusterState struct {
 	self     string
 	list     []raft.Server // the committed configuration
-	size     int           // 0 = the log does not say
-	gone     time.Duration // after which a silent server is dead if another one has taken its place
-	patience time.Duration // after which any silent server is dead
+	size     int           // target number of voters; 0 if the log does not record one
+	gone     time.Duration // time until an unreachable server counts as dead if it already has a replacement
+	patience time.Duration // time until any unreachable server counts as dead
 	nodes    map[string]serverState
 }
 
-// next returns the first change that is needed, if any. It skips changes that failed before, and
-// those that would leave too few live voters to decide the next one.
+// next returns the highest-priority configuration change that is needed, if any. It skips changes that have failed and
+// those that would leave no live quorum.
 func (o *clusterState) next(failed map[change]bool) (change, bool) {
 	for _, wanted := range []func() []change{
 		o.removals, o.moves, o.votingStandbys, o.promotions, o.demotions, o.deadVoters, o.deadNonVoters, o.additions,
@@ -66,7 +65,7 @@ func (o *clusterState) next(failed map[change]bool) (change, bool) {
 	return change{}, false
 }
 
-// removals remove the servers that the log calls removed.
+// removals returns changes that remove the servers whose removal is recorded in the event log.
 func (o *clusterState) removals() (list []change) {
 	for _, s := range o.list {
 		if id := string(s.ID); o.nodes[id].removed && id != o.self {
@@ -76,7 +75,7 @@ func (o *clusterState) removals() (list []change) {
 	return list
 }
 
-// moves change the addresses of servers that have moved.
+// moves returns address updates for the servers whose gossip address differs from the configured one.
 func (o *clusterState) moves() (list []change) {
 	for _, s := range o.list {
 		if addr := o.nodes[string(s.ID)].addr; addr != "" && addr != string(s.Address) {
@@ -86,7 +85,7 @@ func (o *clusterState) moves() (list []change) {
 	return list
 }
 
-// promotions fill free seats of voters.
+// promotions returns the possible promotions if there are fewer voters than the target.
 func (o *clusterState) promotions() []change {
 	if o.voters() >= o.wantedVoters() {
 		return nil
@@ -94,8 +93,8 @@ func (o *clusterState) promotions() []change {
 	return o.promotable()
 }
 
-// promotable returns the promotions of non-voters that could be voters at once. Those come first whose
-// node has another server in the configuration: the free seat was that server's.
+// promotable returns promotions for the non-voters that are ready to vote. A node whose former server ID is still in
+// the configuration comes first, so that it regains its own vote.
 func (o *clusterState) promotable() []change {
 	var returned, others []change
 	for _, s := range o.list {
@@ -113,16 +112,16 @@ func (o *clusterState) promotable() []change {
 	return append(returned, others...)
 }
 
-// mayVote reports whether a non-voter could be a voter at once.
+// mayVote reports whether a non-voter is ready for promotion.
 func (n serverState) mayVote() bool {
 	return n.answers && !n.noHandshake && n.near && !n.removed && !n.standby
 }
 
-// sameNode reports whether two ids are those of different servers of one node.
+// sameNode reports whether a and b are different server IDs of the same node, as after a disk replacement.
 func sameNode(a, b string) bool { return a != b && nodeid.Of(a) == nodeid.Of(b) }
 
-// demotions take votes away if there are more voters than wanted: first from servers that do not
-// answer, then from the newest, and never from the leader.
+// demotions returns the possible demotions if there are more voters than the target: unresponsive servers first, then
+// the newest, and never the leader.
 func (o *clusterState) demotions() (list []change) {
 	if o.voters() <= o.wantedVoters() {
 		return nil
@@ -137,7 +136,7 @@ func (o *clusterState) demotions() (list []change) {
 	return list
 }
 
-// additions add live servers that may join, as non-voters.
+// additions returns changes that add eligible live nodes as non-voters.
 func (o *clusterState) additions() (list []change) {
 	for id, n := range o.nodes {
 		if n.welcome && !o.listed(id) {
@@ -148,10 +147,9 @@ func (o *clusterState) additions() (list []change) {
 	return list
 }
 
-// freeing returns c, or the change that must come before it. Raft refuses a configuration that has
-// one address twice. But a node whose disk was lost comes back at its old address as a new server.
-// Once gossip reports the old one as dead, it gets an address that no node can have. If it comes
-// back elsewhere, its address changes again.
+// freeing returns c, or the change that must first free c's address. Raft rejects duplicate addresses, but a node that
+// lost its disk returns at its old address with a new server ID. Once gossip reports the old server as dead, that
+// server gets a placeholder address, which is updated again if it returns elsewhere.
 func (o *clusterState) freeing(c change) []change {
 	for _, s := range o.list {
 		if id := string(s.ID); string(s.Address) == c.addr && id != c.id {
@@ -164,10 +162,10 @@ func (o *clusterState) freeing(c change) []change {
 	return []change{c}
 }
 
-// vacant is an address that no node can have (RFC 6761).
+// vacant returns a placeholder address that never resolves (RFC 6761).
 func vacant(id string) string { return id + ".invalid:0" }
 
-// catchingUp reports whether a non-voter is still catching up that may then become a voter.
+// catchingUp reports whether any live non-voter other than a standby is still catching up.
 func (o *clusterState) catchingUp() bool {
 	return slices.ContainsFunc(o.list, func(s raft.Server) bool {
 		n := o.nodes[string(s.ID)]
@@ -187,15 +185,14 @@ func (o *clusterState) listed(id string) bool {
 	return ok
 }
 
-// safe reports whether a majority of the voters can decide, before a change and after it. Raft
-// already counts the majority for a change by the new configuration. Without one the change would
-// never be committed, and neither would anything after it.
+// safe reports whether c leaves the voters unchanged, or there is a live quorum both before and after it. Raft commits
+// a change by the new configuration's quorum, so without one neither the change nor any later entry could commit.
 func (o *clusterState) safe(c change) bool {
 	list := c.on(o.list)
 	return slices.Equal(voters(list), voters(o.list)) || o.decides(o.list) && o.decides(list)
 }
 
-// decides reports whether a majority of a configuration's voters answers and accepts entries.
+// decides reports whether a quorum of the voters in list is responding and accepting entries.
 func (o *clusterState) decides(list []raft.Server) bool {
 	alive := 0
 	for _, id := range voters(list) {

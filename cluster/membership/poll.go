@@ -46,12 +46,12 @@ func (m *Membership) pollAll(ctx context.Context) poll {
 	return seen
 }
 
-// checkRemoved notes if another node says that this one was removed. A node that was down at that
-// time gets nothing from Raft any more, so the others must tell it.
+// checkRemoved records whether a peer reports this node as removed. A node that was down during its removal no longer
+// receives Raft entries, so it can learn of it only this way.
 func (m *Membership) checkRemoved(answers map[string]answer) {
 	own := m.LogID()
 	for id, a := range answers {
-		// As long as it is a voter, the others need it to change the configuration.
+		// While this node is still a voter, the others may need it to commit the configuration change.
 		if id != m.cfg.NodeID && a.LogID != "" && a.Removed && !a.Voter && (own == "" || own == a.LogID) {
 			m.removed.Store(true)
 		}

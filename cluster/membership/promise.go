@@ -8,18 +8,16 @@ import (
 	"sync"
 )
 
-// promise binds a node to take part in forming one cluster, and no other. It is stored from then until
-// the node has its first entry. The JSON members keep the names of the first release.
+// promise is a node's durable commitment to take part in one bootstrap attempt and no other. It is stored until the
+// node has its first Raft entry. The JSON field names must stay compatible with the first release.
 type promise struct {
 	Coordinator string         `json:"coordinator"`   // id of the node that may write the first configuration
-	Attempt     string         `json:"attempt"`       // random; tells the coordinator's attempts apart
-	LogID       string         `json:"log,omitempty"` // of the new log; "" if one of the nodes runs a program that ignores it
-	Servers     []listedServer `json:"servers"`       // by id
-	// Over lists attempts that can't succeed any more, because most of their servers take
-	// part in this one.
+	Attempt     string         `json:"attempt"`       // random ID that distinguishes the coordinator's attempts
+	LogID       string         `json:"log,omitempty"` // ID of the new log; "" if any node runs a release that ignores this field
+	Servers     []listedServer `json:"servers"`       // the founding members, sorted by ID
+	// Over lists the earlier attempts that this one supersedes, because a majority of their servers take part in it.
 	Over []string `json:"over,omitempty"`
-	// Former is the promise that this one replaced because it was over. It counts
-	// again if this attempt fails.
+	// Former is the superseded promise that this one replaced. It is reinstated if this attempt fails.
 	Former *promise `json:"former,omitempty"`
 }
 
@@ -29,24 +27,24 @@ type listedServer struct {
 	Addr string `json:"addr"`
 }
 
-// PromiseStore keeps a node's promise, as one value.
+// PromiseStore persists a node's bootstrap promise as a single opaque value.
 type PromiseStore interface {
 	// Load returns the value, nil if there is none.
 	Load() ([]byte, error)
-	// Save returns when the value is durable; nil removes it.
+	// Save durably stores b, or deletes the value if b is nil.
 	Save(b []byte) error
 }
 
-// bootstrapState is what a node knows about forming a cluster.
+// bootstrapState is a node's state in the bootstrap protocol, as both participant and coordinator.
 type bootstrapState struct {
 	store PromiseStore
 
-	mu      sync.Mutex // held while a promise is written, never during a call
-	promise *promise   // what is in the store, nil = nothing; under mu
-	rival   bool       // another coordinator asked for a promise since; under mu
-	attempt *promise   // this node's own attempt, nil = none or given up; under mu
-	writing bool       // this node's attempt is being written to Raft and can't be given up; under mu
-	done    bool       // this node has written the first configuration; under mu
+	mu      sync.Mutex // held while the promise is written to disk, but never during an RPC
+	promise *promise   // the stored promise, or nil; guarded by mu
+	rival   bool       // another coordinator was rejected because of the current promise; guarded by mu
+	attempt *promise   // the attempt that this node coordinates; nil if none or aborted; guarded by mu
+	writing bool       // the configuration is being written, so the attempt cannot be aborted; guarded by mu
+	done    bool       // this node has written the first configuration; guarded by mu
 }
 
 // load reads the promise from the store.
@@ -61,7 +59,7 @@ func (f *bootstrapState) load() error {
 	return nil
 }
 
-// promised returns the promise that binds this node, nil if there is none.
+// promised returns this node's current bootstrap promise, or nil.
 func (f *bootstrapState) promised() *promise {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -92,9 +90,9 @@ func (f *bootstrapState) storeLocked(p *promise) error {
 	return nil
 }
 
-// accept binds this node to p, unless it is bound to another coordinator. A new attempt of the same
-// coordinator replaces the last one: only the coordinator could have used that, and it has given it
-// up. An attempt also replaces one that it declares over.
+// accept stores the promise p, unless this node has promised another coordinator. A new attempt by the same coordinator
+// replaces the previous one, which that coordinator has evidently aborted. An attempt also replaces those listed in its
+// Over field.
 func (f *bootstrapState) accept(p *promise) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -109,7 +107,7 @@ func (f *bootstrapState) accept(p *promise) error {
 	return f.storeLocked(f.withFormerLocked(p))
 }
 
-// withFormerLocked returns p with the promise that is to bind this node again if p is released.
+// withFormerLocked returns a copy of p whose Former field is the promise to reinstate if p is released.
 func (f *bootstrapState) withFormerLocked(p *promise) *promise {
 	own := *p
 	own.Former = nil
@@ -121,7 +119,8 @@ func (f *bootstrapState) withFormerLocked(p *promise) *promise {
 	return &own
 }
 
-// release ends the promise to one attempt, if it is still the one held.
+// release withdraws the promise for the given attempt, if it is still the current one, and reinstates the former
+// promise.
 func (f *bootstrapState) release(attempt string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -138,7 +137,8 @@ func (f *bootstrapState) clear() error {
 	return f.storeLocked(nil)
 }
 
-// begin starts an attempt of this node, unless another one binds it.
+// begin starts a bootstrap attempt with this node as coordinator. It fails if the node holds a promise that p does not
+// supersede.
 func (f *bootstrapState) begin(p *promise) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -149,8 +149,8 @@ func (f *bootstrapState) begin(p *promise) error {
 	return nil
 }
 
-// commit marks an attempt as one that can't be given up any more, unless it was given up
-// before. This node makes the promise too, so that it knows after a crash which log it created.
+// commit makes the bootstrap attempt p irrevocable, or fails if it was aborted. The coordinator also stores the
+// promise, so that it knows after a crash which log it created.
 func (f *bootstrapState) commit(p *promise) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -164,23 +164,23 @@ func (f *bootstrapState) commit(p *promise) error {
 	return nil
 }
 
-// written notes that Raft has the first configuration.
+// written records that the initial configuration has been written to Raft.
 func (f *bootstrapState) written() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.done = true
 }
 
-// giveUp ends an attempt of this node. It returns false if the configuration may have been written. An
-// unknown attempt is one of an earlier run; if Raft has no state, it was not written.
+// giveUp aborts this node's bootstrap attempt. It returns false if the configuration may have been written. An attempt
+// from before a restart was not written if Raft has no state.
 func (f *bootstrapState) giveUp(hasState bool) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.writing || f.done || hasState {
 		return false
 	}
-	// Any attempt ends, not only the one asked about. Calls may overtake each other, and the
-	// node that asks may have promised to take part in a later one before.
+	// Abort the current attempt even if the request was about an earlier one. RPCs can be reordered, so the requester
+	// may already have promised the later attempt.
 	f.attempt = nil
 	return true
 }

@@ -12,9 +12,8 @@ import (
 	"cairn/internal/nodeid"
 )
 
-// Raft is the library's Raft, and says only what is safe to act on. While a node leads, the library
-// counts entries as stored before this node's disk has them (cluster/storage/leaderwrites.go). The
-// indexes here leave these entries out.
+// Raft wraps raft.Raft to cap its indexes at what is on the local disk. The leader writes entries asynchronously, so
+// the library counts them as stored too early (cluster/storage/leaderwrites.go).
 type Raft struct {
 	*raft.Raft
 	Written func() uint64 // index up to which this node's disk has all entries
@@ -27,8 +26,8 @@ func (r *Raft) CommitIndex() uint64 { return min(r.Raft.CommitIndex(), r.Written
 // node's disk.
 func (r *Raft) AppliedIndex() uint64 { return min(r.Raft.AppliedIndex(), r.Written()) }
 
-// LeaderWithID returns the leader, "" if this node knows none. A candidate knows none: the library may
-// keep a dead one there (cluster/wire/votetransport.go).
+// LeaderWithID returns the current leader, or empty values if there is none. A candidate always reports none, because
+// the library may still remember a dead leader (cluster/wire/votetransport.go).
 func (r *Raft) LeaderWithID() (raft.ServerAddress, raft.ServerID) {
 	addr, id := r.Raft.LeaderWithID()
 	if r.State() == raft.Candidate {
@@ -37,13 +36,11 @@ func (r *Raft) LeaderWithID() (raft.ServerAddress, raft.ServerID) {
 	return addr, id
 }
 
-// hasState reports whether Raft has anything that a node may have promised: an entry, a snapshot or
-// a vote. Term 1 without an entry is neither. Only a crash during BootstrapCluster leaves it,
-// because elections begin at term 2.
+// hasState reports whether Raft may have an entry, a snapshot or a vote. Term 1 without an entry does not count:
+// elections start at term 2, so only a crash during BootstrapCluster leaves that state.
 func hasState(r *Raft) bool { return r.LastIndex() > 0 || r.CurrentTerm() > 1 }
 
-// Servers returns Raft's latest configuration, which may not be committed yet. Raft keeps a copy for
-// this, so it never waits.
+// Servers returns the latest Raft configuration, which may be uncommitted. It reads a cached copy and never blocks.
 func Servers(r *Raft) []raft.Server { return r.GetConfiguration().Configuration().Servers }
 
 // FindServer returns the server with an id.
@@ -56,8 +53,7 @@ func FindServer(list []raft.Server, id string) (raft.Server, bool) {
 	return raft.Server{}, false
 }
 
-// Resolve returns the server that is meant by the id of a node or a server. If a node has had
-// several servers, the server's own id is needed.
+// Resolve maps a node ID or server ID to one of servers. A node ID that matches several servers is an error.
 func Resolve(name string, servers []string) (string, error) {
 	var found []string
 	for _, s := range servers {
@@ -78,9 +74,8 @@ func Resolve(name string, servers []string) (string, error) {
 	return "", fmt.Errorf("%w: %s", wire.ErrSeveralServers, strings.Join(found, ", "))
 }
 
-// RaftWait runs start, which returns a future of Raft, and waits for it as long as ctx lasts. Once
-// Raft is shut down, both steps may block forever. So no one joins the goroutine; it ends when Raft
-// answers, at the latest with the process.
+// RaftWait calls start and waits for the returned future or for ctx. Both steps can block forever once Raft is shut
+// down, so they run on a goroutine that is never joined and may last until the process exits.
 func RaftWait[F raft.Future](ctx context.Context, start func() F) (F, error) {
 	type result struct {
 		future F

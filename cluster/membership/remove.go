@@ -16,10 +16,10 @@ import (
 	"cairn/internal/nodeid"
 )
 
-// ErrRemoved ends a node that was removed from the cluster.
+// ErrRemoved is the fatal error of a node that was removed from the cluster.
 var ErrRemoved = errors.New("this node was removed from the cluster; to take part again it needs an empty data directory")
 
-// removeCall is the body of remove.
+// removeCall is the request body of the remove RPC.
 type removeCall struct {
 	asker
 	ID string `json:"id"`
@@ -33,17 +33,17 @@ type removeCall struct {
 //     clusterState.replaced
 //
 
-// Remove removes a member permanently and returns which server that was. Any node may be asked. The
-// leader does it; a leader that is to be removed transfers leadership first. A voter becomes a
-// non-voter before the log says that it is removed. The reason is that it ends when it reads that,
-// and until then the others may need its vote. Once the log has the removal it is final, and every
-// later leader removes the server from Raft's configuration. After an *UnknownError the removal may
-// be in the log.
+// Remove removes a member permanently and returns its server ID. Any node forwards the request to the leader, which
+// transfers leadership first if it is the one to be removed.
+//
+// A voter is demoted before its removal is recorded in the event log, because it exits when it applies that event, and
+// its vote may be needed until then. The recorded removal is final: every later leader removes the server from the Raft
+// configuration. After an *UnknownError the removal may have been recorded.
 func (m *Membership) Remove(ctx context.Context, name string) (server string, err error) {
 	m.removals.Add(1)
 	defer m.removals.Add(-1)
 	err = m.retry(ctx, func() (err error) {
-		// Only once: after the removal the name may mean another server.
+		// Resolve the name only once, because it may refer to another server after the removal.
 		if server == "" {
 			if server, err = m.find(ctx, name); err != nil {
 				return err
@@ -54,8 +54,8 @@ func (m *Membership) Remove(ctx context.Context, name string) (server string, er
 	return server, err
 }
 
-// find returns which server is meant by the id of a node or a server. If a node has had several
-// servers, it is the dead one: the live one is what the node is now.
+// find resolves a node ID or server ID to the server to remove. If a node has several server IDs, it selects the dead
+// one, because the live one is the node's current identity.
 func (m *Membership) find(ctx context.Context, name string) (string, error) {
 	r := m.deps.Raft()
 	if _, leader := r.LeaderWithID(); leader == "" {
@@ -73,7 +73,7 @@ func (m *Membership) find(ctx context.Context, name string) (string, error) {
 	case errors.Is(err, wire.ErrUnknownMember):
 		for _, removed := range m.deps.Log.RemovedServers() {
 			if removed == name || nodeid.Of(removed) == name {
-				return removed, nil // it is removed already
+				return removed, nil // already removed, so repeating the request succeeds
 			}
 		}
 		return "", err
@@ -87,13 +87,13 @@ func (m *Membership) find(ctx context.Context, name string) (string, error) {
 	return slices.Collect(maps.Keys(addrs))[0], nil
 }
 
-// removeHere removes a member if this node leads.
+// removeHere executes a removal request on the leader.
 func (m *Membership) removeHere(ctx context.Context, call removeCall) error {
 	r := m.deps.Raft()
 	if r == nil || r.State() != raft.Leader {
 		return wire.ErrNotLeader
 	}
-	id, err := m.find(ctx, call.ID) // an older program sends the name that its client gave
+	id, err := m.find(ctx, call.ID) // older releases forward the name without resolving it
 	if err != nil {
 		return err
 	}
@@ -109,8 +109,8 @@ func (m *Membership) removeHere(ctx context.Context, call removeCall) error {
 	return m.removeServer(ctx, id)
 }
 
-// removeServer removes a server that the cluster can do without. It holds the changer throughout, so
-// that no poll gives the server its vote back meanwhile.
+// removeServer demotes a server, records its removal and deletes it from the Raft configuration. It holds m.changer
+// throughout, so that the leader loop cannot promote the server again in between.
 func (m *Membership) removeServer(ctx context.Context, id string) error {
 	if err := m.changer.Acquire(ctx, 1); err != nil {
 		return fmt.Errorf("%w: another change is in progress: %w", wire.ErrNotLeader, err)
@@ -119,7 +119,7 @@ func (m *Membership) removeServer(ctx context.Context, id string) error {
 	if !m.deps.Log.Removed(id) {
 		if m.votes(id) {
 			if err := m.apply(ctx, change{kind: changeDemote, id: id}); err != nil {
-				return fmt.Errorf("%w: take the vote from %s: %w", wire.ErrNotLeader, id, err) // nothing is final yet
+				return fmt.Errorf("%w: demote %s: %w", wire.ErrNotLeader, id, err) // retryable, because the removal is not recorded yet
 			}
 		}
 		if err := m.declareRemoved(ctx, id); err != nil {
@@ -146,9 +146,8 @@ func (m *Membership) declareRemoved(ctx context.Context, id string) error {
 	return nil
 }
 
-// mayRemove refuses a removal after which the cluster could not decide anything. Raft counts the
-// majority for a removal among the remaining voters. If too few of them were alive, the removal
-// would never be committed, and neither would anything after it.
+// mayRemove rejects a removal that would leave no live quorum. Raft commits a removal by a quorum of the remaining
+// voters, so without one neither the removal nor any later entry could commit.
 func (m *Membership) mayRemove(ctx context.Context, list []raft.Server, id string) error {
 	if !slices.Contains(voters(list), id) {
 		return nil
@@ -157,8 +156,8 @@ func (m *Membership) mayRemove(ctx context.Context, list []raft.Server, id strin
 	if len(remain) == 0 {
 		return wire.ErrLastVoter
 	}
-	// A voter without a handshake with this node has no vote yet. Usually it will have one soon. If
-	// its disk was rolled back, it answers for a moment and then ends. One that is busy is asked again.
+	// Retry while slow voters, or voters without a handshake, could still complete the quorum. The latter do not count
+	// yet: the handshake usually follows soon, but a rolled-back node responds briefly and then exits.
 	ctx, cancel := context.WithTimeout(ctx, m.tune.change)
 	defer cancel()
 	for {
@@ -186,14 +185,13 @@ func (m *Membership) mayRemove(ctx context.Context, list []raft.Server, id strin
 	}
 }
 
-// deadVoters removes dead voters if a non-voter can take the seat. If the number of voters is even,
-// it removes them in any case, because with one voter less the cluster survives one more failure.
-// The non-voter is promoted afterwards: see promotions in nextchange.go, which has the order of all
-// changes.
+// deadVoters returns changes that remove dead voters, provided that a non-voter is ready to replace them. With an even
+// number of voters it needs no replacement, because removing one shrinks the quorum. The promotion follows as a
+// separate change (see clusterState.next for the order).
 //
-// If the dead voter's node is back as a new server, other non-voters wait while that one catches up, at
-// most as long as they would for any dead voter. The old server then only loses its vote, so that any
-// leader sees whose seat is free. It is removed after the promotion.
+// If the dead voter's node has returned with a new server ID, other non-voters wait for it to catch up, for at most
+// o.patience. The old server is then only demoted, so that any leader can see which node has priority, and is removed
+// after the promotion.
 func (o *clusterState) deadVoters() (list []change) {
 	ready := o.promotable()
 	if o.voters()%2 != 0 && len(ready) == 0 {
@@ -212,8 +210,8 @@ func (o *clusterState) deadVoters() (list []change) {
 	return list
 }
 
-// successor returns the live server that the node of a dead one is now, if it has no vote yet and may
-// get one; otherwise "".
+// successor returns the new server ID of a dead server's node if that server is alive, is not yet a voter and may
+// become one. Otherwise it returns "".
 func (o *clusterState) successor(dead string) string {
 	for _, id := range slices.Sorted(maps.Keys(o.nodes)) {
 		n := o.nodes[id]
@@ -225,13 +223,12 @@ func (o *clusterState) successor(dead string) string {
 	return ""
 }
 
-// deadNonVoters removes dead non-voters. If they stayed in the configuration, the cluster version
-// could not rise.
+// deadNonVoters returns changes that remove dead non-voters, which would otherwise block cluster version upgrades.
 func (o *clusterState) deadNonVoters() []change { return o.dead(raft.Nonvoter) }
 
-// dead returns the removals of dead servers, voters or non-voters. Another server that has taken the
-// place of one shortens the wait. A standby stays until then, so that the status and the alerts keep
-// saying that it is away, and erasures that it still has the data.
+// dead returns changes that remove the dead servers with the given suffrage. The timeout is shorter for a server that
+// already has a replacement. A standby is removed only once it has a replacement, so that the status and alerts keep
+// reporting it as down, and erasures keep reporting that it still holds the data.
 func (o *clusterState) dead(what raft.ServerSuffrage) (list []change) {
 	for _, s := range o.list {
 		n, id := o.nodes[string(s.ID)], string(s.ID)

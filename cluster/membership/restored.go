@@ -10,23 +10,26 @@ import (
 	"cairn/internal/nodeid"
 )
 
-// A restore makes a cluster of one node, with a new log. Who restores on each machine, as other stores demand, gets several logs,
-// and each would accept what the others have given away. They may not even see each other. So a restored node whose settings
-// speak of other nodes takes no appends until most of them have joined its log. A node joins only one log, so only one log can get so far.
+// A restore creates a single-node cluster with a new log ID. An operator who restores on every machine, as other
+// databases require, gets several independent logs that would accept conflicting appends and may not even see each
+// other. To prevent this split brain, a restored node that is configured for a multi-node cluster rejects appends until
+// a majority of the nodes have joined it. A node joins only one log, so at most one log reaches a majority.
 
-// unjoinedError says why a restored node takes no appends. For clients it is like a cluster without a leader.
+// unjoinedError explains why appends are rejected after a restore or recovery. It wraps ErrNoLeader, so clients treat
+// it like a leaderless cluster.
 type unjoinedError string
 
 func (e unjoinedError) Error() string { return string(e) }
 
 func (e unjoinedError) Unwrap() error { return wire.ErrNoLeader }
 
-// Unjoined returns why a restored node takes no appends yet, or one whose log has a rival (rivals.go). It is nil if the node takes them.
+// Unjoined returns an error if this node must reject appends, because it was restored and too few nodes have joined, or
+// because a competing log exists (rivals.go).
 func (m *Membership) Unjoined() error {
 	return cmp.Or(m.awaitedNodes(), m.rivalry())
 }
 
-// awaitedNodes returns why a restored node takes no appends yet, nil if it takes them.
+// awaitedNodes returns an error while a freshly restored node is waiting for a majority of the nodes to join.
 func (m *Membership) awaitedNodes() error {
 	if m.joinedUp.Load() || m.cfg.JustRestored == nil || m.expect() == 1 || m.deps.Log.LogID() == "" {
 		return nil
@@ -34,7 +37,7 @@ func (m *Membership) awaitedNodes() error {
 	if m.lacksMajority() {
 		just, err := m.cfg.JustRestored()
 		if err != nil {
-			return fmt.Errorf("look whether the log was just restored: %w", err)
+			return fmt.Errorf("check whether the log was just restored: %w", err)
 		}
 		if size := m.intendedSize(); just {
 			return unjoinedError(fmt.Sprintf("this restored log takes no appends until it has %d of its %d nodes: start the others with empty data directories%s. "+
@@ -48,13 +51,14 @@ func (m *Membership) awaitedNodes() error {
 // intendedSize returns how many voters the cluster of a restored or recovered node should get.
 func (m *Membership) intendedSize() int { return cmp.Or(m.deps.Log.Size(), m.expect(), usualSize) }
 
-// lacksMajority reports whether most of these have yet to join. Standbys don't count.
+// lacksMajority reports whether fewer than a majority of the intended voters have joined. Standbys do not count.
 func (m *Membership) lacksMajority() bool {
 	joined := slices.DeleteFunc(slices.Clone(Servers(m.deps.Raft())), m.isFar)
 	return len(joined) <= m.intendedSize()/2
 }
 
-// strangersText names the nodes in the gossip that have other logs, "" if there are none.
+// strangersText returns a suffix for an error message that lists the gossip members with a different log ID, or "" if
+// there are none.
 func (m *Membership) strangersText() string {
 	var ids []string
 	for _, i := range m.roster.state.Load().strangers {

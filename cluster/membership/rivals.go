@@ -10,15 +10,16 @@ import (
 	"cairn/internal/nodeid"
 )
 
-// A recovery gives a log a successor. Another log may then claim the same place: the old one, if its voters
-// return, or a second successor, if somebody has recovered several nodes. Nodes that can't reach each other can't
-// know that. Those that can stop taking appends, until an operator has chosen.
+// A disaster recovery creates a successor log, which risks a split brain: the old cluster's voters may return, or an
+// operator may have recovered several nodes separately. Nodes that cannot reach each other cannot detect this. Nodes
+// that detect it reject appends until an operator chooses one log.
 
-// succession says that a standby of this cluster has a log that continues this one.
+// succession records that a standby of this cluster was recovered as a new cluster with the given log ID.
 type succession struct{ server, log string }
 
-// noteSuccession looks whether a standby has become a cluster. That holds until it is no member any more, or has this
-// log again. Voters don't count: a restore on the wrong machine must not stop the others.
+// noteSuccession detects whether a standby was recovered as a new cluster. That state lasts until the standby is
+// removed or rejoins this log. Voters are ignored, so that a restore on the wrong machine cannot stop the rest of the
+// cluster.
 func (m *Membership) noteSuccession(seen poll) {
 	if known := m.succeeded.Load(); known != nil {
 		_, listed := FindServer(seen.servers, known.server)
@@ -36,11 +37,11 @@ func (m *Membership) noteSuccession(seen poll) {
 	}
 }
 
-// rivalry returns why this node takes no appends because of another log, nil if there is none.
+// rivalry returns an error if this node must reject appends because a recovery or restore created a competing log.
 func (m *Membership) rivalry() error {
 	if s := m.succeeded.Load(); s != nil {
 		return unjoinedError(fmt.Sprintf("this log takes no appends, because its standby %s was recovered as log %s: start these nodes with empty data directories, "+
-			"and they join that one. To go on with this log instead, type 'cairn cluster remove %s'", nodeid.Of(s.server), s.log, nodeid.Of(s.server)))
+			"and they join that one. To keep this log instead, type 'cairn cluster remove %s'", nodeid.Of(s.server), s.log, nodeid.Of(s.server)))
 	}
 	if siblings := m.siblings(); len(siblings) > 0 && m.lacksMajority() {
 		return unjoinedError(fmt.Sprintf("this log takes no appends, because the old one was also recovered or restored on %s: keep the node that has most events, "+
@@ -49,7 +50,8 @@ func (m *Membership) rivalry() error {
 	return nil
 }
 
-// siblings returns the nodes in the gossip whose logs continue the same log as this one.
+// siblings returns the gossip members with a different log that was restored or recovered from the same parent as this
+// node's.
 func (m *Membership) siblings() (ids []string) {
 	for _, i := range m.roster.state.Load().strangers {
 		if i.Parent != "" && i.Parent == m.parent() {
@@ -60,7 +62,8 @@ func (m *Membership) siblings() (ids []string) {
 	return slices.Compact(ids)
 }
 
-// parent returns the end of the id of the log that this one continues, "" if there is none. Gossip has little room.
+// parent returns the ID of the log from which this one was restored or recovered, or "" if there is none. It keeps only
+// the last 12 characters, because gossip metadata is limited in size.
 func (m *Membership) parent() string {
 	ancestors := m.deps.Log.Ancestors()
 	if len(ancestors) == 0 {

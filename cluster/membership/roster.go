@@ -10,53 +10,53 @@ import (
 	"sync/atomic"
 )
 
-// profile is what a node says about itself in gossip: JSON of at most 512 bytes. Unknown members
-// are ignored, so that later versions may add some.
+// profile is the metadata that a node advertises in gossip, as JSON of at most 512 bytes. Unknown fields are ignored,
+// so later releases can add some.
 type profile struct {
 	ID      string    `json:"i"`
-	Run     string    `json:"u"` // run ID
+	Run     string    `json:"u"` // random ID of this process start
 	HTTP    string    `json:"h,omitempty"`
 	Raft    string    `json:"r"`
 	Expect  int       `json:"e,omitempty"`
 	LogID   string    `json:"l,omitempty"`
-	Parent  string    `json:"o,omitempty"` // end of the id of the log that its log continues
+	Parent  string    `json:"o,omitempty"` // suffix of the ID of the log from which the node's log was restored or recovered
 	Version string    `json:"v,omitempty"`
-	Pledges bool      `json:"p,omitempty"` // it binds itself to the log that it promises to form
-	Forms   [2]uint32 `json:"f"`           // oldest and newest cluster version it supports
-	Secret  string    `json:"s,omitempty"` // names of the secrets that it uses and was given last; a node that has them encrypts
-	Asks    bool      `json:"a,omitempty"` // it serves files to other nodes at its Raft address, not by HTTP
+	Pledges bool      `json:"p,omitempty"` // the node adopts the log ID in a bootstrap promise
+	Forms   [2]uint32 `json:"f"`           // oldest and newest cluster version that the node supports
+	Secret  string    `json:"s,omitempty"` // names of the node's active and newest secret; if set, the node supports TLS
+	Asks    bool      `json:"a,omitempty"` // the node serves files to peers on its Raft port instead of its client port
 }
 
 func (p profile) encode() []byte {
 	b, err := json.Marshal(p)
-	if err != nil { // texts and numbers only
+	if err != nil { // cannot happen, because the profile holds only basic types
 		panic("cluster: encode profile: " + err.Error())
 	}
 	return b
 }
 
-// instance is one run of a node as gossip shows it.
+// instance is one gossip member, representing one process start of a node.
 type instance struct {
-	name   string // in gossip; unique to the run
+	name   string // memberlist name, unique to each process start
 	gossip string // gossip address
 	profile
 	alive bool
 }
 
-// roster keeps the instance that counts for each node id. Every start of a node has a new name in
-// gossip. So a node that comes back at another address is known at once, beside the name of its
-// last run, which gossip needs some seconds to declare dead. While an id has two live instances,
-// the one chosen first counts until duplicateids.go has called both: a dead one does not answer.
+// roster maps each node ID to its authoritative gossip instance. A node uses a new gossip name on every start, so a
+// restart at another address is visible immediately, while gossip takes a few seconds to declare the old name dead.
+// While an ID has two live instances, the one chosen first remains authoritative until resolveDuplicates has probed
+// both.
 type roster struct {
 	self    string
 	log     *slog.Logger
 	changed func() // called after every change, outside the lock; never blocks
 
 	mu     sync.Mutex
-	logID  string              // of this node's log; under mu, as is the rest
-	live   map[string]instance // by gossip name
-	lost   map[string]bool     // gossip names of instances that don't count
-	chosen map[string]string   // gossip name of the instance that counts, by node id
+	logID  string              // this node's log ID; mu guards this and the following maps
+	live   map[string]instance // live instances by gossip name
+	lost   map[string]bool     // gossip names of the instances rejected as duplicates
+	chosen map[string]string   // gossip name of the authoritative instance, by node ID
 	logged map[string]bool     // gossip names about which a line was logged
 
 	state atomic.Pointer[rosterState]
@@ -64,9 +64,9 @@ type roster struct {
 
 // rosterState is immutable once it is published.
 type rosterState struct {
-	byID       map[string]instance   // the instance that counts; one that died stays, as not alive
-	duplicates map[string][]instance // all live instances of ids that have several, or only instances that don't count
-	strangers  []instance            // live instances of other logs
+	byID       map[string]instance   // authoritative instance per node ID; dead ones remain with alive unset
+	duplicates map[string][]instance // live instances of each ID that has several, or only rejected ones
+	strangers  []instance            // live instances with a different log ID
 }
 
 func newRoster(self string, log *slog.Logger, changed func()) *roster {
@@ -78,14 +78,13 @@ func newRoster(self string, log *slog.Logger, changed func()) *roster {
 	return r
 }
 
-// get returns the instance that counts for a node id, dead or alive.
+// get returns the authoritative instance for a node ID, whether dead or alive.
 func (r *roster) get(id string) (instance, bool) {
 	i, ok := r.state.Load().byID[id]
 	return i, ok
 }
 
-// alive returns the live instances that count, sorted by node id. It leaves out nodes of another
-// log.
+// alive returns the live authoritative instances, sorted by node ID. It omits nodes with a different log ID.
 func (r *roster) alive() []instance {
 	var list []instance
 	for _, i := range r.state.Load().byID {
@@ -97,7 +96,7 @@ func (r *roster) alive() []instance {
 	return list
 }
 
-// duplicates returns the ids with several instances that must be asked which of them counts.
+// duplicates returns, by node ID, the competing instances that must be probed to select the authoritative one.
 func (r *roster) duplicates() map[string][]instance { return r.state.Load().duplicates }
 
 // seen adds a live instance, or updates its profile.
@@ -127,7 +126,7 @@ func (r *roster) forget() {
 	})
 }
 
-// knows reports whether gossip has this profile of this node.
+// knows reports whether gossip has published exactly the profile p.
 func (r *roster) knows(p profile) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -142,7 +141,7 @@ func (r *roster) knows(p profile) bool {
 // setLogID sets this node's log. From then on, members of other logs are ignored.
 func (r *roster) setLogID(id string) { r.update(func() { r.logID = id }) }
 
-// choose makes a live instance the one that counts for its id.
+// choose makes a live instance authoritative for its node ID.
 func (r *roster) choose(winner instance) {
 	r.update(func() {
 		if _, ok := r.live[winner.name]; !ok {
@@ -157,7 +156,7 @@ func (r *roster) choose(winner instance) {
 	})
 }
 
-// once runs log for the first call with a name.
+// once calls log only the first time that it is called with name.
 func (r *roster) once(name string, log func()) {
 	r.mu.Lock()
 	known := r.logged[name]
@@ -183,7 +182,7 @@ func (r *roster) update(change func()) {
 	r.changed()
 }
 
-// publishLocked builds the state and returns the instances of other logs.
+// publishLocked rebuilds and publishes the rosterState, and returns the instances with a different log ID.
 func (r *roster) publishLocked() (strangers []instance) {
 	v := &rosterState{byID: map[string]instance{}, duplicates: map[string][]instance{}}
 	candidates := map[string][]instance{}

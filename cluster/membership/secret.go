@@ -14,28 +14,27 @@ import (
 	"cairn/internal/nodeid"
 )
 
-// The cluster's secret can be changed while the nodes run. Each node reads its own secret again and
-// again, and tells the others by gossip which secret it was given and which it uses. All nodes use
-// the old one until every member has the new one. Then they use the new one, and when every member
-// does, they drop the old one and close the connections that it had opened. So every node always
-// accepts the secret that any other node uses, even one that was down or restarted meanwhile.
+// Online rotation of the cluster secret. Each node periodically reloads its secret file and gossips which secret is its
+// newest and which is active. All nodes keep using the old secret until every member has the new one. They then switch,
+// and once every member has switched, they drop the old secret and close its connections. So every node always accepts
+// the secret that any other node uses, even one that was down or restarted during the rotation.
 
-// Secret describes a change of the cluster's secret. Names tell secrets apart and don't reveal
-// them.
+// Secret is the status of a cluster secret rotation. It identifies secrets by names that do not reveal them.
 type Secret struct {
-	InUse    string   `json:"in_use"`              // by the node that was asked
-	Next     string   `json:"next,omitempty"`      // some nodes have it; used once all have it
-	WaitsFor []string `json:"waits_for,omitempty"` // nodes that must still get the next secret, or use this one
+	InUse    string   `json:"in_use"`              // name of the responding node's active secret
+	Next     string   `json:"next,omitempty"`      // name of a new secret, which is activated once all nodes have it
+	WaitsFor []string `json:"waits_for,omitempty"` // nodes that have yet to load the next secret or switch to the active one
 	Former   bool     `json:"former,omitempty"`    // an earlier secret is still valid
-	Plain    []string `json:"plain,omitempty"`     // nodes with older programs: connections to them are not encrypted
+	Plain    []string `json:"plain,omitempty"`     // nodes running older releases, whose connections are not encrypted
 }
 
-// secretNames is what a node says about its secrets in gossip; its text is the two names.
+// secretNames holds the names of a node's active and newest secret. Gossip carries them concatenated.
 type secretNames struct{ used, newest string }
 
 func (n secretNames) text() string { return n.used + n.newest }
 
-// secretNamesOf reads them. A node from before cluster version 3 has none.
+// secretNamesOf extracts the secret names from a gossip profile. They are empty for nodes that predate cluster version
+// 3.
 func secretNamesOf(p *profile) secretNames {
 	half := len(p.Secret) / 2
 	return secretNames{p.Secret[:half], p.Secret[half:]}
@@ -46,19 +45,19 @@ func (m *Membership) secretNames() secretNames {
 	return secretNames{used, newest}
 }
 
-// secretLoop carries out a change of the secret, step by step.
+// secretLoop reloads the secret file and advances the rotation of the cluster secret.
 func (m *Membership) secretLoop(ctx context.Context) {
 	if m.cfg.Keys == nil {
 		return
 	}
-	var read []byte           // as read the last time
-	var allUseSince time.Time // since when all nodes use the newest; zero = not all do
+	var read []byte           // the secret as read in the previous iteration
+	var allUseSince time.Time // since when all nodes have used the newest secret; zero if some do not
 	for Pause(ctx, m.tune.secretTick, nil) {
 		if m.cfg.ReadSecret != nil {
 			secret, err := m.cfg.ReadSecret()
 			if err != nil {
-				m.log.Warn("the cluster's secret could not be read again", "error", err)
-			} else if bytes.Equal(secret, read) { // otherwise the file may be half written
+				m.log.Warn("could not reload the cluster secret", "error", err)
+			} else if bytes.Equal(secret, read) { // require two equal reads, because the file may be half written
 				m.changeSecret("a new secret was given", func() (bool, error) { return m.cfg.Keys.Learn(secret) })
 			}
 			read = secret
@@ -85,11 +84,11 @@ func (m *Membership) secretLoop(ctx context.Context) {
 	}
 }
 
-// changeSecret makes one step. selfLoop tells the others of it.
+// changeSecret performs one step of the secret rotation. selfLoop then gossips the new state.
 func (m *Membership) changeSecret(what string, step func() (done bool, err error)) {
 	done, err := step()
 	if err != nil {
-		m.log.Error("the cluster's secret is not changed", "error", err)
+		m.log.Error("could not rotate the cluster secret", "error", err)
 	}
 	if err != nil || !done {
 		return
@@ -99,7 +98,8 @@ func (m *Membership) changeSecret(what string, step func() (done bool, err error
 	m.renewKeyring()
 }
 
-// behind returns the members that don't have a secret, and those that don't use it.
+// behind returns the members that have not loaded the named secret (lack), and those that have not activated it
+// (linger).
 func (m *Membership) behind(secret string) (lack, linger []string) {
 	for id, names := range m.secrets() {
 		if names.newest != secret {
@@ -114,8 +114,8 @@ func (m *Membership) behind(secret string) (lack, linger []string) {
 	return lack, linger
 }
 
-// secrets returns the last known secrets of the servers and of the other members in gossip. A node
-// that has said nothing since this node started counts as one without a secret.
+// secrets returns the last known secret names of all Raft servers and gossip members. A server not seen in gossip since
+// this node started counts as having no secret.
 func (m *Membership) secrets() map[string]secretNames {
 	all := map[string]secretNames{}
 	for _, i := range m.roster.alive() {
@@ -129,7 +129,7 @@ func (m *Membership) secrets() map[string]secretNames {
 	return all
 }
 
-// secretStatus returns nil when the cluster has no secret.
+// secretStatus returns the status of the secret rotation, or nil if the cluster has no secret.
 func (m *Membership) secretStatus() *Secret {
 	if m.cfg.Keys == nil {
 		return nil
@@ -137,7 +137,7 @@ func (m *Membership) secretStatus() *Secret {
 	used, next, valid := m.cfg.Keys.Names()
 	s := &Secret{InUse: used, Former: valid > 1 && used == next}
 	all := m.secrets()
-	for _, id := range slices.Sorted(maps.Keys(all)) { // this node may be the one without it
+	for _, id := range slices.Sorted(maps.Keys(all)) { // look for a new secret that other nodes have and this one lacks
 		if n := all[id].newest; next == used && n != "" && n != used {
 			next = n
 		}
@@ -155,9 +155,9 @@ func (m *Membership) secretStatus() *Secret {
 	return s
 }
 
-// Plain reports whether the node at a Raft address supports only unencrypted connections; "" =
-// whether there may be any such node. From cluster version 3 on there is none. Before that, a node
-// that gossip does not know gets an unencrypted connection, unless this node has no log yet.
+// Plain reports whether the node at a Raft address supports only unencrypted connections. For an empty addr it reports
+// whether any such node may exist. From cluster version 3 there are none. Before that, a node unknown to gossip is
+// assumed to be unencrypted, unless this node has no log yet.
 func (m *Membership) Plain(addr string) bool {
 	version := m.deps.Log.ClusterVersion()
 	if version >= event.ClusterVersionEncrypted || addr == "" {
@@ -194,7 +194,7 @@ func (m *Membership) renewKeyring() {
 	if err := ring.UseKey(keys[0]); err != nil {
 		m.log.Error("the gossip still uses its old key", "error", err)
 	}
-	// From the end: memberlist removes others in place while readers may use the list.
+	// Iterate backwards, because memberlist removes keys by shifting the slice in place while readers may be using it.
 	for _, k := range slices.Backward(ring.GetKeys()) {
 		if !slices.ContainsFunc(keys, func(valid []byte) bool { return bytes.Equal(valid, k) }) {
 			if err := ring.RemoveKey(k); err != nil {

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// signal wakes one loop. It is stored until the loop looks; several signals count as one.
+// signal wakes one background loop. A notification stays pending until it is received, and repeated notifications
+// coalesce.
 type signal chan struct{}
 
 func newSignal() signal { return make(signal, 1) }
@@ -17,7 +18,7 @@ func (b signal) notify() {
 	}
 }
 
-// Pause waits for d or the signal, and reports whether ctx has not ended.
+// Pause sleeps for d or until b is signalled. It returns false if ctx is done.
 func Pause(ctx context.Context, d time.Duration, b signal) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -14,20 +14,20 @@ import (
 // MaxSize bounds how many voters a cluster has.
 const MaxSize = 9
 
-// Founding returns what the first event of a new cluster's log says: the id of the log, "" = any new one, the
-// newest cluster version that all its nodes know, and the size, 0 = it need not say.
+// Founding returns the values for a new log's first entry: the log ID ("" to generate one), the newest cluster version
+// that all founding nodes support, and the target number of voters (0 if it need not be recorded).
 //
-// A node may lead before it is bound to the log that it has promised to form. Another id would end it, and
-// all later starts.
+// A node can become the leader before it has adopted the log ID from its bootstrap promise. It must still use that ID,
+// because a mismatch would be fatal now and at every later start.
 func (m *Membership) Founding() (logID string, version uint32, size int) {
-	bound := m.bootstrap.promised() // first, because it is removed when the node is bound
+	bound := m.bootstrap.promised() // read the promise first, because it is deleted once the log ID is stored
 	if logID = m.LogID(); logID == "" && bound != nil {
 		logID = bound.LogID
 	}
 	version = newestClusterVersion
 	founders := Servers(m.deps.Raft())
 	for _, s := range founders {
-		known := uint32(event.ClusterVersionProjections) // if the node is not there any more
+		known := uint32(event.ClusterVersionProjections) // conservative default for a node that is missing from gossip
 		if i, ok := m.roster.get(string(s.ID)); ok {
 			known = i.Forms[1]
 		}
@@ -39,15 +39,15 @@ func (m *Membership) Founding() (logID string, version uint32, size int) {
 	return logID, version, size
 }
 
-// size returns how many voters the cluster wants.
+// size returns the target number of voters.
 func (m *Membership) size(list []raft.Server) int {
 	return cmp.Or(m.deps.Log.Size(), max(usualSize, len(voters(list))))
 }
 
-// noteSize writes the size to the log if the cluster was founded under an earlier version and has
-// more voters than usual. It holds the changer, so that it can't overwrite a size that somebody sets meanwhile.
+// noteSize records the target number of voters in the log if the cluster predates that record and has more than
+// usualSize voters. It holds m.changer, so that it cannot overwrite a concurrent Resize.
 func (m *Membership) noteSize(ctx context.Context) error {
-	if m.deps.Log.Size() != 0 || !m.changer.TryAcquire(1) { // the leader comes here again
+	if m.deps.Log.Size() != 0 || !m.changer.TryAcquire(1) { // if the changer is busy, the leader loop retries later
 		return nil
 	}
 	defer m.changer.Release(1)
@@ -66,15 +66,15 @@ func (m *Membership) proposeSize(ctx context.Context, size int) error {
 	return nil
 }
 
-// resizeCall is the body of resize.
+// resizeCall is the request body of the resize RPC.
 type resizeCall struct {
 	asker
 	Size int `json:"size"`
 }
 
-// Resize sets how many voters the cluster wants. Any node may be asked. When it returns nil the log
-// has the new size. The leader then gives or takes votes, one at a time. After an *UnknownError the
-// log may have it.
+// Resize sets the target number of voters. It may be called on any node, and returns nil once the size is recorded in
+// the log. The leader then promotes or demotes servers one at a time. After an *UnknownError the size may have been
+// recorded.
 func (m *Membership) Resize(ctx context.Context, size int) error {
 	if size < 1 || size > MaxSize {
 		return wire.NotPossible("a cluster has 1 to %d voters, not %d", MaxSize, size)
@@ -84,7 +84,7 @@ func (m *Membership) Resize(ctx context.Context, size int) error {
 	})
 }
 
-// resizeHere changes the size if this node leads.
+// resizeHere executes a resize request on the leader.
 func (m *Membership) resizeHere(ctx context.Context, call resizeCall) error {
 	if v := m.deps.Log.ClusterVersion(); v != 0 && v < event.ClusterVersionSize {
 		return wire.NotPossible("the size can be set from cluster version %d on, and this cluster is at %d: see 'cairn cluster upgrade'", event.ClusterVersionSize, v)

@@ -10,20 +10,20 @@ import (
 	"cairn/event"
 )
 
-// A standby is a non-voter that no leader makes a voter (Config.Standby). It is usually far away, so
-// nothing waits for its answers.
+// standbyVersion is the lowest cluster version that supports standbys. A standby (Config.Standby) is a non-voter that
+// is never promoted. It is usually in a remote region, so no request waits for it.
 //
-// The setting is not in the log. A leader promotes only a node that has answered its last poll, and
-// that answer says whether the node is a standby. So it holds after restarts and with an empty disk.
-// Servers also store it with their handshakes, so that they know it of a standby that is away.
+// The setting is not stored in the log. A leader promotes only nodes that responded to its last poll, and that response
+// includes the setting, so it also applies after a restart or with an empty disk. Servers also persist it from
+// handshakes, so that they recognize a standby that is down.
 //
-// Programs that don't know standbys don't say so when they ask for the status. A standby tells them
-// that there was no handshake yet, and they promote no such node. Programs from before
-// standbyVersion have no handshakes, so a standby takes no part in their clusters.
+// Releases that predate standbys omit the Standbys flag from their status requests. A standby reports to them that it
+// has had no handshake, which prevents its promotion. Releases before standbyVersion have no handshakes, so a standby
+// cannot join their clusters.
 const standbyVersion = event.ClusterVersionSize
 
-// otherVoters is how many other voters there must be before a standby gives up a vote that it had.
-// With fewer, appends would be acknowledged that are on one disk only.
+// otherVoters is the number of other voters required before a voter that was reconfigured as a standby is demoted. With
+// fewer, acknowledged appends would be on only one disk.
 const otherVoters = 2
 
 // checkStandbyVersion refuses a standby in a cluster whose leader may be too old for it.
@@ -34,7 +34,7 @@ func checkStandbyVersion(cfg *Config, log Log) error {
 	return nil
 }
 
-// isStandby reports whether a server was a standby when this node last heard of it.
+// isStandby reports whether a server was a standby at its last contact with this node.
 func (m *Membership) isStandby(id string) bool {
 	if id == m.cfg.NodeID {
 		return m.cfg.Standby
@@ -48,8 +48,8 @@ func (m *Membership) isStandby(id string) bool {
 	return m.cfg.Memory.Met(id).Standby
 }
 
-// isFar reports whether a server is another one than this, a standby, and has no vote. Status doesn't
-// call such a server, and takes what the last poll has shown.
+// isFar reports whether s is a non-voting standby other than this node. Status uses the last poll for such a server
+// instead of calling it.
 func (m *Membership) isFar(s raft.Server) bool {
 	return s.Suffrage != raft.Voter && string(s.ID) != m.cfg.NodeID && m.isStandby(string(s.ID))
 }
@@ -59,8 +59,8 @@ func (m *Membership) longAway(s raft.Server) bool {
 	return m.isFar(s) && m.silence(string(s.ID)) >= m.cfg.ReplaceAfter
 }
 
-// checkStandby transfers leadership if this node is a standby that the voters can do without. The next
-// leader then takes its vote.
+// checkStandby transfers leadership if this node is a standby and there are enough other voters. The next leader then
+// demotes it.
 func (m *Membership) checkStandby(ctx context.Context) {
 	if !m.cfg.Standby {
 		return
@@ -72,7 +72,7 @@ func (m *Membership) checkStandby(ctx context.Context) {
 	}
 }
 
-// votingStandbys take the votes of nodes that were voters before they became standbys.
+// votingStandbys returns demotions for the voters that were reconfigured as standbys.
 func (o *clusterState) votingStandbys() (list []change) {
 	others := 0
 	for _, id := range voters(o.list) {

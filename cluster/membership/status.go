@@ -19,69 +19,69 @@ import (
 
 // Status describes the cluster as one node sees it: GET /v1/cluster.
 type Status struct {
-	Log        string   `json:"log"`    // id, "" before it exists
+	Log        string   `json:"log"`    // log ID; "" before the log exists
 	Leader     string   `json:"leader"` // node id, "" if unknown
 	LeaderHTTP string   `json:"-"`
 	Term       uint64   `json:"term"`
-	Size       int      `json:"size"`     // wanted number of voters; 0 = there is no cluster yet
-	Survives   int      `json:"survives"` // how many voters may fail before nothing can be written
-	Members    []Member `json:"members"`  // by node
+	Size       int      `json:"size"`     // target number of voters; 0 if there is no cluster yet
+	Survives   int      `json:"survives"` // number of voters that can fail without losing the quorum
+	Members    []Member `json:"members"`  // sorted by node ID
 
-	Reason string `json:"reason,omitzero"` // why there is no cluster yet, no majority, or no appends after a restore, if that won't pass by itself
+	Reason string `json:"reason,omitzero"` // explains a lasting outage: no cluster yet, no quorum, or appends blocked after a restore
 
 	DiskFull bool `json:"disk_full,omitzero"` // appends are refused because too few voters have free disk space
 
 	TimeAhead time.Duration `json:"time_ahead,omitzero"` // how far the time of the newest event is ahead of the voters' clocks; 0 = less than a second
 
-	ClusterVersion uint32 `json:"cluster_version"`   // in force; 0 = there is no log yet
-	Upgrade        *Rise  `json:"upgrade,omitempty"` // nil = none is pending
+	ClusterVersion uint32 `json:"cluster_version"`   // the active version; 0 if there is no log yet
+	Upgrade        *Rise  `json:"upgrade,omitempty"` // the pending cluster version upgrade, if any
 
-	Secret *Secret `json:"secret,omitempty"` // nil = the cluster has none
+	Secret *Secret `json:"secret,omitempty"` // secret rotation status; nil if the cluster has no secret
 }
 
-// Rise is the next cluster version that a program of the cluster knows.
+// Rise describes a pending upgrade to the next cluster version.
 type Rise struct {
 	Version  uint32    `json:"version"`
-	At       time.Time `json:"at,omitzero"`         // when it comes into force by itself; zero = it waits for something else
-	Held     bool      `json:"held,omitempty"`      // an operator holds the cluster version
-	WaitsFor []string  `json:"waits_for,omitempty"` // nodes that do not answer, or run older programs
+	At       time.Time `json:"at,omitzero"`         // time of the automatic upgrade; zero while it is blocked
+	Held     bool      `json:"held,omitempty"`      // an operator has suspended the upgrade
+	WaitsFor []string  `json:"waits_for,omitempty"` // nodes that do not respond or run older releases
 }
 
-// Member is one member of a Status. If it does not answer, Applied is the last known value.
+// Member describes one server in a Status. For an unresponsive server, Applied is the last known value.
 type Member struct {
 	ID      string `json:"id"`
-	HTTP    string `json:"http"` // "" = another server uses the address now
+	HTTP    string `json:"http"` // client URL; "" if another server now uses the address
 	Role    Role   `json:"role"`
-	Standby bool   `json:"standby,omitzero"` // it never becomes a voter
-	Alive   bool   `json:"alive"`            // it answered lately
-	Failure string `json:"failure,omitzero"` // why the last call to it failed; "" = it is alive, or only slow
-	Applied uint64 `json:"applied"`          // position
-	Lag     uint64 `json:"lag"`              // positions behind the leader
+	Standby bool   `json:"standby,omitzero"` // the member is never promoted to voter
+	Alive   bool   `json:"alive"`            // the member responded recently
+	Failure string `json:"failure,omitzero"` // error of the last RPC; "" if the member is alive or merely slow
+	Applied uint64 `json:"applied"`          // last applied event position
+	Lag     uint64 `json:"lag"`              // number of events by which the member trails the leader
 	Version string `json:"version"`
 
 	Room space.Room `json:"room,omitzero"` // free disk space; zero = unknown
 
 	ClockOff time.Duration `json:"clock_off,omitzero"` // how far its clock is ahead of the voters' median; 0 = less than a second, or unknown
 
-	Archive *Archive `json:"archive,omitzero"` // nil = the node keeps none
+	Archive *Archive `json:"archive,omitzero"` // archiving status; nil if the node has no archive configured
 
-	CertificateExpires time.Time `json:"certificate_expires,omitzero"` // the first of its certificates; zero = it has none, or doesn't say
+	CertificateExpires time.Time `json:"certificate_expires,omitzero"` // earliest expiry of the member's certificates; zero if none or unknown
 }
 
-// Archive is what a node knows of the archive of the log, outside the nodes.
+// Archive is a node's status of the archive, the continuous copy of the log in external storage.
 type Archive struct {
-	Active   bool   `json:"keeps,omitzero"`    // it is this node's turn to store the log there
-	Reached  bool   `json:"reached,omitzero"`  // the last call of the store succeeded
-	Moment   int64  `json:"moment,omitzero"`   // everything acknowledged before is there, in nanoseconds; 0 = not known
-	Position uint64 `json:"position,omitzero"` // last position there at that time
-	Failure  string `json:"failure,omitzero"`  // why the node can't store the log; "" = it can
-	Notice   string `json:"notice,omitzero"`   // what somebody should look at, although the log is stored
+	Active   bool   `json:"keeps,omitzero"`    // this node is currently responsible for uploading
+	Reached  bool   `json:"reached,omitzero"`  // the last request to the archive's storage succeeded
+	Moment   int64  `json:"moment,omitzero"`   // Unix nanoseconds before which all acknowledged events are archived; 0 if unknown
+	Position uint64 `json:"position,omitzero"` // last archived event position as of Moment
+	Failure  string `json:"failure,omitzero"`  // why the node cannot archive the log; "" if it can
+	Notice   string `json:"notice,omitzero"`   // a warning for the operator that does not prevent archiving
 }
 
-// Role is what a member may do.
+// Role is a member's role in Raft.
 type Role string
 
-// A non-voter has all data but no vote.
+// Roles of members. A non-voter replicates all data but does not vote.
 const (
 	RoleLeader   Role = "leader"
 	RoleVoter    Role = "voter"
@@ -90,11 +90,11 @@ const (
 
 // statusRequest asks a node for its status.
 type statusRequest struct {
-	ID       string `json:"id"`       // of the node that asks
-	Standbys bool   `json:"standbys"` // its program promotes no standby
+	ID       string `json:"id"`       // ID of the requesting node
+	Standbys bool   `json:"standbys"` // the requester's release knows not to promote standbys
 }
 
-// peerStatus is the response.
+// peerStatus is a node's response to the status RPC.
 type peerStatus struct {
 	ID      string `json:"id"`
 	Run     string `json:"run"`
@@ -102,39 +102,39 @@ type peerStatus struct {
 	Gossip  string `json:"gossip"`
 	Version string `json:"version"`
 	Standby bool   `json:"standby,omitzero"`
-	Clock   int64  `json:"clock"` // nanoseconds
+	Clock   int64  `json:"clock"` // wall clock in Unix nanoseconds
 	LogID   string `json:"log_id"`
 
-	Ancestors []event.Ancestor `json:"ancestors,omitempty"` // the logs that this log continues
+	Ancestors []event.Ancestor `json:"ancestors,omitempty"` // logs from which this log was restored or recovered
 
 	Term      uint64   `json:"term"`
 	LastIndex uint64   `json:"last_index"`
 	Applied   uint64   `json:"applied"`  // Raft index handed to the state machine
 	Command   uint64   `json:"command"`  // Raft index of the last command applied
 	Position  uint64   `json:"position"` // last position applied
-	Servers   []string `json:"servers"`  // ids in its configuration
+	Servers   []string `json:"servers"`  // server IDs in the responder's Raft configuration
 
-	Removed bool `json:"removed"` // its log says that the asking node was removed
-	Voter   bool `json:"voter"`   // the asking node is a voter in its configuration
-	Unmet   bool `json:"unmet"`   // no handshake with the asking node yet: it accepts nothing from that node
+	Removed bool `json:"removed"` // the responder's log records the requester's removal
+	Voter   bool `json:"voter"`   // the requester is a voter in the responder's configuration
+	Unmet   bool `json:"unmet"`   // the responder has no handshake with the requester, so it rejects its votes and entries
 
 	Upgrade upgradeReport `json:"upgrade"`
 
-	Room      space.Room `json:"room,omitzero"`       // on its disk
-	NoEntries bool       `json:"no_entries,omitzero"` // it accepts no entries, because its disk is full
+	Room      space.Room `json:"room,omitzero"`       // the responder's free disk space
+	NoEntries bool       `json:"no_entries,omitzero"` // the responder rejects entries because its disk is full
 	Archive   *Archive   `json:"archive,omitzero"`
 
 	CertificateExpires time.Time `json:"certificate_expires,omitzero"`
 }
 
-// serveStatus answers another node.
+// serveStatus handles the status RPC.
 func (m *Membership) serveStatus(q statusRequest) (peerStatus, error) {
 	s, err := m.ownStatus(q.ID)
-	s.Unmet = s.Unmet || s.Standby && !q.Standbys // see standby.go
+	s.Unmet = s.Unmet || s.Standby && !q.Standbys // keeps older releases from promoting a standby; see standby.go
 	return s, err
 }
 
-// ownStatus returns this node's status for the node that asks.
+// ownStatus returns this node's status as reported to the node with ID asker.
 func (m *Membership) ownStatus(asker string) (peerStatus, error) {
 	r := m.deps.Raft()
 	if r == nil {
@@ -181,23 +181,23 @@ func (m *Membership) askStatus(ctx context.Context, addr string) (peerStatus, er
 	return s, err
 }
 
-// answer is a node's status with what is known about the call.
+// answer is a peer's status response together with metadata about the RPC.
 type answer struct {
 	peerStatus
-	at    time.Time     // when it came
-	gone  bool          // the call after it failed at once: nobody, or another node, was at the address
-	why   error         // if gone: how it failed
+	at    time.Time     // when the response arrived
+	gone  bool          // a later RPC failed without timing out: nothing, or another node, was at the address
+	why   error         // the RPC error, if gone is set
 	trip  time.Duration // round-trip time
 	asked uint64        // this node's commit index before the call
 	known uint64        // the Raft index of this node's last command before the call
 	had   uint64        // this node's last position before the call
 }
 
-// freshness is how long a node counts as alive after its last answer.
+// freshness is how long Status reports a node as alive after its last response.
 const freshness = time.Second
 
-// askAll asks several nodes at once, by id and Raft address, and returns the answers that came in
-// time. This node may be among them.
+// askAll sends concurrent status RPCs to addrs, which maps IDs to Raft addresses and may include this node. It returns
+// the responses that arrive in time.
 func (m *Membership) askAll(ctx context.Context, addrs map[string]string, within time.Duration) map[string]answer {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -237,7 +237,7 @@ func (m *Membership) askAll(ctx context.Context, addrs map[string]string, within
 	return answers
 }
 
-// otherServerError says that another server than the one with an id was at its address.
+// otherServerError describes that server found, rather than server id, responded at addr.
 func otherServerError(id, found, addr string) error {
 	if nodeid.Of(id) == nodeid.Of(found) {
 		return errors.New("its disk was emptied or rolled back, so it has joined as a new server")
@@ -245,9 +245,8 @@ func otherServerError(id, found, addr string) error {
 	return fmt.Errorf("another node is at %s", addr)
 }
 
-// noteFailure notes that the call to a node failed, or that another node answered at its address.
-// Unlike a node that is only slow, it no longer counts as alive, unless it has answered since the
-// call began.
+// noteFailure records that a status RPC failed or reached the wrong node. Unlike a timeout, this marks the node as dead
+// immediately, unless it has responded to another RPC since this one began.
 func (m *Membership) noteFailure(id string, asked time.Time, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -257,8 +256,8 @@ func (m *Membership) noteFailure(id string, asked time.Time, err error) {
 	}
 }
 
-// isGone reports whether nobody was at the address of a node at the last call. A node that has only not
-// answered in time may be busy.
+// isGone reports whether the last status RPC to a node failed outright, as opposed to timing out, which may only mean
+// that the node is busy.
 func (m *Membership) isGone(id string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -323,8 +322,8 @@ func (m *Membership) Status(ctx context.Context) Status {
 	return st
 }
 
-// askNear asks the servers of a list for Status. For standbys it takes the answers of the last poll, because
-// clients would otherwise wait for another region whenever they ask for the members.
+// askNear queries the servers in list for Status. For standbys it reuses the last poll, so that clients do not wait for
+// a remote region whenever they list the members.
 func (m *Membership) askNear(ctx context.Context, list []raft.Server) map[string]answer {
 	answers := m.askAll(ctx, m.addresses(slices.DeleteFunc(slices.Clone(list), m.isFar)), m.tune.statusCalls)
 	for _, s := range list {
@@ -337,8 +336,8 @@ func (m *Membership) askNear(ctx context.Context, list []raft.Server) map[string
 	return answers
 }
 
-// describe fills in the members, the wanted number of voters, and how many may fail. A member is
-// alive if it has answered within lately.
+// describe fills in the members, the target number of voters and the fault tolerance. A member counts as alive if its
+// last response is more recent than the duration lately.
 func (s *Status) describe(m *Membership, list []raft.Server, lately time.Duration) {
 	m.mu.Lock()
 	first := m.seen[s.Leader].Position
@@ -352,8 +351,8 @@ func (s *Status) describe(m *Membership, list []raft.Server, lately time.Duratio
 	}
 }
 
-// arrange sorts the members by node. If a node has had several servers, the live one comes first:
-// it is what the node is now, and has its address.
+// arrange sorts the members by node ID. If a node has several server IDs, the live one comes first. It also clears the
+// URL of a dead member if a live one now uses it.
 func (s *Status) arrange() {
 	slices.SortFunc(s.Members, func(a, b Member) int {
 		dead := func(m Member) int {
@@ -382,7 +381,7 @@ func (s *Status) able() (n int) {
 	return n
 }
 
-// notable returns a clock difference if it is worth reporting: no two clocks are exactly equal.
+// notable returns the clock offset d, or 0 if it is less than a second and thus not worth reporting.
 func notable(d time.Duration) time.Duration {
 	if d.Abs() < maxAhead {
 		return 0
@@ -390,7 +389,7 @@ func notable(d time.Duration) time.Duration {
 	return d
 }
 
-// member describes one server.
+// member builds the status of one server. first is the leader's position, from which the lag is computed.
 func (m *Membership) member(s raft.Server, leader string, first uint64, lately time.Duration) Member {
 	id := string(s.ID)
 	known, _ := m.roster.get(id)
@@ -398,9 +397,9 @@ func (m *Membership) member(s raft.Server, leader string, first uint64, lately t
 	last := m.seen[id]
 	m.mu.Unlock()
 	if known.alive && known.HTTP != "" {
-		last.HTTP = known.HTTP // its address may have changed since its last answer
+		last.HTTP = known.HTTP // prefer gossip, because the URL may have changed since the last response
 	}
-	if m.isFar(s) { // its answer is that of the last poll
+	if m.isFar(s) { // a standby's response is from the last poll, so measure its lag as of that poll
 		lately = slowAge
 		if m.clock.mono().Sub(last.at) < lately {
 			first = last.had

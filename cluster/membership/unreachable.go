@@ -12,8 +12,8 @@ import (
 	"cairn/internal/nodeid"
 )
 
-// warnUnreachable logs which nodes do not answer. The leader logs each one. Every node logs when so
-// many voters are silent that nothing can be decided. The logger suppresses repetitions.
+// warnUnreachable logs unresponsive nodes. The leader logs each one, and every node logs the loss of a quorum. The
+// logger suppresses repeats.
 func (m *Membership) warnUnreachable(seen poll) {
 	silent := m.silences(seen)
 	var missing []string
@@ -27,7 +27,7 @@ func (m *Membership) warnUnreachable(seen poll) {
 		slices.Sort(missing)
 		missing = slices.Compact(missing) // a node whose disk was wiped counts as several servers
 		hint := cmp.Or(m.lostMajority(all, missing), "start the missing nodes; if their disks are lost: cairn recover")
-		m.log.Warn("no majority: appends wait, and all reads but local ones",
+		m.log.Warn("no majority: appends and linearizable reads are blocked",
 			"voters", len(all), "missing", strings.Join(missing, ", "), "hint", hint)
 		return
 	}
@@ -46,19 +46,20 @@ func (m *Membership) warnUnreachable(seen poll) {
 	}
 }
 
-// noMajority reports whether so many voters are missing that nothing can be decided.
+// noMajority reports whether the missing voters leave no quorum.
 func noMajority(voters, missing []string) bool {
 	return len(missing) > 0 && len(voters)-len(missing) <= len(voters)/2
 }
 
-// lostMajority returns why so many nodes are missing, and what to do, if it is not enough to start them; otherwise "".
+// lostMajority returns the cause of a lost quorum and the remedy if restarting the missing nodes would not be enough.
+// Otherwise it returns "".
 func (m *Membership) lostMajority(voters, missing []string) string {
 	m.mu.Lock()
 	for _, id := range voters {
 		var past *wire.PastError
 		if errors.As(m.seen[id].why, &past) {
 			m.mu.Unlock()
-			return fmt.Sprintf("this node belongs to the past: %s was recovered as log %s; start this node with an empty directory, and it joins that cluster", nodeid.Of(id), past.Log)
+			return fmt.Sprintf("this node's log is superseded: %s was recovered as log %s; start this node with an empty directory, and it joins that cluster", nodeid.Of(id), past.Log)
 		}
 	}
 	m.mu.Unlock()
@@ -69,7 +70,7 @@ func (m *Membership) lostMajority(voters, missing []string) string {
 	return ""
 }
 
-// otherServers returns those of some nodes that are alive as other servers than those listed.
+// otherServers returns those of nodes that are alive under a server ID that is not in listed.
 func (m *Membership) otherServers(listed, nodes []string) (alive []string) {
 	for _, i := range m.roster.alive() {
 		if name := nodeid.Of(i.ID); slices.Contains(nodes, name) && !slices.Contains(listed, i.ID) {
@@ -80,7 +81,7 @@ func (m *Membership) otherServers(listed, nodes []string) (alive []string) {
 	return alive
 }
 
-// silence returns how long a server has not answered.
+// silence returns how long a server has been unreachable, or 0 if it is reachable.
 func (m *Membership) silence(id string) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -90,15 +91,15 @@ func (m *Membership) silence(id string) time.Duration {
 	return 0
 }
 
-// silences returns how long Raft's servers and the members in gossip have not answered, by server
-// id. It leaves out times that a restart may take.
+// silences updates and returns how long each Raft server and gossip member has been unreachable, by server ID. The
+// result omits outages short enough to be a restart.
 func (m *Membership) silences(seen poll) map[string]time.Duration {
 	var ids []string
 	for _, s := range seen.servers {
 		ids = append(ids, string(s.ID))
 	}
 	for _, i := range m.roster.alive() {
-		if !m.deps.Log.Removed(i.ID) { // it has ended, and gossip needs some seconds to notice
+		if !m.deps.Log.Removed(i.ID) { // a removed node has exited, but stays in gossip for a few seconds
 			ids = append(ids, i.ID)
 		}
 	}
@@ -112,7 +113,7 @@ func (m *Membership) silences(seen poll) map[string]time.Duration {
 		lasted := now.Sub(begun).Round(time.Second)
 		a, ok := seen.answers[id]
 		switch {
-		case ok && (a.LogID == "" || own == "" || a.LogID == own): // otherwise it belongs to another cluster
+		case ok && (a.LogID == "" || own == "" || a.LogID == own): // a response from another cluster's node does not count
 			if known && lasted >= m.tune.patience {
 				m.log.Info("node answers again", "id", nodeid.Of(id), "after", lasted)
 			}

@@ -13,30 +13,29 @@ import (
 	"cairn/cluster/wire"
 )
 
-// An upgrade can be undone, node by node, until the cluster version rises. It rises by itself, but
-// only when all nodes have known the next version for a while, and not while an operator holds it.
-// Earlier versions have no event for either, so the nodes' disks store it: each node notes since
-// when all servers know a version, and the version that is held. Nodes exchange this in every poll.
-// The leader uses the shortest time that any node reports, and a hold that any node knows.
+// Nodes can be downgraded one by one until the cluster version is raised. That happens automatically once all nodes
+// have supported the next version for a while, unless an operator has placed a hold. Earlier cluster versions have no
+// event for either fact, so each node stores both on its own disk and reports them in every status poll. The leader
+// uses the shortest duration that any node reports, and honours a hold that any node knows about.
 
-// upgradeNote is what a node's disk stores about an upgrade.
+// upgradeNote is the state of a cluster version upgrade that a node persists.
 type upgradeNote struct {
-	Knows uint32    `json:"knows,omitempty"` // the newest cluster version that all servers know
-	Since time.Time `json:"since,omitzero"`  // since when
-	// Term is the last known term of Raft. A node that starts in another one and is alone has run
-	// with an older program meanwhile.
+	Knows uint32    `json:"knows,omitempty"` // newest cluster version that all servers support
+	Since time.Time `json:"since,omitzero"`  // since when all servers have supported version Knows
+	// Term is the Raft term when the note was last updated. A different term at startup suggests that the node ran an
+	// older release meanwhile, which a single node cannot otherwise detect, so the upgrade delay restarts.
 	Term uint64 `json:"term,omitempty"`
-	Held uint32 `json:"held,omitempty"` // an operator holds the cluster at this version
+	Held uint32 `json:"held,omitempty"` // cluster version at which an operator suspended upgrades
 }
 
-// upgradeReport is the same in a node's status.
+// upgradeReport is the form of upgradeNote that a node sends in status responses.
 type upgradeReport struct {
 	Knows uint32        `json:"knows"`
 	For   time.Duration `json:"known_for"`
 	Held  uint32        `json:"held"`
 }
 
-// lasts returns how long all servers have known a version.
+// lasts returns how long all servers have supported the given cluster version.
 func (n upgradeReport) lasts(version uint32) time.Duration {
 	if n.Knows < version {
 		return 0
@@ -44,17 +43,17 @@ func (n upgradeReport) lasts(version uint32) time.Duration {
 	return n.For
 }
 
-// upgrade is what a node knows about an upgrade.
+// upgrade tracks a node's state of a pending cluster version upgrade.
 type upgrade struct {
 	memory  Memory
 	now     func() time.Time
-	raising sync.Mutex // held while the cluster version is raised, and while it is held
+	raising sync.Mutex // serializes raising the cluster version with placing a hold
 
 	mu   sync.Mutex
-	note upgradeNote // under mu
+	note upgradeNote // guarded by mu
 }
 
-// begin reads the note from the disk, at a start in a term of Raft.
+// begin loads the upgrade state at startup. If the Raft term has changed since it was stored, only the hold is kept.
 func (u *upgrade) begin(term uint64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -76,7 +75,7 @@ func (u *upgrade) report() upgradeReport {
 	return n
 }
 
-// change changes the note, durably if keep is set.
+// change applies f to the upgrade state, and persists the result if durable is set.
 func (u *upgrade) change(durable bool, f func(n *upgradeNote)) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -97,8 +96,9 @@ func (u *upgrade) change(durable bool, f func(n *upgradeNote)) error {
 	return nil
 }
 
-// followUpgrade updates the note from a poll. A node that knows nothing yet believes the others. One that has seen
-// the change itself does not: a node that ran an older program meanwhile still has its note from before.
+// followUpgrade updates, from a status poll, since when all servers have supported a version. A node with no record
+// adopts the time that its peers report. A node that observes the change itself uses the current time, because a
+// temporarily downgraded peer may still report a stale one.
 func (m *Membership) followUpgrade(seen poll) {
 	knows := uint32(newestClusterVersion)
 	for _, s := range seen.servers {
@@ -107,7 +107,7 @@ func (m *Membership) followUpgrade(seen poll) {
 		}
 		i, ok := m.roster.get(string(s.ID))
 		if !ok {
-			return // a server that gossip has not reported yet
+			return // gossip has not reported this server's supported versions yet
 		}
 		knows = min(knows, i.Forms[1])
 	}
@@ -130,19 +130,19 @@ func (m *Membership) followUpgrade(seen poll) {
 			n.Knows, n.Since = knows, m.clock.mono()
 		}
 	}); err != nil {
-		m.log.Warn("the state of an upgrade is not stored", "error", err)
+		m.log.Warn("could not store the upgrade state", "error", err)
 	}
 }
 
-// upgradeCall is the body of upgrade.
+// upgradeCall is the request body of the upgrade RPC.
 type upgradeCall struct {
 	asker
 	Hold bool `json:"hold"`
 }
 
-// Upgrade raises the cluster version now, or holds it until it is called without hold. Any node may
-// be asked. Once one server of the configuration has stored a hold, every leader that could raise
-// the version learns of it.
+// Upgrade raises the cluster version immediately. If hold is set, it instead suspends upgrades until it is called
+// without hold. It may be called on any node. A hold stored on one server is sufficient, because a leader polls all
+// servers before it raises the version.
 func (m *Membership) Upgrade(ctx context.Context, hold bool) error {
 	if !hold {
 		return m.retry(ctx, func() error {
@@ -156,16 +156,16 @@ func (m *Membership) Upgrade(ctx context.Context, hold bool) error {
 		if _, leader := m.deps.Raft().LeaderWithID(); leader == "" {
 			return nil
 		}
-		// The leader may be about to raise the version, and may have polled this node before.
+		// Also send the hold to the leader, which may have already polled this node and be about to raise the version.
 		err := atLeader(ctx, m, "upgrade", upgradeCall{Hold: true}, m.upgradeHere)
 		if errors.Is(err, wire.ErrNotPossible) {
-			return nil // an older program does not know the next version
+			return nil // the leader runs an older release, so it cannot raise the version anyway
 		}
 		return err
 	})
 }
 
-// holdHere stores that the cluster version must not rise.
+// holdHere durably records on this node that the cluster version must not be raised.
 func (m *Membership) holdHere() error {
 	m.upgrade.raising.Lock()
 	defer m.upgrade.raising.Unlock()
@@ -173,8 +173,8 @@ func (m *Membership) holdHere() error {
 	return m.upgrade.change(true, func(n *upgradeNote) { n.Held = max(n.Held, v) })
 }
 
-// upgradeHere raises the cluster version to the newest one of this program, if this node leads, or
-// holds it.
+// upgradeHere executes an upgrade request on the leader. It records a hold, or raises the cluster version to the newest
+// that this binary supports.
 func (m *Membership) upgradeHere(ctx context.Context, call upgradeCall) error {
 	if call.Hold {
 		return m.holdHere()
@@ -191,7 +191,7 @@ func (m *Membership) upgradeHere(ctx context.Context, call upgradeCall) error {
 		}
 		if len(next.lacks) > 0 {
 			slices.Sort(next.lacks)
-			return wire.NotPossible("cluster version %d needs all nodes: %s must run, with a program that knows it", next.to, strings.Join(next.lacks, ", "))
+			return wire.NotPossible("cluster version %d needs all nodes: %s must run, with a release that supports it", next.to, strings.Join(next.lacks, ", "))
 		}
 		if err := m.raise(ctx, next.to); err != nil {
 			return err

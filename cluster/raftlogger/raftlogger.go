@@ -12,9 +12,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// usual are Raft's messages in normal operation. They come again and again while a server can't be
-// reached or there is no majority, and when a server joins or comes back. Package membership logs
-// what matters of it, with what to do.
+// usual lists the Raft log messages that are demoted to debug level. They repeat while a server is unreachable or there
+// is no quorum, and when a server joins or returns. Package membership logs these conditions with a hint for the
+// operator.
 var usual = map[string]bool{
 	"no known peers, aborting election":                      true,
 	"heartbeat timeout reached, starting election":           true,
@@ -31,7 +31,7 @@ var usual = map[string]bool{
 	"appendEntries rejected, sending older logs":             true,
 	"peer has newer term, stopping replication":              true,
 
-	// Each election. The leader logs that it leads, or no longer does.
+	// Logged in every election. Package cluster logs leadership changes itself.
 	"failed to contact quorum of nodes, stepping down": true,
 	"pre-vote successful, starting election":           true,
 	"duplicate requestVote for same term":              true,
@@ -43,11 +43,10 @@ var usual = map[string]bool{
 	"aborting pipeline replication":                    true,
 }
 
-// raftLogger passes Raft's log lines to a slog.Logger. Raft logs as errors what it handles by
-// trying again. An operator need not act if Raft continues, so these lines become warnings. Usual
-// messages become debug lines.
+// raftLogger adapts a slog.Logger to hclog.Logger. It demotes errors to warnings, because Raft handles them by retrying
+// and they need no operator action. It demotes routine messages to debug level.
 type raftLogger struct {
-	hclog.Logger // the methods that the libraries don't use
+	hclog.Logger // no-op logger that supplies the methods the libraries do not use
 	to           *slog.Logger
 }
 
@@ -75,7 +74,7 @@ func (l *raftLogger) log(level slog.Level, msg string, args []any) {
 	l.to.Log(context.Background(), level, msg, args...)
 }
 
-// isClosed reports the error of a connection that this node has closed itself, as in each stop.
+// isClosed reports whether arg is the error of a locally closed connection, which is normal during shutdown.
 func isClosed(arg any) bool {
 	err, ok := arg.(error)
 	return ok && errors.Is(err, net.ErrClosed)
@@ -93,10 +92,10 @@ func (l *raftLogger) Info(msg string, args ...any) { l.log(slog.LevelInfo, msg, 
 // Warn logs at warn.
 func (l *raftLogger) Warn(msg string, args ...any) { l.log(slog.LevelWarn, msg, args) }
 
-// Error logs at warn: see raftLogger.
+// Error logs at warn level, because Raft retries after the errors that it logs.
 func (l *raftLogger) Error(msg string, args ...any) { l.log(slog.LevelWarn, msg, args) }
 
-// With returns a logger that adds the same to every line.
+// With returns a logger that adds args to every record.
 func (l *raftLogger) With(args ...any) hclog.Logger {
 	return &raftLogger{Logger: l.Logger, to: l.to.With(args...)}
 }

@@ -7,23 +7,22 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Cache keeps the newest entries in memory, so that entries being replicated and applied are not
-// read from the disk. It is bounded by bytes: the library's own cache counts entries, and ours
-// differ in size by a factor of ten thousand.
+// Cache keeps the newest Raft entries in memory, so that replicating and applying them needs no disk reads. It is
+// bounded by bytes. The Raft library's cache is bounded by count, which is unsuitable because entry sizes vary by a
+// factor of ten thousand.
 //
-// It has one unbroken range of indexes that ends with the newest entry, and only entries that the
-// store behind it has accepted. Entries that the store has not written yet exist nowhere else, so
-// they stay regardless of the limit. The cache shares the entries with Raft: no one changes an
-// entry after it was stored.
+// It holds a contiguous range of indexes that ends with the newest entry, and only entries that the underlying store
+// has accepted. Entries that the store has not written yet exist nowhere else, so they are kept regardless of the
+// limit. Entries are shared with Raft and must not be modified once stored.
 type Cache struct {
-	raft.LogStore               // behind the cache
+	raft.LogStore               // the underlying store
 	written       func() uint64 // index up to which the store has written all entries
 	limit         int64
 
 	mu    sync.RWMutex
-	logs  []*raft.Log // under mu; logs[0] has index first
-	first uint64      // under mu
-	bytes int64       // under mu
+	logs  []*raft.Log // guarded by mu; logs[0] has index first
+	first uint64      // guarded by mu
+	bytes int64       // guarded by mu
 }
 
 var (
@@ -40,7 +39,7 @@ func NewCache(under raft.LogStore, limit int64) *Cache {
 	return c
 }
 
-// IsMonotonic passes on what the store says.
+// IsMonotonic delegates to the underlying store.
 func (c *Cache) IsMonotonic() bool {
 	m, ok := c.LogStore.(raft.MonotonicLogStore)
 	return ok && m.IsMonotonic()
@@ -61,7 +60,7 @@ func (c *Cache) GetLog(index uint64, l *raft.Log) error {
 // StoreLog writes one entry.
 func (c *Cache) StoreLog(l *raft.Log) error { return c.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs writes entries and then keeps them.
+// StoreLogs writes entries to the underlying store and then caches them.
 func (c *Cache) StoreLogs(logs []*raft.Log) error {
 	if err := c.LogStore.StoreLogs(logs); err != nil {
 		return err
@@ -90,8 +89,8 @@ func (c *Cache) addLocked(l *raft.Log) {
 	c.dropLocked(drop)
 }
 
-// dropLocked removes the n oldest entries. It clears their places at once; append moves the rest
-// when its capacity is used up.
+// dropLocked evicts the n oldest entries. It clears their slots so that they can be garbage collected before append
+// reallocates the slice.
 func (c *Cache) dropLocked(n int) {
 	for i := range n {
 		c.bytes -= logSize(c.logs[i])
@@ -105,8 +104,7 @@ func (c *Cache) clearLocked() { c.logs, c.first, c.bytes = nil, 0, 0 }
 
 // DeleteRange removes entries from either end of the store and from memory.
 func (c *Cache) DeleteRange(first, last uint64) error {
-	// First from the cache: a reader in between finds the entry in the store or nowhere, but never
-	// one here that the store no longer has.
+	// Evict first, so that a concurrent reader never finds a cached entry that the store has already deleted.
 	c.mu.Lock()
 	c.forgetLocked(first, last)
 	c.mu.Unlock()
@@ -124,7 +122,7 @@ func (c *Cache) forgetLocked(first, last uint64) {
 		c.clearLocked()
 	case first <= c.first:
 		c.dropLocked(int(last - c.first + 1))
-	default: // from the end; entries after a hole go too
+	default: // evict everything from first onwards, so that the cached range stays contiguous
 		left := int(first - c.first)
 		for i := left; i < len(c.logs); i++ {
 			c.bytes -= logSize(c.logs[i])
@@ -134,7 +132,7 @@ func (c *Cache) forgetLocked(first, last uint64) {
 	}
 }
 
-// Size returns the bytes held.
+// Size returns the total size of the cached entries in bytes.
 func (c *Cache) Size() int64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

@@ -9,21 +9,20 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The checksum of an entry travels with it in raft.Log.Extensions, through the log, over the
-// network and into the log of every other node:
+// An entry's checksum is stored in raft.Log.Extensions, so it protects the entry end to end: on disk, over the network
+// and in every other node's log.
 //
-//	┌───────────┬─────────────────────────────────────────────────────────────────┬──────────┐
+//	┌───────────┬───────────────────────────────────────────────────────────────────┬──────────┐
 //	│ format u8 │ CRC-32C u32 over index, term u64, type u8, data and, if any, past │ past u32 │
-//	└───────────┴─────────────────────────────────────────────────────────────────┴──────────┘
+//	└───────────┴───────────────────────────────────────────────────────────────────┴──────────┘
 //
-// Little-endian. It includes the index, so an entry at the wrong place is detected. raft-wal checks
+// Integers are little-endian. The checksum covers the index, so a misplaced entry is detected. raft-wal verifies
 // nothing when it reads an entry.
 //
-// past is the CRC-32C of the checksum of the entry before, and so stands for all earlier entries.
-// Raft considers entries of the same index and term equal. They may differ if the disks of a
-// majority were rolled back and an election since then reused a term that they had forgotten. Then
-// Raft would continue with two histories. Only format 2 has past, from cluster version 3 on, and
-// not in the first entry after a snapshot.
+// past is the CRC-32C of the previous entry's Extensions, which chains each entry to all earlier ones. Raft assumes
+// that entries with the same index and term are equal. They can differ if a quorum's disks were rolled back and a later
+// election reused a forgotten term, and Raft would then continue with two histories. Only format 2 has past. It is used
+// from cluster version 3, except for the first entry after a snapshot.
 const (
 	checkAlone   = 1
 	checkChained = 2
@@ -34,7 +33,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ErrCheck means that an entry is not the one that was stored or sent.
+// ErrCheck means that a Raft entry was corrupted on disk or in transit.
 var ErrCheck = errors.New("its checksum does not match: the entry is damaged")
 
 func checksum(l *raft.Log, past []byte) uint32 {
@@ -45,7 +44,7 @@ func checksum(l *raft.Log, past []byte) uint32 {
 	return crc32.Update(crc32.Update(crc32.Update(0, castagnoli, head[:]), castagnoli, l.Data), castagnoli, past)
 }
 
-// SealEntry adds a checksum without past to an entry that has none.
+// SealEntry sets an entry's checksum without chaining it to the previous entry.
 func SealEntry(l *raft.Log) {
 	ext := make([]byte, checkSize)
 	ext[0] = checkAlone
@@ -71,14 +70,14 @@ func VerifyEntry(l *raft.Log) error {
 	return nil
 }
 
-// end is the last entry that was written to the log in this run.
+// end caches the checksum chain state of the last entry that this process stored.
 type end struct {
 	index uint64
-	past  uint32 // for the entry after it
+	past  uint32 // chain checksum that the next entry must carry
 }
 
-// link adds the checksum to an entry that this node makes, and verifies one of a leader: also that
-// it follows the entry before it here.
+// link adds a checksum to a locally created entry. For an entry received from the leader, it verifies the checksum and
+// that the entry chains to its predecessor in the local log.
 func (s *Log) link(l *raft.Log) error {
 	past, known, err := s.past(l.Index)
 	if err != nil {
@@ -101,8 +100,8 @@ func (s *Log) link(l *raft.Log) error {
 	return nil
 }
 
-// past returns the value that stands for all entries before an index, if the log has the last of
-// them.
+// past returns the chain checksum of all entries before index. known is false if the log does not contain the entry at
+// index-1.
 func (s *Log) past(index uint64) (past uint32, known bool, err error) {
 	if e := s.end.Load(); e != nil && e.index == index-1 {
 		return e.past, true, nil

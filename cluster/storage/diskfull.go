@@ -15,24 +15,24 @@ import (
 
 // ErrNoSpace means that the disk is full and nothing was stored, not even a part of an entry. The
 // entries can be stored later.
-var ErrNoSpace = errors.New("no entries now: the disk is full")
+var ErrNoSpace = errors.New("cannot store entries: the disk is full")
 
-// diskSpace is how the files of Raft's log get space on a disk that may be full.
+// diskSpace holds the callbacks with which Raft log writes obtain space on a full disk.
 type diskSpace struct {
-	Release, Await func() bool // of space.Disk; nil = there is none to get
-	Tight          func() bool // whether the disk may soon be too full for writes; nil = never
-	// refuse means that the current write may be repeated later, so it need not wait.
+	Release, Await func() bool // free reserved space, and wait for free space (see space.Disk); may be nil
+	Tight          func() bool // reports whether the disk is nearly full; may be nil
+	// refuse is set while the current write may fail with ErrNoSpace instead of waiting for space, because it can be
+	// retried later.
 	refuse atomic.Bool
 }
 
 func (r *diskSpace) tight() bool { return r.Tight != nil && r.Tight() }
 
-// wait repeats a write until there is space.
+// wait retries a write until the disk has space for it.
 func (r *diskSpace) wait(write func() error) error { return space.Try(r.Await, write) }
 
-// patientFS is the file system of Raft's log on a disk that may be full. A new file gets its blocks
-// when it is created, if there are enough. Otherwise the first write creates the file. That write
-// then waits for space, or is refused, like any other.
+// patientFS wraps raft-wal's file system to tolerate a full disk. A new file is preallocated if there is enough space.
+// Otherwise its creation is deferred to the first write, which waits for space or is rejected like any other write.
 type patientFS struct {
 	types.VFS
 	diskSpace *diskSpace
@@ -41,7 +41,7 @@ type patientFS struct {
 func (p patientFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	f, err := p.VFS.Create(dir, name, size)
 	if space.IsFull(err) {
-		if err := p.Delete(dir, name); err != nil { // it may use the blocks that there were
+		if err := p.Delete(dir, name); err != nil { // the partly allocated file may hold the last free blocks
 			return nil, err
 		}
 		return &patientFile{diskSpace: p.diskSpace, make: func() (types.WritableFile, error) { return p.createEmpty(dir, name, int64(size)) }}, nil
@@ -49,10 +49,9 @@ func (p patientFS) Create(dir, name string, size uint64) (types.WritableFile, er
 	return p.patient(f, err)
 }
 
-// createEmpty creates a file of the same length without its blocks, as raft-wal does on file
-// systems that can't allocate them in advance.
+// createEmpty creates a sparse file of the given size, as raft-wal does on file systems without preallocation.
 func (p patientFS) createEmpty(dir, name string, size int64) (types.WritableFile, error) {
-	if err := p.Delete(dir, name); err != nil { // what the attempt before has left, if anything
+	if err := p.Delete(dir, name); err != nil { // remove any file left by a previous attempt
 		return nil, err
 	}
 	f, err := p.VFS.Create(dir, name, 0)
@@ -86,15 +85,15 @@ func (p patientFS) patient(f types.WritableFile, err error) (types.WritableFile,
 	return opened, nil
 }
 
-// patientFile is a file of Raft's log. One goroutine writes it, others read it.
+// patientFile is a Raft log file whose writes tolerate a full disk. One goroutine writes it while others read it.
 type patientFile struct {
 	diskSpace *diskSpace
 	make      func() (types.WritableFile, error) // creates the file if there is none yet
 	file      atomic.Pointer[types.WritableFile]
 }
 
-// WriteAt writes everything. If the write may be refused and the disk is full, it writes nothing
-// and returns ErrNoSpace.
+// WriteAt writes all of b. If the disk is full, it waits for space or, if diskSpace.refuse is set, writes nothing and
+// returns ErrNoSpace.
 func (f *patientFile) WriteAt(b []byte, off int64) (n int, err error) {
 	write := func() (err error) {
 		n, err = f.tryWrite(b, off)
@@ -106,8 +105,8 @@ func (f *patientFile) WriteAt(b []byte, off int64) (n int, err error) {
 	if err = space.Try(f.diskSpace.Release, write); !space.CanRepeat(err) {
 		return n, err
 	}
-	// raft-wal would continue after its last complete write. After a crash, a reader of the file
-	// would find the rest of this write after the next one.
+	// Zero the partial write. raft-wal resumes after its last complete write, so crash recovery could otherwise find
+	// the leftover bytes after the next write.
 	if n > 0 {
 		if _, err := (*f.file.Load()).WriteAt(make([]byte, n), off); err != nil {
 			return n, fmt.Errorf("undo a write that found the disk full: %w", err)
@@ -148,7 +147,7 @@ func (f *patientFile) Close() error {
 	return nil
 }
 
-// patientMeta is raft-wal's list of its files on such a disk.
+// patientMeta wraps raft-wal's metadata store so that its writes wait for space on a full disk.
 type patientMeta struct {
 	types.MetaStore
 	diskSpace *diskSpace
@@ -158,11 +157,11 @@ func (m patientMeta) CommitState(s types.PersistentState) error {
 	return m.diskSpace.wait(func() error { return m.MetaStore.CommitState(s) })
 }
 
-// boltBytes is more than the files of Raft's term and vote and of raft-wal's list ever need.
+// boltBytes is an upper bound on the size of the two bbolt files: the stable store and raft-wal's metadata.
 const boltBytes = 256 << 10
 
-// allocateBlocks allocates the blocks of such a file, if there are enough. A write that waits for space
-// there would stop Raft.
+// allocateBlocks preallocates a bbolt file if space allows, because a write to it that waited for space would block
+// Raft.
 func allocateBlocks(path string) error {
 	f, err := vfs.Default.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
 	if err != nil {

@@ -1,10 +1,9 @@
-// Package storage holds what Raft must not lose: its term, its vote and its log.
+// Package storage persists Raft's term, vote and log.
 //
-// Every entry has a checksum that includes its index, and is verified when it is read. A write that
-// fails or stalls ends the node, because after a failed fsync the content of the disk is unknown.
-// Open refuses to start if some parts are missing while others exist. Prepare brings the log, the
-// snapshots and the state machine into agreement before Raft starts, and refuses differences that
-// only a loss of data can explain.
+// Every entry has a checksum that covers its index and is verified on read. A write that fails or stalls is fatal,
+// because the content of the disk is unknown after a failed fsync. Open fails if only some of the files exist. Prepare
+// reconciles the log, the snapshots and the state machine before Raft starts, and fails on any difference that implies
+// data loss.
 //
-// Raft calls the stores from its own goroutines. Nothing else writes.
+// Raft calls the stores from its own goroutines. Apart from Raft, only log compaction modifies them.
 package storage

@@ -9,33 +9,32 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pendingWrites are entries that a leader has accepted and another goroutine writes, while Raft
-// already replicates them. So a lone append waits for the slower of two fsyncs instead of for both,
-// one after the other (Ongaro's thesis, 10.2.1).
+// pendingWrites holds entries that the leader writes to its disk asynchronously while Raft is already replicating them.
+// An append thus waits for the slower of the leader's and a follower's fsync instead of their sum (Ongaro's thesis,
+// 10.2.1).
 //
-// For the library an entry is on this disk as soon as StoreLogs returns. So it may call an entry
-// committed that a power failure could still remove from this node, and thereby from the majority
-// that has it. Until the entry is written, nothing may depend on its being committed:
+// The Raft library assumes that an entry is durable once StoreLogs returns. It may therefore consider an entry
+// committed that a power failure could still remove from this node, and thus from the quorum. Until the entry is
+// written, nothing may rely on its being committed:
 //
-//   - The state machine waits for the write (Await). So no append is answered, no read sees the
-//     entry and no snapshot includes it.
-//   - Messages to other nodes, read indexes and handshakes don't call it committed or applied
-//     (Written, and the type membership.Raft, which bounds the library's indexes).
-//   - A node that loses leadership waits for the write before it votes or tells a new leader what
-//     it has (Lead). This relies on Raft changing its state only on its main goroutine: our
-//     transports leave out its fast path for heartbeats.
-//   - The library answers for all entries except commands without the state machine. So these are
-//     written before StoreLogs returns, and after all that come before them.
+//   - The state machine waits for the write (Await), so no append is acknowledged, no read sees the entry and no
+//     snapshot includes it.
+//   - Raft messages, read indexes and handshakes do not report it as committed or applied (see Written, and
+//     membership.Raft, which caps the library's indexes).
+//   - A node that loses leadership waits for the write before it votes or reports its log to a new leader (Lead). This
+//     requires Raft to change state only on its main goroutine, so the transports disable its heartbeat fast path.
+//   - The library completes non-command entries without the state machine, so StoreLogs writes them synchronously,
+//     after all earlier entries.
 //
-// A write that fails ends the node, as always.
+// A failed write is fatal.
 type pendingWrites struct {
 	leads atomic.Bool
-	first atomic.Uint64 // index of the first entry that is not written yet; math.MaxUint64 = all are
+	first atomic.Uint64 // index of the first unwritten entry; math.MaxUint64 if all entries are written
 
 	mu      sync.Mutex
-	moved   sync.Cond   // uses mu; signals that something was written, or can't be
-	waiting []*raft.Log // under mu; entries of the next write
-	err     error       // under mu
+	moved   sync.Cond   // uses mu; signalled when a write completes or fails
+	waiting []*raft.Log // guarded by mu; entries of the next write
+	err     error       // guarded by mu
 }
 
 func (b *pendingWrites) init() {
@@ -48,7 +47,7 @@ func (b *pendingWrites) mayDefer(logs []*raft.Log) bool {
 	return b.leads.Load() && !slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type != raft.LogCommand })
 }
 
-// add gives entries to the goroutine that writes.
+// add queues entries for writing, and starts the writer goroutine if it is not running.
 func (b *pendingWrites) add(logs []*raft.Log, write func([]*raft.Log) error) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -62,7 +61,7 @@ func (b *pendingWrites) add(logs []*raft.Log, write func([]*raft.Log) error) err
 	return nil
 }
 
-// run writes until nothing waits. Entries that come meanwhile are written together.
+// run writes until the queue is empty. Entries that arrive during a write are batched into the next one.
 func (b *pendingWrites) run(write func([]*raft.Log) error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -84,17 +83,17 @@ func (b *pendingWrites) run(write func([]*raft.Log) error) {
 	}
 }
 
-// Lead notes whether this node leads. It must be called at once when that changes. When leadership
-// is lost, it returns after all pending entries are written.
+// Lead records whether this node is the leader. It must be called synchronously on every change. On loss of leadership
+// it blocks until all pending entries are written.
 func (s *Log) Lead(leads bool) {
 	s.pendingWrites.leads.Store(leads)
 	if !leads {
-		_ = s.pendingWrites.wait(math.MaxUint64 - 1) // a failed write has ended the node
+		_ = s.pendingWrites.wait(math.MaxUint64 - 1) // a failed write was already reported as fatal
 	}
 }
 
-// Written returns the index up to which no entry waits to be written; if none waits, an index
-// beyond the end of the log.
+// Written returns the index up to which all entries are on disk. If no write is pending, it returns an index beyond the
+// end of the log.
 func (s *Log) Written() uint64 {
 	return s.pendingWrites.written()
 }

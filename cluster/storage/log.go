@@ -12,26 +12,25 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// logOverhead is about what an entry takes in addition to its data.
+// logOverhead is the approximate size of a Raft entry in bytes, excluding its data.
 const logOverhead = 48
 
 func logSize(l *raft.Log) int64 { return int64(len(l.Data) + logOverhead) }
 
-// Log is the store of Raft's entries with the node's checks. It adds a checksum to entries that are
-// written and verifies it when they are read. It counts the bytes written, and ends the node when a
-// write fails or stalls. A failed write is never repeated: after a failed fsync the content of the
-// disk is unknown.
+// Log wraps a raft.LogStore. It adds a checksum to each entry on write, verifies it on read, and counts the bytes
+// written. A write that fails or stalls is fatal and is never retried, because the content of the disk is unknown after
+// a failed fsync.
 //
-// Raft's main goroutine writes, or another one while this node leads (pendingWrites). Raft's
-// snapshot goroutine also deletes entries, and any goroutine may read.
+// Writes come from Raft's main goroutine or, on the leader, from the pendingWrites goroutine. Compaction deletes
+// entries concurrently, and any goroutine may read.
 type Log struct {
 	under  raft.LogStore
 	fatal  failer
 	stall  time.Duration
 	stored func(entries int, bytes int64, took time.Duration)
-	// accepted is called after entries were stored or will be.
+	// accepted is called after entries were written or queued for writing.
 	accepted func()
-	// chained reports whether all nodes know checksums that include the entry before.
+	// chained reports whether the cluster version supports checksums that are chained to the previous entry.
 	chained   func() bool
 	diskSpace *diskSpace
 
@@ -39,12 +38,12 @@ type Log struct {
 	pace   pace
 	Sizes  Sizes
 
-	cut atomic.Bool // entries were removed from the end, and nothing was written since
+	cut atomic.Bool // the log's tail was truncated, and nothing has been written since
 
-	mu    sync.Mutex  // one write at a time
-	timer *time.Timer // under mu; runs while a write does
+	mu    sync.Mutex  // serializes writes
+	timer *time.Timer // guarded by mu; watchdog that fails the node if a write stalls
 
-	end           atomic.Pointer[end] // nil = not known
+	end           atomic.Pointer[end] // checksum chain state of the last entry; nil if unknown
 	pendingWrites pendingWrites
 }
 
@@ -71,15 +70,15 @@ func (s *Log) FirstIndex() (uint64, error) { return s.under.FirstIndex() }
 // LastIndex returns the index of the last entry, 0 if there is none.
 func (s *Log) LastIndex() (uint64, error) { return s.under.LastIndex() }
 
-// IsMonotonic reports whether the store refuses gaps. Raft must know this. Otherwise it leaves
-// entries in the log after installing a snapshot, and no later write can follow them.
+// IsMonotonic reports whether the store forbids gaps between indexes. Without this signal, Raft would keep old entries
+// after installing a snapshot, and every later write would fail.
 func (s *Log) IsMonotonic() bool {
 	m, ok := s.under.(raft.MonotonicLogStore)
 	return ok && m.IsMonotonic()
 }
 
-// GetLog reads an entry and verifies it. If there is none it returns raft.ErrLogNotFound itself,
-// because Raft compares it with ==.
+// GetLog reads and verifies an entry. If the entry does not exist, it returns raft.ErrLogNotFound unwrapped, because
+// Raft compares it with ==.
 func (s *Log) GetLog(index uint64, l *raft.Log) error {
 	if err := s.under.GetLog(index, l); err != nil {
 		if errors.Is(err, raft.ErrLogNotFound) {
@@ -99,9 +98,8 @@ func (s *Log) GetLog(index uint64, l *raft.Log) error {
 // StoreLog writes one entry durably.
 func (s *Log) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs writes entries durably, except that a leader's commands are written after it has
-// returned (pendingWrites). Entries that are made here get their checksum now; those of a leader
-// are verified.
+// StoreLogs writes entries durably, except that the leader writes command entries asynchronously (see pendingWrites).
+// It adds checksums to locally created entries and verifies those received from the leader.
 func (s *Log) StoreLogs(logs []*raft.Log) error {
 	if err := s.fatal.Check(); err != nil {
 		return err
@@ -113,7 +111,7 @@ func (s *Log) StoreLogs(logs []*raft.Log) error {
 			return s.fatal.Fail(fmt.Errorf("write Raft's log: %w", err))
 		}
 	}
-	if s.pendingWrites.mayDefer(logs) && !s.diskSpace.tight() { // on a nearly full disk they may have to be refused
+	if s.pendingWrites.mayDefer(logs) && !s.diskSpace.tight() { // on a nearly full disk, write synchronously so that ErrNoSpace can be returned
 		return s.pendingWrites.add(logs, func(logs []*raft.Log) error { return s.write(logs, false) })
 	}
 	if err := s.pendingWrites.wait(logs[len(logs)-1].Index); err != nil {
@@ -138,11 +136,12 @@ func (s *Log) write(logs []*raft.Log, refusable bool) error {
 	s.diskSpace.refuse.Store(false)
 	s.timer.Stop()
 	if refusable && errors.Is(err, ErrNoSpace) {
-		s.end.Store(nil) // link has noted them as stored
+		s.end.Store(nil) // link has already advanced the checksum chain past the unwritten entries
 		return err
 	}
 	if errors.Is(err, types.ErrSealed) {
-		// raft-wal gives only this error to the next writer.
+		// If a background file rotation fails, raft-wal returns only ErrSealed to the next writer, so add the likely
+		// cause.
 		err = fmt.Errorf("%w: the next file could not be created, most often because the disk is full: free some space and start the node again; all acknowledged events are intact", err)
 	}
 	if err != nil {
@@ -159,20 +158,19 @@ func (s *Log) write(logs []*raft.Log, refusable bool) error {
 	return nil
 }
 
-// refusable reports whether Raft continues correctly when entries are not stored because the disk
-// is full. A follower gets them again, and a leader steps down and answers that they were not
-// written. There are two exceptions. A leader treats a change of the configuration as stored
-// whatever StoreLogs returns. And a follower that has removed the end of its log for these entries
-// continues as if it still had it. Both would then count votes wrongly. So these writes wait for
-// free space, and end the node if there is none in time.
+// refusable reports whether Raft stays correct if storing these entries fails with ErrNoSpace. Normally a follower
+// receives them again, and a leader steps down and reports them as not written. There are two exceptions: a leader
+// treats a configuration change as stored whatever StoreLogs returns, and a follower that truncated its log for these
+// entries continues as if it still had the truncated ones. Both would then handle votes incorrectly, so these writes
+// wait for free space, and fail the node if none appears in time.
 func (s *Log) refusable(logs []*raft.Log) bool {
 	return !s.cut.Load() && !slices.ContainsFunc(logs, func(l *raft.Log) bool {
-		return l.Type == raft.LogConfiguration && len(l.Extensions) == 0 // made by this node
+		return l.Type == raft.LogConfiguration && len(l.Extensions) == 0 // no checksum yet, so this node created the entry
 	})
 }
 
-// WritePace returns how long a write takes, including its fsync, and how many bytes are written per
-// second, on average over the last few writes. Both are 0 if there was no write lately.
+// WritePace returns moving averages of the write latency, including fsync, and of the write throughput. Both are 0 if
+// there was no recent write.
 func (s *Log) WritePace() (took time.Duration, bytesPerSecond int64) {
 	return s.pace.get(time.Now())
 }
@@ -197,14 +195,14 @@ func (s *Log) DeleteRange(first, last uint64) error {
 	return nil
 }
 
-// pace is the average time and size of the last few writes.
+// pace tracks exponential moving averages of the latency, interval and size of Raft log writes.
 type pace struct {
 	mu                sync.Mutex
 	took, gap, amount float64   // duration of a write in seconds, seconds from one write to the next, bytes of a write
-	last              time.Time // of the last write
+	last              time.Time // when the last write finished
 }
 
-// note adds a write that has just ended.
+// note adds a completed write to the averages.
 func (p *pace) note(now time.Time, took time.Duration, bytes int64) {
 	const share = 1. / 8 // weight of the newest write
 	p.mu.Lock()
@@ -215,10 +213,10 @@ func (p *pace) note(now time.Time, took time.Duration, bytes int64) {
 	p.last = now
 }
 
-// paceEnd is the time without a write after which there is no average.
+// paceEnd is the idle time after which the write averages are reported as zero.
 const paceEnd = time.Second
 
-// get returns the averages, 0 if there was no write lately.
+// get returns the average write latency and throughput, or zeros if there was no recent write.
 func (p *pace) get(now time.Time) (took time.Duration, bytesPerSecond int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -228,29 +226,30 @@ func (p *pace) get(now time.Time) (took time.Duration, bytesPerSecond int64) {
 	return time.Duration(p.took * float64(time.Second)), int64(p.amount / p.gap)
 }
 
-// markBytes is the distance between two marks in the log.
+// markBytes is the interval, in bytes written, at which Sizes samples the Raft index.
 const markBytes = 256 << 10
 
-// Sizes counts the bytes written to the log since any index. Raft counts only entries.
+// Sizes tracks the bytes written to the Raft log, so that snapshots and compaction can be driven by size. Raft itself
+// counts only entries.
 type Sizes struct {
 	Full  chan struct{} // receives a token when Fresh reaches Limit
-	Limit atomic.Int64  // 0 = never
-	Fresh atomic.Int64  // bytes since the last snapshot began; one that failed adds its bytes again
+	Limit atomic.Int64  // bytes after which a snapshot is due; 0 = never
+	Fresh atomic.Int64  // bytes written since the last snapshot began; restored if that snapshot fails
 
 	mu    sync.Mutex
-	total int64  // under mu; bytes since the start
-	last  uint64 // under mu; index of the newest entry
-	marks []mark // under mu, ascending; one every markBytes
+	total int64  // guarded by mu; bytes written since startup
+	last  uint64 // guarded by mu; index of the newest entry
+	marks []mark // guarded by mu, ascending; one every markBytes
 }
 
-// mark says that total bytes had been written before the entry at index.
+// mark records that total bytes had been written before the entry at index.
 type mark struct {
 	index uint64
 	total int64
 }
 
-// add counts an entry. If the end of the log is replaced it counts again, which only makes the next
-// snapshot come sooner.
+// add counts a written entry. Entries that replace a truncated tail are counted again, which only makes the next
+// snapshot due sooner.
 func (s *Sizes) add(index uint64, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -271,10 +270,10 @@ func (s *Sizes) add(index uint64, bytes int64) {
 	}
 }
 
-// KeepFrom returns the index of the first entry to keep. This is the one before needed, whose term
-// Raft sends along, if needed is not 0 and the entries from there on have at most so many bytes. In
-// any case the entries of the last quarter of these bytes are kept. It keeps a bit less than it
-// may, and forgets older marks.
+// KeepFrom returns the index of the first entry that compaction must keep. It keeps at least the newest most/4 bytes
+// and at most the newest most bytes, both rounded down to a mark. Within these limits, if needed is not 0, it keeps
+// entries from needed-1, whose term Raft sends along with entry needed. It discards the marks that are beyond the upper
+// limit.
 func (s *Sizes) KeepFrom(most int64, needed uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -293,13 +292,13 @@ func (s *Sizes) KeepFrom(most int64, needed uint64) uint64 {
 	return s.marks[keep].index
 }
 
-// Due reports whether Fresh has reached Limit.
+// Due reports whether enough bytes have been written for the next snapshot.
 func (s *Sizes) Due() bool {
 	limit := s.Limit.Load()
 	return limit > 0 && s.Fresh.Load() >= limit
 }
 
-// reset starts again, when the log was emptied.
+// reset clears the counters after the log was emptied.
 func (s *Sizes) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

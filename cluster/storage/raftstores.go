@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raftLogs is Raft's log as the library uses it.
+// raftLogs is the LogStore given to the Raft library. It adds workarounds and safety checks to Cache.
 type raftLogs struct {
 	*Cache
 	snaps  raft.SnapshotStore
@@ -19,21 +19,22 @@ type raftLogs struct {
 	applied func() uint64
 }
 
-// ErrDiverged ends a node that is to remove entries that it has applied, or that gets an entry
-// which follows another one than it has. These entries were committed, or may have been. So a
-// leader without them means that disks were rolled back.
+// ErrDiverged is the fatal error of a node that is told to truncate entries it has applied, or that receives an entry
+// chained to a different predecessor. The local entries may have been committed, so a leader that lacks them implies
+// that disks were rolled back.
 var ErrDiverged = errors.New("the cluster continues without entries that this node has, which may have been acknowledged: " +
 	"the disks of a majority were rolled back or lost. Keep this data directory: it has those events (cairn export --data). " +
 	"To take part again this node needs an empty one")
 
-// unsent is the checksum of an entry of which only index and term are known: no node stores it.
+// unsent is a deliberately invalid checksum for placeholder entries that have only an index and a term, so that no node
+// would store one.
 var unsent = []byte{0}
 
-// GetLog returns an entry. If the log begins after the newest snapshot, it also knows index and
-// term of the snapshot's last entry. Raft needs them for the first message to a follower that has
-// just installed the snapshot. Raft itself knows them of one snapshot only, and at a start that is
-// another one (RaftSnapshots.List). Only an install removes that entry from the log, together with
-// all before it (dropEntries), so Raft never tries to send it.
+// GetLog returns an entry. If the newest snapshot's last entry is not in the log, GetLog returns a placeholder with its
+// index and term, which Raft needs for the first message to a follower that has just installed the snapshot. Raft
+// remembers these values for only one snapshot, and after startup that may be the synthetic one from
+// RaftSnapshots.List. Raft never sends the placeholder, because only an install removes the real entry (dropEntries
+// keeps it), and an install also removes all earlier entries.
 func (l raftLogs) GetLog(index uint64, entry *raft.Log) error {
 	err := l.Cache.GetLog(index, entry)
 	if err != raft.ErrLogNotFound { //nolint:errorlint // Raft compares it in the same way
@@ -50,7 +51,7 @@ func (l raftLogs) GetLog(index uint64, entry *raft.Log) error {
 	return nil
 }
 
-// StoreLogs writes entries, after their term.
+// StoreLogs persists the entries' Raft term and then writes the entries.
 func (l raftLogs) StoreLogs(logs []*raft.Log) error {
 	if err := l.stable.reach(logs[len(logs)-1].Term); err != nil {
 		return err
@@ -60,14 +61,13 @@ func (l raftLogs) StoreLogs(logs []*raft.Log) error {
 
 // DeleteRange removes entries.
 //
-// After an install the library removes the whole log and continues as if the log still ended where
-// it did. If that is beyond the snapshot, it refuses the next entries and gets the same snapshot
-// forever (hashicorp/raft#697). So a log that continues the snapshot keeps the snapshot's last
-// entry and those after it, as the Raft paper says (section 7). A log with another entry at that
-// index keeps those after it, too. None of them is the leader's, by the paper's log matching
-// property (section 5.3), so Raft replaces them when the first new entry comes.
+// After a snapshot install, the Raft library deletes the whole log but keeps its cached last index. If that is beyond
+// the snapshot, it rejects the next entries and receives the same snapshot forever (hashicorp/raft#697). So if the log
+// matches the snapshot, DeleteRange keeps the snapshot's last entry and those after it, as in section 7 of the Raft
+// paper. If the log conflicts at that index, it also keeps the later entries. By the log matching property (section
+// 5.3) none of them matches the leader's, so Raft replaces them when the first new entry arrives.
 //
-// Every other removal is of entries that the leader does not have.
+// Any other call truncates entries that the leader does not have, which is fatal if they were applied.
 func (l raftLogs) DeleteRange(first, last uint64) error {
 	list, err := l.snaps.List()
 	if err != nil {
@@ -77,7 +77,7 @@ func (l raftLogs) DeleteRange(first, last uint64) error {
 	if err != nil {
 		return err
 	}
-	// Other entries may be dropped between the library's look at the log and this one.
+	// Use first <= begin, because compaction may have advanced the first index since Raft read it.
 	if installed := first <= begin && len(list) > 0 && first <= list[0].Index; !installed && first <= l.applied() {
 		return l.stable.Fatal.Fail(fmt.Errorf("entries %d to %d: %w", first, last, ErrDiverged))
 	}
@@ -97,8 +97,8 @@ func (l raftLogs) DeleteRange(first, last uint64) error {
 	return l.Cache.DeleteRange(first, last)
 }
 
-// hasServers reports whether there may be a change of the configuration among some entries. Raft
-// would not know it before its next start.
+// hasServers reports whether the entries from first to last may contain a configuration change. If they were kept after
+// an install, Raft would not see the change until the next restart.
 func (l raftLogs) hasServers(first, last uint64) bool {
 	var e raft.Log
 	for i := first; i <= last; i++ {
@@ -109,19 +109,18 @@ func (l raftLogs) hasServers(first, last uint64) bool {
 	return false
 }
 
-// RaftSnapshots is the snapshot store as the library uses it. An open snapshot says which one it
-// is, through the wrappers that Raft puts around it.
+// RaftSnapshots is the SnapshotStore given to the Raft library. Its snapshot readers expose their metadata, which
+// wire.SnapshotMeta retrieves through Raft's wrappers.
 type RaftSnapshots struct {
 	raft.SnapshotStore
 	Stable  *Stable
-	Ending  <-chan struct{}                   // closed when the node ends; nil = never
-	applied atomic.Pointer[raft.SnapshotMeta] // for the first List
+	Ending  <-chan struct{}                   // closed when the node shuts down; may be nil
+	applied atomic.Pointer[raft.SnapshotMeta] // synthetic snapshot that the first call to List returns
 }
 
-// List returns the snapshots, newest first. Raft makes the first call at its start, and takes from
-// the newest snapshot which entries are applied and which servers there are. If the state machine
-// is further, the first call returns a made-up snapshot of that state. Raft never opens it: the log
-// has its entries, like those after any recent snapshot.
+// List returns the snapshots, newest first. Raft makes the first call at startup, and takes its applied index and
+// configuration from the newest snapshot. If the state machine is ahead of that, the first call returns a synthetic
+// snapshot describing the applied state. Raft never opens it, because the log still has the entries that it covers.
 func (s *RaftSnapshots) List() ([]*raft.SnapshotMeta, error) {
 	if applied := s.applied.Swap(nil); applied != nil {
 		return []*raft.SnapshotMeta{applied}, nil
@@ -129,13 +128,13 @@ func (s *RaftSnapshots) List() ([]*raft.SnapshotMeta, error) {
 	return s.SnapshotStore.List()
 }
 
-// sink receives a snapshot until the node ends: on a slow disk an install may take long.
+// sink is a SnapshotSink whose writes abort on shutdown, because an install can take long on a slow disk.
 type sink struct {
 	raft.SnapshotSink
 	ending <-chan struct{}
 }
 
-// sinkPiece is how much is written before the sink checks again whether the node ends.
+// sinkPiece is the number of snapshot bytes written between checks for shutdown.
 const sinkPiece = 4 << 10
 
 // Write writes a part of a snapshot.
@@ -153,7 +152,7 @@ func (s sink) Write(b []byte) (written int, err error) {
 	return written, err
 }
 
-// Create begins a snapshot, after its term is stored.
+// Create persists the snapshot's Raft term and then begins the snapshot.
 func (s *RaftSnapshots) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	if err := s.Stable.reach(term); err != nil {
 		return nil, err
@@ -174,7 +173,8 @@ func (s *RaftSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	return meta, &namedSnapshot{ReadCloser: source, meta: meta}, nil
 }
 
-// namedSnapshot may be closed twice: by its reader and by Raft.
+// namedSnapshot is a snapshot reader that exposes its metadata. Close is idempotent, because both the consumer and Raft
+// call it.
 type namedSnapshot struct {
 	io.ReadCloser
 	meta *raft.SnapshotMeta
@@ -188,5 +188,5 @@ func (s *namedSnapshot) Close() error {
 	return s.err
 }
 
-// Meta returns which snapshot it is.
+// Meta returns the snapshot's metadata.
 func (s *namedSnapshot) Meta() *raft.SnapshotMeta { return s.meta }

@@ -8,20 +8,20 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// WAL is a raft-wal that can begin a new file before the current one is full. Dropped entries stay
-// in a file until the whole file is removed.
+// WAL is a raft-wal log that can rotate to a new file before the current one is full. This matters for erasure, because
+// compacted entries stay on disk until their whole file is deleted.
 type WAL struct {
 	*raftwal.WAL
 	files *files
 }
 
-// Rotate makes the next write the last one in its file.
+// Rotate seals the current file after the next write.
 func (w *WAL) Rotate() { w.files.rotate.Store(true) }
 
 // Oldest returns the index of the first entry that was written to the oldest file.
 func (w *WAL) Oldest() uint64 { return w.files.oldest.Load() }
 
-// files is what a WAL knows about its files.
+// files holds the pending rotation request and the base index of a WAL's oldest file.
 type files struct {
 	rotate atomic.Bool
 	oldest atomic.Uint64
@@ -33,13 +33,13 @@ func (f *files) note(state types.PersistentState) {
 	}
 }
 
-// rotatingFiler is a types.SegmentFiler whose files can end early.
+// rotatingFiler is a types.SegmentFiler whose files can be sealed before they are full.
 type rotatingFiler struct {
 	types.SegmentFiler
 	files *files
 }
 
-// Create makes the next file.
+// Create creates the next segment file.
 func (r rotatingFiler) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 	return r.wrap(r.SegmentFiler.Create(info))
 }
@@ -61,8 +61,8 @@ type rotatingWriter struct {
 	files *files
 }
 
-// Append writes entries. After each write, raft-wal checks whether the file is sealed, and
-// continues in the next one. A crash between the two is repaired by rotation (wal.go).
+// Append writes entries, and seals the file if a rotation was requested. raft-wal notices the seal after the write and
+// starts the next file. rotation.Load (wal.go) repairs a crash between these two steps.
 func (w *rotatingWriter) Append(entries []types.LogEntry) error {
 	err := w.SegmentWriter.Append(entries)
 	if err == nil && w.files.rotate.Swap(false) {
@@ -71,16 +71,15 @@ func (w *rotatingWriter) Append(entries []types.LogEntry) error {
 	return err
 }
 
-// Rotate makes the current file of the log end with the next write, if the log is stored in files.
-// Its dropped entries are then removed with it as soon as possible.
+// Rotate seals the current log file after the next write, so that its compacted entries can be deleted from the disk
+// sooner. It does nothing for an in-memory log.
 func (s *Log) Rotate() {
 	if w, ok := s.under.(interface{ Rotate() }); ok {
 		w.Rotate()
 	}
 }
 
-// Oldest returns the index of the first entry that a file may still have, even if the entry was
-// dropped.
+// Oldest returns the lowest index that may still exist in a file on disk, including compacted entries.
 func (s *Log) Oldest() uint64 {
 	if w, ok := s.under.(interface{ Oldest() uint64 }); ok {
 		return w.Oldest()

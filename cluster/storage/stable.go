@@ -25,23 +25,21 @@ var (
 // address of the candidate.
 var keyVote = []byte("Vote")
 
-// Stable is the store of Raft's term and vote with the node's checks. It ends the node when a write
-// fails.
+// Stable wraps the raft.StableStore that holds the term and vote. A failed write is fatal.
 //
-// Raft writes a vote in two steps, first its term and then the candidate. After a crash between the
-// two it would find the new term with the candidate of an older vote, and would vote for that one
-// again without comparing logs. So both are stored as one value when the second step comes. This
-// also saves a write in each election.
+// Raft writes a vote in two steps: first the term, then the candidate. After a crash in between, it would find the new
+// term paired with the candidate of an older vote, and would grant that candidate its vote without comparing logs.
+// Stable therefore stores both atomically at the second step, which also saves a write per election.
 type Stable struct {
 	Under      raft.StableStore
 	Fatal      failer
-	AwaitSpace func() bool // as in Options
+	AwaitSpace func() bool // waits for free disk space; see Options.AwaitSpace
 
-	reached atomic.Uint64                       // a term that the store has, perhaps not the newest
-	written atomic.Pointer[func(time.Duration)] // called with the time that each write took; nil = nobody
+	reached atomic.Uint64                       // cached lower bound of the stored Raft term
+	written atomic.Pointer[func(time.Duration)] // called with the latency of each write; may be nil
 
 	mu      sync.Mutex
-	pending uint64 // under mu; term of a vote whose candidate is not known yet
+	pending uint64 // guarded by mu; term of a vote whose candidate is not known yet
 }
 
 var _ raft.StableStore = (*Stable)(nil)
@@ -66,7 +64,8 @@ func (s *Stable) Get(key []byte) ([]byte, error) {
 	return s.Under.Get(key)
 }
 
-// SetUint64 writes a number durably. The term of a vote waits for its candidate.
+// SetUint64 writes a number durably. The term of a vote is only buffered, and Set writes it together with the
+// candidate.
 func (s *Stable) SetUint64(key []byte, value uint64) error {
 	if bytes.Equal(key, keyVoteTerm) {
 		s.mu.Lock()
@@ -86,10 +85,9 @@ func (s *Stable) GetUint64(key []byte) (uint64, error) {
 	return s.Under.GetUint64(key)
 }
 
-// reach makes sure that the store has a term before an entry or a snapshot of that term is stored.
-// A leader that was replaced may send entries that a later leader has decided, still under its own
-// term. Raft accepts that, but the next start would find a log or a snapshot of a term that this
-// node seems to have forgotten. It is always safe to know a later term.
+// reach raises the stored Raft term to at least term, before an entry or snapshot of that term is stored. A deposed
+// leader can send, under its own term, entries created by a later leader. Raft accepts them, but the next startup check
+// would find data newer than the stored term and report data loss. Raising the term is always safe.
 func (s *Stable) reach(term uint64) error {
 	if term <= s.reached.Load() {
 		return nil

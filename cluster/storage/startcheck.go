@@ -20,64 +20,63 @@ import (
 
 // StartError means that a node must not start with the data on its disk.
 type StartError struct {
-	Reason string // what was found
-	Remedy string // what to do
+	Reason string // the problem found on disk
+	Remedy string // what the operator should do
 }
 
 func (e *StartError) Error() string { return e.Reason + ": " + e.Remedy }
 
 const (
 	remedyRejoin = "move the contents of its data directory elsewhere and start it with -join: it then downloads everything from the other nodes. Without others, see 'Lost the majority' in docs/recovery.md"
-	// FileBytes is the size of a file of Raft's log. The disk has two of them in addition to what
-	// is kept: the oldest in part, and the newest before it is full. With the limits of Config that
-	// makes 224 MiB.
+	// FileBytes is the size of one Raft log file. Besides the retained entries, the log uses up to two files: the
+	// partly compacted oldest and the preallocated newest. With the defaults of cluster.Config, the total is 224 MiB.
 	FileBytes = 32 << 20
-	// lockTimeout is how long another process may hold the stable store.
+	// lockTimeout is how long Open waits for another process to release the stable store's file lock.
 	lockTimeout = time.Second
 )
 
-// Snapshots is a snapshot store that knows the last command of a snapshot. Raft's own index counts
-// entries that the state machine never sees, so it must not be compared with an index of the state
-// machine.
+// Snapshots is a snapshot store that also knows the index of each snapshot's last command. A snapshot's Raft index may
+// refer to an entry that the state machine never sees, so it must not be compared with the state machine's applied
+// index.
 type Snapshots interface {
 	raft.SnapshotStore
-	// CommandIndex returns the Raft index of the last command in a snapshot: A of its savepoint.
+	// CommandIndex returns the Raft index of the last command in a snapshot, as recorded in its savepoint.
 	CommandIndex(id string) (uint64, error)
 }
 
 // Options configure Raft's stores.
 type Options struct {
-	StableDB string           // file of Raft's term and vote
-	WAL      string           // directory of Raft's entries
-	Log      raft.LogStore    // replaces both; nil = the files
-	Stable   raft.StableStore // likewise
+	StableDB string           // path of the file that stores the Raft term and vote
+	WAL      string           // directory of the Raft log
+	Log      raft.LogStore    // if set, Log and Stable are used instead of the files
+	Stable   raft.StableStore // must be set together with Log
 
-	StallTimeout time.Duration // a write that takes longer ends the node
+	StallTimeout time.Duration // a write that takes longer than this is a fatal error
 	CacheBytes   int64         // bytes of the newest entries kept in memory
 	Fatal        failer
 	Stored       func(entries int, bytes int64, took time.Duration) // called after each write
-	Accepted     func()                                             // called when Raft may send new entries to others; nil = no one
-	Ending       <-chan struct{}                                    // closed when the node ends; nil = never
-	Chained      func() bool                                        // whether all nodes know checksums with past
-	Tight        func() bool                                        // whether the disk may soon be too full for writes; nil = never
-	ReleaseSpace func() bool                                        // frees reserved space for a write that found none, and returns true if it did; nil = can't
-	AwaitSpace   func() bool                                        // the same, but waits for free space; returns false when the node ends
+	Accepted     func()                                             // called when new entries are ready for replication; may be nil
+	Ending       <-chan struct{}                                    // closed when the node shuts down; may be nil
+	Chained      func() bool                                        // reports whether all nodes support chained checksums
+	Tight        func() bool                                        // reports whether the disk is nearly full; may be nil
+	ReleaseSpace func() bool                                        // frees reserved space on a full disk and reports success; may be nil
+	AwaitSpace   func() bool                                        // blocks until disk space is free; returns false on shutdown
 	Logger       *slog.Logger
 }
 
-// failer ends the node.
+// failer receives fatal errors.
 type failer interface {
-	// Fail ends the node; it returns err.
+	// Fail reports a fatal error, which shuts the node down, and returns err.
 	Fail(err error) error
 	// Check returns an error once the node has failed: nothing may be stored any more.
 	Check() error
 }
 
-// Stores are Raft's open stores with the node's checks.
+// Stores holds the open Raft log and stable store, wrapped with integrity checks.
 type Stores struct {
 	options       Options
 	Log           *Log
-	Cache         *Cache // in front of Log
+	Cache         *Cache // caches the newest entries of Log
 	stable        *Stable
 	tail          *tailFS
 	Close         func() error
@@ -113,7 +112,7 @@ func Open(o Options) (*Stores, error) {
 	}, nil
 }
 
-// openFiles opens the files and sets them as the stores.
+// openFiles opens the on-disk stores and assigns them to o.Log and o.Stable.
 func (o *Options) openFiles(tail *tailFS, r *diskSpace) (closeAll func() error, err error) {
 	if err := o.checkParts(); err != nil {
 		return nil, err
@@ -133,15 +132,15 @@ func (o *Options) openFiles(tail *tailFS, r *diskSpace) (closeAll func() error, 
 	}
 	for _, file := range []string{o.StableDB, filepath.Join(o.WAL, metadb.FileName)} {
 		if err := allocateBlocks(file); err != nil {
-			o.Logger.Debug("a file of raft does not own its blocks", "file", file, "error", err)
+			o.Logger.Debug("could not preallocate a raft file", "file", file, "error", err)
 		}
 	}
 	o.Log, o.Stable = wal, stable
 	return func() error { return errors.Join(wal.Close(), stable.Close()) }, nil
 }
 
-// checkParts refuses to create a missing part beside one that has data. The node would silently
-// start without a term, or without a log.
+// checkParts fails if only one of the stable store and the Raft log exists. Otherwise the missing one would be
+// recreated, and the node would silently start without its term or its log.
 func (o *Options) checkParts() error {
 	stable, err := os.Stat(o.StableDB)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -161,39 +160,38 @@ func (o *Options) checkParts() error {
 	return nil
 }
 
-// found is what the disk has when a node starts.
+// found describes the on-disk state at startup.
 type found struct {
-	term        uint64            // in the stable store
-	first, last uint64            // of Raft's log, 0 if it is empty
-	snapshot    raft.SnapshotMeta // the newest; index 0 = there is none
-	durable     uint64            // index A of the state machine's savepoint
-	tail        uint64            // index of the event log's last intact frame beyond A, or 0
+	term        uint64            // Raft term in the stable store
+	first, last uint64            // index range of the Raft log; 0 if it is empty
+	snapshot    raft.SnapshotMeta // the newest snapshot; its Index is 0 if there is none
+	durable     uint64            // Raft index of the state machine's savepoint
+	tail        uint64            // Raft index of the event log's last intact frame after the savepoint, or 0
 	// applied is the entry before the last command that the state machine had applied, and the
 	// configuration at that entry.
 	applied raft.SnapshotMeta
 }
 
-// StateMachine is the part of the state machine that matters here.
+// StateMachine is the subset of the state machine that startup recovery uses.
 type StateMachine interface {
-	// Durable returns Raft index A and position P of the last savepoint.
+	// Durable returns the Raft index and event log position of the last savepoint, the state machine's durable
+	// checkpoint.
 	Durable() (index, position uint64)
 	// TailIndex returns the Raft index of the last intact frame that the event log had after the
 	// savepoint, before Cut; 0 = none.
 	TailIndex() uint64
-	// Cut removes, durably, what the event log has after the savepoint. It is called once, before
-	// the first entry is applied.
+	// Cut durably truncates the event log to the savepoint. It is called once, before the first entry is applied.
 	Cut() error
 	// Restore installs a snapshot.
 	Restore(source io.ReadCloser) error
 }
 
-// Prepare checks that the stable store, the log, the snapshots and the state machine belong
-// together, and brings them into a state in which Raft can start. The state machine then has all
-// that the newest snapshot has.
+// Prepare verifies that the stable store, the Raft log, the snapshots and the state machine are consistent, and repairs
+// them so that Raft can start. Afterwards the state machine is at least as recent as the newest snapshot.
 //
-// It returns the entry up to which Raft need not apply entries again, because the node had applied
-// them before (Node.replay); nil if there are none after the snapshot. Raft does apply that last
-// one again: it takes no snapshot before it has applied an entry.
+// It returns the entry up to which Raft may skip applying, because the node had applied those entries before the
+// restart (see Node.replay), or nil if there are none after the snapshot. The result stops one short of the last
+// applied entry, because Raft takes no snapshot until it has applied an entry itself.
 func (s *Stores) Prepare(sm StateMachine, snaps Snapshots) (*raft.SnapshotMeta, error) {
 	f, err := inspect(s, sm, snaps)
 	if err != nil {
@@ -206,8 +204,8 @@ func (s *Stores) Prepare(sm StateMachine, snaps Snapshots) (*raft.SnapshotMeta, 
 	if err := f.scan(s); err != nil {
 		return nil, err
 	}
-	// First the install: a state that is behind its own snapshot has lost a part, and then the
-	// event log must not be cut.
+	// Install before truncating. If the state is behind a snapshot that this node took, it has lost data, and the event
+	// log must be left intact.
 	if err := f.install(sm, snaps); err != nil {
 		return nil, err
 	}
@@ -223,12 +221,12 @@ func (s *Stores) Prepare(sm StateMachine, snaps Snapshots) (*raft.SnapshotMeta, 
 	return &f.applied, nil
 }
 
-// ForRaft returns the stores as the library uses them. replayed is what Prepare has returned.
+// ForRaft returns the stores to pass to the Raft library. replayed is the result of Prepare.
 func (s *Stores) ForRaft(snaps raft.SnapshotStore, replayed *raft.SnapshotMeta, applied func() uint64) (raft.LogStore, raft.StableStore, raft.SnapshotStore) {
 	shown := &RaftSnapshots{SnapshotStore: snaps, Stable: s.stable, Ending: s.options.Ending}
 	shown.applied.Store(replayed)
-	// What Cut has removed from the event log, and is not applied again yet, was committed all the
-	// same.
+	// Entries applied before the restart are committed, even if Cut removed their events and they have not been
+	// reapplied yet.
 	ever := func() uint64 { return max(s.appliedBefore, applied()) }
 	return raftLogs{s.Cache, snaps, s.stable, ever}, s.stable, shown
 }
@@ -271,9 +269,8 @@ func lostData(format string, args ...any) error {
 	return &StartError{"this node has lost data that it had acknowledged: " + fmt.Sprintf(format, args...), remedyRejoin}
 }
 
-// check refuses differences that only a loss of data can explain. Raft writes a term before any
-// entry of it, the log before any frame, and a snapshot before it drops the entries that the
-// snapshot covers.
+// check fails on inconsistencies that imply data loss. It relies on the write order: a term is stored before its
+// entries, a Raft entry before its event log frame, and a snapshot before the entries it covers are compacted.
 func (f *found) check() error {
 	end, applied := max(f.last, f.snapshot.Index), max(f.durable, f.tail)
 	switch {
@@ -289,8 +286,8 @@ func (f *found) check() error {
 	return nil
 }
 
-// scan reads the whole log once: Raft would panic if it can't read an entry. If a snapshot covers a
-// damaged entry, that entry and all before it are dropped. They were only kept for slow followers.
+// scan verifies the whole Raft log, because Raft panics on an unreadable entry. If a snapshot covers a corrupt entry,
+// scan drops it and all earlier entries, which were kept only for slow followers.
 func (f *found) scan(s *Stores) error {
 	var l raft.Log
 	for i := f.first; f.last > 0 && i <= f.last; i++ {
@@ -319,8 +316,7 @@ func (f *found) scan(s *Stores) error {
 	return nil
 }
 
-// note moves applied forward to an entry, if the state machine had applied more. The state machine
-// applies only committed entries.
+// note advances f.applied to l if the state machine had applied a later entry, which implies that l is committed.
 func (f *found) note(l *raft.Log) {
 	if l.Index <= f.snapshot.Index || l.Index >= max(f.durable, f.tail) {
 		return
@@ -364,9 +360,9 @@ func (f *found) install(sm StateMachine, snaps Snapshots) error {
 	return nil
 }
 
-// dropLog empties a log that can't continue the newest snapshot. This is a log that ends before the
-// snapshot, because every write would leave a gap, or one that has another term at the snapshot's
-// index, because the leader would send the same snapshot forever (hashicorp/raft#697).
+// dropLog empties a Raft log that cannot continue from the newest snapshot. If the log ends before the snapshot, every
+// write would leave a gap. If it has a different term at the snapshot's index, the leader would resend the snapshot
+// forever (hashicorp/raft#697).
 func (f *found) dropLog(s *Stores) error {
 	if f.snapshot.Index == 0 || f.last == 0 {
 		return nil
@@ -381,7 +377,7 @@ func (f *found) dropLog(s *Stores) error {
 			return err
 		}
 		if l.Term != f.snapshot.Term {
-			why = "it is of another term than the snapshot"
+			why = "its term differs from the snapshot's"
 		}
 	}
 	if why == "" {

@@ -10,14 +10,14 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// tailFS is a file system of Raft's log that remembers the file to which entries are written. Writes to an open file still
-// succeed after somebody has removed or replaced it, and nobody would find them again.
+// tailFS wraps raft-wal's file system to detect external deletion or replacement of the active log file. Writes to such
+// a file would still succeed, but would be lost at the next restart.
 type tailFS struct {
 	types.VFS
 
 	mu   sync.Mutex
-	path string      // under mu; "" = there is no such file
-	file fs.FileInfo // under mu
+	path string      // guarded by mu; path of the active file, or "" if there is none
+	file fs.FileInfo // guarded by mu
 }
 
 func (t *tailFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
@@ -49,12 +49,12 @@ func (t *tailFS) note(path string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.path = ""
-	if file, err := os.Stat(path); err == nil { // otherwise it can't be watched
+	if file, err := os.Stat(path); err == nil { // a file for which Stat fails is not monitored
 		t.path, t.file = path, file
 	}
 }
 
-// lost returns the path of the file if it was removed or replaced, otherwise "".
+// lost returns the path of the active file if it was deleted or replaced, and "" otherwise.
 func (t *tailFS) lost() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -67,5 +67,5 @@ func (t *tailFS) lost() string {
 	return ""
 }
 
-// LostFile returns the path of the file to which entries are written, if somebody has removed or replaced it. Otherwise it returns "".
+// LostFile returns the path of the active Raft log file if it was deleted or replaced externally, and "" otherwise.
 func (s *Stores) LostFile() string { return s.tail.lost() }

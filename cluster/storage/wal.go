@@ -16,30 +16,27 @@ import (
 	"cairn/cluster/raftlogger"
 )
 
-// OpenWAL opens Raft's log in a directory on vfs. meta has the list of its files; segmentSize is
-// the size of a file in bytes, 0 = 64 MiB. A write takes one fsync; bbolt, which has the term and
-// the vote, would need two.
+// OpenWAL opens the Raft log in dir. meta stores the list of segment files, and segmentSize is the size of each in
+// bytes (0 means 64 MiB). The log uses raft-wal because a write costs one fsync, whereas bbolt, which stores the term
+// and vote, needs two.
 func OpenWAL(dir string, vfs types.VFS, meta types.MetaStore, segmentSize int, logger *slog.Logger) (*WAL, error) {
 	known := new(files)
 	wal, err := raftwal.Open(dir, raftwal.WithMetaStore(&rotation{meta, vfs, known}), raftwal.WithSegmentFiler(rotatingFiler{segment.NewFiler(dir, vfs), known}),
 		raftwal.WithSegmentSize(segmentSize), raftwal.WithLogger(raftlogger.New(logger, "raft-wal")))
 	if err != nil {
-		return nil, errors.Join(err, meta.Close()) // otherwise its lock would remain
+		return nil, errors.Join(err, meta.Close()) // close meta to release its file lock
 	}
 	return &WAL{wal, known}, nil
 }
 
-// rotation wraps the meta store of a raft-wal, so that a crash while it begins another file does
-// not leave a log that can't be written.
+// rotation wraps raft-wal's metadata store, so that a crash during file rotation does not leave the log unwritable.
 //
-// raft-wal (v0.4.2) seals a full segment together with its last entries, and notes that in its meta
-// store afterwards. After a crash between the two it opens the segment as its last one, finds it
-// sealed, and refuses every write, also after any further start. The same happens if the last write
-// is torn: it drops the entries, but still considers the segment sealed. Load corrects both before
-// raft-wal looks: it notes the seal, or removes what is left of the torn write.
+// raft-wal (v0.4.2) seals a full segment in the same write as its last entries, and updates the metadata afterwards.
+// After a crash in between, it opens the sealed segment as the tail and rejects every write, even after further
+// restarts. The same happens if the last write is torn: it drops the entries but still considers the segment sealed.
+// Load repairs both cases before raft-wal sees them, by recording the seal or by zeroing the torn write.
 //
-// If Load itself crashes, the next one finds the same state, less of the torn write, or a finished
-// repair.
+// Load is crash-safe: the next call finds the same state, less of the torn write, or a finished repair.
 type rotation struct {
 	types.MetaStore
 	vfs   types.VFS
@@ -66,9 +63,9 @@ func (r *rotation) Load(dir string) (types.PersistentState, error) {
 	t, err := readTail(dir, r.vfs, state.Segments[n-1])
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return state, nil // raft-wal creates it
+		return state, nil // raft-wal will create the missing segment file
 	case err != nil:
-		return state, fmt.Errorf("look at the last segment of Raft's log: %w", err)
+		return state, fmt.Errorf("inspect the last segment of Raft's log: %w", err)
 	case t.indexStart == 0:
 		return state, t.syncTail(dir, r.vfs)
 	case t.torn:
@@ -88,12 +85,12 @@ func (r *rotation) Load(dir string) (types.PersistentState, error) {
 	return state, r.CommitState(state)
 }
 
-// tail is what recovery finds in the last segment.
+// tail describes the last WAL segment as found during recovery.
 type tail struct {
 	info       types.SegmentInfo
-	last       uint64 // index of its last entry, 0 if it has none
-	indexStart uint64 // offset of the index that seals it, 0 if there is none
-	torn       bool   // the write that was to seal it is incomplete
+	last       uint64 // Raft index of the segment's last entry; 0 if it is empty
+	indexStart uint64 // offset of the index frame that seals the segment; 0 if unsealed
+	torn       bool   // the write that would have sealed the segment is incomplete
 	end        int64  // only if torn: offset after the last complete write
 }
 
@@ -130,13 +127,13 @@ func readTail(dir string, vfs types.VFS, info types.SegmentInfo) (t tail, err er
 		return t, err
 	}
 	payload := (int64(bytes) + frameHeader - 1) / frameHeader * frameHeader
-	t.end = int64(offset) + frameHeader + payload + frameHeader // after the commit frame of that write
+	t.end = int64(offset) + frameHeader + payload + frameHeader // skip the last entry's frame and the commit frame after it
 	return t, nil
 }
 
-// wholeIndex reports whether the index that seals the segment names each of its entries and no
-// others. If the write of an entry, or of the index itself, is torn, it does not. Once the segment
-// is sealed, nothing else would tell where its entries are.
+// wholeIndex reports whether the index frame that seals the segment lists exactly the segment's entries. It does not
+// after a torn write of an entry or of the index. This matters because the index is the only way to locate entries in a
+// sealed segment.
 func (t *tail) wholeIndex(file io.ReaderAt, w *segment.Writer) (bool, error) {
 	entries := uint64(0)
 	if t.last > 0 {
@@ -150,7 +147,7 @@ func (t *tail) wholeIndex(file io.ReaderAt, w *segment.Writer) (bool, error) {
 	if _, err := file.ReadAt(index, int64(t.indexStart)); err != nil && err != io.EOF {
 		return false, err
 	}
-	for i := max(t.info.MinIndex, t.info.BaseIndex); i <= t.last; i++ { // entries before that were removed and are not read
+	for i := max(t.info.MinIndex, t.info.BaseIndex); i <= t.last; i++ { // entries before MinIndex were compacted and are never read
 		offset, err := w.OffsetForFrame(i)
 		if err != nil {
 			return false, err

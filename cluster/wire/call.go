@@ -17,26 +17,25 @@ import (
 	"time"
 )
 
-// Calls between nodes are HTTP/1.1 POSTs on connections that are kept alive; the path is the name
-// of the call. A response with an error has status 500, its code in a header and its message as the
-// body. GET requests are not calls: Options.Requests answers them. The calls of reads go
-// without HTTP (quickcall.go).
+// RPCs between nodes ("calls") are HTTP/1.1 POST requests on keep-alive connections, with the RPC name as the path. An
+// error response has status 500, the error code in a header and the message as its body. GET requests are not RPCs and
+// go to Options.Requests. The RPCs for linearizable reads bypass HTTP (quickcall.go).
 const (
-	MaxCallBody = 16 << 20 // of a request and of a response
+	MaxCallBody = 16 << 20 // maximum size of a request or response body in bytes
 
 	headerCode    = "Cairn-Code"
 	headerTimeout = "Cairn-Timeout" // how many milliseconds the caller will wait
 	callMedia     = "application/octet-stream"
 
 	idleCalls   = 16 // idle connections kept to each peer
-	maxCalls    = 64 // connections to each node; one that hangs must not use up all file descriptors
+	maxCalls    = 64 // maximum connections per peer, so that a hung peer cannot exhaust the file descriptors
 	idleTimeout = time.Minute
 )
 
-// callServer answers calls of other nodes.
+// callServer serves RPCs from other nodes.
 type callServer struct {
 	service  Service
-	requests http.Handler // nil = there are none
+	requests http.Handler // handles GET requests; may be nil
 	http     *http.Server
 }
 
@@ -44,7 +43,7 @@ func newCallServer(s Service, requests http.Handler) *callServer {
 	c := &callServer{service: s, requests: requests}
 	c.http = &http.Server{
 		Handler:           c,
-		ReadHeaderTimeout: 5 * time.Second, // for bodies see progressBody and writeProgress
+		ReadHeaderTimeout: 5 * time.Second, // progressBody and writeProgress set the deadlines for bodies
 		IdleTimeout:       2 * idleTimeout, // the client closes first; otherwise it could send into a closing connection
 		MaxHeaderBytes:    8 << 10,
 		ErrorLog:          slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
@@ -54,7 +53,7 @@ func newCallServer(s Service, requests http.Handler) *callServer {
 
 func (c *callServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	conn := http.NewResponseController(w)
-	_ = conn.SetWriteDeadline(time.Time{}) // the deadline of the last response may be over
+	_ = conn.SetWriteDeadline(time.Time{}) // clear the previous response's deadline, which may have expired
 	if r.URL.Path == pathQuick {
 		c.serveQuick(r.Context(), conn)
 		return
@@ -84,13 +83,13 @@ func (c *callServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	writeProgress(w, conn, answer)
 }
 
-// progressBody is the body of a request. It may take as long as data keeps arriving.
+// progressBody is a request body that times out only if data stops arriving.
 type progressBody struct {
 	io.Reader
 	conn *http.ResponseController
 }
 
-// Read reads the next part.
+// Read extends the read deadline and reads from the body.
 func (b progressBody) Read(p []byte) (int, error) {
 	if err := b.conn.SetReadDeadline(time.Now().Add(moveTimeout)); err != nil {
 		return 0, err
@@ -98,7 +97,8 @@ func (b progressBody) Read(p []byte) (int, error) {
 	return b.Reader.Read(p)
 }
 
-// writeProgress sends a response in the same way. If it does not arrive, the caller notices.
+// writeProgress writes a response in chunks, extending the deadline for each. It ignores errors, because the remote
+// caller detects a truncated response.
 func writeProgress(w io.Writer, conn *http.ResponseController, answer []byte) {
 	for piece := range slices.Chunk(answer, leastMoved) {
 		if conn.SetWriteDeadline(time.Now().Add(moveTimeout)) != nil {
@@ -115,10 +115,10 @@ func writeCallError(w http.ResponseWriter, err error) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set(headerCode, p.Code)
 	w.WriteHeader(http.StatusInternalServerError)
-	_, _ = io.WriteString(w, p.Message) // the caller notices an error
+	_, _ = io.WriteString(w, p.Message) // the remote caller detects a failed write
 }
 
-// readBody reads a body whose length is known, or -1.
+// readBody reads a whole body. length is its size in bytes, or -1 if unknown.
 func readBody(r io.Reader, length int64) ([]byte, error) {
 	if length < 0 || length > MaxCallBody {
 		return io.ReadAll(r)
@@ -128,7 +128,7 @@ func readBody(r io.Reader, length int64) ([]byte, error) {
 	return b, err
 }
 
-// callClient makes calls over a pool of connections.
+// callClient sends RPCs over pooled connections.
 type callClient struct {
 	dial      func(ctx context.Context, addr string) (net.Conn, error)
 	transport atomic.Pointer[http.Transport]
@@ -142,7 +142,7 @@ func newCallClient(dial func(ctx context.Context, addr string) (net.Conn, error)
 	return c
 }
 
-// renew makes new calls use new connections. Calls in progress end as usual.
+// renew replaces the connection pools, so that later RPCs use new connections. In-flight RPCs finish normally.
 func (c *callClient) renew() {
 	c.transport.Swap(c.newTransport()).CloseIdleConnections()
 	c.quick.Swap(newQuickClient(c.dial)).close()
@@ -175,8 +175,8 @@ func (c *callClient) call(ctx context.Context, addr, name string, body []byte) (
 			return answer, err
 		}
 	}
-	// Nothing of the request can have left before it has a connection. The transport repeats a
-	// request only if nothing was written.
+	// The request is certainly unsent until it has a connection. http.Transport retries a POST only if nothing was
+	// written, so it is never sent twice.
 	sent := false
 	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { sent = true }})
 	req, err := http.NewRequestWithContext(traced, http.MethodPost, "http://"+addr+"/"+name, bytes.NewReader(body))
@@ -197,7 +197,7 @@ func (c *callClient) call(ctx context.Context, addr, name string, body []byte) (
 	defer resp.Body.Close()
 	answer, err := readBody(io.LimitReader(resp.Body, MaxCallBody), resp.ContentLength)
 	if err != nil {
-		return nil, fmt.Errorf("read the answer to %s of %s: %w", name, addr, err)
+		return nil, fmt.Errorf("read the response to %s from %s: %w", name, addr, err)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, &PeerError{Code: resp.Header.Get(headerCode), Message: string(answer)}

@@ -10,26 +10,26 @@ import (
 	"time"
 )
 
-// CertificateFiles are the certificates of an organization's own PKI, in PEM. The secret's
-// certificates replace those that are missing. A running cluster can switch to them node by node:
-// first all nodes present certificates (Cert, Key), then all require them (CA).
+// CertificateFiles holds the paths of PEM files from an organization's PKI. Where a path is empty, a certificate
+// derived from the cluster secret is used. A running cluster can migrate node by node: first all nodes present
+// certificates (Cert, Key), then all require them (CA).
 type CertificateFiles struct {
-	Cert, Key string // presented to nodes that require them
-	CA        string // CA of the certificates that this node requires of others
+	Cert, Key string // certificate and key presented to peers that require PKI certificates
+	CA        string // CA that must have signed the peers' certificates
 }
 
-// certificates reads the files again for each connection that is opened. Such connections are rare,
-// and so a node notices a renewed certificate by itself.
+// certificates reloads the PKI files for every new connection, so that renewed certificates take effect automatically.
+// New connections are rare, so this is cheap.
 type certificates struct {
 	files  CertificateFiles
 	logger *slog.Logger
 
 	mu    sync.Mutex
-	shown *tls.Certificate // the last complete one; under mu, as is the next
+	shown *tls.Certificate // the last certificate that loaded successfully; mu guards it and roots
 	roots *x509.CertPool
 }
 
-// openCertificates fails if the files are invalid at the start.
+// openCertificates loads the PKI files and fails if they are invalid.
 func openCertificates(files CertificateFiles, logger *slog.Logger) (*certificates, error) {
 	c := &certificates{files: files, logger: logger}
 	if err := c.readLocked(); err != nil {
@@ -39,24 +39,24 @@ func openCertificates(files CertificateFiles, logger *slog.Logger) (*certificate
 	return c, nil
 }
 
-// load returns the certificate to present and the CA to require; nil = those of the secret. While a
-// file is being written, it returns what was there before.
+// load returns the certificate to present and the CA to require. A nil result selects the one derived from the cluster
+// secret. If a file is invalid, for example while it is being rewritten, load returns the previous value.
 func (c *certificates) load() (*tls.Certificate, *x509.CertPool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err := c.readLocked(); err != nil {
-		c.logger.Warn("certificates of nodes could not be read again", "error", err)
+		c.logger.Warn("could not reload the node certificates", "error", err)
 	}
 	c.warnLocked()
 	return c.shown, c.roots
 }
 
-// warnLocked logs why connections are about to fail. Open connections continue, so an expired
-// certificate may separate the nodes long after it has expired.
+// warnLocked logs a warning if this node's certificate has expired. Existing connections keep working, so the cluster
+// may not be partitioned until long after the expiry.
 func (c *certificates) warnLocked() {
 	if c.shown != nil && time.Now().After(c.shown.Leaf.NotAfter) {
 		c.logger.Warn("the certificate for other nodes has expired: those with -node-ca refuse this node",
-			"file", c.files.Cert, "until", c.shown.Leaf.NotAfter, "hint", "replace the files of -node-cert and -node-key: the node loads them by itself")
+			"file", c.files.Cert, "until", c.shown.Leaf.NotAfter, "hint", "replace the -node-cert and -node-key files; the node reloads them automatically")
 	}
 }
 

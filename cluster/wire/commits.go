@@ -8,27 +8,29 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The library tells followers of a commit with the next entry, or after Config.CommitTimeout. Their reads and subscribers
-// would wait as long. So the leader sends a notice in between: a message without entries.
+// noticeDelay is how long the leader may defer a commit notice, an empty AppendEntries request that advances a
+// follower's commit index. Without notices, reads and subscribers on followers would wait for the next entry or for
+// Config.CommitTimeout.
 //
-// A notice costs about a tenth of what a lone append costs. It is put off while entries follow each other within noticeDelay,
-// because the next one will tell the same. It is not put off if a read waits for it.
+// A notice costs about a tenth of an unbatched append. It is deferred while entries follow each other within
+// noticeDelay, because the next entry carries the commit index anyway. It is not deferred if a read is waiting for it.
 const noticeDelay = time.Millisecond
 
-// Commits tells the followers of a leader what is committed. Any goroutine may call its methods.
+// Commits propagates the leader's commit index to its followers promptly. It is safe for concurrent use.
 type Commits struct {
-	newest atomic.Pointer[entryID] // that is committed, and on this node's disk
+	newest atomic.Pointer[entryID] // the newest entry that is both committed and on the local disk
 
 	mu        sync.Mutex
-	pipelines map[*noticePipeline]struct{} // under mu, as is the rest
+	pipelines map[*noticePipeline]struct{} // open pipelines to followers; mu guards this and the following fields
 	at        time.Time                    // when newest was committed
-	wanted    uint64                       // index of an entry for which a follower waits
-	later     *time.Timer                  // sends notices that were put off; nil = there were none yet
+	wanted    uint64                       // highest index that a read on a follower has waited for
+	later     *time.Timer                  // sends deferred commit notices; created on first use
 }
 
 type entryID struct{ index, term uint64 }
 
-// Add notes that an entry is committed and on this node's disk. Entries come in their order.
+// Add records that an entry is committed and on the local disk, and schedules commit notices. It must be called in log
+// order.
 func (c *Commits) Add(e *raft.Log) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -46,7 +48,8 @@ func (c *Commits) Add(e *raft.Log) {
 	}
 }
 
-// Want says that a read on a follower waits for a committed entry, which Add may have yet to get.
+// Want records that a read on a follower is waiting for the committed entry at index, so that its commit notice is not
+// deferred. It may be called before Add for that entry.
 func (c *Commits) Want(index uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -73,7 +76,7 @@ func (c *Commits) wakeLocked() {
 	}
 }
 
-// noticePipeline sends notices between the messages of the library.
+// noticePipeline interleaves commit notices (empty AppendEntries requests) with the Raft library's requests.
 type noticePipeline struct {
 	raft.AppendPipeline
 	commits *Commits
@@ -83,12 +86,12 @@ type noticePipeline struct {
 	close   sync.Once
 	running sync.WaitGroup
 
-	// Only one message is sent at a time. Its sender takes the request from this channel, and puts it back afterwards. The
-	// request is a message without entries that follows the last one sent, or zero before the first.
+	// next serializes senders: each takes the value and puts it back after sending. The value is a template for an
+	// empty request that follows the last one sent, or the zero value before the first.
 	next chan raft.AppendEntriesRequest
 }
 
-// pipeline returns a pipeline that also sends notices, until it is closed.
+// pipeline wraps under in a pipeline that also sends commit notices until it is closed.
 func (c *Commits) pipeline(under raft.AppendPipeline) *noticePipeline {
 	p := &noticePipeline{
 		AppendPipeline: under, commits: c,
@@ -105,7 +108,7 @@ func (c *Commits) pipeline(under raft.AppendPipeline) *noticePipeline {
 	return p
 }
 
-// AppendEntries sends a message of the library.
+// AppendEntries sends a request from the Raft library and updates the template for the next commit notice.
 func (p *noticePipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	<-p.next
 	next := *args
@@ -117,7 +120,7 @@ func (p *noticePipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *ra
 	return p.AppendPipeline.AppendEntries(args, resp)
 }
 
-// sendNotices runs until Close.
+// sendNotices sends a commit notice whenever one is due, until Close.
 func (p *noticePipeline) sendNotices() {
 	for {
 		select {
@@ -126,30 +129,30 @@ func (p *noticePipeline) sendNotices() {
 			return
 		}
 		next := <-p.next
-		// The entry must be of the pipeline's own term. A node that no longer leads applies the entries of another leader,
-		// and the follower may have different ones at these indexes.
+		// Announce only entries of the pipeline's own term. A deposed leader applies its successor's entries, and the
+		// follower may have different entries at those indexes.
 		newest, notice := p.commits.newest.Load(), next
 		notice.LeaderCommitIndex = min(newest.index, next.PrevLogEntry)
 		if newest.term == next.Term && notice.LeaderCommitIndex > p.told.Load() {
 			p.told.Store(notice.LeaderCommitIndex)
-			_, _ = p.AppendPipeline.AppendEntries(&notice, new(raft.AppendEntriesResponse)) // the library's next message fails, too
+			_, _ = p.AppendPipeline.AppendEntries(&notice, new(raft.AppendEntriesResponse)) // on failure, Raft's next request fails too
 		}
 		p.next <- next
 	}
 }
 
-// Close ends the pipeline.
+// Close stops sending commit notices and closes the underlying pipeline.
 func (p *noticePipeline) Close() error {
 	p.commits.mu.Lock()
 	delete(p.commits.pipelines, p)
 	p.commits.mu.Unlock()
 	p.close.Do(func() { close(p.closed) })
 	defer p.running.Wait()
-	return p.AppendPipeline.Close() // this ends a notice that is being sent
+	return p.AppendPipeline.Close() // also unblocks a commit notice that is being sent
 }
 
-// noticeIn returns what a message with entries says about the commit of earlier ones, as a message of its own. A follower
-// of the library first writes the entries to its disk, and only then looks at the commit index.
+// noticeIn returns a copy of m without entries that only commits the entries preceding m's. A hashicorp/raft follower
+// writes new entries to disk before it processes the commit index, so delivering this copy first lets it apply sooner.
 func noticeIn(m *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	notice := *m
 	notice.Entries, notice.LeaderCommitIndex = nil, min(m.LeaderCommitIndex, m.PrevLogEntry)

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// begunConn is a connection whose first bytes were already read.
+// begunConn is a connection that replays the bytes already read from it.
 type begunConn struct {
 	net.Conn
-	all io.Reader // those bytes and the rest
+	all io.Reader // the bytes already read, followed by the rest of the connection
 }
 
 func (c *begunConn) Read(b []byte) (int, error) { return c.all.Read(b) }
@@ -20,10 +20,10 @@ func (c *begunConn) Read(b []byte) (int, error) { return c.all.Read(b) }
 type trackedConn struct {
 	net.Conn
 	net *tcpNetwork
-	key string // name of the secret that it was opened with, "" = none; under net.mu, as are the next two
+	key string // name of the cluster key used to open the connection, if any; net.mu guards this and the next two fields
 
-	plain *string   // address for which Options.Plain allowed it to be unencrypted; nil = it is encrypted, or there is no secret
-	ends  time.Time // when it is closed, because it need not be unencrypted any more; zero = it may stay
+	plain *string   // address for which Options.Plain allowed plaintext; nil if encrypted or if there is no secret
+	ends  time.Time // when to close a plaintext connection that is no longer allowed; zero if not scheduled
 }
 
 func (c *trackedConn) Close() error {
@@ -33,8 +33,8 @@ func (c *trackedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// opened notes which secret a connection was opened with, and whether it is unencrypted. It fails
-// if that secret has just become invalid: for a connection that is noted, keysChanged handles it.
+// opened records which key a connection uses and whether it is plaintext. It fails if the key was just retired, because
+// keysChanged closes only the connections already recorded.
 func (n *tcpNetwork) opened(c *trackedConn, k *key, plain *string) error {
 	if k == nil {
 		return nil

@@ -1,11 +1,10 @@
-// Package wire connects the nodes of a cluster: Raft's transport and small calls between nodes,
-// over one address.
+// Package wire connects the nodes of a cluster. It multiplexes Raft's transport and small RPCs ("calls") over one port.
 //
-// With a secret, every connection is encrypted (tls.go). It begins with a handshake (handshake.go),
-// in which each side says which log it has and which node it expects, and proves that it knows the
-// cluster's secret. The type of a call's error says what it means for the other side: nothing was
-// sent, the other node answered with an error, or the result is unknown.
+// With a cluster secret, connections are encrypted (tls.go), except to nodes that predate cluster version 3. Every
+// connection begins with a handshake (handshake.go), in which the dialer states its log ID and the node it expects, and
+// both sides prove that they know the secret. The type of an RPC error distinguishes three cases: nothing was sent, the
+// peer returned an error, or the result is unknown.
 //
-// A node opens a network, registers its handlers and starts to serve. From then on everything may
-// be called concurrently. Close ends every connection.
+// A node opens a Network, registers its handlers and calls Serve. From then on, all methods are safe for concurrent
+// use. Close closes every connection.
 package wire

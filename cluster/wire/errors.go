@@ -9,9 +9,9 @@ import (
 var (
 	// ErrNoLeader means that no leader was found in time.
 	ErrNoLeader = errors.New("no leader")
-	// ErrOverloaded means that the leader or this node has too much to do.
+	// ErrOverloaded means that the leader or this node is shedding load.
 	ErrOverloaded = errors.New("overloaded")
-	// ErrTimeout means that the time was up before anything was sent.
+	// ErrTimeout means that the deadline passed before anything was sent.
 	ErrTimeout = errors.New("timed out before anything was written")
 )
 
@@ -36,8 +36,8 @@ func (e *UnknownError) Unwrap() error { return e.Cause }
 
 // PeerError is an error that another node returned: it received the call, and refused it or failed.
 type PeerError struct {
-	Code    string // one of the peer codes, or one of the handler's own
-	Message string // for people
+	Code    string // one of the Code constants, or a handler-specific code
+	Message string // human-readable description
 }
 
 func (e *PeerError) Error() string { return "peer: " + e.Message }
@@ -49,27 +49,28 @@ func (e *NotSentError) Error() string { return "not sent: " + e.cause.Error() }
 
 func (e *NotSentError) Unwrap() error { return e.cause }
 
-// Errors of Remove and Transfer, beside ErrUnknownMember and ErrNoLeader.
+// Errors returned by Remove and Transfer, in addition to ErrUnknownMember and ErrNoLeader.
 var (
 	// ErrLastVoter means that there is no voter except the one to remove.
 	ErrLastVoter = errors.New("there is no other voter")
-	// ErrSeveralServers means that a node id belongs to several servers.
-	ErrSeveralServers = errors.New("several servers are or were this node: say which one")
-	// ErrNoQuorum means that too few of the remaining voters are alive to decide anything, even
-	// this removal.
+	// ErrSeveralServers means that a node ID matches several Raft servers, as it does after the node's disk was
+	// replaced.
+	ErrSeveralServers = errors.New("several servers have this node id: specify which one")
+	// ErrNoQuorum means that too few of the remaining voters are alive to commit anything, including the requested
+	// change.
 	ErrNoQuorum = errors.New("too few of the remaining voters are alive")
 	// ErrNotPossible means that the current state of the cluster does not allow a change.
 	ErrNotPossible = errors.New("not possible")
 )
 
-// These errors mean that a removal must be requested again: from another node, or from this one
-// when it leads again. It may be repeated at any point.
+// These errors mean that a member removal must be retried on the current leader. A removal is safe to retry at any
+// stage.
 var (
-	ErrNotLeader = errors.New("not the leader") // nothing has begun
-	ErrUndecided = errors.New("it may or may not have been decided")
+	ErrNotLeader = errors.New("not the leader") // the operation has not started
+	ErrUndecided = errors.New("it may or may not have been committed")
 )
 
-// errorCodes are the codes by which other nodes recognize these errors.
+// errorCodes maps wire codes to the sentinel errors that are preserved across RPCs.
 var errorCodes = map[string]error{
 	"unknown-member":  ErrUnknownMember,
 	"last-voter":      ErrLastVoter,
@@ -80,7 +81,8 @@ var errorCodes = map[string]error{
 	"unsettled":       ErrUndecided,
 }
 
-// Coded returns an error with the code by which other nodes recognize it.
+// Coded converts an error that wraps a known sentinel into a *PeerError with its wire code. It returns other errors
+// unchanged.
 func Coded(err error) error {
 	for code, known := range errorCodes {
 		if errors.Is(err, known) {
@@ -90,8 +92,8 @@ func Coded(err error) error {
 	return err
 }
 
-// Decoded returns the error that the leader has answered with as one of this package, with the
-// leader's text.
+// Decoded reverses Coded. It converts a *PeerError with a known code into an error that wraps the sentinel and keeps
+// the peer's message.
 func Decoded(err error) error {
 	if refused, ok := errors.AsType[*PeerError](err); ok && errorCodes[refused.Code] != nil {
 		return &wordedError{known: errorCodes[refused.Code], message: refused.Message}
@@ -104,7 +106,7 @@ func NotPossible(format string, args ...any) error {
 	return &wordedError{known: ErrNotPossible, message: fmt.Sprintf(format, args...)}
 }
 
-// wordedError is an error of this package with another text.
+// wordedError wraps a sentinel error and replaces its message.
 type wordedError struct {
 	known   error
 	message string

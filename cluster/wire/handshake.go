@@ -13,8 +13,8 @@ import (
 	"strings"
 )
 
-// Every connection between nodes begins with a handshake. Integers are little-endian; a text is its
-// length in one byte and its bytes.
+// Every connection between nodes begins with a handshake. Integers are little-endian, and strings have a one-byte
+// length prefix.
 //
 //	dialer → acceptor   ┌──────────┬─────────────┬─────────┬──────────┬────────┬─────────┬──────────┐
 //	                    │ magic 6B │ version u16 │ kind u8 │ flags u8 │ log id │ node id │ nonce 16B│
@@ -26,19 +26,17 @@ import (
 //	dialer → acceptor   │ proof 32B │
 //	acceptor → dialer   │ status u8 │
 //
-// The log id may be empty, before the log exists. The node id is that of the node which the dialer
-// expects, empty for any node; another node refuses. Raft's library sends a voter's messages to an
-// address, and nothing in them names the receiver. Without the id, a node whose disk was wiped, and
-// which is back at its old address with a new id, would be counted, and would vote, as the voter it
-// was.
+// The log ID is empty until the log exists. The node ID identifies the peer that the dialer expects, or is empty for
+// any peer. Any other node rejects the connection. This check is needed because Raft messages do not identify their
+// receiver: a node that returned at its old address with a wiped disk and a new ID would otherwise be counted, and
+// would vote, as the voter it used to be.
 //
-// Flag bit 0: the dialer has a secret. A proof is HMAC-SHA256 under the cluster secret over the
-// role of the sender, the dialer's whole message and both nonces. So each side proves that it knows
-// the secret without revealing it, and no response can be used twice. Without a secret the proof is
-// zero.
+// Flag bit 0 indicates that the dialer has a secret. A proof is an HMAC-SHA256, keyed with the secret, over the
+// sender's role, the dialer's whole message and both nonces. Each side thus proves that it knows the secret without
+// revealing it, and proofs cannot be replayed. Without a secret the proof is all zeros.
 //
-// Nodes that have a secret send all this inside TLS (tls.go). Nodes from before cluster version 3
-// send it unencrypted, and also everything that follows.
+// Nodes with a secret run the handshake inside TLS (tls.go). Nodes that predate cluster version 3 send it, and all
+// later traffic, unencrypted.
 const (
 	helloMagic      = "CAIRN\x00"
 	protocolVersion = 1
@@ -50,27 +48,28 @@ const (
 
 	statusOK      = 0
 	statusRefused = 1
-	statusTaken   = 2 // answer to the proof: the node belongs to another log by now
+	statusTaken   = 2 // response to the dialer's proof: the acceptor has meanwhile been bound to another log
 )
 
-// connKind says what a connection carries after its handshake.
+// connKind identifies the protocol that a connection carries after the handshake.
 type connKind byte
 
 const (
-	connRaft connKind = 1 // Raft's messages, as its library sends them
-	connPeer connKind = 2 // HTTP/1.1, call.go
+	connRaft connKind = 1 // the Raft library's wire protocol
+	connPeer connKind = 2 // peer RPCs over HTTP/1.1; see call.go
 )
 
 // errRefused means that the other side does not accept this connection.
 var errRefused = errors.New("connection refused by the other node")
 
-// Two reasons that only an operator can correct.
+// Connection failures that require an operator to fix the configuration.
 var (
 	errOtherSecret = fmt.Errorf("%w: the other node has another cluster secret", errRefused)
 	errUntrusted   = fmt.Errorf("%w: -node-ca does not allow its certificate", errRefused)
 )
 
-// PastError means that the other node's log continues the log of this node, which was restored or recovered there.
+// PastError means that this node's log has been superseded: the peer has a newer log, created from this one by a
+// restore or recovery.
 type PastError struct{ Log string }
 
 func (e *PastError) Error() string {
@@ -79,16 +78,16 @@ func (e *PastError) Error() string {
 
 func (e *PastError) Unwrap() error { return errRefused }
 
-const continues = " continues your log" // what the refusal of a dialer from the past says after the acceptor's log
+const continues = " continues your log" // follows the acceptor's log ID in a rejection that the dialer parses as a PastError
 
-// identity is what a node says about itself.
+// identity holds one side's parameters for the connection handshake.
 type identity struct {
 	logID string
-	// past reports whether a log is one that this node's log continues.
+	// past reports whether logID is an ancestor of this node's log, from which it was restored or recovered.
 	past   func(logID string) bool
 	secret []byte
-	node   string // of the acceptor: its own id; of the dialer: the id that it expects
-	// bind binds an acceptor without a log to the dialer's log.
+	node   string // the acceptor's own ID, or the ID that the dialer expects to reach
+	// bind assigns the dialer's log ID to an acceptor that has none.
 	bind func(logID string) error
 	// encrypted means that an acceptor with a secret accepts only encrypted connections.
 	encrypted bool
@@ -113,7 +112,7 @@ const (
 	proofAcceptor = "cairn acceptor"
 )
 
-// dialHello makes the handshake from the dialer's side. The caller has set a deadline.
+// dialHello performs the dialer's side of the handshake. The caller must set a deadline.
 func dialHello(conn io.ReadWriter, kind connKind, id identity) error {
 	hello := append([]byte(helloMagic), 0, 0, byte(kind), 0)
 	binary.LittleEndian.PutUint16(hello[len(helloMagic):], protocolVersion)
@@ -171,11 +170,11 @@ func dialHello(conn io.ReadWriter, kind connKind, id identity) error {
 	}
 }
 
-// acceptHello makes the handshake from the acceptor's side and returns what the connection will
-// carry. The caller has set a deadline, and closes the connection after an error. A node without a
-// log is bound to the dialer's before it responds.
+// acceptHello performs the acceptor's side of the handshake and returns the connection's kind. The caller must set a
+// deadline and close the connection on error. A node without a log ID adopts the dialer's before it accepts the
+// connection.
 func acceptHello(conn io.ReadWriter, id identity) (connKind, error) {
-	var all bytes.Buffer // the proof covers it
+	var all bytes.Buffer // the whole hello message, which the HMAC proof covers
 	in, head := io.TeeReader(conn, &all), make([]byte, helloHead)
 	if _, err := io.ReadFull(in, head); err != nil {
 		return 0, fmt.Errorf("read hello: %w", err)
@@ -190,7 +189,7 @@ func acceptHello(conn io.ReadWriter, id identity) (connKind, error) {
 		return 0, fmt.Errorf("read hello: %w", err)
 	}
 	if err := checkMagic(head); err != nil {
-		return 0, refuse(conn, err.Error()) // only now: closing the connection with unread bytes would discard the answer
+		return 0, refuse(conn, err.Error()) // reject only after reading the whole hello: closing with unread bytes would discard the response
 	}
 	kind, secret := connKind(head[helloHead-2]), head[helloHead-1] == flagSecret
 	switch {
@@ -207,7 +206,7 @@ func acceptHello(conn io.ReadWriter, id identity) (connKind, error) {
 	case !secret && len(id.secret) > 0:
 		return 0, refuse(conn, "it requires a cluster secret")
 	case secret && id.encrypted:
-		return 0, refuse(conn, "it accepts only encrypted connections: your program is too old for this cluster")
+		return 0, refuse(conn, "it accepts only encrypted connections: your Cairn release is too old for this cluster")
 	}
 	bind := func() error { return nil }
 	if id.logID == "" && logID != "" && id.bind != nil {
@@ -216,8 +215,8 @@ func acceptHello(conn io.ReadWriter, id identity) (connKind, error) {
 	return kind, acceptProof(conn, id.secret, all.Bytes(), bind)
 }
 
-// acceptProof answers a handshake that is correct except for the proof, and calls bind when the
-// dialer has proved that it knows the secret.
+// acceptProof completes the handshake after a valid hello by exchanging HMAC proofs. It calls bind once the dialer has
+// proved that it knows the secret, or immediately if there is no secret.
 func acceptProof(conn io.ReadWriter, secret, hello []byte, bind func() error) error {
 	if len(secret) == 0 {
 		if err := bind(); err != nil {
@@ -250,7 +249,7 @@ func acceptProof(conn io.ReadWriter, secret, hello []byte, bind func() error) er
 	return err
 }
 
-// refuse tells the dialer why, and returns the same as an error.
+// refuse sends the reason for a rejection to the dialer, and returns it as an error.
 func refuse(conn io.Writer, why string) error {
 	if _, err := conn.Write(appendReply(nil, statusRefused, why)); err != nil {
 		return fmt.Errorf("refuse (%s): %w", why, err)
@@ -268,7 +267,7 @@ func appendReply(dst []byte, status byte, message string) []byte {
 
 func appendNonce(dst []byte) []byte {
 	var nonce [nonceSize]byte
-	_, _ = rand.Read(nonce[:]) // never fails: crypto/rand ends the process instead
+	_, _ = rand.Read(nonce[:]) // never fails: crypto/rand crashes the process instead
 	return append(dst, nonce[:]...)
 }
 

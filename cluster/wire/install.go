@@ -9,7 +9,8 @@ import (
 	"cairn/snapshot"
 )
 
-// InstallSnapshot offers a snapshot to the server, and then sends what the server still needs.
+// InstallSnapshot first asks the follower to download the snapshot's files. It then sends only the manifest, or streams
+// the whole snapshot if the follower cannot download it.
 func (t *raftTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	send := func(args *raft.InstallSnapshotRequest, data io.Reader) error {
 		return t.NetworkTransport.InstallSnapshot(id, toInstall+t.at(id, target), args, resp, data)
@@ -46,8 +47,8 @@ func (t *raftTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddr
 	return send(&short, bytes.NewReader(prepared))
 }
 
-// SnapshotMeta returns which snapshot a stream belongs to, through the wrappers that Raft puts
-// around it; false if the stream does not say.
+// SnapshotMeta returns the metadata of a snapshot reader, unwrapping Raft's wrappers. It returns false if the reader
+// has none.
 func SnapshotMeta(source io.ReadCloser) (*raft.SnapshotMeta, bool) {
 	for {
 		switch s := source.(type) {

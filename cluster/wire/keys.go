@@ -18,34 +18,33 @@ import (
 	"cairn/snapshot"
 )
 
-// Keys are the keys by which the nodes of a cluster recognize each other. Each secret gives one
-// key. While the secret is being changed there are several: a node accepts connections with any of
-// them, and opens connections with the one in use.
+// Keys is the keyring with which nodes authenticate each other. One key is derived from each cluster secret. During a
+// secret rotation there are several: a node accepts connections with any of them, and dials with the active one.
 //
-// They are stored on disk. After a restart the secret's file may have a new secret that the others
-// do not know yet. The secret can't be derived from a stored key.
+// The keys are persisted, because after a restart the secret file may contain a new secret that the other nodes do not
+// know yet. A secret cannot be recovered from its stored key.
 //
-// A nil *Keys belongs to a cluster without a secret. Any goroutine may use Keys.
+// A nil *Keys represents a cluster without a secret. Keys is safe for concurrent use.
 type Keys struct {
-	file    string // stores them; "" = they are not stored
-	changed func() // tells the network that open connections may be outdated; nil = there is no network yet
+	file    string // path where the keys are persisted; "" keeps them in memory only
+	changed func() // notifies the network that connections may use outdated keys; nil until the network is open
 	mu      sync.Mutex
-	ring    []*key // under mu, as are the next two, which are in it
+	ring    []*key // all valid keys, including used and newest; mu guards all three fields
 	used    *key
-	newest  *key // key of the secret that this node was given last
+	newest  *key // key of the most recently loaded secret
 }
 
-// key is derived from a secret.
+// key is the key material derived from one cluster secret.
 type key struct {
-	Name   string `json:"name"`   // identifies it; not secret
+	Name   string `json:"name"`   // public identifier of the key
 	Seed   []byte `json:"seed"`   // private key of the CA that signs certificates
-	Gossip []byte `json:"gossip"` // AES-256
+	Gossip []byte `json:"gossip"` // AES-256 key for gossip encryption
 
-	secret []byte // for nodes from before cluster version 3, which need the secret itself; nil = not known any more
+	secret []byte // the raw secret, needed for nodes that predate cluster version 3; nil if the key was loaded from disk
 	own    identityCard
 }
 
-// storedKeys is the content of the file.
+// storedKeys is the JSON format of the key file.
 type storedKeys struct {
 	Used string `json:"used"`
 	Keys []*key `json:"keys"`
@@ -66,11 +65,11 @@ func newKey(secret []byte) *key {
 	}
 }
 
-// OpenKeys returns the stored keys and that of the secret; without a secret it returns nil. The key
-// of an earlier secret stays in use until Use is called.
+// OpenKeys loads the stored keys and adds the key of secret. It returns nil if secret is empty. The previously active
+// key stays active until Use is called.
 func OpenKeys(file string, secret []byte) (*Keys, error) {
 	if len(secret) == 0 {
-		if file != "" { // a later secret will be given to all nodes at once
+		if file != "" { // discard stale keys: a secret added later must be set on all nodes together, not rotated in
 			if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return nil, err
 			}
@@ -114,8 +113,8 @@ func (k *Keys) load() error {
 	return nil
 }
 
-// changeLocked stores a change before it takes effect: after a restart the node must know
-// everything that it has announced.
+// changeLocked persists a new keyring before activating it, because the node must still have every key that it
+// announced after a restart.
 func (k *Keys) changeLocked(ring []*key, used *key) error {
 	if k.file != "" {
 		b, err := json.Marshal(storedKeys{used.Name, ring})
@@ -130,7 +129,7 @@ func (k *Keys) changeLocked(ring []*key, used *key) error {
 	return nil
 }
 
-// Learn adds the secret that this node has now, and reports whether it is a new one.
+// Learn adds the key of secret to the keyring as the newest key, and reports whether the newest key changed.
 func (k *Keys) Learn(secret []byte) (another bool, err error) {
 	next := newKey(secret)
 	k.mu.Lock()
@@ -144,7 +143,7 @@ func (k *Keys) Learn(secret []byte) (another bool, err error) {
 	ring, used := slices.Clone(k.ring), k.used
 	if i := slices.IndexFunc(ring, func(o *key) bool { return o.Name == next.Name }); i < 0 {
 		ring = append(ring, next)
-	} else { // it was stored without the secret
+	} else { // replace the key loaded from disk, which lacks the raw secret
 		if used == ring[i] {
 			used = next
 		}
@@ -160,13 +159,13 @@ func (k *Keys) Learn(secret []byte) (another bool, err error) {
 	return true, nil
 }
 
-// Use begins to use the newest secret, which all other nodes know.
+// Use makes the newest key the active one. All other nodes must already know it.
 func (k *Keys) Use() error {
 	return k.update(func() error { return k.changeLocked(k.ring, k.newest) })
 }
 
-// Retire drops all secrets except the newest, which all other nodes use, and closes connections
-// that were opened with them.
+// Retire drops all keys except the newest, and closes the connections that use them. All other nodes must already use
+// the newest key.
 func (k *Keys) Retire() error {
 	return k.update(func() error { return k.changeLocked([]*key{k.newest}, k.newest) })
 }
@@ -181,8 +180,8 @@ func (k *Keys) update(change func() error) error {
 	return err
 }
 
-// Names returns names of the secret in use and of the newest one, and how many are valid. "" =
-// there is none.
+// Names returns the names of the active and the newest key, and the number of valid keys. The names are empty if there
+// is no secret.
 func (k *Keys) Names() (used, newest string, valid int) {
 	if k == nil {
 		return "", "", 0

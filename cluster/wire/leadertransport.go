@@ -8,38 +8,36 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// maxMessage is how many bytes of entries a message may have, unless it has a single larger one.
-// The server writes them to its disk at once, and answers nothing meanwhile.
+// maxMessage limits the bytes of entries in one AppendEntries request, unless a single entry is larger. The follower
+// stores them in one disk write, during which it does not respond.
 const maxMessage = 4 << 20
 
-// maxFilled is how many entries fill puts into a message at most. The server must be able to hand them to its state machine
-// without waiting, and the library has room for 128 times Config.MaxAppendEntries.
+// maxFilled limits the number of entries that fill puts into a request. The follower must be able to queue them for its
+// state machine without blocking, and that queue holds 128 times Config.MaxAppendEntries.
 const maxFilled = 2048
 
-// contactPause is the time between two checks whether a server answers again.
+// contactPause is the interval at which the leader checks whether an unreachable server is responding again.
 const contactPause = 25 * time.Millisecond
 
-// LeaderTransport is Raft's transport as a leader should use it:
+// LeaderTransport wraps a Raft transport to correct the leader's side of replication:
 //
-//   - Messages are limited in size, and commit only entries that they include or that come before
-//     these (limit).
-//   - Non-voters keep up even if they are far away (fill).
-//   - Followers soon learn what is committed (commits.go).
-//   - A follower does not refuse entries forever after an install (afterInstall).
-//   - If a message did not reach its server, the call returns only when the server answers again.
-//     After each failure the library doubles its pause before the next message, up to ten seconds
-//     (replicateTo). So a node that comes back after half a minute would otherwise wait as long for
-//     news of commits. Heartbeats continue meanwhile, at least one every half HeartbeatTimeout.
+//   - Requests are limited in size, and never commit beyond their own last entry (limit).
+//   - Non-voters keep up even over high-latency links (fill).
+//   - Followers learn the commit index promptly (commits.go).
+//   - A follower does not reject entries forever after a snapshot install (afterInstall).
+//   - A failed request blocks until the server responds again. The Raft library doubles its backoff after each failure,
+//     up to ten seconds (replicateTo), so a node that returns after half a minute would otherwise wait that long for
+//     entries. Heartbeats continue meanwhile, at least once every half HeartbeatTimeout.
 type LeaderTransport struct {
 	Transport
 	Written    func() uint64            // index up to which this node's disk has all entries
-	Replicates func(raft.ServerID) bool // whether a server is still to get this node's entries
-	HasSpace   func(raft.ServerID) bool // whether it has disk space for them
-	Log        raft.LogStore            // of this node
+	Replicates func(raft.ServerID) bool // reports whether this node still replicates to a server
+	HasSpace   func(raft.ServerID) bool // reports whether a server has disk space for entries
+	Log        raft.LogStore            // the local Raft log
 	Votes      func(raft.ServerID) bool // whether a server is a voter; nil = all are
 	Commits    *Commits
-	answered   sync.Map // by raft.ServerID: time of its last answer, a time.Time
-	installed  sync.Map // by raft.ServerID: last index of the snapshot that it has installed, a uint64
+	answered   sync.Map // maps raft.ServerID to the time.Time of its last response
+	installed  sync.Map // maps raft.ServerID to the last index (uint64) of the snapshot that it installed
 }
 
 // AppendEntries sends entries or a heartbeat.
@@ -68,7 +66,7 @@ func (t *LeaderTransport) AppendEntriesPipeline(id raft.ServerID, target raft.Se
 	return limitedPipeline{t.Commits.pipeline(p), func(args *raft.AppendEntriesRequest) { t.shape(id, args) }}, nil
 }
 
-// limitedPipeline applies shape to its messages.
+// limitedPipeline adjusts each request with LeaderTransport.shape before sending it.
 type limitedPipeline struct {
 	raft.AppendPipeline
 	shape func(*raft.AppendEntriesRequest)
@@ -80,7 +78,7 @@ func (p limitedPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *ra
 	return p.AppendPipeline.AppendEntries(args, resp)
 }
 
-// shape decides which entries a message has, and what it commits.
+// shape adjusts the entries and the commit index of an AppendEntries request before it is sent.
 func (t *LeaderTransport) shape(id raft.ServerID, args *raft.AppendEntriesRequest) {
 	behind := len(args.Entries) > 0 && args.Entries[len(args.Entries)-1].Index < args.LeaderCommitIndex
 	if behind && t.Votes != nil && !t.Votes(id) {
@@ -89,9 +87,10 @@ func (t *LeaderTransport) shape(id raft.ServerID, args *raft.AppendEntriesReques
 	limit(args, t.Written())
 }
 
-// fill adds committed entries to a message that has some; the library then continues after the last one. It
-// sends a few dozen entries for each round trip itself. A leader makes thousands a second, so a server in
-// another region would fall behind for ever. Committed entries never change, even if this node no longer leads.
+// fill appends further committed entries to a non-empty request, and Raft then continues after the last one. Raft
+// itself sends only a few dozen entries per round trip while a leader creates thousands per second, so a server in
+// another region would never catch up. This is safe even after losing leadership, because committed entries never
+// change.
 func fill(args *raft.AppendEntriesRequest, log raft.LogStore) {
 	size := 0
 	for _, e := range args.Entries {
@@ -101,18 +100,19 @@ func fill(args *raft.AppendEntriesRequest, log raft.LogStore) {
 	for ; next <= args.LeaderCommitIndex && len(args.Entries) < maxFilled && size < maxMessage; next++ {
 		e := new(raft.Log)
 		if log.GetLog(next, e) != nil || e.Term > args.Term {
-			return // the library finds out with its next message
+			return // leave this entry to Raft's next request, which handles the error or newer term
 		}
 		args.Entries, size = append(args.Entries, e), size+len(e.Data)
 	}
 }
 
-// limit removes entries beyond maxMessage from a message; the library then continues after the last
-// one that is left. It also limits what the message commits, in two ways. A follower of the library
-// commits all entries that it has up to the given index, but those after the message's own entries
-// may not be the leader's. The Raft paper gives this check to the follower (figure 2,
-// AppendEntries). And entries after written are not on this node's disk yet: it may still lose
-// them.
+// limit trims a request to maxMessage bytes, and Raft then continues after the last remaining entry. It also caps the
+// commit index in two ways:
+//
+//   - At the request's last entry. A hashicorp/raft follower commits whatever it has up to the commit index, but its
+//     later entries may not match the leader's. The Raft paper assigns this check to the follower (figure 2,
+//     AppendEntries).
+//   - At written, because later entries are not on the leader's disk yet and could still be lost.
 func limit(args *raft.AppendEntriesRequest, written uint64) {
 	size := 0
 	for i, e := range args.Entries {
@@ -124,10 +124,9 @@ func limit(args *raft.AppendEntriesRequest, written uint64) {
 	args.LeaderCommitIndex = min(args.LeaderCommitIndex, written, args.PrevLogEntry+uint64(len(args.Entries)))
 }
 
-// afterInstall returns a message that a follower accepts without checking the entry before it. If a
-// follower's log ended at the same index as a snapshot but with another entry, it continues after
-// the install as if it still had that entry. It would refuse the next entries, and get the same
-// snapshot forever (hashicorp/raft#697).
+// afterInstall returns a copy of args that skips the follower's check of the previous entry. If a follower's log ended
+// at the snapshot's index with a conflicting entry, it still remembers that entry after the install. It would then
+// reject the next entries and receive the same snapshot forever (hashicorp/raft#697).
 func afterInstall(args *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	m := *args
 	m.PrevLogEntry, m.PrevLogTerm = 0, 0
@@ -140,7 +139,7 @@ func (t *LeaderTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAd
 	err := t.Transport.InstallSnapshot(id, target, args, resp, data)
 	if err != nil {
 		if c, ok := data.(io.Closer); ok {
-			_ = c.Close() // otherwise its files would be kept as long as await takes; Raft closes it again
+			_ = c.Close() // release the snapshot's files before blocking in await; Raft's second Close is harmless
 		}
 		t.await(id, begun)
 	} else if resp.Success {
@@ -149,8 +148,8 @@ func (t *LeaderTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAd
 	return err
 }
 
-// await returns when a server has answered since a time and has disk space, or need not get entries
-// any more.
+// await blocks until the server has responded after since and has disk space, or until this node stops replicating to
+// it.
 func (t *LeaderTransport) await(id raft.ServerID, since time.Time) {
 	for t.Replicates(id) {
 		if last, ok := t.answered.Load(id); ok && last.(time.Time).After(since) && t.HasSpace(id) {
@@ -160,8 +159,8 @@ func (t *LeaderTransport) await(id raft.ServerID, since time.Time) {
 	}
 }
 
-// IsHeartbeat reports whether a message is one of the heartbeats that Raft sends beside the
-// entries. Other messages name an entry before theirs, or a committed one.
+// IsHeartbeat reports whether an AppendEntries request is a heartbeat. All other requests carry entries, a previous
+// index or a commit index.
 func IsHeartbeat(args *raft.AppendEntriesRequest) bool {
 	return len(args.Entries) == 0 && args.PrevLogEntry == 0 && args.LeaderCommitIndex == 0
 }

@@ -11,26 +11,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Network connects a node with the others: Raft's transport and small calls over the same address.
-// The default is TCP (transport.go); a test may set a network in memory as Config.Network.
+// Network carries Raft's transport and peer RPCs over a single address. The default uses TCP (transport.go). Tests can
+// supply an in-memory implementation as cluster.Config.Network.
 type Network interface {
-	// Transport is what Raft uses.
+	// Transport returns the transport for Raft.
 	Transport() Transport
-	// Serve starts to answer calls of other nodes; it is called once.
+	// Serve starts handling RPCs from other nodes. It is called once.
 	Serve(s Service)
-	// Call runs a call on the node at a Raft address. Its error is a NotSent when nothing was sent,
-	// and an Answered when the other node returned an error. After any other error the call may
-	// have run.
+	// Call invokes an RPC on the node at a Raft address. It returns a *NotSentError if nothing was sent, and a
+	// *PeerError if the peer returned an error. After any other error the RPC may have run.
 	Call(ctx context.Context, addr, name string, body []byte) ([]byte, error)
-	// Close ends every connection and every call that waits for one, and joins every goroutine.
-	// Raft was told to shut down before.
+	// Close closes all connections, fails pending RPCs and joins all goroutines. Raft's shutdown must already have been
+	// requested.
 	Close() error
 }
 
 // Dialer is a Network over which nodes can read each other's files.
 type Dialer interface {
-	// Dial opens a connection for HTTP/1.1 to a server at a Raft address. Its Options.Requests
-	// answers there.
+	// Dial opens an HTTP/1.1 connection to a server at a Raft address. That server's Options.Requests handles the
+	// requests.
 	Dial(ctx context.Context, addr, server string) (net.Conn, error)
 }
 
@@ -40,14 +39,14 @@ type Transport interface {
 	raft.WithPreVote
 }
 
-// Service answers calls of other nodes. Any error except a *PeerError is sent as text.
+// Service handles RPCs from other nodes. An error that is not a *PeerError reaches the caller only as text.
 type Service func(ctx context.Context, name string, body []byte) ([]byte, error)
 
 // NotSent returns the error of a call that never left this node, so that it had no effect on the
 // other one.
 func NotSent(cause error) error { return &NotSentError{cause} }
 
-// Answered returns the error of a call to which the other node's Service returned err.
+// Answered converts an error returned by a peer's Service into the *PeerError that the caller receives.
 func Answered(err error) error { return asPeerError(err) }
 
 func asPeerError(err error) *PeerError {
@@ -63,7 +62,7 @@ type Endpoint struct {
 	Advertise string // host:port that others dial; "" = the address listened on
 }
 
-// Validate calls bad with each fault of the endpoint.
+// Validate calls bad for each problem with the endpoint.
 func (e Endpoint) Validate(name string, bad func(string, ...any)) {
 	host, _, err := net.SplitHostPort(e.Bind)
 	if err != nil {
@@ -77,7 +76,7 @@ func (e Endpoint) Validate(name string, bad func(string, ...any)) {
 		return
 	}
 	if ip, err := netip.ParseAddr(host); host == "" || err == nil && ip.IsUnspecified() {
-		bad("%s address %q listens on all interfaces: say which address to advertise", name, e.Bind)
+		bad("%s address %q listens on all interfaces: specify which address to advertise", name, e.Bind)
 	}
 }
 
@@ -85,29 +84,29 @@ func (e Endpoint) Validate(name string, bad func(string, ...any)) {
 type Options struct {
 	NodeID string
 	Raft   Endpoint
-	Keys   *Keys // of the cluster's secret; nil = there is none, and nothing is encrypted
-	// Certificates of a PKI, which replace those that the secret gives.
+	Keys   *Keys // derived from the cluster secret; if nil, connections are not encrypted
+	// Certificates are optional PKI certificates that replace those derived from the cluster secret.
 	Certificates CertificateFiles
-	// Plain reports whether the node at a Raft address supports only unencrypted connections, as
-	// far as is known; "" = whether there may be any such node. Nil = there is none.
+	// Plain reports whether the node at a Raft address is known to support only unencrypted connections. For an empty
+	// address it reports whether any such node may exist. If Plain is nil, there are no such nodes.
 	Plain func(addr string) bool
-	// Requests answers GET requests of other nodes; nil = there are none.
+	// Requests handles HTTP GET requests from other nodes. It may be nil.
 	Requests http.Handler
 	// LogID returns the id of the log that this node belongs to, "" if it belongs to none yet.
 	LogID func() string
-	// Past reports whether a log is one that this node's log continues; nil = none is.
+	// Past reports whether logID is an ancestor of this node's log, from which it was restored or recovered. It may be
+	// nil.
 	Past func(logID string) bool
-	// Bind binds this node, which has no log, to the log of a node that connects to it. It is
-	// called before anything of that log is accepted.
+	// Bind makes a node that has no log ID adopt that of a connecting peer. It is called before any data of that log is
+	// accepted.
 	Bind func(logID string) error
 	// Address returns the current address of a member.
 	Address func(id raft.ServerID) (raft.ServerAddress, bool)
-	// Answers reports whether a server has answered a call in the last seconds; nil = none has.
+	// Answers reports whether a server has responded to an RPC in the last few seconds. It may be nil.
 	Answers func(id raft.ServerID) bool
-	// Offer makes the server at an address download the files of a snapshot, which the manifest
-	// lists. It returns true when the server has them, and false if it wants the whole stream. Nil
-	// = always the stream.
+	// Offer asks the server at addr to download the snapshot files listed in manifest. It returns true when the server
+	// has them, and false if the snapshot must be streamed. If Offer is nil, snapshots are always streamed.
 	Offer  func(id raft.ServerID, addr, snapshot string, manifest []byte) (ready bool, err error)
-	News   *News // of this node's Raft; nil = there is none
+	News   *News // wakes idle replication pipelines on local Raft activity; may be nil
 	Logger *slog.Logger
 }

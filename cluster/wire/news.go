@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// News tells the pipelines of a leader that there may be something to send, such as a new entry or a new
-// commit index, or that they are to end. Any goroutine may call its methods.
+// News is a broadcast signal that wakes the leader's idle replication pipelines on a new entry, a new commit index or a
+// loss of leadership. It is safe for concurrent use.
 type News struct {
 	count   atomic.Uint64
-	waiting atomic.Pointer[chan struct{}] // closed by the next Add; nil = no one waits
+	waiting atomic.Pointer[chan struct{}] // closed by the next Add; nil if there are no waiters
 }
 
 // Add wakes all pipelines that wait.
@@ -20,7 +20,7 @@ func (n *News) Add() {
 	}
 }
 
-// await waits until Add is called, unless it was called since the count was seen, but at most for d.
+// await blocks until the next Add, for at most d. It returns immediately if n.count already differs from seen.
 func (n *News) await(seen uint64, d time.Duration) {
 	next := make(chan struct{})
 	if !n.waiting.CompareAndSwap(nil, &next) {

@@ -19,15 +19,13 @@ const (
 	codeTooLarge  = "too-large"
 )
 
-// Handler answers a call of another node. It may keep the body.
+// Handler handles an RPC from another node. It may retain body.
 type Handler func(ctx context.Context, body []byte) ([]byte, error)
 
-// Server holds the handlers for calls of other nodes, by name. All handlers are registered before the
-// network serves; from then on it doesn't change.
+// Server maps RPC names to handlers. It must not be modified once the network is serving.
 type Server map[string]Handler
 
-// Handle registers the handler of a name, which consists of letters, digits, '-'
-// and '/'.
+// Handle registers the handler for an RPC name, which may contain letters, digits, '-' and '/'.
 func (s Server) Handle(name string, h Handler) {
 	if s[name] != nil {
 		panic("cluster: two handlers for " + name)
@@ -35,7 +33,7 @@ func (s Server) Handle(name string, h Handler) {
 	s[name] = h
 }
 
-// Serve runs the handler of a name.
+// Serve runs the handler registered for name.
 func (s Server) Serve(ctx context.Context, name string, body []byte) ([]byte, error) {
 	h := s[name]
 	if h == nil {
@@ -59,7 +57,7 @@ func HandleJSON[In, Out any](s Server, name string, h func(context.Context, In) 
 	})
 }
 
-// Client calls other nodes. Any goroutine may use it.
+// Client sends RPCs to other nodes. It is safe for concurrent use.
 type Client struct{ net Network }
 
 // NewClient returns a client that calls over a network.
@@ -80,7 +78,7 @@ func (p *Client) Call(ctx context.Context, addr, name string, body []byte) ([]by
 	return p.net.Call(ctx, addr, name, body)
 }
 
-// Ask calls a handler of HandleJSON.
+// Ask calls a remote handler registered with HandleJSON, encoding in and decoding the response into out.
 func (p *Client) Ask(ctx context.Context, addr, name string, in, out any) error {
 	body, err := json.Marshal(in)
 	if err != nil {

@@ -8,20 +8,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pipeline prevents a deadlock of the library's pipeline (v1.7.3). There a sender waits in
-// AppendEntries until a response is taken from Consumer. The receiver of the responses stops at the
-// first refusal or newer term, and the sender, which would close the pipeline, waits forever. The
-// follower then gets nothing more from this leader, or heartbeats of a term that is over, and
-// Shutdown does not return. With few messages in flight, as here, two more messages after the
-// refusal are enough (hashicorp/raft#612).
+// pipeline works around a deadlock in the pipeline of hashicorp/raft v1.7.3. There, AppendEntries blocks until a
+// response is read from Consumer. Raft stops reading at the first rejection or newer term, so the sender, which would
+// close the pipeline, blocks forever. The follower then receives nothing more from this leader except possibly stale
+// heartbeats, and Shutdown never returns. With the low in-flight limit used here, two requests after the rejection are
+// enough (hashicorp/raft#612).
 //
-// So responses are taken at once and kept until they are wanted. There are only a few: between any
-// two messages the sender checks whether to stop.
+// pipeline therefore drains responses immediately and buffers them. The buffer stays small, because the sender checks
+// whether to stop between requests.
 //
-// It also leaves out messages that say nothing new. The library makes one for each follower every few
-// milliseconds (Config.CommitTimeout), so that followers soon learn what is committed. On an idle
-// leader the sender waits instead until there are News. Heartbeats travel beside the pipeline, so
-// what is not sent here does not count as contact with the follower.
+// It also suppresses redundant requests. Raft creates one per follower every few milliseconds (Config.CommitTimeout) to
+// propagate the commit index. On an idle leader the sender blocks on News instead. Heartbeats bypass the pipeline, and
+// a suppressed request does not count as contact with the follower.
 type pipeline struct {
 	raft.AppendPipeline
 	answers chan raft.AppendFuture
@@ -30,24 +28,25 @@ type pipeline struct {
 	running sync.WaitGroup
 
 	news     *News
-	seen     uint64                    // count of the news at the last message; the sender's
-	changed  time.Time                 // when that count was new; the sender's
+	seen     uint64                    // news.count at the last request; owned by the sending goroutine
+	changed  time.Time                 // when seen last changed; owned by the sending goroutine
 	inFlight atomic.Int64              // messages without a response
-	last     raft.AppendEntriesRequest // the last message that was sent; the sender's
-	sent     time.Time                 // when that was; the sender's
+	last     raft.AppendEntriesRequest // the last request sent; owned by the sending goroutine
+	sent     time.Time                 // when the last request was sent; owned by the sending goroutine
 }
 
 const (
-	// keepAlive is how long a pipeline sends nothing at most. A broken connection is noticed when
-	// something is sent.
+	// keepAlive is the longest time that a pipeline stays silent, because a broken connection is detected only by
+	// sending.
 	keepAlive = time.Second
-	// newsPause is how long after news a sender does not wait: Raft may show them a little later. The end of
-	// a leadership is news, too: the library then ends its senders, unless they wait here.
+	// newsPause is how long a sender avoids blocking after a News signal, because the change may reach Raft's
+	// replication loop slightly later. That includes a loss of leadership, after which Raft cannot stop a sender that
+	// is blocked here.
 	newsPause = 50 * time.Millisecond
 )
 
-// AppendEntries sends a message, unless the follower knows all of it. The library makes no use of the
-// future, which is nil then, and needs no response to each message.
+// AppendEntries sends a request unless it is redundant. In that case it returns a nil future, which is safe because
+// Raft ignores the future and does not need a response to every request.
 func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	if count := p.news.count.Load(); count != p.seen {
 		p.seen, p.changed = count, time.Now()
@@ -60,12 +59,12 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	}
 	p.inFlight.Add(1)
 	p.last, p.sent = *args, time.Now()
-	p.last.Entries = nil // they may be large
+	p.last.Entries = nil // do not retain the entries, which may be large
 	return p.AppendPipeline.AppendEntries(args, resp)
 }
 
-// saysNothingNew reports whether a message has no entries and tells a follower nothing
-// that the last one did not.
+// saysNothingNew reports whether args has no entries and repeats the term, commit index and previous entry of the last
+// request.
 func saysNothingNew(args, last *raft.AppendEntriesRequest) bool {
 	return len(args.Entries) == 0 && args.Term == last.Term && args.LeaderCommitIndex == last.LeaderCommitIndex &&
 		args.PrevLogEntry == last.PrevLogEntry && args.PrevLogTerm == last.PrevLogTerm
@@ -101,7 +100,7 @@ func (p *pipeline) forward() {
 // Consumer returns the channel of the responses, in the order of the messages.
 func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
 
-// Close returns the connection and drops responses that no one took.
+// Close closes the underlying pipeline and discards unread responses.
 func (p *pipeline) Close() error {
 	p.once.Do(func() { close(p.closed) })
 	p.running.Wait()

@@ -8,34 +8,32 @@ import (
 	"time"
 )
 
-// How long a message may take. Raft's library gives each message, including the response, a
-// deadline. Over a slow link a few megabytes never arrived in that time, and were sent again
-// forever. Here a message may take as long as data keeps moving.
+// Progress-based timeouts. The Raft library sets one deadline for a whole request and its response. On a slow link, a
+// few megabytes would never arrive in time and would be resent forever. Here a transfer may take as long as it keeps
+// making progress.
 const (
-	moveTimeout = 10 * time.Second // time in which leastMoved bytes must pass, or the message and its response must end
-	leastMoved  = 64 << 10         // bytes: a node that sends ever more slowly must not hold up Raft
+	moveTimeout = 10 * time.Second // time allowed to transfer leastMoved bytes or to complete the exchange
+	leastMoved  = 64 << 10         // minimum bytes per moveTimeout, so that a trickling peer cannot block Raft
 )
 
-// pacedConn is a connection of Raft's library. It replaces the library's deadlines with its own.
+// pacedConn is a Raft connection that replaces the library's fixed deadlines with a minimum transfer rate.
 //
-// Raft receives a snapshot on its main goroutine. If the leader stopped in the middle of it, this
-// node could not vote for another leader. So a message that has begun to arrive must also keep
-// moving.
+// The minimum also applies to an incoming message once it has started. Raft receives snapshots on its main goroutine,
+// so a leader that stalled midway would otherwise prevent this node from voting for another one.
 type pacedConn struct {
 	net.Conn
-	idle time.Duration // time in which leastMoved bytes must pass
-	// works reports whether the other side is still working on its response while nothing arrives;
-	// nil = it is not.
+	idle time.Duration // time allowed for each leastMoved bytes
+	// works reports whether a silent peer is still processing the request, in which case the deadline is extended. It
+	// may be nil.
 	works func() bool
-	// receives means that this side receives messages and sends responses. Otherwise it is the other
-	// way round.
+	// receives is true on the side that receives requests and sends responses.
 	receives bool
-	// fresh means that the next byte read begins a message, for which there is no deadline.
+	// fresh is true between requests, when a read may block without a deadline.
 	fresh atomic.Bool
 
 	made  time.Time
-	moved atomic.Int64 // when the current piece began, in nanoseconds after made
-	count atomic.Int64 // its bytes
+	moved atomic.Int64 // start of the current timeout window, in nanoseconds since made
+	count atomic.Int64 // bytes transferred in the current timeout window
 }
 
 func newPacedConn(c net.Conn, idle time.Duration, receives bool, works func() bool) *pacedConn {
@@ -44,7 +42,7 @@ func newPacedConn(c net.Conn, idle time.Duration, receives bool, works func() bo
 	return p
 }
 
-// SetDeadline does nothing, like the next two.
+// SetDeadline does nothing, because pacedConn manages its own deadlines.
 func (c *pacedConn) SetDeadline(time.Time) error { return nil }
 
 // SetReadDeadline does nothing.
@@ -53,7 +51,7 @@ func (c *pacedConn) SetReadDeadline(time.Time) error { return nil }
 // SetWriteDeadline does nothing.
 func (c *pacedConn) SetWriteDeadline(time.Time) error { return nil }
 
-// begin starts the time for the next piece.
+// begin starts a new timeout window.
 func (c *pacedConn) begin() {
 	c.count.Store(0)
 	c.moved.Store(int64(time.Since(c.made)))
@@ -69,7 +67,7 @@ func (c *pacedConn) deadline() time.Time {
 	return c.made.Add(time.Duration(c.moved.Load()) + c.idle)
 }
 
-// Read reads data.
+// Read reads from the connection, and times out if a message in transit stops making progress.
 func (c *pacedConn) Read(b []byte) (int, error) {
 	if c.fresh.Load() {
 		if err := c.Conn.SetReadDeadline(time.Time{}); err != nil {
@@ -89,7 +87,7 @@ func (c *pacedConn) Read(b []byte) (int, error) {
 		switch {
 		case n > 0 || !errors.Is(err, os.ErrDeadlineExceeded):
 			return n, err
-		case time.Now().Before(c.deadline()): // data that is written meanwhile counts, too
+		case time.Now().Before(c.deadline()): // a concurrent write extended the deadline, so retry
 		case c.works != nil && c.works():
 			c.begin()
 		default:
@@ -98,7 +96,7 @@ func (c *pacedConn) Read(b []byte) (int, error) {
 	}
 }
 
-// Write sends b.
+// Write writes b, and times out if the transfer stops making progress.
 func (c *pacedConn) Write(b []byte) (int, error) {
 	c.begin()
 	sent := 0
@@ -110,7 +108,7 @@ func (c *pacedConn) Write(b []byte) (int, error) {
 		sent += n
 		c.advance(n)
 		if err != nil || sent == len(b) {
-			c.fresh.Store(c.receives) // the response is sent
+			c.fresh.Store(c.receives) // after a response, the next read waits for a new request
 			return sent, err
 		}
 	}

@@ -12,16 +12,16 @@ import (
 	"time"
 )
 
-// The calls of linearizable reads are tiny and frequent, and HTTP would cost several times as much as the rest of
-// them. So they have connections of their own, which leave HTTP after their first request. From then on each call and each
-// response is two fields, and a field is a byte of length and up to 255 bytes:
+// The RPCs for linearizable reads are tiny and frequent, and HTTP would multiply their cost. They use dedicated
+// connections that upgrade from HTTP to a compact binary protocol ("quick calls"). Each request and response consists
+// of two fields, and a field is a length byte followed by up to 255 bytes:
 //
 //	+------+------+     +-----------------------+--------------------------------+
 //	| name | body |     | error code, or empty  | response, or the error's text  |
 //	+------+------+     +-----------------------+--------------------------------+
 //
-// Older programs refuse the first request, and are called over HTTP. These calls have no effect, so they may be sent
-// twice. Their handlers limit their own time.
+// Older releases reject the upgrade and are called over HTTP. These RPCs have no side effects, so they are safe to
+// resend. Their handlers enforce their own timeouts.
 const (
 	CallTerm      = "term"
 	CallReadIndex = "read-index"
@@ -30,18 +30,19 @@ const (
 	maxField  = 255
 )
 
-// isQuick reports whether a call is one of these.
+// isQuick reports whether the named RPC uses the compact binary protocol instead of HTTP.
 func isQuick(name string) bool { return name == CallTerm || name == CallReadIndex }
 
 var errNotQuick = errors.New("the other node takes calls only over HTTP")
 
-// quickConn is such a connection. One goroutine uses it at a time.
+// quickConn is a connection that uses the compact binary RPC protocol. It is not safe for concurrent use.
 type quickConn struct {
 	net.Conn
 	r *bufio.Reader
 }
 
-// send sends two fields. It cuts the second one if that is too long, which only the text of an error may be.
+// send writes two length-prefixed fields. It truncates the second to maxField bytes, which only an error message may
+// exceed.
 func (c *quickConn) send(first string, second []byte) error {
 	second = second[:min(len(second), maxField)]
 	b := append(make([]byte, 0, 2+len(first)+len(second)), byte(len(first)))
@@ -68,11 +69,12 @@ func (c *quickConn) field() ([]byte, error) {
 	return b, err
 }
 
-// serveQuick answers the calls of a connection until it is closed, or idle for long.
+// serveQuick upgrades an HTTP connection to the compact protocol and serves RPCs until it is closed or idle for
+// idleTimeout.
 func (c *callServer) serveQuick(ctx context.Context, control *http.ResponseController) {
 	conn, buffered, err := control.Hijack()
 	if err != nil {
-		return // the caller gets an empty response, and stays with HTTP
+		return // the caller gets an empty response and falls back to HTTP
 	}
 	defer conn.Close()
 	q := quickConn{conn, buffered.Reader}
@@ -92,20 +94,21 @@ func (c *callServer) serveQuick(ctx context.Context, control *http.ResponseContr
 	}
 }
 
-// quickClient makes such calls. It keeps one idle connection to each node, because the rounds of reads run one after the other.
+// quickClient sends RPCs with the compact binary protocol. One idle connection per node is enough, because read index
+// rounds are sequential.
 type quickClient struct {
 	dial func(ctx context.Context, addr string) (net.Conn, error)
 
 	mu    sync.Mutex
-	idle  map[string]*quickConn // by address; nil after close. Under mu, as is the next one
-	older map[string]time.Time  // by address: until when a node is called over HTTP
+	idle  map[string]*quickConn // idle connection per address; nil after close; guarded by mu
+	older map[string]time.Time  // until when to use HTTP for each address that rejected the upgrade; guarded by mu
 }
 
 func newQuickClient(dial func(ctx context.Context, addr string) (net.Conn, error)) *quickClient {
 	return &quickClient{dial: dial, idle: map[string]*quickConn{}, older: map[string]time.Time{}}
 }
 
-// call makes a call as callClient.call does. If the error is errNotQuick, it is to be made over HTTP.
+// call is like callClient.call. If it returns errNotQuick, the caller must fall back to HTTP.
 func (q *quickClient) call(ctx context.Context, addr, name string, body []byte) ([]byte, error) {
 	c, older := q.take(addr)
 	if c != nil {
@@ -113,7 +116,7 @@ func (q *quickClient) call(ctx context.Context, addr, name string, body []byte) 
 		if _, answered := errors.AsType[*PeerError](err); err == nil || answered || ctx.Err() != nil {
 			return answer, err
 		}
-		// The other side has closed the connection while it was idle.
+		// The peer probably closed the idle connection, so retry on a new one.
 	}
 	if older {
 		return nil, errNotQuick
@@ -126,12 +129,12 @@ func (q *quickClient) call(ctx context.Context, addr, name string, body []byte) 
 	if errors.Is(err, errNotQuick) {
 		q.mu.Lock()
 		defer q.mu.Unlock()
-		q.older[addr] = time.Now().Add(idleTimeout) // it may be upgraded by then
+		q.older[addr] = time.Now().Add(idleTimeout) // try again later, when the peer may run a newer release
 	}
 	return answer, err
 }
 
-// exchange makes a call on a connection, and keeps that for the next one if it is sound.
+// exchange performs one RPC on c, and returns c to the pool if it is still usable.
 func (q *quickClient) exchange(ctx context.Context, addr string, c *quickConn, fresh bool, name string, body []byte) (answer []byte, err error) {
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
 	if fresh {
@@ -160,7 +163,7 @@ func (q *quickClient) exchange(ctx context.Context, addr string, c *quickConn, f
 	return answer, nil
 }
 
-// leaveHTTP makes the first request.
+// leaveHTTP upgrades the connection from HTTP to the compact protocol.
 func (c *quickConn) leaveHTTP() error {
 	if _, err := io.WriteString(c, "POST "+pathQuick+" HTTP/1.1\r\nHost: node\r\nContent-Length: 0\r\n\r\n"); err != nil {
 		return err
@@ -175,7 +178,8 @@ func (c *quickConn) leaveHTTP() error {
 	return nil
 }
 
-// take returns the idle connection to an address, or nil, and whether an older program is known to be there.
+// take removes and returns the idle connection to addr, if any. older reports whether that node is known to support
+// only HTTP.
 func (q *quickClient) take(addr string) (c *quickConn, older bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -185,7 +189,7 @@ func (q *quickClient) take(addr string) (c *quickConn, older bool) {
 	return c, known && time.Now().Before(until)
 }
 
-// keep makes a connection the idle one, or closes it.
+// keep pools c as the idle connection to addr, or closes it if there already is one or the client is closed.
 func (q *quickClient) keep(addr string, c *quickConn) {
 	q.mu.Lock()
 	if q.idle != nil && q.idle[addr] == nil {
@@ -197,7 +201,7 @@ func (q *quickClient) keep(addr string, c *quickConn) {
 	}
 }
 
-// close closes the idle connections, and the others when their calls end.
+// close closes the idle connections. Busy connections are closed when their RPCs finish.
 func (q *quickClient) close() {
 	q.mu.Lock()
 	idle := q.idle

@@ -19,15 +19,15 @@ import (
 	"time"
 )
 
-// With a secret, all connections between nodes use TLS 1.3, and both sides have a certificate. The
-// secret gives the key of a CA, and every process signs a certificate for itself with it. Operators
-// with their own PKI may use its certificates instead (certificates.go).
+// With a cluster secret, connections between nodes use mutual TLS 1.3. A CA key is derived from the secret, and each
+// process signs its own certificate with it. Operators can use certificates from their own PKI instead
+// (certificates.go).
 //
-// The server name that the dialer sends is not a host name. It says which secret is meant, because
-// there are several while the secret is being changed, and which certificates the dialer accepts.
+// The server name (SNI) is not a host name. It identifies the secret, because several are valid during a rotation, and
+// the kind of certificate that the dialer accepts.
 //
-// The handshake of handshake.go follows inside, with proofs for this one connection. So a
-// certificate of the organization's CA is not enough to be a node.
+// The handshake in handshake.go then runs inside TLS, with proofs bound to the TLS session. A certificate from the
+// organization's CA alone is therefore not enough to join the cluster.
 const (
 	tlsRecord  = 0x16 // first byte of a connection that begins with TLS
 	bySecret   = ".secret.cairn"
@@ -37,16 +37,16 @@ const (
 
 // ErrPlain means that the other side closed the connection when TLS began: it has no secret, or
 // does not support encrypted connections.
-var ErrPlain = errors.New("the other node does not encrypt: it has no cluster secret, or its program is older")
+var ErrPlain = errors.New("the other node does not encrypt: it has no cluster secret, or runs an older release")
 
-// identityCard is the certificate that a process presents with a secret, and the CA that it trusts.
+// identityCard holds this process's TLS certificate and the trusted CA for one cluster secret.
 type identityCard struct {
 	cert  tls.Certificate
 	roots *x509.CertPool
 }
 
-// issue signs a certificate for this process. It is valid at any time: a node with a wrong clock
-// belongs to the cluster, too.
+// issue signs a certificate for this process. Its validity period is unlimited, so that a node with a wrong clock can
+// still connect.
 func (k *key) issue() error {
 	signer := ed25519.NewKeyFromSeed(k.Seed)
 	ca := &x509.Certificate{
@@ -77,9 +77,9 @@ func (k *key) issue() error {
 	return nil
 }
 
-// config returns the settings that both sides share: which certificates they accept, and the error
-// when the other side has none of these. The names in certificates don't matter: nodes move, and
-// the handshake says which node is meant.
+// config returns the TLS settings shared by dialer and acceptor. Verification fails with otherwise unless the peer's
+// certificate chains to roots. Host names are not verified, because nodes can move and the inner handshake checks the
+// node ID.
 func config(roots *x509.CertPool, otherwise error) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true,
@@ -97,7 +97,7 @@ func config(roots *x509.CertPool, otherwise error) *tls.Config {
 	}
 }
 
-// config returns the settings for this key, or for the CA that is required instead.
+// config returns TLS settings that trust the CA in demanded or, if that is nil, the CA derived from this key.
 func (k *key) config(demanded *x509.CertPool) *tls.Config {
 	if demanded != nil {
 		return config(demanded, errUntrusted)
@@ -105,7 +105,7 @@ func (k *key) config(demanded *x509.CertPool) *tls.Config {
 	return config(k.own.roots, errOtherSecret)
 }
 
-// dialTLS encrypts a connection from the dialer's side, and returns the secret for its handshake.
+// dialTLS performs the client TLS handshake. It also returns the session-bound secret for the inner handshake.
 func (n *tcpNetwork) dialTLS(ctx context.Context, raw net.Conn, k *key) (net.Conn, []byte, error) {
 	shown, roots := n.certificates.load()
 	c := k.config(roots)
@@ -133,13 +133,14 @@ func (n *tcpNetwork) dialTLS(ctx context.Context, raw net.Conn, k *key) (net.Con
 	return conn, secret, err
 }
 
-// acceptTLS does the same from the acceptor's side.
+// acceptTLS performs the server TLS handshake. It also returns the selected key and the session-bound secret for the
+// inner handshake.
 func (n *tcpNetwork) acceptTLS(ctx context.Context, raw net.Conn) (net.Conn, *key, []byte, error) {
 	var k *key
 	conn := tls.Server(raw, &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: func(h *tls.ClientHelloInfo) (*tls.Config, error) {
 		name, demands, _ := strings.Cut(h.ServerName, ".")
 		if k = n.opts.Keys.named(name); k == nil {
-			k = n.opts.Keys.current() // its certificate shows the dialer that the secret is another one
+			k = n.opts.Keys.current() // unknown key: present our certificate anyway, so that the dialer reports a secret mismatch
 		}
 		shown, roots := n.certificates.load()
 		c := k.config(roots)
@@ -156,8 +157,8 @@ func (n *tcpNetwork) acceptTLS(ctx context.Context, raw net.Conn) (net.Conn, *ke
 	return conn, k, secret, err
 }
 
-// bound returns a secret that only the two ends of this connection have, if both know the cluster's
-// secret.
+// bound derives a secret from the cluster key and the TLS session (channel binding). Only the two ends of this
+// connection can compute it, and only if both know the cluster secret.
 func (k *key) bound(conn *tls.Conn) ([]byte, error) {
 	state := conn.ConnectionState()
 	material, err := state.ExportKeyingMaterial(helloLabel, nil, sha256.Size)

@@ -56,7 +56,7 @@ func TestEncryption(t *testing.T) {
 		{"both new", nil, nil, "the secret", "", false},
 		{"both new, others old", never, always, "the secret", "", false},
 		{"the dialer is old", always, always, "the secret", "", true},
-		{"old ones are not let in any more", always, never, "the secret", "your program is too old", false},
+		{"old ones are not let in any more", always, never, "the secret", "your Cairn release is too old", false},
 		{"without a secret", nil, nil, "", "", true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

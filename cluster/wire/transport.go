@@ -19,16 +19,16 @@ import (
 )
 
 const (
-	helloTimeout = 3 * time.Second // per side, from the first byte on
-	dialTimeout  = 2 * time.Second // of the TCP connection
+	helloTimeout = 3 * time.Second // time that each side allows for the connection handshake
+	dialTimeout  = 2 * time.Second // time allowed to establish a TCP connection
 	raftPool     = 3               // idle Raft connections kept to each node
-	maxHellos    = 128             // connections that may be opening at the same time
-	plainEvery   = time.Second     // between two checks for connections that should be encrypted
+	maxHellos    = 128             // maximum concurrent incoming handshakes
+	plainEvery   = time.Second     // interval between checks for plaintext connections that should be encrypted
 	plainGrace   = 15 * time.Second
 )
 
-// tcpNetwork is the Network of real nodes: one listener, whose connections say in their handshake
-// whether they are for Raft or for calls.
+// tcpNetwork is the production Network. It has one listener, and each connection's handshake specifies whether it
+// carries Raft traffic or RPCs.
 type tcpNetwork struct {
 	opts         Options
 	listener     net.Listener
@@ -39,13 +39,13 @@ type tcpNetwork struct {
 	calls        *callServer
 	client       *callClient
 	certificates *certificates
-	idle         time.Duration // moveTimeout, except in tests
-	hellos       chan struct{} // one token for each connection that is opening
+	idle         time.Duration // progress timeout of Raft connections: moveTimeout, except in tests
+	hellos       chan struct{} // semaphore that limits concurrent incoming handshakes
 	closed       chan struct{}
 	running      sync.WaitGroup
 
 	mu    sync.Mutex
-	conns map[*trackedConn]struct{} // under mu; all open connections, nil after Close
+	conns map[*trackedConn]struct{} // guarded by mu; all open connections, nil after Close
 }
 
 var _ Network = (*tcpNetwork)(nil)
@@ -56,7 +56,7 @@ type tcpAddr string
 func (tcpAddr) Network() string  { return "tcp" }
 func (a tcpAddr) String() string { return string(a) }
 
-// listenTCP opens the listener of a node. Without an advertised address it is the one listened on.
+// listenTCP opens a node's listener and returns its advertised address, which defaults to the listening address.
 func listenTCP(e Endpoint) (net.Listener, tcpAddr, error) {
 	l, err := net.Listen("tcp", e.Bind)
 	if err != nil {
@@ -102,7 +102,7 @@ func OpenTCP(o Options) (Network, error) {
 		Stream:          raftStream{n.raftConns, n},
 		MaxPool:         raftPool,
 		MaxRPCsInFlight: 2,
-		Timeout:         dialTimeout, // for messages see pacedConn
+		Timeout:         dialTimeout, // applies only to dialing; pacedConn sets the message deadlines
 	}), address: o.Address, offer: o.Offer, news: o.News}
 	n.client = newCallClient(n.dialPeer)
 	if o.Keys != nil {
@@ -111,10 +111,9 @@ func OpenTCP(o Options) (Network, error) {
 	return n, nil
 }
 
-// raftTransport prevents Raft from handling heartbeats beside its main goroutine, where they would
-// change term and state concurrently (hashicorp/raft#695). It also sends each message to the
-// server's current address in gossip, together with the server's id, so that any other node there
-// refuses the connection.
+// raftTransport disables Raft's heartbeat fast path, which would change the term and state concurrently with the main
+// goroutine (hashicorp/raft#695). It also dials each server at its current gossip address and passes the expected
+// server ID, so that a different node at that address rejects the connection.
 type raftTransport struct {
 	*raft.NetworkTransport
 	address func(raft.ServerID) (raft.ServerAddress, bool)
@@ -122,11 +121,11 @@ type raftTransport struct {
 	news    *News
 }
 
-// SetHeartbeatHandler does nothing: heartbeats take the same way as all messages, and also wait for
-// a follower's writes to its disk.
+// SetHeartbeatHandler does nothing, which disables the fast path. Heartbeats are queued like other messages, so they
+// wait for the follower's disk writes.
 func (*raftTransport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// at returns a server's id and address in the form that raftStream dials.
+// at returns the "id@host:port" string that raftStream dials, preferring the server's gossip address to the listed one.
 func (t *raftTransport) at(id raft.ServerID, listed raft.ServerAddress) raft.ServerAddress {
 	if addr, ok := t.address(id); ok {
 		listed = addr
@@ -169,11 +168,11 @@ type raftStream struct {
 	net *tcpNetwork
 }
 
-// toInstall is a prefix of the address for a snapshot. While a server installs a snapshot its Raft
-// sends nothing, but the server still answers calls.
+// toInstall is an address prefix that marks a connection for a snapshot install. The receiver's Raft is silent during
+// an install, so such a connection stays open as long as the receiver responds to other RPCs.
 const toInstall = "install "
 
-// Dial connects to the server of an id@host:port.
+// Dial connects to an address of the form "id@host:port".
 func (s raftStream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	target, installs := strings.CutPrefix(string(addr), toInstall)
 	cut := strings.LastIndexByte(target, '@')
@@ -192,10 +191,10 @@ func (s raftStream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Co
 	return newPacedConn(conn, s.net.idle, false, works), nil
 }
 
-// Transport is what Raft talks through.
+// Transport returns the transport for Raft.
 func (n *tcpNetwork) Transport() Transport { return n.transport }
 
-// Serve starts to accept connections and to answer calls.
+// Serve starts accepting connections and handling RPCs.
 func (n *tcpNetwork) Serve(s Service) {
 	n.running.Go(n.accept)
 	if n.opts.Keys != nil && n.opts.Plain != nil {
@@ -204,7 +203,7 @@ func (n *tcpNetwork) Serve(s Service) {
 	n.calls = newCallServer(s, n.opts.Requests)
 	n.running.Go(func() {
 		if err := n.calls.http.Serve(n.peerConns); !errors.Is(err, http.ErrServerClosed) {
-			n.opts.Logger.Error("calls of other nodes are no longer served", "error", err)
+			n.opts.Logger.Error("stopped serving calls from other nodes", "error", err)
 		}
 	})
 }
@@ -214,8 +213,8 @@ func (n *tcpNetwork) Call(ctx context.Context, addr, name string, body []byte) (
 	return n.client.call(ctx, addr, name, body)
 }
 
-// Close ends every connection and joins every goroutine of this network. The goroutines of the
-// library's transport end with their connections.
+// Close closes all connections and joins this network's goroutines. The Raft transport's goroutines exit when their
+// connections close.
 func (n *tcpNetwork) Close() error {
 	close(n.closed)
 	err := n.listener.Close()
@@ -229,7 +228,7 @@ func (n *tcpNetwork) Close() error {
 	n.conns = nil
 	n.mu.Unlock()
 	for c := range conns {
-		_ = c.Close() // its owner gets an error
+		_ = c.Close() // the goroutine using the connection gets an I/O error
 	}
 	n.running.Wait()
 	return err
@@ -242,7 +241,7 @@ func (n *tcpNetwork) keysChanged() {
 	n.closeIf(func(c *trackedConn) bool { return c.key != "" && n.opts.Keys.named(c.key) == nil })
 }
 
-// closeIf closes the connections for which outdated is true. Their owners learn of it.
+// closeIf closes the connections for which outdated returns true. Their users get an I/O error.
 func (n *tcpNetwork) closeIf(outdated func(*trackedConn) bool) {
 	var old []*trackedConn
 	n.mu.Lock()
@@ -268,8 +267,8 @@ func (n *tcpNetwork) watchPlain() {
 	}
 }
 
-// endPlain closes unencrypted connections that need not be unencrypted any more. Calls in progress
-// get time to end; no new ones begin on them.
+// endPlain closes plaintext connections once their peers support encryption. In-flight RPCs get plainGrace to finish,
+// and new RPCs use new connections.
 func (n *tcpNetwork) endPlain(now time.Time) {
 	renew := false
 	n.closeIf(func(c *trackedConn) bool {
@@ -299,7 +298,7 @@ func (n *tcpNetwork) dialPeer(ctx context.Context, addr string) (net.Conn, error
 	return n.dial(ctx, addr, "", connPeer, dialTimeout)
 }
 
-// dial opens a connection to the node with an id, "" = any node at the address.
+// dial connects to addr and performs the handshake. Unless node is empty, the peer must have that ID.
 func (n *tcpNetwork) dial(ctx context.Context, addr, node string, kind connKind, timeout time.Duration) (net.Conn, error) {
 	d := net.Dialer{Timeout: timeout}
 	raw, err := d.DialContext(ctx, "tcp", addr)
@@ -315,11 +314,11 @@ func (n *tcpNetwork) dial(ctx context.Context, addr, node string, kind connKind,
 	}
 	open, err := n.establish(ctx, conn, kind, addr, node)
 	if err != nil {
-		level, hint := slog.LevelDebug, "" // the membership logs other nodes and other logs at this address
+		level, hint := slog.LevelDebug, "" // package membership already warns about an unexpected node ID or log ID
 		if errors.Is(err, errRefused) && strings.Contains(err.Error(), "cluster secret") {
 			level, hint = slog.LevelWarn, "give all nodes of a cluster the same -secret-file"
 		} else if errors.Is(err, errUntrusted) {
-			level, hint = slog.LevelWarn, "renew the certificate of that node, -node-cert, or correct -node-ca here"
+			level, hint = slog.LevelWarn, "renew that node's certificate (-node-cert), or correct -node-ca on this node"
 		}
 		n.opts.Logger.Log(ctx, level, "no connection to another node", "address", addr, "reason", err.Error(), "hint", hint)
 		return nil, errors.Join(fmt.Errorf("dial %s: %w", addr, err), conn.Close())
@@ -327,9 +326,8 @@ func (n *tcpNetwork) dial(ctx context.Context, addr, node string, kind connKind,
 	return open, conn.SetDeadline(time.Time{})
 }
 
-// establish makes the handshake of a connection that this node has dialled, and encrypts the connection
-// before that. What the membership knows about the other side decides whether it encrypts, never
-// the result of an attempt.
+// establish sets up TLS on an outgoing connection and performs the handshake. Whether to encrypt depends only on
+// membership information. A failed TLS attempt never causes a fallback to plaintext.
 func (n *tcpNetwork) establish(ctx context.Context, conn *trackedConn, kind connKind, addr, node string) (net.Conn, error) {
 	id, k := n.identity(node), n.opts.Keys.current()
 	if k == nil {
@@ -355,10 +353,10 @@ func (n *tcpNetwork) establish(ctx context.Context, conn *trackedConn, kind conn
 	return secure, dialHello(secure, kind, id)
 }
 
-// errNoOldSecret means that the secret was changed while older programs run, which know only one.
-var errNoOldSecret = errors.New("the other node runs an older program with the earlier cluster secret: give this node that secret until all are upgraded")
+// errNoOldSecret means that the secret was rotated while some nodes run older releases that support only one secret.
+var errNoOldSecret = errors.New("the other node runs an older release with the earlier cluster secret: give this node that secret until all nodes are upgraded")
 
-// accept passes connections to Raft and to the calls, each when its handshake is done.
+// accept accepts connections and, after each handshake, passes them to Raft or to the RPC server.
 func (n *tcpNetwork) accept() {
 	for {
 		raw, err := n.listener.Accept()
@@ -366,8 +364,8 @@ func (n *tcpNetwork) accept() {
 			select {
 			case <-n.closed:
 				return
-			case <-time.After(10 * time.Millisecond): // for example too many open files
-				n.opts.Logger.Warn("accept a connection", "error", err)
+			case <-time.After(10 * time.Millisecond): // back off after a transient error, such as too many open files
+				n.opts.Logger.Warn("could not accept a connection", "error", err)
 				continue
 			}
 		}
@@ -375,13 +373,13 @@ func (n *tcpNetwork) accept() {
 		case n.hellos <- struct{}{}:
 			n.running.Go(func() { n.handleConn(raw) })
 		default:
-			_ = raw.Close() // too many connections are opening: a flood or an attack
+			_ = raw.Close() // too many concurrent handshakes: shed the connection
 		}
 	}
 }
 
-// handleConn makes the handshake of an accepted connection. It frees the connection's place among the
-// opening ones before the other side can learn the result.
+// handleConn performs the handshake of an incoming connection and dispatches it. It releases the handshake slot before
+// it closes or dispatches the connection.
 func (n *tcpNetwork) handleConn(raw net.Conn) {
 	conn, err := n.track(raw)
 	if err != nil {
@@ -402,8 +400,7 @@ func (n *tcpNetwork) handleConn(raw net.Conn) {
 	n.peerConns.put(open)
 }
 
-// acceptHello makes the handshake of a connection that another node has dialled. The first byte
-// shows whether it is encrypted.
+// acceptHello performs the handshake of an incoming connection. The first byte shows whether it uses TLS.
 func (n *tcpNetwork) acceptHello(conn *trackedConn) (net.Conn, connKind, error) {
 	if err := conn.SetDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return nil, 0, err
@@ -423,7 +420,7 @@ func (n *tcpNetwork) acceptHello(conn *trackedConn) (net.Conn, connKind, error) 
 	} else if k != nil {
 		plain = new(string)
 		id.encrypted = n.opts.Plain == nil || !n.opts.Plain("") || k.secret == nil
-		id.secret = k.Seed // any value: the handshake ends before it is used
+		id.secret = k.Seed // any non-empty value works, because the handshake is rejected before using it
 		if !id.encrypted {
 			id.secret = k.secret
 		}

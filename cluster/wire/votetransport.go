@@ -10,16 +10,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// VoteTransport is Raft's transport with these restrictions: votes only after a handshake between
-// the two servers (cluster/membership/handshake.go), entries only of leaders that have made one,
-// and entries only while there is disk space.
+// VoteTransport wraps a Raft transport to filter requests. Two servers exchange votes and entries only after the
+// membership handshake that detects rolled-back disks (cluster/membership/handshake.go). Entries are accepted only
+// while there is disk space.
 //
-// It also makes votes name the candidate's server id. The library stores by address whom it has
-// voted for, and a server with an empty disk may later appear at the same address. So what the
-// library takes for a candidate's address begins with the server id.
+// It also ties votes to server IDs. The Raft library records a vote by the candidate's address, where a different
+// server with an empty disk may appear later. VoteTransport therefore prefixes the candidate's address with its server
+// ID.
 //
-// And it removes two reasons for which the library refuses votes, because they could leave a cluster
-// without a leader for ever (admit).
+// Finally, it bypasses two of the library's reasons for denying a vote, which could leave a cluster leaderless forever
+// (see admit).
 type VoteTransport struct {
 	Transport
 	Contacts
@@ -27,12 +27,12 @@ type VoteTransport struct {
 	voted func(took time.Duration)
 }
 
-// Contacts is what the membership knows about other servers.
+// Contacts provides the membership state with which VoteTransport filters Raft requests.
 type Contacts interface {
 	// HandshakeDone reports whether this server and another one may exchange votes.
 	HandshakeDone(server string) bool
-	// Handshake makes a handshake before a server is asked for its vote. This is how a virtual
-	// machine that was rolled back together with its memory learns of it.
+	// Handshake repeats the rollback detection handshake with a server before requesting its vote. This is how a
+	// virtual machine that was reverted together with its memory detects the rollback.
 	Handshake(server string)
 	// AcceptsLeader reports whether this server may accept entries of a leader.
 	AcceptsLeader(leader string) bool
@@ -40,17 +40,17 @@ type Contacts interface {
 	AcceptsEntries() bool
 }
 
-// NewVoteTransport returns a VoteTransport. Raft gets calls only while Guard runs. voted is called with
-// the time that a server took to answer a request for its vote.
+// NewVoteTransport returns a VoteTransport. Raft receives requests only while Guard is running. voted is called with
+// the latency of each RequestVote response.
 func NewVoteTransport(t Transport, known Contacts, voted func(took time.Duration)) *VoteTransport {
 	return &VoteTransport{Transport: t, Contacts: known, calls: make(chan raft.RPC), voted: voted}
 }
 
-// errNoHandshake says that there are no votes and no entries yet.
-var errNoHandshake = errors.New("no handshake between the two nodes since one of them started: no votes and no entries yet")
+// errNoHandshake rejects votes and entries until the two servers have completed the membership handshake.
+var errNoHandshake = errors.New("no handshake between the two nodes since one of them started: votes and entries are rejected until it completes")
 
-// errNoSpace means that this server accepts no entries.
-var errNoSpace = errors.New("no entries now: the disk is full")
+// errNoSpace rejects entries while this server's disk is full.
+var errNoSpace = errors.New("cannot store entries: the disk is full")
 
 // RequestVote asks for a vote.
 func (t *VoteTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
@@ -83,7 +83,7 @@ func (t *VoteTransport) DecodePeer(b []byte) raft.ServerAddress {
 // Consumer returns the calls that Guard lets through.
 func (t *VoteTransport) Consumer() <-chan raft.RPC { return t.calls }
 
-// Follower is what Guard must know of Raft. Its methods don't wait for Raft's main goroutine.
+// Follower is the subset of raft.Raft that Guard uses. Its methods do not block on Raft's main goroutine.
 type Follower interface {
 	CurrentTerm() uint64
 	CommitIndex() uint64
@@ -92,9 +92,9 @@ type Follower interface {
 	GetConfiguration() raft.ConfigurationFuture
 }
 
-// Guard passes the calls of other nodes on until end is closed, but refuses votes and entries that
-// are not allowed. It tells Raft of a commit before the entries that came with it (noticeIn).
-// patience is how long a heartbeat may wait for Raft (heartbeat).
+// Guard relays incoming RPCs to Raft until end is closed, rejecting the votes and entries that Contacts does not allow.
+// It delivers a request's commit index ahead of its entries (see noticeIn). If Raft does not take a heartbeat within
+// patience, Guard responds on its behalf.
 func (t *VoteTransport) Guard(end <-chan struct{}, r Follower, patience time.Duration) {
 	var waiting sync.WaitGroup
 	defer waiting.Wait()
@@ -130,7 +130,7 @@ func (t *VoteTransport) Guard(end <-chan struct{}, r Follower, patience time.Dur
 			if len(c.Entries) > 0 && min(c.LeaderCommitIndex, c.PrevLogEntry) > r.CommitIndex() {
 				select {
 				case t.calls <- raft.RPC{Command: noticeIn(c), RespChan: make(chan raft.RPCResponse, 1)}:
-				default: // Raft is busy, and the entries must not wait longer for it
+				default: // Raft is busy, so skip the early commit notice rather than delay the entries
 				}
 			}
 		}
@@ -142,25 +142,25 @@ func (t *VoteTransport) Guard(end <-chan struct{}, r Follower, patience time.Dur
 	}
 }
 
-// admit returns a request for a vote that names the candidate's server id, and that the library
-// (v1.7.3) refuses only because of its term, its log or a vote for another server. The library also
-// refuses it in two cases where the vote may be the one that is missing for a majority:
+// admit rewrites a vote request so that its address includes the candidate's server ID, and so that hashicorp/raft
+// v1.7.3 denies it only because of its term, its log or an earlier vote. The library would also deny it in two cases
+// where this vote may be needed for a quorum:
 //
-//   - The candidate is no voter in this server's list. But if this server was cut off, the list is old,
-//     and the candidate may have become a voter since. Raft does not need this check: the candidate
-//     counts the votes by its own list (Ongaro's thesis, 4.1).
-//   - This server knows a leader. A follower forgets a silent leader, but a candidate does not. It gets
-//     to know one by a snapshot, or if it was just asked to take over leadership.
+//   - The candidate is not a voter in this server's configuration. That may be stale after a partition. Raft does not
+//     need this check, because the candidate counts votes by its own configuration (Ongaro's thesis, 4.1).
+//   - This server knows a leader. A follower forgets a silent leader, but a candidate does not. A candidate can know a
+//     leader from a snapshot install or a leadership transfer.
 func admit(c *raft.RequestVoteRequest, r Follower) *raft.RequestVoteRequest {
 	named := *c
 	named.Addr = slices.Concat(c.ID, []byte("@"), c.Addr)
-	named.ID = nil // without it the library does not look at the list
+	named.ID = nil // without an ID, Raft skips the check that the candidate is in its configuration
 	named.LeadershipTransfer = c.LeadershipTransfer || r.State() == raft.Candidate
 	return &named
 }
 
-// admitPre does the same with the question whether this server would vote. Here the library always
-// looks for the candidate in the list, and knows no exception but the leader itself.
+// admitPre rewrites a pre-vote request so that a stale configuration or stale leader does not cause a denial (see
+// admit). The Raft library cannot skip these checks for pre-votes, so the request borrows a known voter's ID and, on a
+// candidate, the known leader's address.
 func (t *VoteTransport) admitPre(c *raft.RequestPreVoteRequest, r Follower) *raft.RequestPreVoteRequest {
 	named := *c
 	for _, s := range r.GetConfiguration().Configuration().Servers {
@@ -174,7 +174,8 @@ func (t *VoteTransport) admitPre(c *raft.RequestPreVoteRequest, r Follower) *raf
 	return &named
 }
 
-// pass waits until Raft takes a call.
+// pass blocks until Raft receives rpc. If a heartbeat waits longer than patience, pass tries to respond on Raft's
+// behalf.
 func (t *VoteTransport) pass(rpc raft.RPC, end <-chan struct{}, r Follower, patience time.Duration) {
 	if m, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && IsHeartbeat(m) {
 		timer := time.NewTimer(patience)
@@ -196,13 +197,13 @@ func (t *VoteTransport) pass(rpc raft.RPC, end <-chan struct{}, r Follower, pati
 	}
 }
 
-// heartbeat answers a heartbeat of the current leader in place of Raft, which is busy. Raft handles
-// messages on the goroutine that also writes entries and installs snapshots. If that takes longer
-// than the leader's lease on several followers, the leader would step down, and so would the next
-// one: on a slow disk no node could lead.
+// heartbeat responds to the current leader's heartbeat on behalf of a busy Raft, and reports whether it did. Raft
+// handles messages on the goroutine that also writes entries and installs snapshots. If that outlasts the leader lease
+// on several followers, the leader would step down, as would each successor, so a cluster with slow disks could not
+// keep a leader.
 //
-// The answer says only that this node follows the leader in its term. Raft's state does not change,
-// and no read or append relies on the lease.
+// The response only confirms that this node follows the leader in its term. It does not change Raft's state, and no
+// read or append relies on the lease.
 func (t *VoteTransport) heartbeat(rpc raft.RPC, m *raft.AppendEntriesRequest, r Follower) bool {
 	if _, leader := r.LeaderWithID(); string(leader) != string(m.ID) || r.CurrentTerm() != m.Term {
 		return false
