@@ -12,15 +12,15 @@ import (
 	"time"
 )
 
-// certificate is the certificate that clients are shown, read from two files. When they change, the
-// node reads them again: each handshake checks.
+// certificate is the TLS certificate presented to clients. Every TLS handshake checks its files and reloads them if
+// they have changed.
 type certificate struct {
-	files  []string // certificate with its chain, and key; may be the same file
+	files  []string // paths of the certificate chain and of the key, which may be equal
 	logger *slog.Logger
 
 	mu    sync.Mutex
-	seen  []os.FileInfo    // under mu; state of the files when they were last read; nil = missing
-	valid *tls.Certificate // under mu; the last usable one
+	seen  []os.FileInfo    // guarded by mu; state of the files when they were last read; nil = missing
+	valid *tls.Certificate // guarded by mu; the last certificate that loaded successfully
 }
 
 // secureHTTP returns the TLS configuration of the HTTP port, nil without TLS.
@@ -34,7 +34,7 @@ func secureHTTP(c *Config, logger *slog.Logger) (*tls.Config, error) {
 		return nil, &usageError{fmt.Errorf("%s: can't be used with -http %s, a socket of this machine: leave it out", c.from("tls-cert"), c.HTTP)}
 	}
 	shown := &certificate{files: []string{c.TLSCert, cmp.Or(c.TLSKey, c.TLSCert)}, logger: logger}
-	if err := shown.readLocked(); err != nil { // no lock: nobody else has it yet
+	if err := shown.readLocked(); err != nil { // no lock is needed, because shown is not shared yet
 		return nil, &fileError{fmt.Errorf("%s: %w", c.from("tls-cert"), err)}
 	}
 	shown.warnLocked()
@@ -46,8 +46,8 @@ func secureHTTP(c *Config, logger *slog.Logger) (*tls.Config, error) {
 	return &tls.Config{GetCertificate: shown.get}, nil
 }
 
-// get is for tls.Config. If the new files can't be used, perhaps because only one of them has been
-// replaced yet, the old certificate stays in use.
+// get implements tls.Config.GetCertificate. If the changed files are invalid, perhaps because only one has been
+// replaced so far, it returns the previous certificate.
 func (c *certificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -82,7 +82,7 @@ func (c *certificate) warnLocked() {
 func (c *certificate) stat() []os.FileInfo {
 	found := make([]os.FileInfo, len(c.files))
 	for i, name := range c.files {
-		found[i], _ = os.Stat(name) // reading it reports why it is missing
+		found[i], _ = os.Stat(name) // ignore the error, which loading the file reports
 	}
 	return found
 }

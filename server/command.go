@@ -10,9 +10,9 @@ import (
 	"strings"
 )
 
-// Main runs the command and returns its exit code. It returns when a signal or ctx has stopped the
-// node, or when the node could not start; it prints why. A fatal error later ends the process at
-// once, see fatal. version is that of the binary, "" = the one that the Go tool has recorded.
+// Main runs the cairn-node command and returns its exit code. It returns after a signal or ctx has stopped the node, or
+// after printing a startup error. A later fatal error exits the process immediately (see fatal). version is the
+// binary's version, and defaults to the version in the source tree.
 func Main(ctx context.Context, version string, args []string, stdout, stderr io.Writer) int {
 	stderr = withPriorities(stderr)
 	err := run(ctx, version, args, stdout, stderr)
@@ -47,9 +47,9 @@ func run(ctx context.Context, version string, args []string, stdout, stderr io.W
 // memory in bursts; without a limit the heap grows to twice the highest burst.
 const memoryLimit = 472 << 20
 
-// tuneRuntime sets the memory limit and two threads per core, unless the environment sets them. With
-// one thread per core, an append waits until the Go scheduler takes the core from a savepoint or a
-// compaction. With two, the kernel runs the waiting thread first.
+// tuneRuntime sets the memory limit and doubles GOMAXPROCS, unless the environment sets them. With one thread per core,
+// an append must wait for the Go scheduler to preempt a savepoint or a compaction. With two, the kernel schedules the
+// newly woken thread first.
 func tuneRuntime(getenv func(string) string, memory int64) {
 	if getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(memory)
@@ -64,13 +64,13 @@ type usageError struct{ error }
 
 func (e *usageError) Unwrap() error { return e.error }
 
-// fileError is an error in a file that a setting names. The file may be put in place, or replaced,
-// while the node starts.
+// fileError is an error in a file that a setting refers to. Unlike a usageError it may be transient, because the file
+// may be provisioned or replaced while the node starts.
 type fileError struct{ error }
 
 func (e *fileError) Unwrap() error { return e.error }
 
-// oneLine is an error's text in one line, so that a log can be searched for it.
+// oneLine returns an error's message as a single line, so that it can be found with grep.
 func oneLine(err error) string {
 	return strings.ReplaceAll(strings.TrimSpace(err.Error()), "\n", "; ")
 }

@@ -18,31 +18,29 @@ import (
 	"cairn/server/node"
 )
 
-// Config is what a node is started with. Settings whose defaults are not 0 get them from
-// defaultConfig. Sizes and times are described where they are used: in node.Options, httpapi.Options
-// and cluster.Config.
+// Config holds a node's settings. defaultConfig supplies the non-zero defaults. Sizes and durations are documented in
+// node.Options, httpapi.Options and cluster.Config.
 type Config struct {
 	node.Options
 
 	HTTP string // address for clients, or unix:PATH
 
-	// Advertise is this machine's name or address for others; "" = not given. It applies to every
-	// address below and in Cluster that is not set.
+	// Advertise is the optional host name or IP address at which others reach this machine. It supplies the default for
+	// each advertised address that is not set.
 	Advertise     string
-	AdvertiseHTTP string // what clients and other nodes dial instead of HTTP; "" = HTTP itself
+	AdvertiseHTTP string // advertised client address; defaults to the HTTP field
 
-	TLSCert, TLSKey string // certificate for clients and its key; "" = HTTP without TLS, or the same file
+	TLSCert, TLSKey string // PEM files for HTTPS; an empty TLSCert disables TLS, and TLSKey defaults to TLSCert
 
-	SecretFile  string // file with the cluster's secret; needed off loopback
+	SecretFile  string // file with the cluster secret; required unless Raft and gossip use loopback
 	WitnessFile string // file with a C2SP witness policy; "" = no witnesses
 
-	Drain time.Duration // between SIGTERM and the closing of the port for clients
+	Drain time.Duration // how long to keep serving clients after SIGTERM
 
 	LogLevel  slog.Level // lowest level that is logged; default info
 	LogFormat string     // text or json
 
-	// origin says where each setting came from, by name, for the messages of Validate.
-	// It has no entry for a setting that was not given.
+	// origin maps each explicitly given setting to its source (flag, variable or file line), for use in error messages.
 	origin map[string]string
 }
 
@@ -55,7 +53,7 @@ func defaultConfig() Config {
 	return c
 }
 
-// address is one of a node's addresses. Its name is that of the flag.
+// address is one of a node's three listen and advertise address pairs, named after its flag.
 type address struct {
 	name            string
 	bind, advertise *string
@@ -69,9 +67,8 @@ func (c *Config) addresses() []address {
 	}
 }
 
-// applyAdvertise fills in the addresses that were not set: the node listens on all interfaces and
-// tells others to dial Advertise. A container knows its name, but not the address on which others
-// reach it.
+// applyAdvertise derives the unset addresses from Advertise: the node listens on all interfaces and advertises that
+// host. This suits containers, which know their name but not the IP address at which others reach them.
 func (c *Config) applyAdvertise() {
 	if c.Advertise == "" {
 		return
@@ -88,23 +85,23 @@ func (c *Config) applyAdvertise() {
 	}
 }
 
-// Bounds of sizes. They catch a wrong unit at the start instead of when the disk is full.
+// Limits for size settings. They catch a wrong unit at startup rather than when the disk fills up.
 const (
 	minSize = 4 << 10
 	maxSize = 1 << 30
 )
 
-// minReserve is enough for the next file of Raft's log, twice.
+// minReserve is the smallest allowed -disk-reserve, enough for two Raft log files.
 const minReserve = 64 << 20
 
-// minReplaceAfter is longer than a quick restart.
+// minReplaceAfter is the smallest allowed -replace-after, so that a quick restart does not get a voter replaced.
 const minReplaceAfter = 5 * time.Second
 
-// maxDrain leaves time for the other steps of a stop, within the 90 s that service managers are told.
+// maxDrain is the largest allowed -drain. It leaves time for the rest of the shutdown within the service managers' 90 s
+// stop timeout.
 const maxDrain = time.Minute
 
-// Validate reports all errors of c at once. For each it says which setting, where that came from
-// and what it must be.
+// Validate returns all problems of c as one error. Each message names the setting, its source and the valid values.
 func (c *Config) Validate() error {
 	var faults []error
 	fault := func(name, format string, args ...any) {
@@ -157,7 +154,7 @@ func (c *Config) Validate() error {
 		fault("slow-after", "%s is negative", c.API.SlowAfter)
 	}
 	if c.API.Auth && c.SecretFile == "" {
-		fault("auth", "needs -secret-file: the first token is made with that file")
+		fault("auth", "needs -secret-file: that file authorizes creating the first token")
 	}
 	if c.API.Auth && !node.Private(c.HTTPURL()) {
 		fault("auth", "tokens that are sent to %s can be read on the network: use -tls-cert, or give the https URL of a proxy as -advertise-http",
@@ -210,21 +207,21 @@ func (c *Config) validateAddresses(fault func(name, format string, args ...any))
 	}
 }
 
-// validateCertificates checks which files are given, not what is in them.
+// validateCertificates checks that the certificate settings are complete. It does not read the files.
 func (c *Config) validateCertificates(fault func(name, format string, args ...any)) {
 	given := c.Cluster.Certificates
 	switch {
 	case given == wire.CertificateFiles{}:
 	case given.Cert == "":
-		fault("node-cert", "is missing beside -node-key and -node-ca")
+		fault("node-cert", "is required with -node-key and -node-ca")
 	case given.Key == "":
-		fault("node-key", "is missing beside -node-cert")
+		fault("node-key", "is required with -node-cert")
 	case c.SecretFile == "":
-		fault("secret-file", "is needed beside -node-cert: it encrypts the traffic that certificates don't")
+		fault("secret-file", "is required with -node-cert: it encrypts the traffic that certificates don't")
 	}
 }
 
-// from names a setting as the user gave it: flag, variable, or line of the file.
+// from returns a setting's name as the user gave it: a flag, an environment variable or a line of the config file.
 func (c *Config) from(name string) string {
 	if o := c.origin[name]; o != "" {
 		return o
@@ -232,7 +229,7 @@ func (c *Config) from(name string) string {
 	return "-" + name
 }
 
-// HTTPURL is where clients reach this node.
+// HTTPURL returns the URL at which clients reach this node.
 func (c *Config) HTTPURL() string {
 	address, scheme := cmp.Or(c.AdvertiseHTTP, c.HTTP), "http://"
 	if c.TLSCert != "" {
@@ -247,7 +244,7 @@ func (c *Config) HTTPURL() string {
 	return scheme + address
 }
 
-// advertised returns host and port of an advertised address. Only that of HTTP may be a URL.
+// advertised returns the host:port of an advertised address. Only the HTTP address may be given as a URL.
 func advertised(name, address string) string {
 	if name != "http" || !strings.Contains(address, "://") {
 		return address

@@ -150,9 +150,9 @@ func TestConfig_Faults(t *testing.T) {
 		{"port 0", []string{"-raft", "127.0.0.1:0"}, nil, "", []string{`-raft: "127.0.0.1:0" has no port`}},
 		{"same port", []string{"-raft", "127.0.0.1:7070"}, nil, "", []string{"-raft: has the same port as -http"}},
 		{"every address", []string{"-http", "0.0.0.0:7070"}, nil, "", []string{"-http: 0.0.0.0:7070 means all addresses", "-advertise-http"}},
-		{"certificates without a secret", []string{"-node-cert", "c", "-node-key", "k"}, nil, "", []string{"-secret-file: is needed beside -node-cert"}},
-		{"a CA alone", []string{"-node-ca", "c"}, nil, "", []string{"-node-cert: is missing"}},
-		{"a certificate without its key", []string{"-node-cert", "c"}, nil, "", []string{"-node-key: is missing"}},
+		{"certificates without a secret", []string{"-node-cert", "c", "-node-key", "k"}, nil, "", []string{"-secret-file: is required with -node-cert"}},
+		{"a CA alone", []string{"-node-ca", "c"}, nil, "", []string{"-node-cert: is required with"}},
+		{"a certificate without its key", []string{"-node-cert", "c"}, nil, "", []string{"-node-key: is required with"}},
 		{"no secret", []string{"-raft", "10.0.0.1:7071"}, nil, "", []string{"-secret-file: is needed because -raft is not on loopback"}},
 		{"advertised nowhere", []string{"-advertise-raft", "0.0.0.0:1"}, nil, "", []string{"-advertise-raft: 0.0.0.0:1 names no host"}},
 		{"bad id", []string{"-id", "a b"}, nil, "", []string{`-id: "a b" is not 1 to 64 letters`}},
@@ -263,7 +263,7 @@ func TestConfig_Zero(t *testing.T) {
 		t.Errorf("got %+v", c)
 	}
 	for _, name := range []string{"segment-size", "savepoint-bytes", "snapshot-bytes"} {
-		if _, err := parseCommand([]string{"-" + name, "0"}, environment()); err == nil || !strings.Contains(err.Error(), "-"+name+": 0 is no size") {
+		if _, err := parseCommand([]string{"-" + name, "0"}, environment()); err == nil || !strings.Contains(err.Error(), "-"+name+": 0 is not a valid size") {
 			t.Errorf("-%s 0: %v", name, err)
 		}
 	}

@@ -27,9 +27,9 @@ func devNodes(dir string) (all []launch.Node) {
 	return all
 }
 
-// Dev runs a cluster of three nodes in this process, with data in subdirectories of dir, until ctx
-// ends. When all are ready it calls up with their URLs. Each logs into a file beside its data
-// directory. Environment variables apply as in Main.
+// Dev runs a three-node cluster in this process, with data in subdirectories of dir, until ctx is done. It calls up
+// with the nodes' URLs when all are ready. Each node logs to a file next to its data directory. Environment variables
+// apply as in Main.
 func Dev(ctx context.Context, version, dir string, stderr io.Writer, up func(urls []string)) error {
 	return dev(ctx, version, devNodes(dir), stderr, up)
 }
@@ -73,8 +73,8 @@ func dev(ctx context.Context, version string, all []launch.Node, stderr io.Write
 	return stop()
 }
 
-// devConfig returns the configuration of one of all nodes. It is made of flags, which take precedence
-// over variables.
+// devConfig returns the configuration of node n in a development cluster. It is built from flags, so that environment
+// variables cannot override them.
 func devConfig(n launch.Node, all []launch.Node) (*Config, error) {
 	for _, address := range []string{n.HTTP, n.Raft, n.Gossip} {
 		if err := launch.Probe(address, address == n.Gossip); errors.Is(err, syscall.EADDRINUSE) {

@@ -10,11 +10,11 @@ import (
 	"cairn/internal/launch"
 )
 
-// DevSingle runs one node in this process, on free ports of loopback, until ctx ends. When it is ready
-// it calls up with its URL. It is for tests: any number of them can run at once. The rest is as with Dev.
+// DevSingle is like Dev, but runs a single node on free loopback ports and calls up with its URL. It is intended for
+// tests, so any number of instances can run concurrently.
 func DevSingle(ctx context.Context, version, dir string, stderr io.Writer, up func(url string)) error {
 	if _, err := os.Stat(filepath.Join(dir, "node-2")); err == nil {
-		return fmt.Errorf("%s has the data of several nodes, which one alone can't continue", dir)
+		return fmt.Errorf("%s has the data of several nodes, which a single node cannot use", dir)
 	}
 	ports := launch.SinglePorts()
 	defer ports.Close()

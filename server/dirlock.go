@@ -9,14 +9,12 @@ import (
 	"time"
 )
 
-// lockTries is how often to try to lock a directory that another process has locked. All tries
-// together take about a second. They are counted, so that a machine that stands still meanwhile
-// does not use them up.
+// lockTries is the number of attempts to lock a directory, about one second in total. It is a count rather than a
+// deadline, so that a pause of the whole machine does not exhaust it.
 const lockTries = 100
 
-// lockDir locks a directory, so that other processes that start wait, and returns the function that
-// unlocks it. It leaves no file behind. If the directory can't be locked, the caller continues
-// without.
+// lockDir takes an advisory lock on a directory to serialize concurrently starting processes, and returns a function
+// that releases it. It creates no lock file. Locking is best effort: on failure the caller proceeds unlocked.
 func lockDir(path string) (release func()) {
 	dir, err := os.Open(path)
 	if err != nil {
@@ -29,5 +27,5 @@ func lockDir(path string) (release func()) {
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
-	return func() { _ = dir.Close() } // it was only read
+	return func() { _ = dir.Close() } // closing a read-only descriptor cannot lose data
 }

@@ -2,5 +2,5 @@
 
 package server
 
-// lockDir does nothing on systems without such locks.
+// lockDir does nothing on platforms other than Linux and macOS.
 func lockDir(string) (release func()) { return func() {} }

@@ -1,7 +1,7 @@
-// Package server is the command line of a node: it reads the settings, starts the node, writes its
-// log, handles signals and stops it. `cairn-node` and `cairn serve` are Main; `cairn dev` is Dev,
-// which runs three nodes in one process.
+// Package server implements the node's command line: it reads the settings, sets up logging, starts the node, handles
+// signals and stops it. Main implements `cairn-node` and `cairn serve`. Dev implements `cairn dev`, which runs three
+// nodes in one process.
 //
-// The package keeps no state: all data is in the data directory. It changes settings of the whole
-// process: signals, the garbage collector, the number of threads.
+// The package keeps no state of its own. It changes process-wide settings: signal handling, the memory limit and
+// GOMAXPROCS.
 package server

@@ -26,19 +26,19 @@ import (
 // Exit codes of a node that could not start or continue. Go itself uses 2: after a panic, and when the
 // watchdog of systemd aborts the process.
 const (
-	exitFailed  = 1  // another start may succeed
-	exitForGood = 10 // no start will, until somebody changes something; the systemd unit does not try again
+	exitFailed  = 1  // a restart may succeed
+	exitForGood = 10 // manual intervention is required, so the systemd unit does not restart the node
 )
 
-// exitCode returns the exit code for an error. Damage that a running node finds is repaired from
-// another node after the next start; damage that prevents a start is not.
+// exitCode returns the exit code for err. ran indicates that the node had started. Corruption found at runtime is not
+// permanent, because it is repaired from a peer after the restart. Corruption that prevents startup is.
 func exitCode(err error, ran bool) int {
 	forGood := errors.Is(err, eventlog.ErrFormat) || errors.Is(err, storage.ErrDiverged) ||
 		errors.Is(err, membership.ErrRemoved) || errors.Is(err, membership.ErrCopied)
 	kinds := []any{
 		new(*usageError), new(*cluster.StartError), new(*datadir.MissingPartError), new(*datadir.RestoringError),
 		new(*datadir.ForeignError), new(*datadir.DamageError), new(*datadir.VersionError), new(*datadir.IdentityError),
-		new(*datadir.VanishedError), // a start would fill an empty directory, where the disk is not mounted
+		new(*datadir.VanishedError), // a restart could write into the empty mount point of an unmounted disk
 	}
 	if !ran {
 		kinds = append(kinds, new(*eventlog.CorruptError), new(*snapshot.CorruptError))
@@ -52,9 +52,9 @@ func exitCode(err error, ran bool) int {
 	return exitFailed
 }
 
-// fatal returns the function that is called when the node must not continue. It prints the reason in
-// one line and ends the process. It does not wait for other parts of the node, because the part that
-// has failed may hang.
+// fatal returns the node's fatal error handler, which prints the reason in one line and exits the process. It does not
+// shut down cleanly, because the failed component may hang. After a divergence or a disk rollback it re-executes the
+// process instead.
 func fatal(stderr io.Writer, c *Config) func(error) {
 	var once sync.Once
 	return func(err error) {
@@ -77,10 +77,9 @@ func fatal(stderr io.Writer, c *Config) func(error) {
 	}
 }
 
-// refetch moves the data of a diverged node aside, so that people can examine it, and restarts the
-// node, which downloads everything from the others. It does so only once: if the moved data is still
-// there, the cause has not been found. The node keeps its ID, which may be stored only in the old
-// data.
+// refetch moves a diverged node's data aside for inspection and restarts the process, which then downloads everything
+// from its peers. It fails if data from an earlier divergence still exists, because the cause has then not been
+// investigated. It passes on the node ID, which may be stored only in the old data.
 func refetch(data, node string, expect int) error {
 	beside, within := filepath.Clean(data)+divergedSuffix, filepath.Join(data, divergedSuffix)
 	for _, aside := range []string{beside, within} {
@@ -89,13 +88,13 @@ func refetch(data, node string, expect int) error {
 		}
 	}
 	err := os.Rename(data, beside)
-	if err != nil { // it is a mount point, or its parent belongs to root
+	if err != nil { // the directory may be a mount point, or its parent may not be writable
 		err = moveWithin(data, within)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: move the contents of the data directory elsewhere and start the node: it gets everything from the others", err)
 	}
-	// A node that founded its cluster alone, and now finds no data, would found another one. So it waits for the others.
+	// With -expect 1 and no data, the node would bootstrap a new cluster. Raise -expect, so that it waits to be added.
 	var more []string
 	if expect == 1 {
 		more = []string{"-expect", strconv.Itoa(cluster.MaxExpect)}
@@ -103,12 +102,12 @@ func refetch(data, node string, expect int) error {
 	return fmt.Errorf("could not restart itself, start it with -id %s: %w", node, restart(more, "CAIRN_ID="+node))
 }
 
-// divergedSuffix is also the name of a subdirectory. A data directory that holds nothing else
-// counts as empty.
+// divergedSuffix marks the directory to which a diverged node's data is moved. It is either appended to the data
+// directory's path or used as a subdirectory name. A data directory with only that subdirectory counts as empty.
 const divergedSuffix = ".diverged"
 
-// moveWithin moves the contents of a directory into a new subdirectory. Other parts of the node may
-// still replace files there, so it looks again until there are none.
+// moveWithin moves the contents of dir into the new subdirectory to. It repeats until dir is empty, because other
+// goroutines may still be writing files there.
 func moveWithin(dir, to string) error {
 	if err := os.Mkdir(to, 0o700); err != nil {
 		return err
@@ -118,7 +117,7 @@ func moveWithin(dir, to string) error {
 		if err != nil {
 			return err
 		}
-		all = slices.DeleteFunc(all, func(e fs.DirEntry) bool { // not the node's
+		all = slices.DeleteFunc(all, func(e fs.DirEntry) bool { // skip entries that do not belong to the node
 			return e.Name() == "lost+found" || strings.HasPrefix(e.Name(), ".")
 		})
 		if len(all) == 0 {
@@ -126,15 +125,15 @@ func moveWithin(dir, to string) error {
 		}
 		for _, e := range all {
 			err := os.Rename(filepath.Join(dir, e.Name()), filepath.Join(to, e.Name()))
-			if err != nil && !errors.Is(err, fs.ErrNotExist) { // a temporary file has got its name
+			if err != nil && !errors.Is(err, fs.ErrNotExist) { // a temporary file may have been renamed meanwhile
 				return err
 			}
 		}
 	}
 }
 
-// restart replaces this process by a new run of the same program with the same arguments and more, which take precedence, and with
-// more variables in the environment, where existing ones do.
+// restart re-executes this binary with additional arguments, which override the original ones, and additional
+// environment variables, which do not.
 func restart(arguments []string, variables ...string) error {
 	program, err := os.Executable()
 	if err != nil {
@@ -143,7 +142,7 @@ func restart(arguments []string, variables ...string) error {
 	return syscall.Exec(program, slices.Concat(os.Args, arguments), append(os.Environ(), variables...))
 }
 
-// explain adds to an error what the operator can do.
+// explain appends advice for the operator to err, if there is any.
 func explain(err error, c *Config) error {
 	if advice := advice(err, c); advice != "" {
 		return fmt.Errorf("%w; %s", err, advice)
@@ -155,7 +154,7 @@ func advice(err error, c *Config) string {
 	var diverged *node.DivergedError
 	switch {
 	case errors.As(err, &diverged) && !diverged.Diverged:
-		return "nothing was changed. Nodes with an older version of the program come to another result: start that version here, too, and report this"
+		return "nothing was changed. Nodes with an older version of Cairn compute a different result: start that version here, too, and report this"
 	case errors.As(err, new(*eventlog.CorruptError)):
 		return fmt.Sprintf("nothing was changed. 'cairn check --data %s' lists all damage; 'cairn repair --data %s --from URL' gets damaged segments from another node", c.Dir, c.Dir)
 	case errors.As(err, new(*snapshot.CorruptError)), errors.Is(err, storage.ErrCheck), errors.Is(err, syscall.EIO):

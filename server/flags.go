@@ -17,7 +17,7 @@ import (
 // variable CAIRN_NAME and as key name in the file, with '_' for '-' in the latter two.
 type setting struct {
 	name  string
-	value string // placeholder of its value in the help; "" = a switch, whose flag needs no value
+	value string // placeholder for the value in the help text; "" for a boolean flag
 	help  string
 	set   func(text string) error
 }
@@ -27,75 +27,75 @@ func (c *Config) settings() []setting {
 	return []setting{
 		{"data", "DIRECTORY", "data directory, created if missing (default ./data)", text(&c.Dir)},
 		{"http", "ADDRESS", "address for clients (default 127.0.0.1:7070), or a Unix socket: unix:PATH", text(&c.HTTP)},
-		{"tls-cert", "FILE", "certificate for clients with its chain (PEM); turns on HTTPS", text(&c.TLSCert)},
-		{"tls-key", "FILE", "its private key (default: in the same file); changed files are reloaded", text(&c.TLSKey)},
-		{"raft", "ADDRESS", "address for other nodes (default 127.0.0.1:7071)", text(&c.Cluster.Raft.Bind)},
+		{"tls-cert", "FILE", "TLS certificate chain for client connections (PEM); enables HTTPS", text(&c.TLSCert)},
+		{"tls-key", "FILE", "private key for -tls-cert (default: in the same file); changed files are reloaded", text(&c.TLSKey)},
+		{"raft", "ADDRESS", "address for Raft and other traffic between nodes (default 127.0.0.1:7071)", text(&c.Cluster.Raft.Bind)},
 		{"gossip", "ADDRESS", "address for cluster membership, TCP and UDP (default 127.0.0.1:7072)",
 			text(&c.Cluster.Gossip.Bind)},
 		{"expect", "N", "number of nodes that form a new cluster (default 1)", parsed(&c.Cluster.Expect, strconv.Atoi, "not a number")},
 		{"join", "ADDRESS[,…]", "gossip addresses of other nodes", list(&c.Cluster.Join)},
-		{"standby", "", "never become a voter: for reads in another region, and to recover from", parsed(&c.Cluster.Standby, strconv.ParseBool, "neither true nor false")},
+		{"standby", "", "never become a voter; for reads in another region and for disaster recovery", parsed(&c.Cluster.Standby, strconv.ParseBool, "neither true nor false")},
 		{"id", "NAME", "name of this node (default: a new one, stored in the data directory)", text(&c.ID)},
-		{"upgrade-after", "TIME", "how long an upgrade can be undone after its last node (default 1h, 0 = not at all)",
+		{"upgrade-after", "TIME", "downgrade window after the last node is upgraded (default 1h, 0 = none)",
 			duration(&c.Cluster.UpgradeAfter, 0)},
-		{"replace-after", "TIME", "replace a voter that is silent for so long by a non-voter (default 10m, 0 = never)",
+		{"replace-after", "TIME", "replace a voter with a non-voter after it is unreachable for this long (default 10m, 0 = never)",
 			duration(&c.Cluster.ReplaceAfter, never)},
-		{"leaderless-after", "TIME", "send subscribers to other nodes after so long without a leader, or behind it (default 5s, 0 = never)",
+		{"leaderless-after", "TIME", "send subscribers to other nodes after this long without a leader or lagging behind it (default 5s, 0 = never)",
 			duration(&c.API.LeaderlessAfter, never)},
-		{"drain", "TIME", "serve on for so long after SIGTERM, with /readyz red for load balancers (default 5s, 0 = not at all)",
+		{"drain", "TIME", "keep serving for this long after SIGTERM while /readyz fails, for load balancers (default 5s, 0 = off)",
 			duration(&c.Drain, 0)},
-		{"advertise", "HOST", "name or address of this machine for others; -http, -raft and -gossip then default to all interfaces",
+		{"advertise", "HOST", "host name or address at which others reach this node; -http, -raft and -gossip then default to all interfaces",
 			text(&c.Advertise)},
 		{"advertise-http", "ADDRESS", "address that others dial instead of -http; may be a URL", text(&c.AdvertiseHTTP)},
-		{"advertise-raft", "ADDRESS", "the same for -raft", text(&c.Cluster.Raft.Advertise)},
-		{"advertise-gossip", "ADDRESS", "the same for -gossip", text(&c.Cluster.Gossip.Advertise)},
-		{"hosts", "NAME[,…]", "further host names to accept from a proxy on this machine", list(&c.API.Hosts)},
-		{"allow-origin", "ORIGIN", "origin of web pages that may use this node, such as https://app.example; repeatable, * = all",
+		{"advertise-raft", "ADDRESS", "address that other nodes dial instead of -raft", text(&c.Cluster.Raft.Advertise)},
+		{"advertise-gossip", "ADDRESS", "address that other nodes dial instead of -gossip", text(&c.Cluster.Gossip.Advertise)},
+		{"hosts", "NAME[,…]", "additional host names to accept from a proxy on this machine", list(&c.API.Hosts)},
+		{"allow-origin", "ORIGIN", "web origin allowed to call this node (CORS), such as https://app.example; repeatable, * = all",
 			origins(&c.API.Origins)},
 		{"secret-file", "FILE", "file with the cluster's secret; required unless -raft and -gossip are on loopback",
 			text(&c.SecretFile)},
-		{"auth", "", "require tokens from clients, in the whole cluster and for good", parsed(&c.API.Auth, strconv.ParseBool, "neither true nor false")},
-		{"archive", "PLACE", "keep a copy of the log in a mounted directory, or in s3://BUCKET/PREFIX", text(&c.Archive)},
-		{"keep-deleted", "TIME", "with -archive, keep deleted data for so long, so that a restore can undo a mistake (default 1d, 0 = not at all)",
+		{"auth", "", "require tokens from clients; applies permanently to the whole cluster", parsed(&c.API.Auth, strconv.ParseBool, "neither true nor false")},
+		{"archive", "PLACE", "continuously back up the log to a mounted directory or to s3://BUCKET/PREFIX", text(&c.Archive)},
+		{"keep-deleted", "TIME", "with -archive, keep deleted data for this long, so that a restore can undo a deletion (default 1d, 0 = off)",
 			duration(&c.KeepDeleted, 0)},
 		{"witness-file", "FILE", "C2SP policy file with witnesses that also sign tree heads", text(&c.WitnessFile)},
-		{"node-cert", "FILE", "certificate to show to other nodes (PEM; default: one made from the secret)",
+		{"node-cert", "FILE", "TLS certificate presented to other nodes (PEM; default: derived from the secret)",
 			text(&c.Cluster.Certificates.Cert)},
-		{"node-key", "FILE", "its private key", text(&c.Cluster.Certificates.Key)},
-		{"node-ca", "FILE", "accept only nodes with a certificate of this CA; set it when all have one",
+		{"node-key", "FILE", "private key for -node-cert", text(&c.Cluster.Certificates.Key)},
+		{"node-ca", "FILE", "accept only nodes with a certificate from this CA; set it once all nodes have one",
 			text(&c.Cluster.Certificates.CA)},
-		{"segment-size", "SIZE", "size of log files, fixed when the log is created (default 64MiB)",
+		{"segment-size", "SIZE", "size of event log segments, fixed when the log is created (default 64MiB)",
 			size(&c.Cluster.SegmentSize, 0)},
-		{"savepoint-bytes", "SIZE", "changes held in memory before they are saved (default 40MiB)", size(&c.SavepointBytes, 0)},
-		{"snapshot-bytes", "SIZE", "Raft log written before a snapshot, at most (default 96MiB)",
+		{"savepoint-bytes", "SIZE", "changes held in memory before a savepoint (local checkpoint) is written (default 40MiB)", size(&c.SavepointBytes, 0)},
+		{"snapshot-bytes", "SIZE", "maximum Raft log written between two snapshots (default 96MiB)",
 			size(&c.Cluster.SnapshotBytes, 0)},
-		{"trailing-bytes", "SIZE", "Raft log kept after a snapshot for slow nodes, at most (default 64MiB, 0 = almost none)",
+		{"trailing-bytes", "SIZE", "maximum Raft log kept after a snapshot for slow nodes (default 64MiB, 0 = almost none)",
 			size(&c.Cluster.TrailingBytes, minSize)},
-		{"disk-reserve", "SIZE", "disk space that appends leave free, at most a quarter (default 512MiB, 0 = what a start needs)",
+		{"disk-reserve", "SIZE", "space that appends leave free, at most a quarter of the disk (default 512MiB, 0 = only enough to start)",
 			size(&c.DiskReserve, off)},
-		{"file-rate", "SIZE", "bytes a second sent to backups and to nodes that catch up (default 128MiB, 0 = no limit)",
+		{"file-rate", "SIZE", "bytes per second sent to backups and to nodes that are catching up (default 128MiB, 0 = no limit)",
 			size(&c.API.FileRate, maxSize)},
-		{"scrub-rate", "SIZE", "bytes a second read from old log files to find damage (default 2MiB, 0 = off)",
+		{"scrub-rate", "SIZE", "bytes per second read from old segments to detect corruption (default 2MiB, 0 = off)",
 			size(&c.ScrubRate, off)},
-		{"slow-after", "TIME", "log requests that take so long, with their token and where the time went (default 500ms, 0 = never)",
+		{"slow-after", "TIME", "log requests slower than this, with their token and a timing breakdown (default 500ms, 0 = never)",
 			duration(&c.API.SlowAfter, never)},
 		{"log-level", "LEVEL", "debug, info, warn or error (default info)", c.setLogLevel},
 		{"log-format", "FORMAT", "text or json (default text)", text(&c.LogFormat)},
 	}
 }
 
-// settings are the names, placeholders and help texts. Their set functions change nothing that is
-// used.
+// settings lists all settings for their names, placeholders and help texts. Its set functions write to a throwaway
+// Config.
 var settings = new(Config).settings()
 
-// What 0 stands for where a setting can be turned off. In Config 0 is the default.
+// Values stored in Config when the user disables a setting with 0, because a zero in Config selects the default.
 const (
 	never = 100 * 365 * 24 * time.Hour
 	off   = -1
 )
 
-// EachFlag calls visit with every flag of a node and the environment variable for the same, "" if
-// there is none. An empty value is that of a switch.
+// EachFlag calls visit for every node flag. value is its placeholder, which is empty for a boolean flag. variable is
+// the equivalent environment variable, if there is one.
 func EachFlag(visit func(name, value, variable, help string)) {
 	for _, s := range settings {
 		visit(s.name, s.value, variable(s.name), s.help)
@@ -105,12 +105,12 @@ func EachFlag(visit func(name, value, variable, help string)) {
 	visit("version", "", "", "print the version")
 }
 
-// variable is the environment variable of a setting.
+// variable returns the environment variable for a setting.
 func variable(name string) string {
 	return "CAIRN_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }
 
-// key is the name of a setting in the file.
+// key returns the config file key for a setting.
 func key(name string) string { return strings.ReplaceAll(name, "-", "_") }
 
 func settingNamed(name string) (setting, bool) {
@@ -121,7 +121,7 @@ func settingNamed(name string) (setting, bool) {
 	return settings[i], true
 }
 
-// set gives a known setting a value.
+// set parses value and assigns it to the named setting.
 func (c *Config) set(name, value string) error {
 	for _, s := range c.settings() {
 		if s.name == name {
@@ -138,7 +138,8 @@ func text(to *string) func(string) error {
 	}
 }
 
-// size is a number of bytes. zero is what 0 stands for; if that is 0 too, the size can't be 0.
+// size returns a setter that parses a byte size. An input of 0 is stored as the value zero, and is rejected if that is
+// also 0.
 func size(to *int64, zero int64) func(string) error {
 	return func(s string) error {
 		n, err := parseSize(s)
@@ -146,13 +147,13 @@ func size(to *int64, zero int64) func(string) error {
 			return err
 		}
 		if *to = cmp.Or(n, zero); *to == 0 {
-			return errors.New("0 is no size; leave it out for the default")
+			return errors.New("0 is not a valid size; omit the setting to use the default")
 		}
 		return nil
 	}
 }
 
-// duration is a time. zero is what 0 stands for.
+// duration returns a setter that parses a duration. An input of 0 is stored as the value of the parameter zero.
 func duration(to *time.Duration, zero time.Duration) func(string) error {
 	return func(s string) error {
 		d, err := event.ParseDuration(s)
@@ -164,7 +165,7 @@ func duration(to *time.Duration, zero time.Duration) func(string) error {
 	}
 }
 
-// parsed is a value that parse reads. fault completes the message about one that it can't read.
+// parsed returns a setter that uses parse. For invalid input its error reads "INPUT is " followed by fault.
 func parsed[T any](to *T, parse func(string) (T, error), fault string) func(string) error {
 	return func(s string) error {
 		v, err := parse(s)
@@ -176,7 +177,7 @@ func parsed[T any](to *T, parse func(string) (T, error), fault string) func(stri
 	}
 }
 
-// list is several values, separated by commas.
+// list returns a setter that parses a comma-separated list.
 func list(to *[]string) func(string) error {
 	return func(s string) error {
 		*to = nil

@@ -9,11 +9,11 @@ import (
 	"cairn/internal/launch"
 )
 
-// check asks the running node with the same settings whether it is ready. It is the health check of
-// containers, which have no other program.
+// check implements -check: it asks the running node with the same settings whether it is ready. Container images use it
+// as their health check, because they contain no other tool.
 func check(ctx context.Context, c *Config) error {
 	if files := c.Cluster.Certificates; files.Cert != "" {
-		// If the files can't be read, the node goes on with what it has read before.
+		// Ignore unreadable files, because the running node keeps using the previously loaded certificate.
 		if pair, err := tls.LoadX509KeyPair(files.Cert, files.Key); err == nil && time.Now().After(pair.Leaf.NotAfter) {
 			return fmt.Errorf("the certificate for other nodes has expired at %s; replace the files of -node-cert and -node-key", pair.Leaf.NotAfter.Format(time.RFC3339))
 		}

@@ -18,33 +18,34 @@ const helpTail = `
 Each setting can also be an environment variable (-advertise-http is
 CAIRN_ADVERTISE_HTTP) or a line of the config file (advertise_http: …). Flags
 take precedence over the environment, and the environment over the file. SIZE is
-a number of bytes, or of KiB, MiB or GiB: 64MiB. If a flag is given again, the last
-one counts; -join, -hosts and -allow-origin add to what was given before.
+a number of bytes, or of KiB, MiB or GiB: 64MiB. If a flag is repeated, the last
+value wins, except that -join, -hosts and -allow-origin accumulate.
 
 Examples:
   A single node, to try it out:
     cairn-node
 
-  Three nodes on three machines; on each the same command with its own address:
+  Three nodes on three machines; run this on each, with its own address:
     cairn-node -data /var/lib/cairn -expect 3 -secret-file /etc/cairn/secret \
       -http 10.0.0.1:7070 -raft 10.0.0.1:7071 -gossip 10.0.0.1:7072 \
       -join 10.0.0.1:7072,10.0.0.2:7072,10.0.0.3:7072
 
-  A fourth node, a non-voter that replaces one of the three when it is dead:
+  A fourth node, a non-voter that replaces one of the three if it fails:
     cairn-node -data /var/lib/cairn -secret-file /etc/cairn/secret \
       -http 10.0.0.4:7070 -raft 10.0.0.4:7071 -gossip 10.0.0.4:7072 \
       -join 10.0.0.1:7072
 
-  Three containers; in each the same command with its own name:
+  Three containers; run this in each, with its own name:
     cairn-node -data /data/node -expect 3 -secret-file /run/secrets/cairn \
       -advertise cairn-1 -join cairn-1:7072,cairn-2:7072,cairn-3:7072
 
-SIGTERM and SIGINT stop a node cleanly: it hands over leadership, finishes its
-responses and saves its state. After SIGTERM it first serves on for -drain. A second
-signal ends it at once. SIGHUP is ignored; restart a node to change its settings.
+SIGTERM and SIGINT stop a node cleanly: it finishes in-flight requests, transfers
+leadership and saves its state. After SIGTERM it first keeps serving for -drain.
+A second signal exits immediately. SIGHUP is ignored; restart a node to change
+its settings.
 
-The exit code is 10 if no start can succeed until somebody changes something, such as
-a wrong setting or a removed node, and 1 after other errors.
+The exit code is 10 if a restart cannot succeed without manual intervention, as with
+an invalid setting or a removed node, and 1 after other errors.
 `
 
 // helpText is the output of -help.

@@ -6,10 +6,10 @@ import (
 	"log/slog"
 )
 
-// hinting is a handler that adds to each warning and error what to do about it, so that nobody has to look it up.
+// hinting is a slog.Handler that adds a "hint" attribute with advice for the operator to every warning and error.
 type hinting struct{ slog.Handler }
 
-// Handle adds the hint of the message, unless the line has its own.
+// Handle adds the hint for the record's message, unless the record already has one.
 func (h hinting) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level >= slog.LevelWarn && !hasHint(r) {
 		r = r.Clone()
@@ -23,7 +23,7 @@ func (h hinting) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return hinting{h.Handler.WithAttrs(attrs)}
 }
 
-// WithGroup returns a handler that names the attributes that follow.
+// WithGroup implements slog.Handler.
 func (h hinting) WithGroup(name string) slog.Handler { return hinting{h.Handler.WithGroup(name)} }
 
 func hasHint(r slog.Record) (found bool) {
@@ -36,119 +36,119 @@ func hasHint(r slog.Record) (found bool) {
 
 // Hints that several messages share.
 const (
-	ofLibrary     = "a library reports this; if you must act, the node says so in a line of its own"
-	triedAgain    = "this is tried again; if it goes on, check the disk or the node that the line names"
+	ofLibrary     = "this message comes from a library; the node logs a separate message if you need to act"
+	triedAgain    = "the node retries; if this persists, check the disk or the node named in this message"
 	slowerStart   = "nothing is lost, but the next start may take longer"
-	oldFiles      = "these are old files, which are removed next time"
-	afterCrash    = "this is usual after a crash, and nothing is lost"
+	oldFiles      = "these files are obsolete, and are removed at the next attempt"
+	afterCrash    = "this is normal after a crash, and nothing is lost"
 	slower        = "nothing is lost, but some requests take longer"
-	catchesUp     = "the node catches up in another way"
-	goesOnAsIs    = "the node goes on as before; if this repeats, restart it"
+	catchesUp     = "the node retries or falls back to another way of catching up"
+	goesOnAsIs    = "the node keeps running; if this repeats, restart it"
 	correctFiles  = "correct the files; until then the old ones stay in use"
-	clientLeft    = "a client left or was too slow, or the node was stopping"
-	unnoticed     = "the node serves, but systemd doesn't know; check the unit of the service"
-	mayNotDelete  = "give the nodes the right to delete in the archive, or wait until its lock ends"
+	clientLeft    = "a client disconnected or was too slow, or the node was stopping"
+	unnoticed     = "the node is serving, but cannot notify systemd; check the service unit"
+	mayNotDelete  = "give the nodes permission to delete from the archive, or wait until its retention lock expires"
 	badDefinition = "correct the definition; 'cairn projection status' names the event, and the old definition stays in use"
 )
 
-// hints say what to do about a message. TestMessages checks that each warning and error of the code is here, or has
-// a hint of its own.
+// hints maps log messages to advice for the operator. TestMessages checks that every warning and error in the code is
+// listed here or supplies its own hint.
 var hints = map[string]string{
 	// Members.
 	"node not added: it does not support the cluster version":                   "upgrade Cairn on that node",
 	"node not added: its Raft log belongs to another cluster":                   "if it belongs here, start it with an empty directory: docs/recovery.md#lost-a-disk",
-	"node not added: it does not answer at the Raft address that it advertises": "open the port of -raft between the machines, or set -advertise-raft",
+	"node not added: it does not answer at the Raft address that it advertises": "open the -raft port between the machines, or set -advertise-raft",
 	"node refused: its id belongs to another live node":                         "change the -id of one of them",
 	"member ignored: its profile is not that of a Cairn node":                   "another program uses the same address, so change one of them",
 
 	"the gossip connects two clusters: this node keeps its log; if it is meant to join the other cluster, start it with an empty data directory": "correct -join; if you have restored or recovered several nodes, keep one and empty the others: docs/recovery.md#two-clusters-met",
 
-	"another node has applied other events than this one: no votes and no entries go between them": "see docs/recovery.md#a-disk-was-rolled-back",
+	"another node has applied different events: votes and entries between the two nodes are blocked": "see docs/recovery.md#a-disk-was-rolled-back",
 
-	"could not take over as leader":                    triedAgain,
-	"leadership not transferred":                       triedAgain,
-	"transferring leadership with entries in flight":   "clients try their appends again",
-	"change of servers failed":                         triedAgain,
-	"size of the cluster not written to the log":       triedAgain,
-	"the state of an upgrade is not stored":            triedAgain,
-	"cluster version not raised":                       triedAgain,
-	"what the other servers have applied is not noted": triedAgain,
-	"raft refuses a timeout":                           ofLibrary,
-	"accept a connection":                              "unless the node is stopping, give it more file handles",
-	"calls of other nodes are no longer served":        "unless the node is stopping, give it more file handles, and restart it",
+	"could not take over as leader":                            triedAgain,
+	"leadership not transferred":                               triedAgain,
+	"transferring leadership with entries in flight":           "clients retry their appends",
+	"raft configuration change failed":                         triedAgain,
+	"could not record the cluster size in the log":             triedAgain,
+	"could not store the upgrade state":                        triedAgain,
+	"cluster version not raised":                               triedAgain,
+	"could not store the applied indexes of the other servers": triedAgain,
+	"raft rejected the new timeouts":                           ofLibrary,
+	"could not accept a connection":                            "unless the node is stopping, raise its limit of open files",
+	"stopped serving calls from other nodes":                   "unless the node is stopping, raise its limit of open files and restart it",
 
 	// Clocks.
-	"the clock of an earlier leader was ahead: the times of events advance at half speed until the clocks reach them": "do nothing; until then, the work of a crashed worker may wait twice as long",
+	"the clock of an earlier leader was ahead: the times of events advance at half speed until the clocks reach them": "no action is needed; until then, redelivering a crashed worker's events may take twice as long",
 
-	"the clock is far ahead of the last time in the log: until nodes have run with it for a day, rules end streams by the time before": "set the clock if it is wrong; it is right if all nodes were off for long",
+	"the clock is far ahead of the last time in the log: until nodes have run with it for a day, rules end streams by the time before": "correct the clock if it is wrong; this message is expected if all nodes were down for a long time",
 
 	// Secrets and certificates.
-	"the cluster's secret could not be read again":                     correctFiles,
-	"certificates of nodes could not be read again":                    correctFiles,
+	"could not reload the cluster secret":                              correctFiles,
+	"could not reload the node certificates":                           correctFiles,
 	"the new certificate can't be used; the previous one stays in use": correctFiles,
-	"the certificate has expired: clients will refuse it":              "replace the files of -tls-cert and -tls-key; the node loads them by itself",
-	"the cluster's secret is not changed":                              triedAgain,
+	"the certificate has expired: clients will refuse it":              "replace the -tls-cert and -tls-key files; the node reloads them automatically",
+	"could not rotate the cluster secret":                              triedAgain,
 	"a gossip key is invalid":                                          goesOnAsIs,
 	"an old gossip key is still accepted":                              goesOnAsIs,
 	"the gossip still uses its old key":                                goesOnAsIs,
 	"the gossip could not be restarted at another address":             goesOnAsIs,
 
 	// Data.
-	"a node has another log, or other rows, than this one":           "the node that differs copies everything again; examine its old data, and then delete them: docs/recovery.md#damaged-data",
-	"events were changed on the disk, and their checksums with them": "run 'cairn verify', and find out who wrote there",
-	"segment is damaged": "the node fetches it from another one; if this happens again, replace the disk",
-	"segment not repaired: the node stops when it is read": "start another node that has it, or run 'cairn repair'",
-	"segment not packed":                              triedAgain,
-	"segment not read by the scrubber":                triedAgain,
-	"emptying raft's log":                             afterCrash,
-	"dropping damaged entries that a snapshot covers": afterCrash,
-	"snapshot not fetched":                            catchesUp,
-	"state not folded, it is fetched":                 catchesUp,
-	"removing files fetched earlier":                  catchesUp,
-	"superseded snapshot not removed":                 oldFiles,
-	"unfinished snapshot not removed":                 oldFiles,
-	"removing an old image":                           oldFiles,
-	"removing a checkpoint that was not used":         oldFiles,
-	"promise not removed":                             oldFiles,
-	"the versions of streams were not loaded":         slower,
-	"the index is not compacted":                      slower,
-	"pebble":                                          ofLibrary,
-	"a witness has not signed a tree head":            "check that witness; until then, heads lack its signature",
+	"a node has another log, or other rows, than this one":           "the diverged node downloads all data again; inspect its old data and then delete it: docs/recovery.md#damaged-data",
+	"events were changed on the disk, and their checksums with them": "run 'cairn verify', and find out who modified the files",
+	"segment is damaged": "the node fetches the segment from another node; if this happens again, replace the disk",
+	"segment not repaired: the node stops when it is read":       "start another node that has it, or run 'cairn repair'",
+	"could not compress a segment":                               triedAgain,
+	"segment not read by the scrubber":                           triedAgain,
+	"emptying raft's log":                                        afterCrash,
+	"dropping damaged entries that a snapshot covers":            afterCrash,
+	"snapshot not fetched":                                       catchesUp,
+	"state not folded, it is fetched":                            catchesUp,
+	"could not remove the files of an earlier snapshot download": catchesUp,
+	"superseded snapshot not removed":                            oldFiles,
+	"unfinished snapshot not removed":                            oldFiles,
+	"removing an old image":                                      oldFiles,
+	"removing a checkpoint that was not used":                    oldFiles,
+	"could not remove the bootstrap promise":                     oldFiles,
+	"the versions of streams were not loaded":                    slower,
+	"the index is not compacted":                                 slower,
+	"pebble":                                                     ofLibrary,
+	"a witness has not signed a tree head":                       "check that witness; until it recovers, tree heads lack its signature",
 
 	// Projections and timers.
-	"not in force, although it is ready on this node":                                               "a projection or schema waits for the node that the line names, so check that node",
+	"not in force, although it is ready on this node":                                               "a projection or schema is waiting for the node named in this message; check that node",
 	"not put in force: its guards would refuse every append, because of one event":                  badDefinition,
 	"a blocked definition is withdrawn, because an erasure waits for the old one to be built again": badDefinition,
-	"processes that lack removed events were not woken":                                             "they sleep on until another event comes; 'cairn process wake' or 'cairn process end' ends that",
+	"processes that lack removed events were not woken":                                             "they stay suspended until their next event; use 'cairn process wake' or 'cairn process end' to resolve them",
 	"timers are late: their appends could not be proposed, and are tried again":                     triedAgain,
-	"a timer's append was refused":                                                                  "the stream $timers says why",
+	"a timer's append was refused":                                                                  "the $timers stream records the reason",
 
 	// The archive.
-	"the archive can't be kept up to date; this is tried again":                     "'cairn cluster status' says why, for example because rights are missing",
-	"files of the archive are missing or damaged, and are stored again":             "find out who changes them, for example a lifecycle rule of the bucket",
+	"the archive can't be kept up to date; this is tried again":                     "'cairn cluster status' shows the cause, such as missing permissions",
+	"files of the archive are missing or damaged, and are stored again":             "find out what modifies them, such as a lifecycle rule of the bucket",
 	"a file of the archive is damaged, and is stored again if needed":               "if this repeats, check the archive's storage",
 	"the archive keeps erased payloads; removing them is tried again":               mayNotDelete,
 	"the archive keeps deleted data; removing it is tried again":                    mayNotDelete,
 	"the archive gets no new state, so a restore takes longer; this is tried again": "no event is at risk; if the error names a damaged file, run 'cairn check' on this node",
 	"the archive lacks what another node has stored":                                "give all nodes the same -archive: a bucket, or a directory that is mounted on all",
 	"a backup could not be noted in the log":                                        "the backup is complete anyway",
-	"archives of earlier logs keep erased payloads; removing them is tried again":   mayNotDelete + "; if another cluster goes on with such a log, erase there, too",
+	"archives of earlier logs keep erased payloads; removing them is tried again":   mayNotDelete + "; if another cluster still uses such a log, repeat the erasure there",
 
-	"another cluster stores other events of the same log in the archive: perhaps a copy of a machine runs with the same -archive": "stop the copy, or give it another -archive; this cluster's log is in the place that the line names",
+	"another cluster stores other events of the same log in the archive: perhaps a copy of a machine runs with the same -archive": "stop the copy, or give it another -archive; this cluster's log is at the location named in this message",
 
 	// Requests.
 	"request failed":                                    "one request got status 500; if this repeats, check the disk",
 	"handler panicked":                                  "one request got status 500 because of a bug in Cairn; please report it, with this line",
 	"answer broken off":                                 clientLeft,
 	"requests were cut off":                             clientLeft,
-	"an append is answered without its receipts":        "'cairn receipt' makes them later",
+	"an append is answered without its receipts":        "use 'cairn receipt' to create them later",
 	"subscribers read the newest events for themselves": slower,
-	"metric left out":                                   "the other metrics are served; please report this, with this line",
+	"could not register a metric":                       "the other metrics are served; please report this, with this line",
 
 	// Starting and stopping.
 	"closing with calls in progress":                            slowerStart,
-	"raft has not answered all calls":                           slowerStart,
+	"closing with unresolved raft futures":                      slowerStart,
 	"ended by a second signal":                                  slowerStart,
-	"can't tell the service manager that the node is up":        unnoticed,
+	"could not notify the service manager that the node is up":  unnoticed,
 	"the watchdog setting of the service manager can't be read": unnoticed,
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/coreos/go-systemd/v22/journal"
 )
 
-// priorities are the journal's numbers of log levels. A line without one gets 6, information.
+// priorities maps log levels to journald priority prefixes. A line without a prefix gets priority 6 (info).
 var priorities = map[string]string{"DEBUG": "<7>", "WARN": "<4>", "ERROR": "<3>"}
 
 // withPriorities adds a priority to each line if w is systemd's journal, so that
@@ -20,7 +20,8 @@ func withPriorities(w io.Writer) io.Writer {
 	return journalWriter{w}
 }
 
-// journalWriter expects one line per Write: from the logger, or the reason why the process ends.
+// journalWriter prefixes each line with its journald priority. It expects one line per Write: a log record or a fatal
+// error message.
 type journalWriter struct{ io.Writer }
 
 func (j journalWriter) Write(line []byte) (int, error) {

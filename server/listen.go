@@ -9,9 +9,9 @@ import (
 	"cairn/internal/launch"
 )
 
-// listen opens the address for clients, and checks that the two addresses for other nodes are free.
-// It runs before anything on disk is changed, and its errors name the flag. Package cluster opens
-// those two again later; if another program has taken one meanwhile, the error of cluster says so.
+// listen opens the client listener and checks that the Raft and gossip addresses are free. It runs before anything on
+// disk is changed, and its errors name the flag. Package cluster binds those two addresses later, and reports its own
+// error if one was taken in the meantime.
 func listen(c *Config) (net.Listener, error) {
 	l, err := listenHTTP(c.HTTP)
 	if err != nil {

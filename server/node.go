@@ -10,7 +10,7 @@ import (
 	"cairn/server/node"
 )
 
-// start starts a node as the settings say.
+// start loads the files that c refers to, opens the client listener and starts a node.
 func start(ctx context.Context, c *Config, logger *slog.Logger, fatal func(error)) (*node.Node, error) {
 	var secret []byte
 	var readSecret func() ([]byte, error)
@@ -32,7 +32,7 @@ func start(ctx context.Context, c *Config, logger *slog.Logger, fatal func(error
 	if err != nil {
 		return nil, err
 	}
-	// Before anything on disk: a port that is taken must not cost a recovery.
+	// Listen before opening the data directory, so that a port conflict is reported before a lengthy recovery.
 	listener, err := listen(c)
 	if err != nil {
 		return nil, err

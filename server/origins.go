@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// origins reads origins and writes them as browsers do.
+// origins returns a setter that parses CORS origins and normalizes them to the form that browsers send.
 func origins(to *[]string) func(string) error {
 	return func(s string) error {
 		if err := list(to)(s); err != nil {

@@ -10,29 +10,29 @@ import (
 	"time"
 )
 
-// A repeated warning is logged again after repeatEvery, and then after twice as long each time, up to
-// repeatMost. If it has not come for problemGone, the next one is logged at once.
+// A recurring warning is logged again after repeatEvery, and the interval then doubles up to repeatMost. The backoff
+// resets if the warning does not occur for problemGone.
 const (
 	repeatEvery = time.Minute
 	repeatMost  = time.Hour
 	problemGone = 2 * time.Minute
 )
 
-// repeats is a handler that logs a warning or error that comes again and again only sometimes, with
-// the number of repetitions. Those between are logged at level debug. So callers log a problem
-// whenever they notice it, and need not count.
+// repeats is a slog.Handler that rate-limits recurring warnings and errors. It demotes repeats to debug level and
+// reports their count with the next one that it lets through. Callers can therefore log a problem every time they
+// notice it.
 type repeats struct {
 	slog.Handler
-	about  string          // text of the attributes that WithAttrs has added
+	about  string          // the part of the deduplication key that comes from WithAttrs
 	recent *recentWarnings // shared by all handlers derived from one logger
 }
 
-// recentWarnings holds the lines that were logged lately, by subject.
+// recentWarnings tracks recent warnings and errors by deduplication key.
 type recentWarnings struct {
 	mu     sync.Mutex
-	lines  map[string]*line // under mu
-	newest string           // under mu; the last warning or error, also if it was not logged again
-	at     time.Time        // under mu; when that was
+	lines  map[string]*line // guarded by mu
+	newest string           // guarded by mu; the latest warning or error, even if it was suppressed
+	at     time.Time        // guarded by mu; when newest occurred
 }
 
 // newestSince returns the last warning or error as text, "" if it is older than problemGone.
@@ -46,17 +46,17 @@ func (t *recentWarnings) newestSince(now time.Time) string {
 }
 
 type line struct {
-	seen  time.Time     // when it came last
-	until time.Time     // not logged again before
-	pause time.Duration // that until is after the last time it was logged
-	more  int           // repetitions since
+	seen  time.Time     // when the warning last occurred
+	until time.Time     // repeats are suppressed until this time
+	pause time.Duration // current backoff interval
+	more  int           // repeats suppressed since the warning was last logged
 }
 
 func newRepeats(h slog.Handler) *repeats {
 	return &repeats{Handler: h, recent: &recentWarnings{lines: map[string]*line{}}}
 }
 
-// Handle writes or drops a line.
+// Handle logs r, demoting it to debug level if it repeats a recent warning or error.
 func (h *repeats) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level < slog.LevelWarn {
 		return h.Handler.Handle(ctx, r)
@@ -92,13 +92,13 @@ func (h *repeats) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return &repeats{h.Handler.WithAttrs(attrs), about, h.recent}
 }
 
-// WithGroup returns a handler that names the attributes that follow.
+// WithGroup implements slog.Handler.
 func (h *repeats) WithGroup(name string) slog.Handler {
 	return &repeats{h.Handler.WithGroup(name), h.about, h.recent}
 }
 
-// subject returns an attribute that identifies what a line is about, "" for others. Numbers, times
-// and errors (which contain ports) differ between repetitions.
+// subject returns an attribute's contribution to the deduplication key. It returns "" for numbers, times and errors
+// (which contain port numbers), because those vary between repeats.
 func subject(a slog.Attr) string {
 	v := a.Value.Resolve()
 	if _, isError := v.Any().(error); isError || v.Kind() != slog.KindString && v.Kind() != slog.KindAny {
@@ -107,8 +107,8 @@ func subject(a slog.Attr) string {
 	return fmt.Sprintf(" %s=%s", a.Key, v)
 }
 
-// note notes a line. It reports whether it was logged lately, and if not, how often it was repeated
-// since the last time.
+// note records a warning with the deduplication key about. again reports whether to suppress it. Otherwise more is the
+// number of repeats suppressed since it was last logged.
 func (t *recentWarnings) note(about, text string, now time.Time) (again bool, more int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// serve runs a node until the first SIGTERM or SIGINT, or the end of ctx, and stops it cleanly. A
-// second signal ends the process at once.
+// serve runs a node until SIGTERM, SIGINT or the cancellation of ctx, and then stops it cleanly. A second signal exits
+// the process immediately.
 func serve(ctx context.Context, c *Config, stderr io.Writer) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -42,8 +42,8 @@ func serve(ctx context.Context, c *Config, stderr io.Writer) error {
 	stopping := notifyService(n, logger, lines.recent)
 	<-ctx.Done()
 	stopping()
-	logger.Info("stopping", "hint", "a second signal ends the process at once")
-	if terminated.Load() && n.Cluster().Ready() == nil { // otherwise /readyz is red already
+	logger.Info("stopping", "hint", "a second signal exits immediately")
+	if terminated.Load() && n.Cluster().Ready() == nil { // an unready node already fails /readyz, so it needs no drain period
 		n.Drain()
 		time.Sleep(c.Drain)
 	}
@@ -57,9 +57,9 @@ func serve(ctx context.Context, c *Config, stderr io.Writer) error {
 	return nil
 }
 
-// onSignal calls stop at the first signal and ends the process at the second. The returned function
-// restores the default handling. SIGHUP and SIGPIPE are ignored: a node outlives its terminal and
-// the program that reads its log.
+// onSignal calls stop on the first SIGTERM or SIGINT, and exits the process on the second. The returned function
+// restores their default handling. SIGHUP and SIGPIPE are ignored, so that a node outlives its terminal and the reader
+// of its log output.
 func onSignal(logger *slog.Logger, stop func(os.Signal)) (release func()) {
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 	signals, done := make(chan os.Signal, 2), make(chan struct{})

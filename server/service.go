@@ -12,14 +12,12 @@ import (
 	"cairn/server/node"
 )
 
-// notifyEvery is how often the service manager is told the node's status, unless its watchdog needs
-// a sign of life more often.
+// notifyEvery is the interval between status notifications to systemd, unless its watchdog requires a shorter one.
 const notifyEvery = time.Second
 
-// notifyService tells systemd, if it has started the process, that the node is up, whether it is ready,
-// and that it is alive. It does not wait until the cluster has a majority: someone who starts one
-// node after the other would never get to the second. The returned function says that the node is
-// about to stop.
+// notifyService reports startup to systemd, if that started the process, and then periodically sends the status and
+// watchdog pings. It does not wait for a quorum, because starting the nodes sequentially would then block at the first
+// one. The returned function reports that the node is stopping.
 func notifyService(n *node.Node, logger *slog.Logger, lines *recentWarnings) (stopping func()) {
 	limit, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
@@ -27,7 +25,7 @@ func notifyService(n *node.Node, logger *slog.Logger, lines *recentWarnings) (st
 	}
 	notified, err := daemon.SdNotify(false, daemon.SdNotifyReady+"\n"+status(n, lines))
 	if err != nil {
-		logger.Warn("can't tell the service manager that the node is up", "error", err)
+		logger.Warn("could not notify the service manager that the node is up", "error", err)
 	}
 	if !notified {
 		return func() {}
@@ -54,13 +52,13 @@ func notifyService(n *node.Node, logger *slog.Logger, lines *recentWarnings) (st
 	}
 }
 
-// notifyFailure shows in `systemctl status` why the process ends: between two restarts systemd shows no
-// log lines there. A systemd that does not read delays the end by at most a second.
+// notifyFailure shows the reason for exiting in `systemctl status`, which displays no log lines between restarts. It
+// waits at most one second for an unresponsive systemd.
 func notifyFailure(err error) {
 	sent := make(chan struct{})
 	go func() {
 		defer close(sent)
-		_, _ = daemon.SdNotify(false, "STATUS="+oneLine(err)) // the log has the reason, too
+		_, _ = daemon.SdNotify(false, "STATUS="+oneLine(err)) // best effort: the reason is also logged
 	}()
 	select {
 	case <-sent:
@@ -68,9 +66,9 @@ func notifyFailure(err error) {
 	}
 }
 
-// status is the text for `systemctl status`. While the node is not ready, it has the last warning of
-// the log, which names the cause. It takes the locks that every request takes, so a node that hangs
-// sends no sign of life.
+// status returns the text for `systemctl status`. While the node is not ready, it includes the latest warning, which
+// usually gives the cause. It acquires the same locks as every request, so that a deadlocked node stops pinging the
+// watchdog.
 func status(n *node.Node, lines *recentWarnings) string {
 	n.Machine().View(0).Close()
 	err := n.Cluster().Established()

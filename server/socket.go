@@ -15,8 +15,8 @@ import (
 // further.
 const socketMode = 0o660
 
-// socketPath returns the path in an address such as unix:/run/cairn.sock, "" if it names no
-// Unix socket. unix:///run/cairn.sock means the same.
+// socketPath returns the path of an address such as unix:/run/cairn.sock or unix:///run/cairn.sock, or "" if it is not
+// a Unix socket address.
 func socketPath(address string) string {
 	path, ok := strings.CutPrefix(address, "unix:")
 	if !ok {
@@ -26,7 +26,7 @@ func socketPath(address string) string {
 		path = rest
 	}
 	if absolute, err := filepath.Abs(path); err == nil && path != "" {
-		path = absolute // other programs may run in another directory
+		path = absolute // clients may have a different working directory
 	}
 	return path
 }
@@ -47,8 +47,8 @@ func (c *Config) validateAdvertised(fault func(name, format string, args ...any)
 	}
 }
 
-// listenSocket opens a Unix socket. It replaces a socket on which no process listens, as a killed
-// process leaves behind. If several processes start at once, one of them gets it.
+// listenSocket listens on a Unix socket, replacing a stale socket file left by a killed process. If several processes
+// start concurrently, only one succeeds.
 func listenSocket(path string) (net.Listener, error) {
 	defer lockDir(filepath.Dir(path))()
 	info, err := os.Lstat(path)

@@ -14,7 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// command is what the arguments ask for.
+// command is the parsed command line.
 type command struct {
 	help, version bool
 	check         bool // check the running node with this config instead of starting one
@@ -64,7 +64,7 @@ func parseCommand(args []string, getenv func(string) string) (command, error) {
 	return cmd, errors.Join(faults...)
 }
 
-// others are variables of ours that are not settings: the config file, and those of 'cairn'.
+// others lists the known CAIRN_* variables that are not node settings: the config file path and those of the cairn CLI.
 var others = []string{"CONFIG", "NODE", "CA", "TOKEN"}
 
 // misspelt returns a hint for each variable whose name is close to that of a setting. Other names
@@ -86,7 +86,7 @@ func misspelt(environment []string) []string {
 	return list
 }
 
-// parseArgs reads -name value and -name=value, with one dash or two. A switch needs no value.
+// parseArgs parses -name value and -name=value, with one or two dashes. A boolean flag needs no value.
 func parseArgs(args []string) (map[string]string, error) {
 	flags := map[string]string{}
 	var faults []error
@@ -111,14 +111,14 @@ func parseArgs(args []string) (map[string]string, error) {
 		if !known && name != "config" {
 			hint := suggest(name, "-", settingNames("-"))
 			faults = append(faults, fmt.Errorf("there is no flag -%s%s; see cairn-node -help", name, hint))
-			// If it has a value, that must not be reported as well.
+			// Skip the unknown flag's value, so that it is not reported as a second error.
 			if !inline && i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") {
 				i++
 			}
 			continue
 		}
 		if known && s.value == "" && !inline && (i+1 == len(args) || args[i+1] != "true" && args[i+1] != "false") {
-			value, inline = "true", true // a switch alone
+			value, inline = "true", true // a boolean flag without a value
 		}
 		if !inline {
 			if i++; i == len(args) {
@@ -135,8 +135,8 @@ func parseArgs(args []string) (map[string]string, error) {
 	return flags, errors.Join(faults...)
 }
 
-// readFile calls take for every setting of a YAML file. The file is one mapping of known keys to
-// plain values; some settings may be lists.
+// readFile calls set for every setting in a YAML file. The file must be one mapping of known keys to scalars or, for
+// some settings, lists.
 func readFile(name string, set func(name, origin, value string)) error {
 	b, err := os.ReadFile(name)
 	if err != nil {
@@ -196,7 +196,7 @@ func onlyDocument(b []byte) (*yaml.Node, error) {
 	}
 }
 
-// scalar is the text of a plain value, or of a list of them joined by commas.
+// scalar returns the text of a YAML scalar, or of a list of scalars joined by commas.
 func scalar(n *yaml.Node) (string, bool) {
 	if n.Kind != yaml.SequenceNode {
 		return n.Value, n.Kind == yaml.ScalarNode && n.Tag != "!!null"
@@ -211,8 +211,8 @@ func scalar(n *yaml.Node) (string, bool) {
 	return strings.Join(parts, ","), true
 }
 
-// lists are the settings that may be a list in the file. As a flag, each adds its values to those before.
-// Of other flags the last one counts, so that a script can change what its caller has set.
+// lists names the settings that accept multiple values: a list in the file, or repeated flags. For other repeated flags
+// the last one wins, so that a wrapper script can override its caller.
 var lists = []string{"join", "hosts", "allow-origin"}
 
 func settingNames(separator string) []string {

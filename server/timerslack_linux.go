@@ -9,16 +9,15 @@ import (
 // timerSlack is how late the kernel may wake a thread of this program, in nanoseconds.
 const timerSlack = 2_000_000
 
-// CoarsenTimers lets all threads of this program wake late. With the usual 50 µs, the thread of Go's runtime that
-// watches over the others wakes thousands of times a second while anything runs, and takes that time from appends.
+// CoarsenTimers raises the Linux timer slack of all threads in this process. With the default of 50 µs, the Go
+// runtime's sysmon thread wakes thousands of times a second under load, which takes CPU time from appends. The higher
+// slack cut the CPU time per append by a third with one writer, and by a fifth with 64 writers that pause between
+// appends (three pairs of runs on two cores).
 //
-// An append of one writer took a third less processor time, and those of 64 that pause between appends a fifth (three
-// pairs of runs on two cores, with and without this setting before the start).
-//
-// That thread is older than main, and only new threads inherit the setting. So the program starts itself again, as
-// the same process. Where that is not allowed, it goes on with the usual timers.
+// Only new threads inherit the setting, and sysmon starts before main, so the process re-executes itself. If that
+// fails, it continues with the default slack.
 func CoarsenTimers() {
-	runtime.LockOSThread() // the setting is that of a thread
+	runtime.LockOSThread() // timer slack is a per-thread setting
 	defer runtime.UnlockOSThread()
 	if slack, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0); err != nil || slack >= timerSlack {
 		return
@@ -26,8 +25,8 @@ func CoarsenTimers() {
 	if unix.Prctl(unix.PR_SET_TIMERSLACK, timerSlack, 0, 0, 0) != nil {
 		return
 	}
-	// Some sandboxes ignore the setting. Without this the program would start itself for ever.
+	// Verify the setting, because some sandboxes ignore it and the process would then re-execute forever.
 	if slack, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0); err == nil && slack >= timerSlack {
-		_ = restart(nil) // by the program's own path, because the kernel names the process after it
+		_ = restart(nil) // executes the binary by its real path, from which the kernel derives the process name
 	}
 }

@@ -2,5 +2,5 @@
 
 package server
 
-// CoarsenTimers is for Linux only.
+// CoarsenTimers does nothing on platforms other than Linux.
 func CoarsenTimers() {}

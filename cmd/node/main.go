@@ -1,5 +1,5 @@
-// Command cairn-node runs one node of a Cairn cluster; 'cairn serve' is the same. Its flags and their
-// defaults stand in server/flags.go.
+// Command cairn-node runs one node of a Cairn cluster. It is equivalent to 'cairn serve'. Its flags and their defaults
+// are defined in server/flags.go.
 package main
 
 import (

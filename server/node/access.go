@@ -12,8 +12,8 @@ import (
 	"cairn/fsm/access"
 )
 
-// operator returns the holder of the node's secret, which can check an operator's token. It reads
-// the secret again each time, because it may change while the node runs.
+// operator returns the verifier for operator tokens, which are derived from the cluster secret. It rereads the secret
+// on every call, because it can be rotated at runtime.
 func (n *Node) operator() (*access.Operator, error) {
 	c := &n.options.Cluster
 	secret := c.Secret
@@ -29,12 +29,11 @@ func (n *Node) operator() (*access.Operator, error) {
 	return access.NewOperator(secret)
 }
 
-// requireTime is the limit for one attempt to have the cluster ask for tokens.
+// requireTime is the timeout of one attempt to enable authentication for the cluster.
 const requireTime = time.Second
 
-// requireAuth makes the whole cluster ask for tokens. It does so only if this node is set to ask
-// for them, if the programs of all nodes support it, and if nobody could read the tokens on the
-// network.
+// requireAuth enables token authentication for the whole cluster. It does so only if this node runs with -auth, the
+// cluster version supports it, and no member would receive tokens unencrypted over the network.
 func (n *Node) requireAuth() {
 	if !n.options.API.Auth || n.machine.Access().Required() || n.machine.ClusterVersion() < event.ClusterVersionAccess {
 		return
@@ -43,8 +42,8 @@ func (n *Node) requireAuth() {
 	defer cancel()
 	for _, m := range n.cluster.Status(ctx).Members {
 		if m.HTTP != "" && !Private(m.HTTP) {
-			n.options.Logger.Warn("the cluster does not ask for tokens yet: others on the network could read them", "node", m.ID, "http", m.HTTP,
-				"hint", "serve it with TLS, or give the https URL of a proxy as -advertise-http")
+			n.options.Logger.Warn("the cluster does not require tokens yet: others on the network could read them", "node", m.ID, "http", m.HTTP,
+				"hint", "enable TLS on that node, or give the https URL of a proxy as -advertise-http")
 			return
 		}
 	}
@@ -53,11 +52,12 @@ func (n *Node) requireAuth() {
 		_, err = task.Propose(ctx, n.cluster, c)
 	}
 	if err != nil {
-		n.options.Logger.Debug("the cluster does not ask for tokens yet", "error", err)
+		n.options.Logger.Debug("the cluster does not require tokens yet", "error", err)
 	}
 }
 
-// Private reports whether nobody else can read what clients send to an address.
+// Private reports whether traffic to the URL is safe from network eavesdropping, because it uses HTTPS, a Unix socket
+// or loopback.
 func Private(address string) bool {
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "http" {
@@ -67,22 +67,22 @@ func Private(address string) bool {
 	return u.Hostname() == "localhost" || err == nil && ip.Unmap().IsLoopback()
 }
 
-// logAccess logs who can do what, if that differs from what was logged before, and returns it.
+// logAccess logs the node's authentication mode if the message differs from before, and returns the message.
 func (n *Node) logAccess(before string) (message string) {
 	address, tokens := n.options.Cluster.HTTP, len(n.machine.Access().Callers())
-	level, hint := slog.LevelInfo, "-auth has the cluster ask for tokens"
+	level, hint := slog.LevelInfo, "start with -auth to require tokens"
 	switch asks := n.machine.AsksCallers(n.options.API.Auth); {
 	case !asks && n.options.API.Auth:
-		message, level = "open to everyone who can reach it, until all nodes know how to ask for tokens", slog.LevelWarn
-		hint = "'cairn cluster status' says when that is"
+		message, level = "open to everyone who can reach it, until all nodes support tokens", slog.LevelWarn
+		hint = "'cairn cluster status' shows the progress of the upgrade"
 	case !asks && Private(address):
 		message = "open to every program on this machine: it may read, append and administer"
 	case !asks:
 		message, level = "open to everyone who can reach it, to read, append and administer", slog.LevelWarn
 	case len(n.options.Cluster.Secret) > 0 || tokens > 0:
-		message, hint = "open to those who have a token", "'cairn token create --secret-file FILE' makes one"
+		message, hint = "open to clients that have a token", "create one with 'cairn token create --secret-file FILE'"
 	default:
-		message, level, hint = "open to nobody: the cluster asks for tokens, and there is none", slog.LevelWarn, "start with -secret-file, and make one with 'cairn token create'"
+		message, level, hint = "closed to all clients: the cluster requires tokens, but none exists", slog.LevelWarn, "start with -secret-file, and create one with 'cairn token create'"
 	}
 	if message != before && n.options.Listener != nil {
 		n.options.Logger.Log(context.Background(), level, message, "http", address, "hint", hint)

@@ -22,49 +22,48 @@ import (
 	"cairn/snapshot"
 )
 
-// catchUp fetches the snapshots that the leader offers: segments from all nodes in turn, and the
-// files of the state from the leader, because they are those of its snapshot. It is a
-// cluster.Preparer.
+// catchUp downloads the snapshots that the leader offers to a lagging node. It fetches event log segments from any
+// node, and state files from the leader, because only the leader has that snapshot. It implements cluster.Preparer.
 type catchUp struct {
 	store  *snapshot.Store
-	peers  func() map[string]string // see Node.peers
+	peers  func() map[string]string // returns the URLs of the other live nodes by ID
 	http   *http.Transport
 	logger *slog.Logger
 
-	received atomic.Int64 // bytes since the start; what was fetched twice counts twice
+	received atomic.Int64 // total bytes downloaded since startup, including repeats
 
 	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
 	mu            sync.Mutex
-	job           *fetchJob     // under mu, as all below; the current or last offer
+	job           *fetchJob     // the current or last download; mu guards this and the following fields
 	offered       time.Time     // when the last offer came
-	left          bool          // there may be files of an earlier fetch
+	left          bool          // an earlier download may have left files behind
 	failed        int           // how many fetches in a row have failed
-	failing       time.Time     // when the first of them failed
-	patience      time.Duration // maxWait, except in tests
+	failing       time.Time     // when the current streak of failed downloads began
+	patience      time.Duration // minimum time of failures before falling back to streaming: maxWait, except in tests
 	unknownLeader string        // a leader whose URL is not known yet
-	asked         time.Time     // when it made its first offer
+	asked         time.Time     // when unknownLeader made its first offer
 	closed        bool
 }
 
-// When the node gives up, and Raft has to send the snapshot itself, which is slow.
+// Thresholds for falling back to Raft's slower snapshot streaming.
 const (
 	maxFailed = 3                // failed fetches in a row
-	maxWait   = 10 * time.Second // since the first of them; also how long gossip may take to tell the leader's URL
+	maxWait   = 10 * time.Second // time since the first failure; also the time allowed for gossip to supply the leader's URL
 )
 
-// offerEnd is how long after the last offer a fetch is given up. A leader repeats its offer five
-// times a second until it has sent the snapshot.
+// offerEnd is how long after the leader's last offer a download is abandoned. The leader repeats its offer five times a
+// second until the snapshot is ready.
 const offerEnd = time.Minute
 
-// fetchJob fetches one offer.
+// fetchJob is the download of one offered snapshot.
 type fetchJob struct {
 	offer    cluster.Offer
 	progress snapshot.Progress
 	cancel   context.CancelFunc
-	done     chan struct{} // closed at the end, after err was set
+	done     chan struct{} // closed when the download has finished and err is set
 	err      error
 }
 
@@ -84,8 +83,8 @@ func newCatchUp(store *snapshot.Store, peers func() map[string]string, dial task
 	return c
 }
 
-// Offered begins to fetch a snapshot, or says how much of it has been fetched. An offer of another
-// snapshot ends the fetch under way, because its leader is no longer the leader or has a newer one.
+// Offered starts downloading a snapshot or returns the progress. An offer of a different snapshot cancels the current
+// download, because the leader has changed or has a newer snapshot.
 func (c *catchUp) Offered(o cluster.Offer) cluster.Preparation {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -93,7 +92,7 @@ func (c *catchUp) Offered(o cluster.Offer) cluster.Preparation {
 		return cluster.Preparation{Error: "the node is stopping"}
 	}
 	c.offered = time.Now()
-	if c.failed >= maxFailed && time.Since(c.failing) >= c.patience { // Raft sends this one; the next one is fetched again
+	if c.failed >= maxFailed && time.Since(c.failing) >= c.patience { // fall back to streaming for this snapshot only
 		c.failed, c.offered = 0, time.Time{}
 		return cluster.Preparation{Stream: true}
 	}
@@ -127,7 +126,7 @@ func (c *catchUp) Offered(o cluster.Offer) cluster.Preparation {
 		c.beginLocked(o)
 		return cluster.Preparation{Known: true}
 	case j.err != nil:
-		// If the disk is full, there is no room for what Raft would send either.
+		// A full disk does not count towards the fallback, because a streamed snapshot would not fit either.
 		if full := (*snapshot.SpaceError)(nil); !errors.As(j.err, &full) {
 			if c.failed == 0 {
 				c.failing = time.Now()
@@ -159,7 +158,7 @@ func (c *catchUp) beginLocked(o cluster.Offer) {
 	})
 }
 
-// bytes returns how many bytes of the current offer have been fetched, and how many were missing.
+// bytes returns the downloaded and total bytes of the current snapshot download.
 func (c *catchUp) bytes() (fetched, total int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -169,8 +168,8 @@ func (c *catchUp) bytes() (fetched, total int64) {
 	return c.job.progress.Fetched.Load(), c.job.progress.Total.Load()
 }
 
-// forget ends a fetch for which no leader has asked for a while, and removes the files of earlier
-// fetches. It is called when the node is up to date.
+// forget cancels a download that no leader has polled for offerEnd, and removes the files of earlier downloads. It is
+// called when the node is up to date.
 func (c *catchUp) forget() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -188,13 +187,13 @@ func (c *catchUp) forget() {
 	}
 	c.failed = 0
 	if err := c.store.RemoveIncoming(); err != nil {
-		c.logger.Warn("removing files fetched earlier", "error", err)
+		c.logger.Warn("could not remove the files of an earlier snapshot download", "error", err)
 		return
 	}
 	c.left = false
 }
 
-// Close ends the fetch under way.
+// Close cancels any download in progress and waits for it to stop.
 func (c *catchUp) Close() {
 	c.mu.Lock()
 	c.closed = true
@@ -204,18 +203,17 @@ func (c *catchUp) Close() {
 	c.http.CloseIdleConnections()
 }
 
-// source is an offered snapshot. It is a snapshot.Source.
+// source reads the files of an offered snapshot from other nodes. It implements snapshot.Source.
 type source struct {
 	*catchUp
 	offer cluster.Offer
 }
 
-// retryPause is the pause before the second attempt to fetch a file. Each further one is longer by
-// as much.
+// retryPause is the step of the linear backoff between attempts to download a file.
 const retryPause = 50 * time.Millisecond
 
-// Segment reads a file of the log, at each attempt from another node. Files are spread over the
-// followers. The leader, which has the most to do, is asked when one of them can't help.
+// Segment opens an event log segment on a peer, trying a different node on each attempt. First attempts are spread over
+// the followers, to keep load off the leader.
 func (s *source) Segment(ctx context.Context, segment snapshot.Segment, offset int64, attempt int) (io.ReadCloser, error) {
 	if err := sleep.For(ctx, time.Duration(attempt)*retryPause); err != nil {
 		return nil, err
@@ -228,7 +226,7 @@ func (s *source) Segment(ctx context.Context, segment snapshot.Segment, offset i
 	for i := range ids {
 		urls = append(urls, peers[ids[(i+int(crc32.ChecksumIEEE([]byte(segment.Name))))%len(ids)]])
 	}
-	if leader != "" { // second, because only the leader is sure to have everything
+	if leader != "" { // try the leader second, because only it is certain to have every segment
 		urls = slices.Insert(urls, min(1, len(urls)), leader)
 	}
 	if len(urls) == 0 {
@@ -243,7 +241,7 @@ func (s *source) Segment(ctx context.Context, segment snapshot.Segment, offset i
 
 func (c *catchUp) count(n int) { c.received.Add(int64(n)) }
 
-// State reads a file of the state from the leader.
+// State opens one of the snapshot's state files on the leader.
 func (s *source) State(ctx context.Context, name string, offset, size int64, attempt int) (io.ReadCloser, error) {
 	if err := sleep.For(ctx, time.Duration(attempt)*retryPause); err != nil {
 		return nil, err
@@ -256,7 +254,7 @@ func (s *source) State(ctx context.Context, name string, offset, size int64, att
 	return snapshot.Counted(body, err, s.count)
 }
 
-// Stored asks the leader how much space the log takes there.
+// Stored returns the size of the event log on the leader's disk.
 func (s *source) Stored(ctx context.Context) (int64, error) {
 	files, err := s.leader()
 	if err != nil {
@@ -269,7 +267,7 @@ func (s *source) Stored(ctx context.Context) (int64, error) {
 func (s *source) leader() (*client.Files, error) {
 	url := s.peers()[s.offer.Leader]
 	if url == "" {
-		return nil, fmt.Errorf("the leader %s is not there any more", s.offer.Leader)
+		return nil, fmt.Errorf("the leader %s is no longer reachable", s.offer.Leader)
 	}
 	return client.NewFiles(url, s.http)
 }

@@ -1,11 +1,10 @@
 package node
 
-// ownFiles is how many files a node needs besides the connections of clients: segments, tables of
-// the index, Raft's log, and connections to other nodes.
+// ownFiles is the number of file descriptors reserved for everything but client connections: segments, index tables,
+// the Raft log and peer connections.
 const ownFiles = 1024
 
-// tables returns how many tables of the index may be open if the process may have that many files; 0
-// = any number.
+// tables returns the limit of open index tables for a given file descriptor limit. Zero means no limit.
 func tables(files int) int {
 	if files >= 2*ownFiles {
 		return 0
@@ -13,18 +12,18 @@ func tables(files int) int {
 	return files / 4
 }
 
-// segments returns how many segments may stay open if the process may have that many files; 0 = the default of the log. Opening a
-// segment takes as long as reading some events of it. Each one keeps its dictionary in memory, so all of them take 16 MiB.
+// segments returns how many event log segments may stay open for a given file descriptor limit. Zero selects the log's
+// default. Opening a segment costs as much as reading several events, but each open one keeps its compression
+// dictionary in memory, 16 MiB for 1024 segments.
 func segments(files int) int {
-	if files >= 32<<10 { // all clients have their connections, too
+	if files >= 32<<10 { // enough descriptors even with the maximum number of client connections
 		return 1024
 	}
 	return 0
 }
 
-// connections returns how many clients may be connected if the process may have that many files, and
-// how many of them may be subscribers, so that connections are left for appends. 0 = the default of
-// httpapi.
+// connections returns the limits of client connections and of subscriptions for a given file descriptor limit. The
+// latter is lower, so that connections remain for appends. Zero selects httpapi's default.
 func connections(files int) (all, streams int) {
 	if files == 0 {
 		return 0, 0

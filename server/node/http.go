@@ -13,14 +13,13 @@ import (
 	"cairn/httpapi"
 )
 
-// corruptGrace is how long a node continues after a read has found damage, so that the response can
-// still be sent.
+// corruptGrace delays the fatal error after a read detects corruption, so that the response can still be sent.
 const corruptGrace = 200 * time.Millisecond
 
-// newServer returns the HTTP server of the node. If a read finds damaged data the node stops,
-// because more may be damaged.
+// newServer creates the node's HTTP server. If a read detects corruption the node stops, because more data may be
+// corrupt.
 func (n *Node) newServer() (*httpapi.Server, error) {
-	// Only here, because these are metrics of the process, which may have several nodes.
+	// Register the process-wide metrics only for nodes that serve HTTP, because one process may run several nodes.
 	n.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	o := n.options.API
 	o.NodeID, o.Machine, o.Cluster, o.Snapshots, o.Signer, o.Eraser = n.ID(), n.machine, n.cluster, n.store, n.heads, n.eraser
@@ -35,10 +34,11 @@ func (n *Node) newServer() (*httpapi.Server, error) {
 	return httpapi.New(o)
 }
 
-// clock returns the time by the clocks of most voters, in nanoseconds, or that of the machine until it is known.
+// clock returns the time in nanoseconds, clamped to near the median of the voters' clocks. It returns the local time
+// until that median is known.
 func (n *Node) clock() int64 { return cmp.Or(n.cluster.Clock(), time.Now().UnixNano()) }
 
-// noteBackup tells the metric of backups that everything before a time can be restored.
+// noteBackup updates the backup timestamp metric: everything before at can be restored.
 func (n *Node) noteBackup(at time.Time) {
 	if s := n.answers.Load(); s != nil {
 		s.NoteBackup(at)

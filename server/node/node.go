@@ -1,11 +1,11 @@
-// Package node runs a node of a cluster. It opens the data directory, starts the state machine,
-// Raft, the background tasks and the HTTP server in order, and stops them in reverse.
+// Package node assembles and runs one node of a cluster. It opens the data directory, starts the state machine, Raft,
+// the background tasks and the HTTP server in that order, and stops them in reverse.
 //
-// There is no global state, so that one process can have several nodes. After a call of
-// Options.OnFatal the node must be stopped, or its process ended.
+// There is no global state, so one process can run several nodes. After Options.OnFatal is called, the caller must stop
+// the node or exit the process.
 //
-// Package server calls it with real files and listeners, package sim with those in memory. Start
-// and Stop are called once each. In between, any goroutine may use what Cluster and Machine return.
+// Package server supplies real files and listeners, and package sim in-memory ones. Start and Stop are each called
+// once. In between, the results of Cluster and Machine are safe for concurrent use.
 package node
 
 import (
@@ -42,55 +42,54 @@ import (
 	"cairn/snapshot/datadir"
 )
 
-// How long the steps of a clean stop may take. Service managers wait longer than their sum before they
-// kill a process.
+// Timeouts for the steps of a clean shutdown. A service manager's stop timeout must exceed their sum.
 const (
-	drainTime = 3 * time.Second // requests that are being answered
-	leaveTime = 5 * time.Second // leadership is handed over, and the node leaves the gossip
+	drainTime = 3 * time.Second // for finishing in-flight requests
+	leaveTime = 5 * time.Second // for transferring leadership and leaving the gossip
 )
 
 // Options configures a node.
 type Options struct {
 	Dir string // the data directory; it is created if it is missing
-	FS  vfs.FS // where Dir is; nil = the file system of the operating system
-	ID  string // of the node; "" = the one in Dir, or a new one
+	FS  vfs.FS // file system that contains Dir; nil = the operating system's
+	ID  string // node ID; "" = the one stored in Dir, or a new one
 
-	Version        string        // of this program
-	SavepointBytes int64         // of new state in memory until a savepoint is taken; 0 = 40 MiB
-	CacheBytes     int64         // memory for blocks of the index; 0 = 128 MiB
-	DiskReserve    int64         // bytes on the disk of Dir that appends must leave free; 0 = what a start needs
-	ScrubRate      int64         // bytes of sealed segments that are checked for damage a second; 0 = 2 MiB, < 0 = none
-	Archive        string        // where the log is kept besides the nodes: a directory or s3://BUCKET/PREFIX; "" = nowhere
-	ArchiveEvery   time.Duration // between two uploads of new events; 0 = 10 s
+	Version        string        // release version of this binary
+	SavepointBytes int64         // bytes of in-memory changes that trigger a savepoint; 0 = 40 MiB
+	CacheBytes     int64         // size of the index's block cache; 0 = 128 MiB
+	DiskReserve    int64         // disk bytes that appends must leave free; 0 = only enough to start
+	ScrubRate      int64         // bytes of sealed segments checked for corruption per second; 0 = 2 MiB, < 0 = off
+	Archive        string        // location of the continuous backup: a directory or s3://BUCKET/PREFIX; "" = none
+	ArchiveEvery   time.Duration // interval between uploads to the archive; 0 = 10 s
 	KeepDeleted    time.Duration // how long a restore can undo a deletion; only with Archive
 	Witnesses      string        // a C2SP witness policy: servers that also sign tree heads; "" = none
 
-	// API has what users can set of the HTTP server; Start sets the rest. With Auth the whole cluster is
-	// made to ask for tokens, and continues even if nodes are started without Auth later.
+	// API holds the user-configurable options of the HTTP server. Start fills in the rest. API.Auth enables
+	// authentication for the whole cluster permanently, even if nodes are later started without it.
 	API httpapi.Options
 	// Cluster has addresses, sizes and times. Start sets NodeID, Version, StableDB, WAL, Stores,
 	// Logger, OnFatal and Registerer.
 	Cluster cluster.Config
-	// Stores replaces the files of Raft; nil = raft-boltdb and raft-wal in Dir, which need the file
-	// system of the operating system.
+	// Stores overrides Raft's storage. If nil, raft-boltdb and raft-wal are used in Dir, which requires the operating
+	// system's file system.
 	Stores Stores
 
-	Listener net.Listener // for clients; Stop closes it; nil = no HTTP
+	Listener net.Listener // accepts client connections and is closed by Stop; nil disables HTTP
 	Logger   *slog.Logger // required
 	// OnFatal is called when the node must not continue, by any goroutine and perhaps more than
 	// once. It must not wait for the node. Required.
 	OnFatal func(error)
 
-	ArchiveStore archive.Store // replaces the one at Archive in tests
+	ArchiveStore archive.Store // overrides the storage backend for Archive in tests
 }
 
-// DivergedError is what OnFatal gets when the node's events or rows differ from those of most voters.
+// DivergedError is passed to OnFatal when the node's events or read models differ from those of a majority of voters.
 type DivergedError = integrity.DivergedError
 
-// Node is a running node. Its parts start in the order of the fields.
+// Node is a running node. Its fields are listed roughly in startup order.
 type Node struct {
 	options  *Options
-	registry *prometheus.Registry // not the global one, because a process may have several nodes
+	registry *prometheus.Registry // a private registry, because one process may run several nodes
 
 	disk          *space.Disk
 	dir           *datadir.Dir
@@ -105,17 +104,17 @@ type Node struct {
 	release       func() error // closes Options.Stores
 	heads         *integrity.Heads
 	archiver      *archiver.Archiver        // nil without an archive
-	unarchived    *archiver.UnarchivedError // set by Stop
+	unarchived    *archiver.UnarchivedError // set by Stop if the archive may lack events
 	cluster       *cluster.Node
-	started       atomic.Pointer[cluster.Node]   // cluster, for goroutines that started before it
+	started       atomic.Pointer[cluster.Node]   // the cluster field, published for goroutines that start before it is set
 	server        *httpapi.Server                // nil without HTTP
-	answers       atomic.Pointer[httpapi.Server] // server, for requests of other nodes
+	answers       atomic.Pointer[httpapi.Server] // the server field, published for the handlers of peer requests
 	serving       sync.WaitGroup                 // the goroutine that accepts connections
-	tidying       *task.Loop                     // calls tidy
-	accessMessage string                         // the last message of logAccess; only tidying uses it
-	warned        sync.Once                      // calls logWarnings
-	peerClient    *task.PeerClient               // asks other nodes
-	background    []interface{ Close() }         // what works beside requests, in the order of its start
+	tidying       *task.Loop                     // runs tidy, the periodic housekeeping
+	accessMessage string                         // the last message from logAccess; used only by tidy
+	warned        sync.Once                      // runs logWarnings once
+	peerClient    *task.PeerClient               // sends HTTP requests to other nodes
+	background    []interface{ Close() }         // background tasks, in startup order
 }
 
 // Start starts a node. It does not wait for other nodes. ctx limits only the start. If there is an
@@ -133,9 +132,9 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	n := &Node{disk: disk, options: &o, registry: prometheus.NewRegistry(), release: func() error { return nil }}
 	for _, step := range []func(context.Context) error{n.openData, n.openMachine, n.startCluster, n.startHTTP} {
 		if err := step(ctx); err != nil {
-			// These errors only follow from the first one.
+			// Log cleanup errors only at debug level, because they result from the startup error.
 			if also := n.Stop(); also != nil {
-				o.Logger.Debug("closing what was opened", "error", also)
+				o.Logger.Debug("cleanup after a failed start", "error", also)
 			}
 			return nil, err
 		}
@@ -155,7 +154,7 @@ func (n *Node) openData(context.Context) (err error) {
 
 func (n *Node) openMachine(context.Context) error {
 	o := n.options
-	// This completes or removes a snapshot whose installation was interrupted, before others look.
+	// Complete or roll back an interrupted snapshot install before anything else reads the files.
 	images, err := snapshot.OpenImages(o.FS, n.dir.Log(), n.dir.Snapshots())
 	if err != nil {
 		return err
@@ -168,9 +167,8 @@ func (n *Node) openMachine(context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The state machine opens the log and the state as of the last savepoint. When the cluster
-	// starts, it removes what is in the log after that. The data directory stores the id of its
-	// log, and refuses another one.
+	// Open the event log and the state as of the last savepoint. cluster.Start later truncates the log to that point.
+	// The data directory records its log ID (OnBirth) and rejects a different one.
 	n.machine, err = fsm.Open(fsm.Options{
 		FS: o.FS, Images: images, SavepointBytes: o.SavepointBytes, CacheBytes: o.CacheBytes, Logger: o.Logger, OnFatal: o.OnFatal,
 		OpenFiles: tables(openFiles()), OpenSegments: segments(openFiles()), OnBirth: n.dir.SetLogID, RaiseVersion: n.dir.RaiseMinVersion,
@@ -186,7 +184,7 @@ func (n *Node) openMachine(context.Context) error {
 	return nil
 }
 
-// startCluster applies what the node had applied before, starts Raft, and then the background tasks.
+// startCluster replays the entries after the last savepoint, starts Raft, and then starts the background tasks.
 func (n *Node) startCluster(ctx context.Context) (err error) {
 	o := n.options
 	c := o.Cluster
@@ -205,7 +203,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 		c.StableDB, c.WAL = n.dir.StableDB(), n.dir.WAL()
 	}
 	n.catchUp = newCatchUp(n.store, n.peers, n.dialPeer, o.Logger)
-	n.background = append(n.background, n.catchUp) // it uses the files of the state machine
+	n.background = append(n.background, n.catchUp) // must stop before the state machine, whose files it uses
 	c.Preparer, c.Requests = n.catchUp, http.HandlerFunc(n.answerPeer)
 	dispatcher := work.NewDispatcher(n.machine, n.dir.Server())
 	saves := removal.NewSaves(n.store)
@@ -256,28 +254,29 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 	return nil
 }
 
-// While a write to Raft's log takes longer than slowWrite, appends wait for the disk, and other work is
-// done task.BusyShare times slower. But files are sent at least catchUpShare times as fast as events are
-// appended: otherwise a node could never catch up.
+// While Raft log writes take longer than slowWrite, appends are disk-bound, so background work is slowed by a factor of
+// task.BusyShare. File transfers still run at least catchUpShare times as fast as appends, because a lagging node could
+// otherwise never catch up.
 const (
 	slowWrite    = 5 * time.Millisecond
 	catchUpShare = 4
 )
 
-// busy reports whether appends wait for the disk.
+// busy reports whether slow Raft log writes are delaying appends.
 func (n *Node) busy() bool {
 	took, _ := n.cluster.Writes()
 	return took > slowWrite
 }
 
-// filePatience is httpapi.Options.Patience.
+// filePatience returns the factor by which file transfers are currently throttled. It implements
+// httpapi.Options.Patience.
 func (n *Node) filePatience() int {
 	took, appended := n.cluster.Writes()
 	return patience(took, appended, cmp.Or(n.options.API.FileRate, httpapi.DefaultFileRate))
 }
 
-// patience returns by which factor files are sent slower than fileRate, if a write to Raft's log
-// takes that long and that many bytes are appended a second.
+// patience returns the factor by which to throttle file transfers below fileRate, given the Raft log's write latency
+// and the bytes appended per second.
 func patience(took time.Duration, appended, fileRate int64) int {
 	if took <= slowWrite {
 		return 1
@@ -285,8 +284,7 @@ func patience(took time.Duration, appended, fileRate int64) int {
 	return int(max(1, min(task.BusyShare, fileRate/max(1, catchUpShare*appended))))
 }
 
-// peers returns the URLs of the other live nodes by id. There are none before this node has found
-// them.
+// peers returns the URLs of the other live nodes by ID, or nil until the cluster component has started.
 func (n *Node) peers() map[string]string {
 	if members := n.started.Load(); members != nil {
 		return members.Peers()
@@ -301,8 +299,8 @@ func (n *Node) dialPeer(ctx context.Context, network, addr string) (net.Conn, er
 	return nil, task.ErrNoPeers
 }
 
-// answerPeer answers a request of another node. The HTTP server starts after the cluster, so it may
-// not be there yet.
+// answerPeer handles an HTTP request from another node. It responds with 503 until the HTTP server, which starts after
+// the cluster, is available.
 func (n *Node) answerPeer(w http.ResponseWriter, r *http.Request) {
 	if s := n.answers.Load(); s != nil {
 		s.ServeNode(w, r)
@@ -311,9 +309,9 @@ func (n *Node) answerPeer(w http.ResponseWriter, r *http.Request) {
 	http.Error(w, "the node is starting, or serves no HTTP", http.StatusServiceUnavailable)
 }
 
-// tidy does small tasks while the node is up to date. It removes files of snapshots that were
-// fetched earlier, makes the cluster ask for tokens, and notes the log's id next to the data
-// directory. It ends the node if that directory or a part of it has vanished.
+// tidy performs periodic housekeeping. It fails the node if the data directory or part of it has vanished. While the
+// node is ready, it also removes leftover snapshot downloads, enables authentication, and records the log ID next to
+// the data directory.
 func (n *Node) tidy(context.Context) bool {
 	if err := n.present(); err != nil {
 		n.options.OnFatal(err)
@@ -327,12 +325,13 @@ func (n *Node) tidy(context.Context) bool {
 	n.warned.Do(n.logWarnings)
 	n.accessMessage = n.logAccess(n.accessMessage)
 	if err := n.dir.NoteBeside(); err != nil {
-		n.options.Logger.Debug("the log's id is not noted beside the data folder", "error", err)
+		n.options.Logger.Debug("could not record the log id next to the data directory", "error", err)
 	}
 	return true
 }
 
-// present returns a *datadir.VanishedError if the node writes to files that nobody would find again.
+// present returns a *datadir.VanishedError if the data directory or a file being written was deleted or replaced, so
+// that writes would be lost.
 func (n *Node) present() error {
 	if err := n.dir.Present(); err != nil {
 		return err
@@ -343,7 +342,8 @@ func (n *Node) present() error {
 	return nil
 }
 
-// startHTTP is the last step, because requests of clients need everything else.
+// startHTTP registers the metrics and starts the HTTP server. It runs last, because requests depend on all other
+// components.
 func (n *Node) startHTTP(context.Context) error {
 	n.register()
 	if n.options.Listener == nil {
@@ -366,7 +366,7 @@ func (n *Node) startHTTP(context.Context) error {
 // ID returns the node's id.
 func (n *Node) ID() string { return nodeid.Of(n.dir.Server()) }
 
-// Server returns the id by which the other nodes know this one.
+// Server returns this node's Raft server ID, which changes if its disk is replaced.
 func (n *Node) Server() string { return n.dir.Server() }
 
 // Cluster returns the part of the node that proposes appends, and makes reads linearizable.
@@ -375,7 +375,7 @@ func (n *Node) Cluster() *cluster.Node { return n.cluster }
 // Machine returns the state machine, from which everything is read.
 func (n *Node) Machine() *fsm.Machine { return n.machine }
 
-// Parts are parts of a running node, for tests that look inside.
+// Parts exposes the components of a running node to white-box tests.
 type Parts struct {
 	Dir       *datadir.Dir
 	Snapshots *snapshot.Store
@@ -398,8 +398,8 @@ func (n *Node) Parts() Parts {
 // Metrics returns the metrics of all parts.
 func (n *Node) Metrics() prometheus.Gatherer { return n.registry }
 
-// Drain turns /readyz red, while the node continues to serve, so that load balancers send new requests
-// to other nodes before Stop closes the port.
+// Drain makes /readyz fail while the node keeps serving, so that load balancers move traffic away before Stop closes
+// the port.
 func (n *Node) Drain() {
 	if n.server != nil {
 		n.server.Drain()
@@ -409,10 +409,10 @@ func (n *Node) Drain() {
 // Stop stops the parts in reverse order. After an error it continues with the next part.
 func (n *Node) Stop() error {
 	var errs []error
-	n.disk.StopWaiting() // waiting for free space would be useless now
+	n.disk.StopWaiting() // fail writes that are waiting for disk space, so that they cannot block shutdown
 	defer n.disk.Close()
-	// Requests that are being answered can finish, because this node is still in the cluster. Clients
-	// that are too slow are cut off.
+	// Stop HTTP first, so that in-flight requests can finish while the node is still in the cluster. Slow clients are
+	// disconnected after drainTime.
 	if n.server != nil {
 		drain, cancel := context.WithTimeout(context.Background(), drainTime)
 		defer cancel()
@@ -426,12 +426,12 @@ func (n *Node) Stop() error {
 	for _, part := range slices.Backward(n.background) {
 		part.Close()
 	}
-	// Raft can't stop while a command is being applied, which may fold a projection for hours if the node
-	// is far behind. End interrupts that.
+	// Raft cannot stop while a command is being applied, and on a lagging node that may involve building a projection
+	// for hours. End interrupts it.
 	if n.machine != nil {
 		n.machine.End()
 	}
-	// This hands leadership over, so that the others need not wait for a timeout.
+	// Close transfers leadership, so that the other nodes need not wait for an election timeout.
 	if n.cluster != nil {
 		leave, cancel := context.WithTimeout(context.Background(), leaveTime)
 		defer cancel()
@@ -439,8 +439,7 @@ func (n *Node) Stop() error {
 	}
 	n.unarchived = n.archiver.Finish()
 	errs = append(errs, n.archiver.NoteStop(n.dir), n.release())
-	// Nothing is applied any more. The last savepoint has everything, so the next start need not replay
-	// the log.
+	// Raft has stopped, so the final savepoint covers everything and the next start needs no replay.
 	if n.machine != nil {
 		errs = append(errs, n.machine.Close())
 	}
@@ -470,12 +469,12 @@ func (n *Node) acceptManifest(m *snapshot.Manifest) error {
 	return nil
 }
 
-// foldAhead computes the state of a snapshot that is being fetched.
+// foldAhead rebuilds the state of a snapshot being downloaded by applying its events locally.
 func (n *Node) foldAhead(ctx context.Context, m *snapshot.Manifest, logDir, stateDir string) (bool, error) {
 	return n.machine.FoldToSnapshot(ctx, m, logDir, stateDir)
 }
 
-// verifyActive checks the first bytes of a segment that is not sealed.
+// verifyActive verifies the first size bytes of an unsealed segment.
 func (n *Node) verifyActive(path string, size int64) error {
 	return eventlog.VerifyPrefix(n.options.FS, path, size)
 }

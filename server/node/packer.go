@@ -16,21 +16,21 @@ import (
 )
 
 const (
-	// packEvery is the pause before the node looks for another segment to pack, packRetry that after an
-	// error.
+	// packEvery is the interval between checks for segments to compress. packRetry is the delay after an error.
 	packEvery = time.Second
 	packRetry = time.Minute
 )
 
-// packer packs the sealed segments of a node, one at a time, where that frees a quarter: see
-// eventlog.Log.Pack. Then it packs those again that earlier versions have packed. Appends come first.
+// packer compresses ("packs") sealed segments in the background, one at a time, if that saves at least a quarter of
+// their size (see eventlog.Log.Pack). It then recompresses segments that earlier releases compressed. It yields to
+// appends.
 type packer struct {
 	machine *fsm.Machine
 	cluster *cluster.Node
 	room    func() space.Room
 	logger  *slog.Logger
 
-	retry time.Time // nothing is packed before; only the loop uses it
+	retry time.Time // earliest time of the next attempt after an error; owned by the loop goroutine
 	*task.Loop
 }
 
@@ -43,8 +43,8 @@ func startPacker(p *packer) *packer {
 	return p
 }
 
-// may reports whether segments may be packed now. Older programs can't read them, so each node can go back
-// to one until the cluster version forbids that.
+// may reports whether segments may be compressed now. Older releases cannot read compressed segments, so compression
+// waits until the cluster version rules out a downgrade.
 func (p *packer) may() bool {
 	if p.machine.ClusterVersion() < event.ClusterVersionPacked {
 		return false
@@ -53,7 +53,7 @@ func (p *packer) may() bool {
 	return !p.room().Full && !pausesAfterFailure && p.cluster.Ready() == nil
 }
 
-// pack packs a segment, and reports whether there may be another one.
+// pack compresses one segment and reports whether there may be more.
 func (p *packer) pack(ctx context.Context) (more bool) {
 	pace := task.YieldToAppends(p.cluster.Writes, nil)
 	name, freed, err := p.machine.Pack(ctx, pace)
@@ -64,15 +64,16 @@ func (p *packer) pack(ctx context.Context) (more bool) {
 	case name == "" && err == nil || ctx.Err() != nil:
 		return false
 	case err != nil:
-		p.logger.Warn("segment not packed", "segment", name, "error", err)
+		p.logger.Warn("could not compress a segment", "segment", name, "error", err)
 		p.retry = time.Now().Add(packRetry)
 		return false
 	}
-	p.logger.Debug("segment packed", "segment", name, "freed_bytes", freed)
+	p.logger.Debug("segment compressed", "segment", name, "freed_bytes", freed)
 	return true
 }
 
-// spare returns how many free bytes may go into faster reads. Appends stop at the reserve, so it keeps well away from that.
+// spare returns how much disk space recompression may spend to make reads faster. It leaves twice the reserve free,
+// because appends stop at the reserve.
 func spare(r space.Room) int64 {
 	if r.Reserve == 0 { // the free space is unknown
 		return math.MaxInt64
@@ -86,9 +87,9 @@ func (p *packer) collectors() []prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(value()) })
 	}
 	return []prometheus.Collector{
-		gauge("cairn_log_saved_bytes", "Bytes of the event log that take no space on the disk, because segments are packed.",
+		gauge("cairn_log_saved_bytes", "Bytes of disk space saved by compressing event log segments.",
 			func() int64 { saved, _ := p.machine.Packed(); return saved }),
-		gauge("cairn_log_unpacked_segments", "Segments of the event log that are yet to be packed, or packed again after an upgrade.",
+		gauge("cairn_log_unpacked_segments", "Event log segments waiting to be compressed, or recompressed after an upgrade.",
 			func() int64 { _, left := p.machine.Packed(); return int64(left) }),
 	}
 }

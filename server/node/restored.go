@@ -8,7 +8,8 @@ import (
 	"cairn/fsm"
 )
 
-// justRestored is membership.Config.JustRestored.
+// justRestored reports whether the log was restored from a backup and has received only system events since. It
+// implements membership.Config.JustRestored.
 func (n *Node) justRestored() (just bool, err error) {
 	if len(n.machine.Ancestors()) == 0 {
 		return false, nil

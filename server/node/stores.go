@@ -10,25 +10,25 @@ import (
 
 // Stores creates and opens the files of Raft in a data directory: raft/stable.db and raft/wal.
 type Stores interface {
-	// Build creates them, empty, in a new data directory, so that a later start can tell a lost
-	// file from a new node. The caller syncs them.
+	// Build creates empty Raft files in a new data directory, so that a later start can distinguish a lost file from a
+	// new node. The caller syncs them.
 	Build(dir string) error
-	// Open opens them. release is called after Raft has stopped. If stores is nil, package cluster
+	// Open opens the Raft stores. The caller calls release after Raft has stopped. If stores is nil, package cluster
 	// opens the files itself.
 	Open(dir string) (stores *cluster.Stores, release func() error, err error)
 }
 
-// files are raft-boltdb and raft-wal on the file system of the operating system. Package cluster
-// opens them, because it checks them first.
+// files is the default Stores: raft-boltdb and raft-wal on the operating system's file system. It leaves opening them
+// to package cluster, which checks them first.
 type files struct{}
 
 // Build creates an empty stable store and an empty log.
 func (files) Build(dir string) error { return datadir.BuildRaft(dir) }
 
-// Open returns nothing.
+// Open returns nil stores, so that package cluster opens the files itself.
 func (files) Open(string) (*cluster.Stores, func() error, error) { return nil, nil, nil }
 
-// snapshots is the snapshot store as package cluster needs it.
+// snapshots adapts snapshot.Store to storage.Snapshots.
 type snapshots struct{ *snapshot.Store }
 
 // CommandIndex returns the Raft index of the last command in a snapshot. The store has only the

@@ -6,8 +6,8 @@ import (
 	"cairn/fsm/access"
 )
 
-// logWarnings logs the stored definitions and tokens with names that can never match. New ones are refused, so once after
-// the start is enough.
+// logWarnings warns about stored projections, consumer groups and tokens that refer to names that can never match. New
+// ones are rejected, so one check after startup is enough.
 func (n *Node) logWarnings() {
 	warn := func(kind, name string, warnings []string) {
 		if len(warnings) > 0 {

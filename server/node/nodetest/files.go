@@ -17,8 +17,8 @@ import (
 	eventlog "cairn/log"
 )
 
-// Same compares the logs of two nodes, file by file, at a moment when both have applied the same events:
-// either may be ahead, because an erasure writes entries by itself.
+// Same fails the test unless both nodes have identical event log files. It first waits for equal positions, because a
+// background erasure can append entries at any time.
 func (w *Node) Same(other *Node) {
 	w.T.Helper()
 	var got, want fsm.LogFiles
@@ -48,7 +48,7 @@ func (w *Node) Read(name string) []byte {
 	return b
 }
 
-// ReadUnpacked reads a file as a node does, also if it is a packed segment.
+// ReadUnpacked returns the contents of a file, decompressing it if it is a compressed segment.
 func ReadUnpacked(path string) ([]byte, error) {
 	f, err := eventlog.Disk.Open(path)
 	if err != nil {
@@ -59,22 +59,22 @@ func ReadUnpacked(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := bytes.NewBuffer(make([]byte, 0, info.Size()+bytes.MinRead)) // the files of Raft's log are large
+	b := bytes.NewBuffer(make([]byte, 0, info.Size()+bytes.MinRead)) // preallocate, because Raft log files are large
 	_, err = b.ReadFrom(f)
 	return b.Bytes(), err
 }
 
-// Path returns where a file of the log is.
+// Path returns the path of the named event log file.
 func (w *Node) Path(name string) string {
 	w.T.Helper()
 	found, err := filepath.Glob(filepath.Join(w.Options.Dir, "logs", "main", "gen-*", "log", name))
 	if err != nil || len(found) == 0 {
-		w.T.Fatalf("%s: %s stands at %v, %v", w.Options.ID, name, found, err)
+		w.T.Fatalf("%s: looking for %s found %v, %v", w.Options.ID, name, found, err)
 	}
-	return found[len(found)-1] // the generation before may be there still
+	return found[len(found)-1] // use the newest gen-N directory, because the previous one may still exist
 }
 
-// Overwrite puts bytes over those of a file of the log, behind the node's back.
+// Overwrite writes b over the start of an event log file, bypassing the node, to simulate corruption.
 func (w *Node) Overwrite(name string, b []byte) {
 	w.T.Helper()
 	f, err := os.OpenFile(w.Path(name), os.O_WRONLY, 0)
@@ -95,7 +95,7 @@ func (w *Node) Durable() string {
 	return w.Machine().DurableSegments()[1].Name
 }
 
-// AwaitPacked waits until the node has packed all that it may, and fails if that is nothing.
+// AwaitPacked waits until the node has compressed all eligible segments. It fails the test if there are none.
 func (w *Node) AwaitPacked() {
 	w.T.Helper()
 	eventually.True(w.T, "segments to be packed", func() bool {
@@ -104,7 +104,7 @@ func (w *Node) AwaitPacked() {
 	})
 }
 
-// WantWhole checks a folder whose node is stopped.
+// WantWhole fails the test if the offline check finds a problem in a stopped node's data directory.
 func WantWhole(t *testing.T, dir string) {
 	t.Helper()
 	c, err := offline.Check(t.Context(), offline.CheckOptions{FS: vfs.Default, Dir: dir, VerifyEntry: storage.VerifyEntry})

@@ -9,14 +9,14 @@ import (
 	"testing"
 )
 
-// Messages counts what a node logs.
+// Messages is a slog.Handler that counts a node's log messages.
 type Messages struct {
 	slog.Handler
 	mu   sync.Mutex
 	seen map[string]int
 }
 
-// NewMessages shows what was logged if the test fails.
+// NewMessages returns a Messages that prints the captured log if the test fails.
 func NewMessages(t *testing.T, id string) *Messages {
 	var lines bytes.Buffer
 	m := &Messages{Handler: slog.NewTextHandler(&lines, nil), seen: map[string]int{}}
@@ -43,28 +43,28 @@ func (m *Messages) Handle(ctx context.Context, r slog.Record) error {
 	return m.Handler.Handle(ctx, r)
 }
 
-// Count returns how often a message came since the last Clear.
+// Count returns how often a message was logged since the last Clear.
 func (m *Messages) Count(message string) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.seen[message]
 }
 
-// Clear forgets the counts.
+// Clear resets the counts.
 func (m *Messages) Clear() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	clear(m.seen)
 }
 
-// Counts returns how often each message came since the last Clear.
+// Counts returns how often each message was logged since the last Clear.
 func (m *Messages) Counts() map[string]int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return maps.Clone(m.seen)
 }
 
-// Expect checks how often a message came.
+// Expect fails the test unless message was logged exactly want times.
 func (w *Node) Expect(message string, want int) {
 	w.T.Helper()
 	if got := w.Log.Count(message); got != want {
@@ -72,7 +72,8 @@ func (w *Node) Expect(message string, want int) {
 	}
 }
 
-// ExpectSome expects what comes again if another node leads meanwhile.
+// ExpectSome fails the test unless message was logged at least once. Use it for messages that a leader change can
+// repeat.
 func (w *Node) ExpectSome(message string) {
 	w.T.Helper()
 	if w.Log.Count(message) == 0 {

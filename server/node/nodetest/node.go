@@ -21,18 +21,18 @@ import (
 	"cairn/snapshot/datadir"
 )
 
-// Node is a node of a test, with all that outlives its restarts. The embedded node is nil while it is stopped.
+// Node is a test node together with the state that survives its restarts. The embedded node is nil while it is stopped.
 type Node struct {
 	*node.Node
 	T       *testing.T
-	Options node.Options // of the next start
+	Options node.Options // options for the next start
 	Log     *Messages
-	Gossip  string // the address at which others join it
+	Gossip  string // gossip address that other nodes use to join
 	url     string
 }
 
-// Start starts a node, and stops it at the end of the test. The node has small segments, and keeps next to nothing of
-// Raft's log behind a snapshot. change may be nil. join is empty for the first node of a cluster.
+// Start starts a node that stops when the test ends. The node has small segments and keeps almost no Raft entries after
+// a snapshot. change, if not nil, adjusts the options. join is empty for the first node of a cluster.
 func Start(t *testing.T, id string, change func(*node.Options), join ...string) *Node {
 	t.Helper()
 	w := &Node{T: t, Log: NewMessages(t, id), Gossip: freeport.Loopback(t)}
@@ -47,7 +47,7 @@ func Start(t *testing.T, id string, change func(*node.Options), join ...string) 
 			},
 			SegmentSize:   16 << 10,
 			TrailingBytes: 1,
-			LeaseTimeout:  time.Second, // else no leader lasts on a busy machine
+			LeaseTimeout:  time.Second, // with a shorter lease, leaders keep stepping down on a busy machine
 		},
 		OnFatal: func(err error) { t.Errorf("%s met a fatal error: %v", id, err) },
 	}
@@ -93,10 +93,10 @@ func (w *Node) Stop() {
 	w.Node = nil
 }
 
-// OnFiles has a node keep Raft's log in files, and not in memory.
+// OnFiles is an option for Start that stores the Raft log in files instead of in memory.
 func OnFiles(o *node.Options) { o.Stores = nil }
 
-// Compact takes a snapshot, behind which Raft's log goes.
+// Compact takes a snapshot and compacts the Raft log.
 func (w *Node) Compact() {
 	w.T.Helper()
 	ctx, cancel := context.WithTimeout(w.T.Context(), time.Minute)
@@ -106,7 +106,7 @@ func (w *Node) Compact() {
 	}
 }
 
-// Await waits until a node has what another one has.
+// Await waits until w is ready and has applied everything that other has applied.
 func (w *Node) Await(other *Node) {
 	w.T.Helper()
 	_, want := other.Machine().Applied()
@@ -126,9 +126,8 @@ func (w *Node) Voters() (n int) {
 	return n
 }
 
-// memStores keep what Raft needs in memory, where a log that is compacted is
-// gone at once. raft-wal answers for what it removed until its file is full, or
-// until a restart.
+// memStores keeps Raft's state in memory, where compacted entries disappear immediately. raft-wal keeps serving
+// compacted entries until their file is full or the node restarts.
 type memStores struct {
 	kept *cluster.Stores
 }
@@ -149,7 +148,8 @@ func (s memStores) Open(string) (*cluster.Stores, func() error, error) {
 	return s.kept, func() error { return nil }, nil
 }
 
-// Main is the TestMain of a package that starts nodes. Such tests mostly wait, so many of them run at once.
+// Main implements TestMain for packages that start nodes. It raises the test parallelism, because such tests mostly
+// wait.
 func Main(m *testing.M) {
 	if err := beside.Run(8); err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -25,11 +25,12 @@ import (
 // Names is a projection with a row for each person.
 const Names = `{"match":{"category":"person"},"key":"event.stream","when":{"Named":"{'name': event.data.name}"}}`
 
-// GuardedNames can't be broken, but is folded by Apply.
+// GuardedNames is Names with a guard that the tests never violate. The guard makes the projection update synchronously
+// in Apply.
 const GuardedNames = `{"match":{"category":"person"},"key":"event.stream","when":{"Named":"{'name': event.data.name}"},
  "guards":{"Named":[{"rule":"event.data.name != ''","message":"a person has a name"}]}}`
 
-// Name appends an event about each of some people.
+// Name appends a tagged Named event containing secret to the stream of each given person.
 func (w *Node) Name(secret string, tag string, people ...int) {
 	w.T.Helper()
 	for _, n := range people {
@@ -56,7 +57,7 @@ func (w *Node) Erase(tag string) api.Erasure {
 	return e
 }
 
-// AwaitGone waits until all nodes say that nothing is left.
+// AwaitGone waits until all nodes report the erasure as complete, and verifies the signed statement.
 func (w *Node) AwaitGone(id string, nodes int) {
 	w.T.Helper()
 	var e api.Erasure
@@ -74,7 +75,7 @@ func (w *Node) AwaitGone(id string, nodes int) {
 		w.T.Fatal(err)
 	}
 	for _, n := range e.Nodes {
-		if n.Archive != nil { // it has a line of its own
+		if n.Archive != nil { // the signed statement has an extra line for each archived log
 			nodes += 1 + len(n.Archive.EarlierLogs())
 		}
 	}
@@ -96,7 +97,7 @@ func (w *Node) key() string {
 	return all.Keys[at].Key
 }
 
-// Delete deletes streams together.
+// Delete deletes the given streams in one deletion.
 func (w *Node) Delete(streams ...string) {
 	w.T.Helper()
 	var targets []removal.DeleteTarget
@@ -134,7 +135,7 @@ func (w *Node) AwaitRemoved() {
 	})
 }
 
-// ExpectRows looks at the rows of people whose streams are deleted, and of one whose stream is not.
+// ExpectRows checks that the test projections have a row for the stream left and none for the deleted streams.
 func (w *Node) ExpectRows(left string, deleted ...string) {
 	w.T.Helper()
 	_, position := w.Machine().Applied()
@@ -151,7 +152,7 @@ func (w *Node) ExpectRows(left string, deleted ...string) {
 	}
 }
 
-// ExpectNowhere looks for a text in every file below a folder. Files may come and go meanwhile.
+// ExpectNowhere fails the test if any file under dir contains secret. It tolerates files that are deleted concurrently.
 func ExpectNowhere(t *testing.T, dir, secret string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -172,8 +173,7 @@ func ExpectNowhere(t *testing.T, dir, secret string) {
 	}
 }
 
-// ExpectNoTrace looks for a text in all that the files of a stopped node have, also where they
-// are compressed.
+// ExpectNoTrace fails the test if a stopped node's files contain secret, even in compressed form.
 func ExpectNoTrace(t *testing.T, dir, secret string) {
 	t.Helper()
 	err := traces.Files(dir, func(path string, b []byte) {

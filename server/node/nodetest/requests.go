@@ -18,9 +18,9 @@ import (
 	"cairn/server/node"
 )
 
-// Ask sends a request to the API of a node and decodes the response into v, unless that is nil or the
-// response is a problem. For a while it repeats what failed, as the leader may change on a busy machine: an append is
-// made once.
+// Ask sends an API request to a node and decodes a successful response into v, unless v is nil. It retries 503 and 504
+// responses for a minute, because the leader can change on a busy machine. An idempotency key prevents duplicate
+// appends.
 func Ask(t testing.TB, n *node.Node, method, path, body string, v any) (status int) {
 	t.Helper()
 	key := event.NewID()
@@ -43,16 +43,16 @@ func Ask(t testing.TB, n *node.Node, method, path, body string, v any) (status i
 	return w.Code
 }
 
-// Ask is the function Ask for this node.
+// Ask calls the package-level Ask on this node.
 func (w *Node) Ask(t testing.TB, method, path, body string, v any) (status int) {
 	t.Helper()
 	return Ask(t, w.Node, method, path, body, v)
 }
 
-// URL is where a node serves clients.
+// URL returns the node's client URL.
 func (w *Node) URL() string { return w.url }
 
-// Get asks a node, from a position on if that is not empty.
+// Get sends a GET request. If after is not empty, it requests server-sent events following that Last-Event-ID.
 func (w *Node) Get(path, after string) (status int, body string) {
 	w.T.Helper()
 	req, err := http.NewRequestWithContext(w.T.Context(), http.MethodGet, w.URL()+path, nil)
@@ -75,7 +75,8 @@ func (w *Node) Get(path, after string) (status int, body string) {
 	return resp.StatusCode, string(b)
 }
 
-// Append appends events of about 300 bytes in all, ten at a time, and tries until it succeeds.
+// Append appends the given number of events, about 300 bytes each, in batches of ten. It retries until they are
+// accepted.
 func (w *Node) Append(events int) {
 	w.T.Helper()
 	for range events / 10 {
@@ -93,7 +94,7 @@ func (w *Node) Append(events int) {
 	}
 }
 
-// Propose appends one event and returns its outcome once there is one.
+// Propose appends one event, retrying until it is accepted or rejected, and returns the outcome.
 func (w *Node) Propose(stream, typ string, amount int) event.Outcome {
 	a := &event.Append{Events: []event.Event{{Stream: stream, Type: typ, ID: event.NewID(), IDChosen: true, Data: fmt.Appendf(nil, `{"amount":%d}`, amount)}}}
 	for w.T.Context().Err() == nil {
@@ -123,7 +124,7 @@ func (w *Node) Define(name, definition string) {
 	})
 }
 
-// Ended waits until a timer has ended.
+// Ended waits until a timer (scheduled append) is no longer pending, and returns it.
 func (w *Node) Ended(id string) (timer api.Timer) {
 	w.T.Helper()
 	for timer.State == "" || timer.State == api.TimerWaiting {
@@ -135,7 +136,7 @@ func (w *Node) Ended(id string) (timer api.Timer) {
 	return timer
 }
 
-// AwaitStatus waits until a part of the status has a text.
+// AwaitStatus waits until the cluster status field selected by part contains text.
 func (w *Node) AwaitStatus(text string, part func(api.Cluster) string) {
 	w.T.Helper()
 	eventually.True(w.T, "the status to say: "+text, func() bool {
@@ -144,5 +145,5 @@ func (w *Node) AwaitStatus(text string, part func(api.Cluster) string) {
 	})
 }
 
-// ReasonOf is the part of the status that says why a node is not ready.
+// ReasonOf selects the Reason field of the cluster status, for use with AwaitStatus.
 func ReasonOf(s api.Cluster) string { return s.Reason }

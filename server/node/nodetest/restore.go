@@ -21,7 +21,7 @@ import (
 	"cairn/server/node"
 )
 
-// Save backs a node up into a folder of its own.
+// Save backs the node up into a new temporary directory.
 func (w *Node) Save() (dir string, saved *backup.Summary) {
 	w.T.Helper()
 	files, err := client.NewFiles(w.URL(), nil)
@@ -36,13 +36,13 @@ func (w *Node) Save() (dir string, saved *backup.Summary) {
 	return dir, saved
 }
 
-// Restore makes a node of a backup and starts it.
+// Restore restores a backup into a new data directory and starts a node on it.
 func Restore(t *testing.T, id, from string) (*Node, *backup.Restored) {
 	t.Helper()
 	return RestoreTo(t, id, from, 0)
 }
 
-// RestoreTo is Restore up to a position; 0 = all.
+// RestoreTo is like Restore, but restores only up to position. Zero restores everything.
 func RestoreTo(t *testing.T, id, from string, position uint64) (*Node, *backup.Restored) {
 	t.Helper()
 	data := filepath.Join(t.TempDir(), "data")
@@ -61,7 +61,7 @@ func RestoreTo(t *testing.T, id, from string, position uint64) (*Node, *backup.R
 	return w, made
 }
 
-// Archiving has a node keep the archive in a directory.
+// Archiving returns an option for Start that archives the log to dir.
 func Archiving(dir string) func(*node.Options) {
 	return func(o *node.Options) { o.Archive, o.ArchiveEvery = dir, 20*time.Millisecond }
 }
@@ -78,7 +78,8 @@ func (w *Node) AwaitArchive() api.Cluster {
 	return s
 }
 
-// AwaitState waits until an archive has a complete state from after all removals, and returns it.
+// AwaitState waits until the archive has a complete state snapshot taken after all erasures and deletions, and returns
+// it.
 func (w *Node) AwaitState(dir string) (s *archive.State) {
 	w.T.Helper()
 	eventually.True(w.T, "a state in the archive", func() bool {
@@ -87,12 +88,13 @@ func (w *Node) AwaitState(dir string) (s *archive.State) {
 			s, err = d.State()
 		}
 		through, _ := w.Machine().Removable()
-		return err == nil && s != nil && s.Wiped >= max(through, w.Machine().Erasures().Newest()) // an erasure may not be released yet
+		return err == nil && s != nil && s.Wiped >= max(through, w.Machine().Erasures().Newest()) // Removable may not include the newest erasure yet
 	})
 	return s
 }
 
-// RestoreChecked restores an archive without starting the node. Its state and its rows must be those that the log gives.
+// RestoreChecked restores an archive without starting a node, and verifies that the restored state and read models
+// match the event log.
 func RestoreChecked(t *testing.T, from string, o backup.RestoreOptions) (data string, made *backup.Restored) {
 	t.Helper()
 	var err error
@@ -109,7 +111,8 @@ func RestoreChecked(t *testing.T, from string, o backup.RestoreOptions) (data st
 	return o.Data, made
 }
 
-// StoredRows counts the records of projections with a text in the state of a node that has never started.
+// StoredRows counts the projection records that contain text, in a restored data directory whose node has never
+// started.
 func StoredRows(t *testing.T, data, text string) (n int) {
 	t.Helper()
 	x, _, err := index.Open(index.Options{FS: vfs.Default, Dir: filepath.Join(data, "logs", "main", "gen-000001", "state"), ReadOnly: true})
