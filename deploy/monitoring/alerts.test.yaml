@@ -1,5 +1,5 @@
-# When each alert fires, and when not. 'promtool test rules alerts.test.yaml' lets the time pass.
-# 1x9 is ten times 1, 5-1x9 counts down from 5, _x9 is nothing: Prometheus could not ask the node.
+# Unit tests for alerts.yaml. Run them with 'promtool test rules alerts.test.yaml'.
+# 1x9 is ten times 1, 5-1x9 counts down from 5, and _x9 is a gap in which scrapes failed.
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
 
@@ -82,8 +82,8 @@ tests:
         exp_samples: [{labels: '{alertname="CairnMemberAway"}', value: 1}, {labels: '{alertname="CairnNextFailureStops"}', value: 1}]
       - {expr: 'ALERTS{alertname="CairnMemberAway"}', eval_time: 25m, exp_samples: []} # it is back
 
-  # 1 leads, and from minute 10 on Prometheus can't ask it: its certificate has expired. 2 hears of it.
-  - name: the leader can't be asked
+  # 1 leads, and from minute 10 on Prometheus cannot scrape it, because its certificate has expired. 2 still follows it.
+  - name: the leader cannot be scraped
     interval: 1m
     input_series:
       - {series: 'up{job="a",instance="1"}', values: '1x9 0x60'}
@@ -232,7 +232,7 @@ tests:
       - {expr: 'ALERTS', eval_time: 55m, exp_samples: []}
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 110m, exp_samples: [{labels: '{alertname="CairnArchiveFails"}', value: 1}]}
 
-  - name: one node is slow for a minute, and another for good
+  - name: one node is slow for a minute, and another permanently
     interval: 1m
     input_series:
       - {series: 'cairn_leader{job="a",instance="1"}', values: '1x60'}

@@ -1,10 +1,10 @@
-# Alerts for Prometheus: name this file under rule_files. Each cluster has to be scraped as a job of its own.
+# Prometheus alerting rules. List this file under rule_files, and scrape each cluster as a separate job.
 # `make generate` writes docs/watch.md from the descriptions.
 groups:
   - name: cairn
     rules:
-      # Only the leader reports figures of the members. While no leader can be asked, these keep its last
-      # figures, so that an alert survives a change of the leader.
+      # Only the leader exports per-member metrics. These rules keep the last values while no leader can be
+      # scraped, so that alerts keep firing across a leader change.
       - record: cairn:member_alive
         expr: max by (job, member) (cairn_member_alive) or (cairn:member_alive unless on (job) cairn_member_alive)
       - record: cairn:member_lag_events
@@ -19,10 +19,10 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Nothing can be written, because no node leads. Start the nodes that are down.
+          summary: "The cluster has no leader, so appends fail. Start the nodes that are down."
           description: >-
-            Appends are refused because most voters are down or not connected, or else Prometheus reaches no node. Start the nodes
-            that `cairn cluster status` names as dead. If their disks are lost for good, see docs/recovery.md#lost-the-majority.
+            A majority of the voters is down or partitioned, or Prometheus cannot reach any node. Start the nodes that `cairn
+            cluster status` reports as dead. If their disks are permanently lost, see docs/recovery.md#lost-the-majority.
           runbook: docs/watch.md#cairnnoleader
 
       - alert: CairnTwoLeaders
@@ -30,11 +30,11 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: Two clusters are in job {{ $labels.job }}. Either scrape each as a job of its own, or nodes that lost their data have begun a new log.
+          summary: "Job {{ $labels.job }} has two leaders. Either it scrapes two clusters, or nodes that lost their data have formed a new cluster."
           description: >-
-            If these are two clusters, scrape each as a job of its own. Otherwise nodes that lost their data have begun a new log.
-            `cairn cluster status --pin --node ADDRESS` shows the log of each node. Start those of the new log empty, as in
-            docs/recovery.md#lost-a-disk.
+            If these are two clusters, scrape each as a separate job. Otherwise nodes that lost their data have created a new log.
+            `cairn cluster status --pin --node ADDRESS` shows each node's log ID. Restart the nodes of the new log with empty data
+            directories, as in docs/recovery.md#lost-a-disk.
           runbook: docs/watch.md#cairntwoleaders
 
       - alert: CairnNextFailureStops
@@ -42,9 +42,9 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: When one more node fails, nothing can be written. Bring back those that are away, free space on full disks, or add a node.
+          summary: "One more node failure will lose the quorum and stop appends. Start the nodes that are down, free disk space, or add a node."
           description: >-
-            `cairn cluster status` names the node that is down or has a full disk. Start it, free some space, or add a node as in
+            `cairn cluster status` shows which node is down or has a full disk. Start it, free some space, or add a node as in
             docs/deploy.md#more-nodes-or-fewer.
           runbook: docs/watch.md#cairnnextfailurestops
 
@@ -53,9 +53,9 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.member }} is away. Start it again, or remove it if it is gone for good."
+          summary: "{{ $labels.member }} is unreachable. Restart it, or remove it if it is permanently gone."
           description: >-
-            Start the node again. If its disk is lost, see docs/recovery.md#lost-a-disk.
+            Restart the node. If its disk is lost, see docs/recovery.md#lost-a-disk.
           runbook: docs/watch.md#cairnmemberaway
 
       - alert: CairnMemberBehind
@@ -63,10 +63,10 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.member }} is {{ $value }} events behind and does not catch up. Look at its disk and its log."
+          summary: "{{ $labels.member }} is {{ $value }} events behind and is not catching up. Check its disk and its log output."
           description: >-
-            If `cairn_catch_up_missing_bytes` is above 0, the node is copying data, so wait. Otherwise its disk or network is too
-            slow. Compare its `cairn_raft_log_write_seconds` with that of the other nodes.
+            If `cairn_catch_up_missing_bytes` is above 0, the node is downloading a snapshot, so wait. Otherwise its disk or
+            network is too slow. Compare its `cairn_raft_log_write_seconds` with that of the other nodes.
           runbook: docs/watch.md#cairnmemberbehind
 
       - alert: CairnNotScraped
@@ -74,10 +74,10 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Prometheus gets no metrics from {{ $labels.instance }}. Start the node, or renew its certificate or Prometheus' token."
+          summary: "Prometheus cannot scrape {{ $labels.instance }}. Start the node, or renew its certificate or the Prometheus token."
           description: >-
-            The node is down, or its certificate or the token of Prometheus has expired. The page Targets of Prometheus says
-            which.
+            The node is down, or its certificate or the Prometheus token has expired. The Targets page in Prometheus shows the
+            error.
           runbook: docs/watch.md#cairnnotscraped
 
       - alert: CairnAppendsRefused
@@ -86,11 +86,11 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: "Appends fail for a reason that is the cluster's: {{ $labels.outcome }}."
+          summary: "Appends are failing with a server-side error: {{ $labels.outcome }}."
           description: >-
             For `disk-full`, free some space. For `no-leader`, `timeout` and `outcome-unknown`, check the nodes and the network
-            between them. For `overloaded`, use fewer clients at once, larger batches or faster disks. For `corrupt` and
-            `internal`, read the node's log.
+            between them. For `overloaded`, use fewer concurrent clients, larger batches or faster disks. For `corrupt` and
+            `internal`, read the node's log output.
           runbook: docs/watch.md#cairnappendsrefused
 
       - alert: CairnSlow
@@ -98,10 +98,10 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "At {{ $labels.instance }} more than one {{ $labels.kind }} in a hundred waits over half a second for the cluster. See 'cairn top'."
+          summary: "On {{ $labels.instance }}, more than 1% of {{ $labels.kind }} requests wait over 500 ms for the cluster. See 'cairn top'."
           description: >-
-            `cairn top` shows whether a token or a projection keeps the cluster busy. The node's lines `slow request` say where
-            the time goes. See docs/performance.md#a-slow-node.
+            `cairn top` shows whether a token or a projection is causing the load. The node's `slow request` log messages include
+            a timing breakdown. See docs/performance.md#a-slow-node.
           runbook: docs/watch.md#cairnslow
 
       - alert: CairnRowsStopped
@@ -110,39 +110,39 @@ groups:
         annotations:
           summary: "{{ $value }} rows of projection {{ $labels.projection }} stopped because an expression failed for an event. Correct the definition."
           description: >-
-            An expression failed for an event. `cairn projection status NAME` names rows and reasons. Until you correct the
-            definition, guards refuse further events for these rows. See docs/projections.md#when-something-fails.
+            An expression failed for an event. `cairn projection status NAME` lists the rows and errors. Until you correct the
+            definition, guards reject further events for these rows. See docs/projections.md#when-something-fails.
           runbook: docs/watch.md#cairnrowsstopped
 
       - alert: CairnRowsLarge
         expr: max by (job, projection) (cairn_projection_large_rows{state="live"}) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} rows of projection {{ $labels.projection }} have more than 48 KiB. At 64 KiB a row stops, or guards refuse its events."
+          summary: "{{ $value }} rows of projection {{ $labels.projection }} exceed 48 KiB. At 64 KiB a row stops updating, or guards reject its events."
           description: >-
-            Keep less in a row, or end rows that are no longer needed. This finds the large ones: `cairn projection rows NAME -o
-            json | jq -r 'select((.state | tostring | length) > 48000) | .key'`
+            Store less in each row, or delete rows that are no longer needed. To list the large rows, run `cairn projection rows
+            NAME -o json | jq -r 'select((.state | tostring | length) > 48000) | .key'`
           runbook: docs/watch.md#cairnrowslarge
 
       - alert: CairnProjectionBlocked
         expr: max by (job, projection) (cairn_projection_blocked_position) > 0
         labels: {severity: warning}
         annotations:
-          summary: The new definition of projection {{ $labels.projection }} does not go live because of one event. The old one stays in use. See 'cairn projection status {{ $labels.projection }}'.
+          summary: "An event blocks the new definition of projection {{ $labels.projection }}, so the old one stays active. See 'cairn projection status {{ $labels.projection }}'."
           description: >-
-            The new definition can't compute the `key` of one event, so its guards would refuse every append. `cairn projection
-            status NAME` names the event. Change the definition, or apply the old one again.
+            The new definition cannot compute the `key` of one event, so its guards would reject every append. `cairn projection
+            status NAME` shows the event. Change the definition, or apply the old one again.
           runbook: docs/watch.md#cairnprojectionblocked
 
       - alert: CairnEventsParked
         expr: max by (job, group) (cairn_group_events{state="parked"}) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} events of group {{ $labels.group }} wait for a person, because no worker could handle them. See 'cairn group parked {{ $labels.group }}'."
+          summary: "{{ $value }} events of consumer group {{ $labels.group }} are parked (dead-lettered) and need manual intervention. See 'cairn group parked {{ $labels.group }}'."
           description: >-
-            `cairn group parked NAME` says why no worker could handle an event. Correct the cause and type `cairn group retry NAME
-            --all`, or give the event up with `cairn group drop NAME POSITION`. Until then the next events of its key wait, unless
-            the group has `on_failure: skip`.
+            `cairn group parked NAME` shows why each event failed. Fix the cause and run `cairn group retry NAME --all`, or
+            discard the event with `cairn group drop NAME POSITION`. Until then, later events with the same key are blocked,
+            unless the group has `on_failure: skip`.
           runbook: docs/watch.md#cairneventsparked
 
       - alert: CairnWorkLate
@@ -150,10 +150,10 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "An event of group {{ $labels.group }} has waited for more than an hour. Start more workers, or look at what they log."
+          summary: "An event of consumer group {{ $labels.group }} has been pending for more than an hour. Start more workers, or check their logs."
           description: >-
-            Workers are down, too few, or fail again and again. `cairn group show NAME` says which. A paused group is late, too,
-            and so is a new one that begins with old events.
+            Workers are down, too few, or failing repeatedly. `cairn group show NAME` shows which. The alert also fires for a
+            paused group, and for a new group that starts with old events.
           runbook: docs/watch.md#cairnworklate
 
       - alert: CairnWorkHeld
@@ -161,13 +161,13 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Since the restore or recovery no group hands out events, and no timer fires. Run 'cairn resume' when they should.
+          summary: "Consumer groups and timers have been paused since a restore or recovery. Run 'cairn resume' to restart them."
           description: >-
-            After a restore or a recovery, groups and timers are paused, so that a copy for tests writes to nobody. If customers
-            use this cluster, type `cairn resume`.
+            After a restore or recovery, consumer groups and timers are paused, so that a test copy causes no external side
+            effects. If this is your production cluster, run `cairn resume`.
           runbook: docs/watch.md#cairnworkheld
 
-      # A node that can't be asked keeps its alerts: each has the last figure of a day, or of longer.
+      # Alerts that use last_over_time keep firing while a node cannot be scraped, for a day or longer.
       - alert: CairnDiskFillsUp
         expr: >-
           (predict_linear(cairn_disk_free_bytes[6h], 3 * 86400) < last_over_time(cairn_disk_reserve_bytes[1d])
@@ -175,16 +175,16 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full within three days. Make it larger."
+          summary: "The disk of {{ $labels.instance }} will be full within three days. Enlarge it."
           description: >-
-            Enlarge the disk, or delete streams that nobody needs any more, as in docs/deletion.md.
+            Enlarge the disk, or delete streams that are no longer needed, as in docs/deletion.md.
           runbook: docs/watch.md#cairndiskfillsup
 
       - alert: CairnDiskFull
         expr: cairn_disk_free_bytes < cairn_disk_reserve_bytes
         labels: {severity: critical}
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full. Free some space: when most voters have none, appends are refused."
+          summary: "The disk of {{ $labels.instance }} is full. Free some space: appends are rejected unless a quorum of voters has space."
           description: >-
             Free some space, or enlarge the disk. See docs/recovery.md#a-disk-is-full.
           runbook: docs/watch.md#cairndiskfull
@@ -193,20 +193,20 @@ groups:
         expr: increase(cairn_scrub_damaged_segments_total[1d]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} gave back other bytes than were written. Replace it."
+          summary: "{{ $labels.instance }} found corrupt data on its disk. Replace the disk."
           description: >-
-            If `cairn_scrub_repaired_segments_total` rose too, the node has replaced the damaged file. Otherwise its log names the
-            file, and `cairn repair` fetches it. Then replace the disk, as in docs/recovery.md#lost-a-disk.
+            If `cairn_scrub_repaired_segments_total` also increased, the node has replaced the corrupt file. Otherwise its log
+            output names the file, and `cairn repair` fetches it. Then replace the disk, as in docs/recovery.md#lost-a-disk.
           runbook: docs/watch.md#cairndamage
 
       - alert: CairnNodesDiffer
         expr: max by (job) (max_over_time(cairn_tree_differing_nodes[1h])) > 0
         labels: {severity: warning}
         annotations:
-          summary: A node had other events or rows than the others. It fetches everything anew; find out why.
+          summary: "A node's events or read models diverged from the other nodes. It downloads all data again; investigate the cause."
           description: >-
-            A disk was changed or rolled back, or has failed silently. The node that differs names the position in its log, and
-            copies everything from the others. See docs/recovery.md#damaged-data.
+            A disk was modified or rolled back, or has failed silently. The diverged node logs the position and downloads all data
+            from the other nodes. See docs/recovery.md#damaged-data.
           runbook: docs/watch.md#cairnnodesdiffer
 
       - alert: CairnBackupOld
@@ -214,10 +214,10 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: No backup was completed in the last 36 hours. Run 'cairn backup' and see what it says.
+          summary: "No backup has completed in the last 36 hours. Run 'cairn backup' and check its output."
           description: >-
-            With an archive, `cairn cluster status` says what is wrong. Otherwise run `cairn backup` by hand. Backups of stopped
-            nodes don't count.
+            If you use an archive, `cairn cluster status` shows the problem. Otherwise run `cairn backup` manually. Backups of
+            stopped nodes are not counted.
           runbook: docs/watch.md#cairnbackupold
 
       - alert: CairnArchiveBehind
@@ -225,10 +225,10 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: The events of the last minutes can't be restored from the archive. 'cairn cluster status' says why.
+          summary: "The archive is missing the events of the last few minutes. 'cairn cluster status' shows the cause."
           description: >-
-            No node has brought the archive up to date for five minutes, so newer events are only on the nodes. `cairn cluster status`
-            says why. The alert also fires while a new archive is filled.
+            No node has updated the archive for five minutes, so newer events exist only on the nodes. `cairn cluster status`
+            shows the cause. The alert also fires during the initial upload to a new archive.
           runbook: docs/watch.md#cairnarchivebehind
 
       - alert: CairnArchiveFails
@@ -236,10 +236,10 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} can't store the log in the archive. 'cairn cluster status' says why."
+          summary: "{{ $labels.instance }} cannot write to the archive. 'cairn cluster status' shows the cause."
           description: >-
-            `cairn cluster status` says why the node can't store the log. The rest is stored later. If
-            `cairn_backup_timestamp_seconds` is new on another node, that one has taken over.
+            `cairn cluster status` shows why the node cannot write to the archive. The missing events are uploaded once it can. If
+            `cairn_backup_timestamp_seconds` is recent on another node, that node has taken over.
           runbook: docs/watch.md#cairnarchivefails
 
       - alert: CairnClockOff
@@ -247,20 +247,20 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The clock of {{ $labels.instance }} is off by {{ $value }} s. Mend its time synchronisation."
+          summary: "The clock of {{ $labels.instance }} is off by {{ $value }} s. Fix its time synchronisation."
           description: >-
-            Repair the time synchronisation of the machine. If most clocks were ahead, new events get times in the future for a
-            while. Until that is over, the work of a crashed worker may wait twice as long.
+            Fix the machine's time synchronisation. If a majority of the clocks were ahead, new events get future timestamps for a
+            while. During that time, redelivering a crashed worker's events may take twice as long.
           runbook: docs/watch.md#cairnclockoff
 
       - alert: CairnCertificateExpires
         expr: last_over_time(cairn_certificate_expiry_timestamp_seconds[14d]) - time() < 14 * 86400 and on (job, instance) up
         labels: {severity: warning}
         annotations:
-          summary: "Clients or other nodes won't trust {{ $labels.instance }} in two weeks, or don't already. Renew its certificate."
+          summary: "A certificate of {{ $labels.instance }} expires within two weeks, or has expired. Renew it."
           description: >-
-            Replace the files of `-tls-cert` and `-tls-key`, or of `-node-cert` and `-node-key`. The node loads them while it
-            runs. Nodes with expired certificates lose each other one by one, and then the majority.
+            Replace the `-tls-cert` and `-tls-key` files, or the `-node-cert` and `-node-key` files. The node reloads them without
+            a restart. Nodes with expired certificates cannot reconnect to each other, and eventually lose the quorum.
           runbook: docs/watch.md#cairncertificateexpires
 
       - alert: CairnTokenExpires
@@ -269,8 +269,9 @@ groups:
           < clamp_max(max by (job, token) (cairn_token_expiry_timestamp_seconds - cairn_token_created_timestamp_seconds) / 5, 14 * 86400)
         labels: {severity: warning}
         annotations:
-          summary: "Token {{ $labels.token }} expires soon, or has just expired. Give its program a new one, and revoke it."
+          summary: "Token {{ $labels.token }} expires soon, or has just expired. Give its application a new token, and revoke the old one."
           description: >-
-            This comes two weeks before, or in the last fifth of a short life. Tokens for less than a day are left out. `cairn token
-            list` says when. Prometheus sees tokens only if its own has the right `metrics` or `admin`.
+            The alert fires two weeks before expiry, or in the last fifth of a short-lived token's lifetime. It ignores tokens
+            valid for less than a day. `cairn token list` shows the expiry times. Prometheus sees tokens only if its own token has
+            the `metrics` or `admin` permission.
           runbook: docs/watch.md#cairntokenexpires
