@@ -1,37 +1,38 @@
 package api
 
-// DeletionPlan is what the deletion of a stream would do.
+// DeletionPlan is the result of a dry run of a stream deletion.
 type DeletionPlan struct {
 	Stream  string   `json:"stream" api:"StreamName"`
-	Version uint64   `json:"version"`           // Version of the stream; 0 = all of it is deleted already.
-	Events  uint64   `json:"events"`            // How many events it would delete.
-	Bytes   int64    `json:"bytes" api:"min=0"` // Size of their data and meta.
-	Keeping []string `json:"keeping,omitempty"` // Projections with rows that keep what they have counted of the events.
-	Ending  []string `json:"ending,omitempty"`  // Projections in which the row of the stream ends.
-	Groups  []string `json:"groups,omitempty"`  // Groups that still have one of the events to do. No worker gets it any more.
+	Version uint64   `json:"version"`           // Current stream version. 0 if the whole stream is already deleted.
+	Events  uint64   `json:"events"`            // Number of events that would be deleted.
+	Bytes   int64    `json:"bytes" api:"min=0"` // Total size of the events' data and metadata.
+	Keeping []string `json:"keeping,omitempty"` // Projections whose rows keep the effects of the deleted events.
+	Ending  []string `json:"ending,omitempty"`  // Projections in which the stream's row would be deleted.
+	Groups  []string `json:"groups,omitempty"`  // Consumer groups that have yet to process some of the events, which would not be delivered.
 
-	Processes *NeedingProcesses `json:"processes,omitzero"` // Left out if no process needs the events.
+	Processes *NeedingProcesses `json:"processes,omitzero"` // Workflows that depend on the events. Omitted if there are none.
 }
 
-// Deletion is what was deleted of a stream.
+// Deletion is the result of deleting or truncating a stream.
 type Deletion struct {
 	Stream string `json:"stream" api:"StreamName"`
-	Events uint64 `json:"events"`         // How many events this request deleted; 0 = they were deleted already.
-	First  uint64 `json:"first,omitzero"` // The version with which the stream begins now. It is not there if the stream has no event.
+	Events uint64 `json:"events"`         // Number of events that this request deleted. 0 if they were already deleted.
+	First  uint64 `json:"first,omitzero"` // Oldest remaining version of the stream. Omitted if no events remain.
 }
 
-// NeedingProcesses are processes that have not ended, and need something that a deletion or an erasure would remove.
+// NeedingProcesses is a summary of the unfinished workflow instances (processes) that depend on data that a deletion or
+// erasure would remove.
 type NeedingProcesses struct {
 	Count int              `json:"count" api:"min=1"`
-	First []NeedingProcess `json:"first,omitempty"` // Up to 20 of them. Left out if the caller may not read the events.
+	First []NeedingProcess `json:"first,omitempty"` // Up to 20 of the instances. Omitted if the caller may not read the events.
 }
 
-// NeedingProcess is one such process.
+// NeedingProcess is a workflow instance that depends on data that a deletion or erasure would remove.
 type NeedingProcess struct {
-	Name    string `json:"name"`    // Of its definition.
-	Process string `json:"process"` // Its tag.
-	// It loses events of its stream, the event with which it began, or events that it can hear. It is woken afterwards, and parked if
-	// it can't go on without them. If all of its stream is deleted, it has ended.
+	Name    string `json:"name"`    // Name of the workflow definition.
+	Process string `json:"process"` // Tag that identifies the instance.
+	// The instance would lose events of its own stream, its starting event, or events that it subscribes to. It is then
+	// woken, and parked if it cannot continue without them. Deleting its whole stream ends it.
 	Events bool `json:"events,omitzero"`
-	Timer  bool `json:"timer,omitzero"` // It loses the timer of its wait, whose time is then never up.
+	Timer  bool `json:"timer,omitzero"` // The instance would lose the timer of its current wait, which would then never time out.
 }

@@ -1,8 +1,8 @@
 package api
 
-// Name is a type, tag or category that events have.
+// Name is an event type, tag or category that occurs in the log.
 type Name struct {
 	Name     string `json:"name"`
 	Events   uint64 `json:"events"`
-	Position uint64 `json:"position"` // of the newest of them
+	Position uint64 `json:"position"` // Position of the newest event with this name.
 }

@@ -6,27 +6,28 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// ProcessDefinition says which events begin and wake processes.
+// ProcessDefinition is the definition of a durable workflow (process): which events start and wake its instances.
 type ProcessDefinition struct {
-	Key    string   `json:"key"`             // What their tags begin with: `order` for `order:71`.
-	Begins string   `json:"begins"`          // The type of the event that begins a process.
-	Hears  []string `json:"hears,omitempty"` // The types of the events that a process can wait for.
+	Key    string   `json:"key"`             // Tag prefix that correlates events with instances: `order` for `order:71`.
+	Begins string   `json:"begins"`          // Event type that starts an instance.
+	Hears  []string `json:"hears,omitempty"` // Event types that an instance subscribes to and can wait for.
 }
 
-// ProcessReport is what the function of a process came to. It has one of the members from `opens` on.
+// ProcessReport is a worker's report of the point that a workflow function has reached. It has exactly one of `opens`,
+// `starts`, `did`, `waits`, `reaches`, `restarts`, `fails` and `ends`.
 type ProcessReport struct {
-	Begins   string    `json:"begins"`          // As in the definition.
-	Hears    []string  `json:"hears,omitempty"` // As in the definition.
-	Worker   string    `json:"worker"`          // A random text, which stays the same until the worker ends.
-	Position uint64    `json:"position"`        // Of the delivered event.
-	Fence    uint64    `json:"fence"`           // Of the delivery.
-	Attempt  uint32    `json:"attempt"`         // Of the delivery.
-	Last     uint64    `json:"last,omitzero"`   // As in the last reply.
-	Left     []uint64  `json:"left,omitempty"`  // `at` of each outcome in `past` to which the function has not come.
-	At       uint64    `json:"at,omitzero"`     // Of the last outcome that the function got and that has one.
-	Now      time.Time `json:"now,omitzero"`    // `time` of the last outcome that the function got, or that of `begun`.
+	Begins   string    `json:"begins"`          // Starting event type, from the worker's definition.
+	Hears    []string  `json:"hears,omitempty"` // Subscribed event types, from the worker's definition.
+	Worker   string    `json:"worker"`          // Random ID that is constant for the lifetime of the worker.
+	Position uint64    `json:"position"`        // Position of the delivered event.
+	Fence    uint64    `json:"fence"`           // Fencing token of the delivery.
+	Attempt  uint32    `json:"attempt"`         // Attempt number of the delivery.
+	Last     uint64    `json:"last,omitzero"`   // Value of `last` in the node's previous reply.
+	Left     []uint64  `json:"left,omitempty"`  // Positions (`at`) of the stored outcomes that the replay has not reached yet.
+	At       uint64    `json:"at,omitzero"`     // Position (`at`) of the last stored outcome that the function received.
+	Now      time.Time `json:"now,omitzero"`    // Time of the last outcome that the function received, or of the starting event.
 
-	Opens    bool            `json:"opens,omitzero"` // The function is about to run.
+	Opens    bool            `json:"opens,omitzero"` // The worker is about to run the workflow function and requests its history.
 	Starts   *ProcessStep    `json:"starts,omitzero"`
 	Did      *ProcessStep    `json:"did,omitzero"`
 	Waits    *ProcessWait    `json:"waits,omitzero"`
@@ -36,86 +37,87 @@ type ProcessReport struct {
 	Ends     *ProcessEnd     `json:"ends,omitzero"`
 }
 
-// ProcessStep is a step that is about to be done, or what came of it.
+// ProcessStep is a workflow step that is about to run, or its outcome.
 type ProcessStep struct {
 	Type   string `json:"type"`
-	N      uint32 `json:"n"`               // How many steps of this type the function came to before.
-	Once   bool   `json:"once,omitzero"`   // It must not be done twice.
-	Undoes bool   `json:"undoes,omitzero"` // It is done because the function has failed.
+	N      uint32 `json:"n"`               // Number of earlier steps of this type in the workflow.
+	Once   bool   `json:"once,omitzero"`   // The step must run at most once.
+	Undoes bool   `json:"undoes,omitzero"` // The step is a compensation, run because the workflow has failed.
 
-	Data       jsontext.Value   `json:"data,omitzero"`       // What it returned.
-	Also       []jsontext.Value `json:"also,omitempty"`      // Events for other streams, as in an append.
-	Failure    *string          `json:"failure,omitzero"`    // Why it has failed for good.
-	Unstorable *string          `json:"unstorable,omitzero"` // Why what it returned has no JSON form.
-	Error      *string          `json:"error,omitzero"`      // Another error of a step that must not be done twice.
-	Again      bool             `json:"again,omitzero"`      // That error says that the step has not happened.
+	Data       jsontext.Value   `json:"data,omitzero"`       // Result of the step.
+	Also       []jsontext.Value `json:"also,omitempty"`      // Events to append to other streams atomically with the result.
+	Failure    *string          `json:"failure,omitzero"`    // Message of a non-retryable failure.
+	Unstorable *string          `json:"unstorable,omitzero"` // Why the result cannot be stored, for example because it has no JSON encoding.
+	Error      *string          `json:"error,omitzero"`      // Message of any other error from an at-most-once step.
+	Again      bool             `json:"again,omitzero"`      // The error guarantees that the step had no effect, so it may be retried.
 }
 
-// ProcessWait is a wait for events, for a row, or only for time.
+// ProcessWait is a workflow's wait for an event, for a projection row, or for a time.
 type ProcessWait struct {
-	For   []string    `json:"for,omitempty"`  // Types of events.
-	Limit string      `json:"limit,omitzero"` // A duration, which may be negative, or a date. Left out: there is none.
+	For   []string    `json:"for,omitempty"`  // Event types to wait for.
+	Limit string      `json:"limit,omitzero"` // Timeout, as a duration (which may be negative) or a date. Omit to wait indefinitely.
 	Row   *ProcessRow `json:"row,omitzero"`
-	Name  string      `json:"name,omitzero"` // By which the nodes know the wait after a deploy. Left out: they go by its place, its types and its limit.
+	Name  string      `json:"name,omitzero"` // Identifies the wait across deployments. Without it, nodes match by order, types and timeout.
 }
 
-// ProcessRow is a row that has to fulfil a condition.
+// ProcessRow is a projection row and the condition that a workflow waits for it to satisfy.
 type ProcessRow struct {
 	Projection string `json:"projection"`
 	Key        string `json:"key"`
 	Where      string `json:"where"` // An expression over `key` and `state`, such as `state.left > 0`.
 }
 
-// ProcessChange is a place where the function asks whether a change of the program is in force.
+// ProcessChange is a version check, with which a workflow asks whether a named code change applies at this point in its
+// history.
 type ProcessChange struct {
 	Name string `json:"name"`
-	N    uint32 `json:"n"` // How often the function has asked for this name before.
+	N    uint32 `json:"n"` // Number of earlier checks with this name in the workflow.
 }
 
-// ProcessRestart has the function begin anew.
+// ProcessRestart is a request to restart a workflow with an empty step history (continue-as-new).
 type ProcessRestart struct {
-	State jsontext.Value `json:"state,omitzero"` // The data of `begun` from then on.
+	State jsontext.Value `json:"state,omitzero"` // State to carry over, which becomes the data of `begun`.
 }
 
-// ProcessFailure says that the function has failed, before anything is undone.
+// ProcessFailure is a report that a workflow has failed, sent before its compensations run.
 type ProcessFailure struct {
-	Undo []string `json:"undo,omitempty"` // The types of the steps that undo others.
+	Undo []string `json:"undo,omitempty"` // Event types of the compensation steps.
 }
 
-// ProcessEnd is the end of a process.
+// ProcessEnd is a report that a workflow instance has finished.
 type ProcessEnd struct {
 	Failure *string `json:"failure,omitzero"`
 }
 
-// ProcessReply says how the function of a process goes on.
+// ProcessReply is the node's response to a report, which tells the worker how to continue the workflow.
 type ProcessReply struct {
-	Last    uint64            `json:"last"`           // For the next report.
-	Ahead   bool              `json:"ahead,omitzero"` // The next step needs no report `starts`, unless it must not be done twice.
+	Last    uint64            `json:"last"`           // Value to send as `last` in the next report.
+	Ahead   bool              `json:"ahead,omitzero"` // The worker may skip the `starts` report for the next step, unless it is at-most-once.
 	Begun   jsontext.Value    `json:"begun,omitzero" api:"Event"`
-	Past    []ProcessOutcome  `json:"past,omitempty"`    // In the order of the log.
-	Changes map[string]uint32 `json:"changes,omitempty"` // From which call on each change of the program is in force.
+	Past    []ProcessOutcome  `json:"past,omitempty"`    // Stored outcomes of earlier steps and waits, in log order.
+	Changes map[string]uint32 `json:"changes,omitempty"` // For each named code change, the first check (`n`) to which it applies.
 	Outcome *ProcessOutcome   `json:"outcome,omitzero"`
 	Leave   *ProcessLeave     `json:"leave,omitzero"`
 }
 
-// ProcessOutcome is what a step or a wait returns. The time of a wait was up if it has neither `event` nor `row`.
+// ProcessOutcome is the result of a workflow step or wait. A wait with neither `event` nor `row` has timed out.
 type ProcessOutcome struct {
-	At   uint64    `json:"at,omitzero"` // The position of its event. Left out if it needs none.
+	At   uint64    `json:"at,omitzero"` // Position of the event that stores the outcome. Omitted if none is needed.
 	Time time.Time `json:"time"`
 
-	Step    string         `json:"step,omitzero"` // The type of a step.
+	Step    string         `json:"step,omitzero"` // For a step, its event type.
 	N       uint32         `json:"n,omitzero"`
 	Data    jsontext.Value `json:"data,omitzero"`
 	Failure *string        `json:"failure,omitzero"`
 
-	For   []string       `json:"for,omitempty"`  // As the wait had it. Without `step`, `for` and `limit`, only the node knows what the outcome fits.
-	Limit string         `json:"limit,omitzero"` // As the wait had it.
-	Name  string         `json:"name,omitzero"`  // As the wait had it.
+	For   []string       `json:"for,omitempty"`  // Event types of the wait. Without `step`, `for` and `limit`, only the node can match the outcome.
+	Limit string         `json:"limit,omitzero"` // Timeout of the wait.
+	Name  string         `json:"name,omitzero"`  // Name of the wait.
 	Event jsontext.Value `json:"event,omitzero" api:"Event"`
-	Row   jsontext.Value `json:"row,omitzero"` // The state of the row.
+	Row   jsontext.Value `json:"row,omitzero"` // State of the projection row that satisfied the wait.
 }
 
-// These are the ways to leave the function of a process.
+// These are the values of ProcessLeave.How.
 const (
 	LeaveDone    = "done"
 	LeaveSettled = "settled"
@@ -124,15 +126,16 @@ const (
 	LeaveUndo    = "undo"
 )
 
-// ProcessLeave has a worker leave the function.
+// ProcessLeave is an instruction to the worker to stop executing the workflow function.
 type ProcessLeave struct {
-	// `settled`: the node has settled the delivery. `undo`: the function has failed with `reason`. The others are results for the delivery.
+	// `settled`: the node has already acknowledged the delivery. `undo`: fail the workflow with `reason` and run its
+	// compensations. For the other values, settle the delivery with that result.
 	How    string `json:"how" api:"enum=done|settled|retry|park|undo"`
-	In     string `json:"in,omitzero"` // Of `retry`: a duration.
+	In     string `json:"in,omitzero"` // For `retry`: the delay before redelivery.
 	Reason string `json:"reason,omitzero"`
 }
 
-// These are what a person can tell a process. Each is the end of a route.
+// These are the operator commands for a workflow instance. Each is the last path segment of its route.
 const (
 	CommandCancel = "cancel"
 	CommandEnd    = "end"
@@ -140,7 +143,7 @@ const (
 	CommandRetry  = "retry"
 )
 
-// These are the states of a process.
+// These are the states of a workflow instance.
 const (
 	ProcessNotBegun    = "not-begun"
 	ProcessRunning     = "running"
@@ -151,33 +154,33 @@ const (
 	ProcessEnded       = "ended"
 )
 
-// ProcessCommand is what a person tells a process.
+// ProcessCommand is an operator's command to a workflow instance.
 type ProcessCommand struct {
-	Process string         `json:"process"`           // Its tag, such as `order:71`.
-	ID      string         `json:"id,omitzero"`       // A random text. A command that is sent again with it counts once.
-	Reason  string         `json:"reason,omitzero"`   // Why it is cancelled or ended. A cancellation needs one.
-	Result  jsontext.Value `json:"result,omitzero"`   // Of `retry`: the step that nobody knows about has happened, with this result.
-	NotDone bool           `json:"not_done,omitzero"` // Of `retry`: that step has not happened.
+	Process string         `json:"process"`           // Tag that identifies the instance, such as `order:71`.
+	ID      string         `json:"id,omitzero"`       // Idempotency key. A command that is resent with the same ID takes effect once.
+	Reason  string         `json:"reason,omitzero"`   // Reason for `cancel` (required) or `end` (optional).
+	Result  jsontext.Value `json:"result,omitzero"`   // For `retry`: declares that the step with an unknown outcome succeeded, with this result.
+	NotDone bool           `json:"not_done,omitzero"` // For `retry`: declares that the step with an unknown outcome did not happen.
 }
 
-// ProcessAnswer says what follows from a command.
+// ProcessAnswer is the response to a workflow command.
 type ProcessAnswer struct {
-	Process string `json:"process"` // Its tag.
-	// In which the command found it.
+	Process string `json:"process"` // Tag that identifies the instance.
+	// State of the instance when the command arrived.
 	State string `json:"state" api:"enum=not-begun|running|retrying|sleeping|needs-person|undoing|ended"`
-	Done  string `json:"done"` // What was done and what will happen, for people. The text follows the tag.
+	Done  string `json:"done"` // Human-readable description of the command's effect, worded to follow the tag in a sentence.
 }
 
-// ProcessCancellation is that of a process which has not ended yet.
+// ProcessCancellation is the cancellation of a workflow instance that has not finished yet.
 type ProcessCancellation struct {
-	Process string `json:"process"` // Its tag.
-	// In which it is now.
+	Process string `json:"process"` // Tag that identifies the instance.
+	// Current state of the instance.
 	State  string    `json:"state" api:"enum=not-begun|running|retrying|sleeping|needs-person|undoing"`
 	Reason string    `json:"reason"`
-	Time   time.Time `json:"time"` // When it was cancelled.
+	Time   time.Time `json:"time"` // When the instance was cancelled.
 }
 
-// ProcessCancellations are those that workers have yet to carry out.
+// ProcessCancellations is the list of cancellations that workers have not completed yet.
 type ProcessCancellations struct {
 	Cancellations []ProcessCancellation `json:"cancellations"` // Ordered by tag.
 }

@@ -8,94 +8,97 @@ import (
 type Defined struct {
 	Generation uint64 `json:"generation" api:"Generation"`
 	State      string `json:"state" api:"enum=building|live"`
-	Changed    bool   `json:"-"` // false = the projection had this definition already
+	Changed    bool   `json:"-"` // false if the projection already had this definition
 }
 
-// Trial is how a new definition did with events that are there.
+// Trial is the result of testing a new projection definition against existing events.
 type Trial struct {
-	Tried    int         `json:"tried"`                           // Events that it has rules for and was tried with.
-	Failed   int         `json:"failed"`                          // Of them, those that it can't fold, or not ask its guards about.
-	Failures []FailedRow `json:"failures,omitempty" api:"max=10"` // The first that fail, one of each row.
-	Examples []string    `json:"examples,omitempty"`              // Examples of schemas that it can't fold, so it could fold no such event.
-	Deleted  uint64      `json:"deleted,omitzero" api:"min=1"`    // How many deleted events its rows lack, at most.
+	Tried    int         `json:"tried"`                           // Number of matching events that were tested.
+	Failed   int         `json:"failed"`                          // Number of tested events that could not be applied or checked by guards.
+	Failures []FailedRow `json:"failures,omitempty" api:"max=10"` // The first failures, at most one per row.
+	Examples []string    `json:"examples,omitempty"`              // Schema examples that cannot be applied, so events like them would fail too.
+	Deleted  uint64      `json:"deleted,omitzero" api:"min=1"`    // Upper bound on the number of deleted events that the rows would not reflect.
 }
 
-// Attempt is what a definition makes of events that are there.
+// Attempt is the result of a dry run of a projection definition over existing events.
 type Attempt struct {
-	More bool `json:"more"` // There are more rows.
+	More bool `json:"more"` // The dry run produced more rows than were returned.
 	Trial
-	Refusal  string         `json:"refusal,omitzero"`                       // Why it would be refused if it were defined now, without `force`.
-	Refusals []GuardRefusal `json:"refusals,omitempty" api:"inline max=10"` // The newest events that its guards would refuse.
-	Through  uint64         `json:"through"`                                // Position up to which it was tried. The rows are as of there.
-	Complete bool           `json:"complete"`                               // That was the end of the log.
+	Refusal  string         `json:"refusal,omitzero"`                       // Why the definition would be rejected without `force`.
+	Refusals []GuardRefusal `json:"refusals,omitempty" api:"inline max=10"` // The newest events that its guards would reject.
+	Through  uint64         `json:"through"`                                // Position that the dry run reached, and as of which the rows are valid.
+	Complete bool           `json:"complete"`                               // The dry run reached the end of the log.
 }
 
-// GuardRefusal is an event that a guard would refuse if it were appended again.
+// GuardRefusal is an existing event that a guard would reject if it were appended again.
 type GuardRefusal struct {
 	Stream   string `json:"stream" api:"StreamName"`
 	Position uint64 `json:"position" api:"Position"`
 	Reason   string `json:"reason"`
 }
 
-// Projection is a generation of a projection, as the answering node has it: the live one, or the first one while it is built.
+// Projection is the status of one generation (build) of a projection on the responding node: the live generation, or
+// the first one while it is still being built.
 type Projection struct {
 	Name       string      `json:"name" api:"ProjectionName"`
 	Generation uint64      `json:"generation" api:"Generation"`
-	State      string      `json:"state" api:"enum=building|live"` // `live`: rows can be read, and guards hold.
-	Guarding   bool        `json:"guarding"`                       // It has guards.
-	Since      uint64      `json:"since" api:"min=1 optional"`     // The position from which it is live; left out while it is not.
-	Position   uint64      `json:"position"`                       // This node has folded all up to here.
-	Head       uint64      `json:"head"`                           // This node has applied all up to here.
-	Progress   float64     `json:"progress"`                       // From 0 to 1.
+	State      string      `json:"state" api:"enum=building|live"` // `live`: rows can be read and guards are enforced.
+	Guarding   bool        `json:"guarding"`                       // The projection has guards (invariants enforced at append time).
+	Since      uint64      `json:"since" api:"min=1 optional"`     // Position at which this generation went live. Omitted until then.
+	Position   uint64      `json:"position"`                       // Position up to which the projection has processed events on this node.
+	Head       uint64      `json:"head"`                           // Position up to which this node has applied the log.
+	Progress   float64     `json:"progress"`                       // Build progress, from 0 to 1.
 	Rows       RowCounts   `json:"rows" api:"inline optional"`
 	Failures   []FailedRow `json:"failures" api:"max=10 optional"` // Some of the failed rows.
-	// That of its expressions: 1 calculates in doubles, 2 in decimals, and 3 treats members of null like missing ones where access
-	// is optional. A definition that is applied again without a change goes over to the newest.
+	// Version of the expression engine: 1 calculates in doubles, 2 in decimals, and 3 also treats optional access to a
+	// field of null as a missing field. Reapplying an unchanged definition upgrades it to the latest engine.
 	Engine     int            `json:"engine,omitzero" api:"min=1"`
 	Definition jsontext.Value `json:"definition" api:"Definition"`
 	Next       *Projection    `json:"next,omitzero"`
-	// The event that keeps this generation from going live: it may belong to any row, so the guards would refuse every append.
-	// Change the definition so that the event has a key, or null.
+	// The event that prevents this generation from going live. Its key cannot be computed, so it could belong to any
+	// row and the guards would have to reject every append. Change the definition so that the event's key is valid or
+	// null.
 	Blocked *BlockingEvent `json:"blocked,omitzero" api:"inline"`
-	// A later definition that is not in force: it was blocked, and an erasure or a schema could not wait for it. Correct it and define it
-	// again, or define the present one again to remove this.
+	// A newer definition that was withdrawn, because it was blocked and an erasure or schema change could not wait for
+	// it. Correct and reapply it, or reapply the active definition to clear this field.
 	Withdrawn *WithdrawnDefinition `json:"withdrawn,omitzero" api:"inline"`
-	// A sentence for each name in the definition that can never match, or that looks like a pattern. Left out if there is none.
+	// One warning for each name in the definition that can never match or that looks like a pattern. Omitted if there
+	// are none.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// WithdrawnDefinition is a definition that is not in force. It was blocked, and an erasure or a schema could not wait
-// for it. Correct the definition and define it again, or define the one in force again to remove this.
+// WithdrawnDefinition is a projection definition that was withdrawn, because it could not go live and an erasure or
+// schema change could not wait for it. Correct and reapply it, or reapply the active definition to clear the notice.
 type WithdrawnDefinition struct {
 	Generation uint64 `json:"generation" api:"Position"`
 	BlockedBy  uint64 `json:"blocked_by" api:"Position"`
 }
 
-// BlockingEvent says which event keeps a generation of a projection from going live, and why. Change the
-// definition so that the event has a key.
+// BlockingEvent is the event that prevents a generation (build) of a projection from going live. Change the definition
+// so that the event's key can be computed.
 type BlockingEvent struct {
 	Position uint64 `json:"position" api:"Position"`
 	Reason   string `json:"reason"`
 }
 
-// These are the states of a generation of a projection.
+// These are the states of a generation (build) of a projection.
 const (
 	StateBuilding = "building"
 	StateLive     = "live"
 )
 
-// RowCounts has the numbers of a projection's rows.
+// RowCounts holds the failure counts of a projection.
 type RowCounts struct {
-	Failed uint64 `json:"failed"` // Rows that stopped, and events that belong to no known row. Counted up to 1,000.
-	// Of them, events that belong to no known row: their key or parts can't be calculated.
+	Failed uint64 `json:"failed"` // Number of failed rows plus events that could not be assigned to a row. Capped at 1,000.
+	// The part of `failed` that counts events whose row key or `parts` could not be computed.
 	Unkeyed uint64 `json:"unkeyed,omitzero" api:"min=1"`
 }
 
-// FailedRow is a row that stopped at an event that could not be folded into it.
+// FailedRow is a projection row that is no longer updated because an event could not be applied to it.
 //
 //api:name=RowFailure
 type FailedRow struct {
 	Key      string `json:"key" api:"max=512"` // The key of the row, empty if the event has none.
 	Position uint64 `json:"position" api:"Position"`
-	Reason   string `json:"reason"` // Why the event there can't be folded.
+	Reason   string `json:"reason"` // Why the event at `position` could not be applied.
 }

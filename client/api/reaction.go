@@ -6,7 +6,8 @@ import (
 	"encoding/binary"
 )
 
-// DerivedID is client.ReactionID for the event with this stream and id. Nodes make the same ids for the steps of processes.
+// DerivedID implements client.ReactionID for the event with the given stream and ID. Nodes use it to derive the same
+// IDs for workflow steps.
 func DerivedID(stream, id, name string, n uint64) string {
 	var b []byte
 	for _, s := range []string{stream, id, name} {

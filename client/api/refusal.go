@@ -2,16 +2,16 @@ package api
 
 import "time"
 
-// Refusal is an append that a node refused, without its data.
+// Refusal is a record of an append that a node rejected. It does not include event data.
 type Refusal struct {
 	Time       time.Time `json:"time"`
-	Code       string    `json:"code"` // of the problem
+	Code       string    `json:"code"` // Error code of the rejection.
 	Status     int       `json:"status"`
-	By         string    `json:"by,omitzero"`         // name of the token; "" = the cluster required none
-	Streams    []string  `json:"streams"`             // up to 10, as are the types
-	Types      []string  `json:"types"`               // of the events
-	Events     int       `json:"events"`              // how many the append had
-	Projection string    `json:"projection,omitzero"` // that refused it
-	Message    string    `json:"message,omitzero"`    // which condition, guard or schema it was
-	Node       string    `json:"node,omitzero"`       // id of the node, if all were asked
+	By         string    `json:"by,omitzero"`         // Name of the token. Omitted if authentication was disabled.
+	Streams    []string  `json:"streams"`             // Up to 10 streams of the append.
+	Types      []string  `json:"types"`               // Up to 10 event types of the append.
+	Events     int       `json:"events"`              // Number of events in the append.
+	Projection string    `json:"projection,omitzero"` // Projection that rejected the append, if any.
+	Message    string    `json:"message,omitzero"`    // Identifies the condition, guard or schema that failed.
+	Node       string    `json:"node,omitzero"`       // ID of the rejecting node, if all nodes were queried.
 }

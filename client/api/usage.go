@@ -1,44 +1,44 @@
 package api
 
-// Usage says what tokens and projections cost.
+// Usage is a report of resource consumption by token and by projection.
 type Usage struct {
-	Seconds     float64           `json:"seconds"`          // How long the nodes were watched.
-	Nodes       []string          `json:"nodes"`            // Ids of the nodes that the figures are from.
-	Missing     []string          `json:"missing,omitzero"` // Nodes that didn't answer, or that run an older program.
-	Tokens      []TokenUsage      `json:"tokens"`           // The busiest first.
-	Projections []ProjectionUsage `json:"projections"`      // The most costly first.
+	Seconds     float64           `json:"seconds"`          // Length of the sampling period.
+	Nodes       []string          `json:"nodes"`            // IDs of the nodes that were sampled.
+	Missing     []string          `json:"missing,omitzero"` // Nodes that did not respond or that run an older release.
+	Tokens      []TokenUsage      `json:"tokens"`           // Usage by token, busiest first.
+	Projections []ProjectionUsage `json:"projections"`      // Usage by projection, most expensive first.
 }
 
-// TokenUsage is what the nodes together do for the tokens of one name.
+// TokenUsage is the usage of one token name, summed over all nodes.
 type TokenUsage struct {
-	Name          string `json:"name"`            // `(none)` stands for requests without a valid token.
-	Rate          uint32 `json:"rate,omitzero"`   // Its limit on each node; 0 = it has none.
-	Paused        bool   `json:"paused,omitzero"` // It is paused.
-	Subscriptions int64  `json:"subscriptions"`   // That are open now.
-	PerSecond     Used   `json:"per_second"`      // While the nodes were watched.
-	Total         Used   `json:"total"`           // Since each node started.
+	Name          string `json:"name"`            // Token name, or `(none)` for requests without a valid token.
+	Rate          uint32 `json:"rate,omitzero"`   // Rate limit per node. Omitted if there is none.
+	Paused        bool   `json:"paused,omitzero"` // The token is paused.
+	Subscriptions int64  `json:"subscriptions"`   // Number of open subscriptions.
+	PerSecond     Used   `json:"per_second"`      // Rates during the sampling period.
+	Total         Used   `json:"total"`           // Totals since each node started.
 }
 
-// Used is how much a token has used.
+// Used is a set of usage counters for a token.
 type Used struct {
-	Requests float64 `json:"requests"` // Each line with an append or a read counts as one.
-	Appended float64 `json:"appended"` // Events.
-	Read     float64 `json:"read"`     // Events that were sent to readers, subscribers and workers.
-	Received float64 `json:"received"` // Bytes of the bodies of requests.
-	Sent     float64 `json:"sent"`     // Bytes of the bodies of responses.
-	Limited  float64 `json:"limited"`  // Requests that were refused because of its rate, or because it is paused.
-	Refused  float64 `json:"refused"`  // Requests that got another problem.
+	Requests float64 `json:"requests"` // Number of requests. Each append or read in an NDJSON stream counts as one.
+	Appended float64 `json:"appended"` // Number of events appended.
+	Read     float64 `json:"read"`     // Number of events sent to readers, subscribers and workers.
+	Received float64 `json:"received"` // Bytes received in request bodies.
+	Sent     float64 `json:"sent"`     // Bytes sent in response bodies.
+	Limited  float64 `json:"limited"`  // Requests rejected because the token was rate-limited or paused.
+	Refused  float64 `json:"refused"`  // Requests that failed with any other error.
 }
 
-// ProjectionUsage is how long a projection keeps the node busy on which it takes longest. Every node folds all events.
+// ProjectionUsage is a projection's processing time on the node where it is highest. Every node processes all events.
 type ProjectionUsage struct {
 	Name      string `json:"name"`
-	PerSecond Spent  `json:"per_second"` // While the nodes were watched: 1 is all of the time.
-	Total     Spent  `json:"total"`      // Since the node started.
+	PerSecond Spent  `json:"per_second"` // Fraction of the sampling period, where 1 means constantly busy.
+	Total     Spent  `json:"total"`      // Total since the node started.
 }
 
-// Spent is the time that a projection has taken, in seconds.
+// Spent is a projection's processing time in seconds.
 type Spent struct {
-	Folding float64 `json:"folding"` // Beside the appends. Other projections wait meanwhile.
-	Guards  float64 `json:"guards"`  // In guards and their rows. All appends of the cluster wait meanwhile.
+	Folding float64 `json:"folding"` // Time spent applying events in the background, which delays other projections.
+	Guards  float64 `json:"guards"`  // Time spent checking guards and updating their rows, which delays all appends.
 }
