@@ -1,5 +1,6 @@
-// Package caught runs a program's functions on the goroutines of the client. The program can't recover from a panic there, so the
-// panic would end it. Packages client and process call it, from any goroutine.
+// Package caught recovers from panics in application callbacks that run on the client's goroutines. The application
+// cannot recover there itself, so a panic would otherwise crash it. Packages client and process use it, and it is safe
+// for concurrent use.
 package caught
 
 import (
@@ -11,14 +12,14 @@ import (
 	"strings"
 )
 
-// ErrExited is the outcome of a function that has ended its goroutine.
+// ErrExited is the outcome of a function that called runtime.Goexit.
 var ErrExited = errors.New("the function was ended by runtime.Goexit, for example by a test that failed")
 
-// Run calls f, and then done with its outcome: what it has returned, an error that describes its panic, or ErrExited. After
-// ErrExited the goroutine ends.
+// Run calls f and then passes its outcome to done: the returned error, an error that describes a panic, or ErrExited.
+// After ErrExited, the goroutine exits.
 //
-// The stack of a panic goes to standard error, as with net/http. The error doesn't wrap the value of the panic, because a
-// panic must not pass for a decision such as client.Park.
+// As in net/http, a panic's stack trace is written to standard error. The error does not wrap the panic value, so that
+// a panic cannot be mistaken for a deliberate result such as client.Park.
 func Run(f func() error, done func(error)) {
 	err := ErrExited
 	defer func() {
@@ -31,7 +32,8 @@ func Run(f func() error, done func(error)) {
 	err = f()
 }
 
-// place returns where the panic has happened, such as " at /src/order.go:31". Only the deferred function of Run may call it.
+// place returns the source location of the current panic, such as " at /src/order.go:31". Only Run's deferred function
+// may call it.
 func place() string {
 	var callers [32]uintptr
 	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers[:])])
