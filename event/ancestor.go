@@ -7,21 +7,20 @@ import (
 	"slices"
 )
 
-// Ancestor is a log that another log continues.
+// Ancestor is an earlier log from which a log descends through a restore or recovery.
 type Ancestor struct {
 	Log      string `json:"log"`
-	Position uint64 `json:"position"` // up to here both have the same events
+	Position uint64 `json:"position"` // last position up to which both logs are identical
 }
 
-// History is a log with the logs that it continues. Two histories tell which positions mean the same
-// event in both.
+// History is a log ID together with the log's ancestors. Comparing two histories shows which positions refer to the
+// same event in both logs.
 type History struct {
 	Log       string     `json:"log,omitempty"`
 	Ancestors []Ancestor `json:"ancestors,omitempty"`
 }
 
-// Common returns the last position up to which both logs have the same events; 0 = they have none in
-// common.
+// Common returns the last position up to which both logs are identical, or zero if they are unrelated.
 func (h History) Common(other History) (position uint64) {
 	for _, a := range h.logs() {
 		for _, b := range other.logs() {
@@ -33,16 +32,15 @@ func (h History) Common(other History) (position uint64) {
 	return position
 }
 
-// logs returns the log and its ancestors, each with the last position that the log has of it.
+// logs returns the ancestors and the log itself, each with the last position that it shares with this log.
 func (h History) logs() []Ancestor {
 	return append(slices.Clip(h.Ancestors), Ancestor{Log: h.Log, Position: math.MaxUint64})
 }
 
-// Ancestors returns the logs that a log continues, oldest first. events are those of its stream
-// '$log', in order.
+// Ancestors computes a log's ancestors, oldest first, from the events of its $log stream, which must be in order.
 func Ancestors(events []Event) ([]Ancestor, error) {
 	var list []Ancestor
-	named := "" // the log that the previous events belong to
+	named := "" // ID of the log that the preceding events belong to
 	for i := range events {
 		switch e := &events[i]; e.Type {
 		case TypeLogCreated:
@@ -59,8 +57,8 @@ func Ancestors(events []Event) ([]Ancestor, error) {
 			for j := range list {
 				list[j].Position = min(list[j].Position, restored.Position)
 			}
-			// A backup may be restored only up to a position before its own log's event of this
-			// kind. Then that log's id is only in From.
+			// A point-in-time restore may stop before the source log's own log-restored event. The source log's ID then
+			// appears only in From.
 			for _, log := range []string{named, restored.From} {
 				if log != "" && !slices.ContainsFunc(list, func(a Ancestor) bool { return a.Log == log }) {
 					list = append(list, Ancestor{Log: log, Position: restored.Position})

@@ -1,13 +1,13 @@
 package event
 
 const (
-	// TypeBackupMade in StreamLog says that there is a backup of everything that was acknowledged before it. From
-	// ClusterVersionBackupMade on.
+	// TypeBackupMade, in StreamLog, records that a backup contains everything acknowledged before it. It requires
+	// ClusterVersionBackupMade.
 	TypeBackupMade = "backup-made"
 
-	// ClusterVersionBackupMade adds the events that tell of backups.
+	// ClusterVersionBackupMade adds the system event that records a completed backup.
 	ClusterVersionBackupMade = 5
 )
 
-// BackupMade has nothing but the time of its event.
+// BackupMade is the payload of a TypeBackupMade event. It is empty, because only the event's time matters.
 type BackupMade struct{}

@@ -21,11 +21,11 @@ func appendTexts(dst []byte, texts []string) []byte {
 	return dst
 }
 
-// reader reads values from b, one after the other. After the first value that is missing or
-// malformed, bad is set and all reads return zero values. So a decoder checks once, at its end.
+// reader decodes binary values from b sequentially. Errors are sticky: the first missing or malformed value sets bad,
+// and later reads return zero values, so a decoder needs to check only once at the end.
 type reader struct {
 	b   []byte
-	s   string // b as a string, whose memory texts share; "" = each text is a new string
+	s   string // b as a string, which decoded strings alias; if empty, they are copied instead
 	at  int
 	bad bool
 }
@@ -64,7 +64,7 @@ func (r *reader) uvarint() uint64 {
 		return 0
 	}
 	v, n := binary.Uvarint(r.b[r.at:])
-	if n <= 0 || n > 1 && r.b[r.at+n-1] == 0 { // cut short, over 64 bits, or not the shortest form
+	if n <= 0 || n > 1 && r.b[r.at+n-1] == 0 { // truncated, over 64 bits, or not minimally encoded
 		r.bad = true
 		return 0
 	}
@@ -72,7 +72,8 @@ func (r *reader) uvarint() uint64 {
 	return v
 }
 
-// count reads the number of values that follow, each of at least size bytes.
+// count reads an element count, and rejects it if the remaining input is too short for that many elements of at least
+// size bytes.
 func (r *reader) count(size int) int {
 	n := r.uvarint()
 	if r.bad || n > uint64(len(r.b)-r.at)/uint64(size) {

@@ -2,45 +2,47 @@ package event
 
 import "slices"
 
-// ConditionKind says what a Condition requires. Its numbers are part of the entry format.
+// ConditionKind specifies what a Condition requires. Its values are part of the Raft entry format.
 type ConditionKind uint8
 
 const (
-	// StreamAtVersion holds when Stream has exactly Version events.
+	// StreamAtVersion requires that Stream is exactly at Version, the expected version of optimistic concurrency
+	// control.
 	StreamAtVersion ConditionKind = 1
-	// StreamExists holds when Stream has at least one event.
+	// StreamExists requires that Stream has at least one event.
 	StreamExists ConditionKind = 2
-	// StreamMissing holds when Stream has no event.
+	// StreamMissing requires that Stream has no events.
 	StreamMissing ConditionKind = 3
-	// NoMatch holds when Query matches no event after position After. This is a dynamic consistency
-	// boundary (https://dcb.events).
+	// NoMatch requires that no event after position After matches Query. This implements a dynamic consistency boundary
+	// (DCB, https://dcb.events).
 	NoMatch ConditionKind = 4
 )
 
-// Condition must hold for an append to be accepted. The state machine decides it, in log order.
+// Condition is a precondition that must be met for an append to be accepted. The state machine evaluates conditions in
+// log order.
 type Condition struct {
 	Kind    ConditionKind
-	Stream  string // for the first three kinds
-	Version uint64 // for StreamAtVersion
-	Query   Query  // for NoMatch, as is After
+	Stream  string // for StreamAtVersion, StreamExists and StreamMissing
+	Version uint64 // expected version, for StreamAtVersion
+	Query   Query  // for NoMatch, together with After
 	After   uint64
-	// Log is the id of the log that Version or After is from; "" = the present one. It is checked
-	// before the append is proposed, and is not part of the proposal.
+	// Log is the ID of the log that Version or After was read from; empty means the current log. It is checked before
+	// the append is proposed to Raft, and is not replicated.
 	Log string
 }
 
-// Query matches an event that one of its items matches. Without items it matches every event. It
-// never matches events of the store's own streams.
+// Query selects events by type and tags. An event matches if it matches any of Items, or if Items is empty. System
+// events never match.
 //
-// Category and Streams limit it to the events of that category, and to those of any of the streams. Who may read these
-// may use the query. In conditions from ClusterVersionNamedStreams on.
+// Category and Streams restrict the query to one category and to any of the listed streams. A token then needs read
+// permission only for those. Using them in a condition requires ClusterVersionNamedStreams.
 type Query struct {
 	Items    []QueryItem
-	Category string   // "" = all
-	Streams  []string // nil = all
+	Category string   // empty matches any category
+	Streams  []string // nil matches any stream
 }
 
-// IsZero reports whether q asks for nothing, and so matches every event.
+// IsZero reports whether q has no criteria, and so matches every non-system event.
 func (q Query) IsZero() bool { return len(q.Items) == 0 && !q.NamesStreams() }
 
 // NamesStreams reports whether q is limited to a category or to streams.

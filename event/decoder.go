@@ -23,14 +23,14 @@ func (d *Decoder) Text(to *string) error {
 	return nil
 }
 
-// Texts reads an array of at most that many strings. The limit is on their number, because even
-// empty strings take memory.
+// Texts reads an array of strings, and returns a *TooLargeError if it has more than most elements. The count is limited
+// because even empty strings use memory.
 func (d *Decoder) Texts(to *[]string, most int) error {
 	*to = nil
 	n := 0
 	err := d.Array("must be an array of strings", func() error {
 		if n++; n > most {
-			return d.dec.SkipValue() // is only counted
+			return d.dec.SkipValue() // elements over the limit are only counted
 		}
 		var s string
 		if err := d.Text(&s); err != nil {
@@ -62,8 +62,8 @@ func (d *Decoder) CountTexts() (n int, err error) {
 	}
 }
 
-// Array reads an array. It calls element for each element, which must read it from d. If the next
-// value is not an array, otherwise is the error.
+// Array reads an array, calling element once per element to consume it from d. If the next value is not an array, it
+// returns an error with the message otherwise.
 func (d *Decoder) Array(otherwise string, element func() error) error {
 	if d.dec.PeekKind() != '[' {
 		return d.wrongKind(otherwise)
@@ -80,10 +80,10 @@ func (d *Decoder) Array(otherwise string, element func() error) error {
 	return err
 }
 
-// Uint64 reads a whole number, 0 or more.
+// Uint64 reads a non-negative integer.
 func (d *Decoder) Uint64(to *uint64) error { return d.uint(to, 64) }
 
-// Uint32 reads a whole number from 0 to 2^32-1.
+// Uint32 reads an integer from 0 to 2^32-1.
 func (d *Decoder) Uint32(to *uint32) error {
 	var v uint64
 	err := d.uint(&v, 32)
@@ -105,8 +105,8 @@ func (d *Decoder) uint(to *uint64, bits int) error {
 	return nil
 }
 
-// Digits returns a whole JSON number such as 1.0 or 1e3 as digits alone, because JSON Schema takes these for integers. It returns
-// every other text as it is, also a number of more than 20 digits.
+// Digits rewrites an integral JSON number such as 1.0 or 1e3 in plain integer notation, because JSON Schema treats such
+// numbers as integers. It returns any other input unchanged, including numbers with more than 20 digits.
 func Digits(number string) string {
 	if !strings.ContainsAny(number, ".eE") || !jsontext.Value(number).IsValid() || jsontext.Value(number).Kind() != '0' {
 		return number
@@ -125,8 +125,8 @@ func Digits(number string) string {
 	return digits
 }
 
-// Place reads a number as Uint64 does, or a string of a number and the id of the log that it
-// belongs to: "123@<log id>".
+// Place reads a position or version, given either as an integer or as a string that includes the log ID: "123@<log
+// id>".
 func (d *Decoder) Place(to *uint64, log *string) error {
 	if d.dec.PeekKind() != '"' {
 		return d.Uint64(to)
@@ -183,7 +183,7 @@ func hasSpace(v []byte) bool {
 	return bytes.IndexByte(v, ' ') >= 0 || bytes.IndexByte(v, '\n') >= 0 || bytes.IndexByte(v, '\t') >= 0 || bytes.IndexByte(v, '\r') >= 0
 }
 
-// Object is Value for an object.
+// Object is like Value, but requires a JSON object.
 func (d *Decoder) Object(to *[]byte) error {
 	if d.dec.PeekKind() != '{' {
 		return d.wrongKind("must be an object")
@@ -191,7 +191,7 @@ func (d *Decoder) Object(to *[]byte) error {
 	return d.Value(to)
 }
 
-// Raw reads any value and returns its text unchanged. It is valid until the next call of a method.
+// Raw reads any value and returns its JSON unchanged. The slice is valid until the next call on d.
 func (d *Decoder) Raw() ([]byte, error) { return d.dec.ReadValue() }
 
 // Base64 reads a string of base64 (RFC 4648, section 4).
@@ -220,8 +220,8 @@ func (d *Decoder) Null() bool {
 // Skip skips the next value.
 func (d *Decoder) Skip() error { return d.dec.SkipValue() }
 
-// wrongKind skips a value of the wrong kind and returns otherwise as an error. If the value is not
-// valid JSON, it returns that error instead.
+// wrongKind skips a value of an unexpected JSON type and returns an error with the message otherwise. If the value is
+// not valid JSON, it returns the syntax error instead.
 func (d *Decoder) wrongKind(otherwise string) error {
 	if _, err := d.dec.ReadValue(); err != nil {
 		return err

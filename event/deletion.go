@@ -6,39 +6,39 @@ import (
 	"fmt"
 )
 
-// The stream and the event that delete streams. From ClusterVersionDeletions on.
+// The system stream and event type that record stream deletions. They require ClusterVersionDeletions.
 const (
 	StreamDeletions    = "$deletions"
 	TypeStreamsDeleted = "streams-deleted"
 
-	MaxDeleted        = 100_000 // events that one StreamsDeleted deletes
-	MaxDeletedStreams = 1_000   // streams of one StreamsDeleted
+	MaxDeleted        = 100_000 // maximum number of events per StreamsDeleted
+	MaxDeletedStreams = 1_000   // maximum number of streams per StreamsDeleted
 )
 
-// StreamsDeleted deletes streams, or their first versions: from its position on, no node returns these events. A
-// deletion of more events consists of several StreamsDeleted with the same id.
+// StreamsDeleted deletes streams or truncates their oldest events. A node that has applied it no longer returns those
+// events. A large deletion is split into several StreamsDeleted events with the same deletion ID.
 type StreamsDeleted struct {
-	Deletion string `json:"deletion"` // its id, a UUID
+	Deletion string `json:"deletion"` // deletion ID, a UUID
 	By       string `json:"by,omitempty"`
-	// Expired is the category whose rule ended the streams; "" = somebody requested it.
+	// Expired is the category whose expiry rule caused the deletion. It is empty if a client requested the deletion.
 	Expired string          `json:"expired,omitempty"`
 	Streams []DeletedStream `json:"streams"`
-	// History names the log that the positions are of.
+	// History identifies the log that the positions refer to.
 	History
 }
 
-// DeletedStream is what a StreamsDeleted deletes of one stream.
+// DeletedStream describes the events that a StreamsDeleted removes from one stream.
 type DeletedStream struct {
 	Stream  string `json:"stream"`
 	Through uint64 `json:"through"` // the last version that is deleted
-	// Whole says that the stream ends with that version. The next event begins it anew, with the next version.
+	// Whole is true if the entire stream is deleted. A later append recreates the stream, starting at version
+	// Through+1.
 	Whole bool `json:"whole,omitempty"`
-	// Positions are those of the events that were not deleted before: ascending, each as uvarint of its distance to
-	// the one before.
+	// Positions holds the ascending positions of the newly deleted events, delta-encoded as uvarints.
 	Positions []byte `json:"positions"`
 }
 
-// DeletedPositions returns the form of positions in a DeletedStream. They must ascend.
+// DeletedPositions encodes positions, which must be ascending, for DeletedStream.Positions.
 func DeletedPositions(positions []uint64) []byte {
 	b := make([]byte, 0, 2*len(positions)+8)
 	last := uint64(0)
@@ -69,7 +69,7 @@ func IsDeletion(e *Event) bool {
 	return e.Stream == StreamDeletions && e.Type == TypeStreamsDeleted
 }
 
-// DecodeDeletion reads a StreamsDeleted.
+// DecodeDeletion decodes the StreamsDeleted payload of e.
 func DecodeDeletion(e *Event) (*StreamsDeleted, error) {
 	var d StreamsDeleted
 	if err := json.Unmarshal(e.Data, &d); err != nil {
@@ -78,18 +78,19 @@ func DecodeDeletion(e *Event) (*StreamsDeleted, error) {
 	return &d, nil
 }
 
-// TypeDeletionsReleased in StreamDeletions says that nobody needs the payloads any more that some deletions have deleted.
+// TypeDeletionsReleased, in StreamDeletions, records that no node needs the payloads of certain deleted events any
+// more.
 const TypeDeletionsReleased = "deletions-released"
 
-// DeletionsReleased names the deletions: the payloads of their events count as gone, and may be removed from all files.
+// DeletionsReleased lists the deletions whose event payloads are no longer needed and may be removed from all files.
 type DeletionsReleased struct {
-	Deletions []uint64 `json:"deletions"` // positions of StreamsDeleted, ascending
-	// Through is the position as of which the events were extracted that projections count. If a schema came since, the release
-	// is refused.
+	Deletions []uint64 `json:"deletions"` // positions of the StreamsDeleted events, ascending
+	// Through is the position at which the fields that projections still need were extracted from the deleted events
+	// (see Extract). The release is rejected if a schema has been registered since then.
 	Through uint64 `json:"through,omitzero"`
 }
 
-// DecodeRelease reads a DeletionsReleased.
+// DecodeRelease decodes the DeletionsReleased payload of e.
 func DecodeRelease(e *Event) (*DeletionsReleased, error) {
 	var r DeletionsReleased
 	if err := json.Unmarshal(e.Data, &r); err != nil {

@@ -7,8 +7,8 @@ import (
 	"unsafe"
 )
 
-// EntryFormat is the version of the format below. A node that reads an entry of another version
-// must stop, because it can't know how the other nodes applied it.
+// EntryFormat is the version of the Raft entry encoding shown below. A node that reads an entry with another version
+// must stop, because it cannot know how the other nodes applied it.
 //
 //	entry    ┌────────────┬───────────┬───────────┬──────────────────────┐
 //	         │ format  u8 │ time  i64 │ n uvarint │ n × (length, command)│
@@ -17,46 +17,50 @@ import (
 //	         │ kind u8 │ verified_to u64 │ seed 16 B │ conditions │ events │
 //	         └─────────┴─────────────────┴───────────┴────────────┴────────┘
 //
-// If the top bit of the kind is set, the caller's number (Append.ByNumber), a uvarint, precedes the
-// conditions. From ClusterVersionAccess on. If the bit below it is set, the append's key, a text,
-// comes next. From ClusterVersionKeys on. If the third bit is set, Append.Schemas, a uvarint, comes
-// next. From ClusterVersionForms on. If the fourth bit is set, what the append settles comes next, as
-// AppendSettlements writes it, after its length. From ClusterVersionGroups on.
+// Fixed-width integers are little-endian. Counts, lengths and all other numbers are uvarints (see encoding/binary), and
+// strings are length-prefixed.
 //
-// Fixed integers are little-endian; counts, lengths and the other numbers are uvarints (as in
-// encoding/binary), a text is its length and its bytes. A condition is kind, stream, version,
-// after, and its query: items, each with its types and tags. If the top bit of the condition's kind is set, the query's
-// category and streams come next, from ClusterVersionNamedStreams on. An event is flags (bit 0: the client
-// chose the id; bit 1: it is the copy of an erased event, from ClusterVersionErasedCopies on; bit 2: it has
-// a trace context, from ClusterVersionTraces on), stream, type, id, schema, tags, correlation id, causation
-// id, compensates, content type, data, meta, and the trace context, if there is one: the binary form of
-// AppendTrace and the state.
+// The high bits of a command's kind indicate optional fields, which precede the conditions in this order:
+//   - 0x80: Append.ByNumber, a uvarint (since ClusterVersionAccess).
+//   - 0x40: Append.Key, a string (since ClusterVersionKeys).
+//   - 0x20: Append.Schemas, a uvarint (since ClusterVersionForms).
+//   - 0x10: Append.Settles, encoded by AppendSettlements and length-prefixed (since ClusterVersionGroups).
 //
-// The time is the leader's clock in nanoseconds. An entry contains no checksum. Raft's log store
-// adds one, which also covers the entry's index.
+// A condition consists of kind, stream, version, after and the query items, each with its types and tags. If bit 0x80
+// of its kind is set, the query's category and streams follow (since ClusterVersionNamedStreams).
+//
+// An event consists of flags, stream, type, ID, schema, tags, correlation ID, causation ID, compensates, content type,
+// data and meta. The flags are:
+//   - bit 0: the client supplied the ID.
+//   - bit 1: the event is a copy of an erased event (since ClusterVersionErasedCopies).
+//   - bit 2: a trace context follows: the traceparent as encoded by AppendTrace, then the tracestate (since
+//     ClusterVersionTraces).
+//
+// The time is the leader's clock in Unix nanoseconds. An entry has no checksum of its own. The Raft log store adds one,
+// which also covers the entry's index.
 const EntryFormat = 1
 
-// ErrMalformed says that bytes don't have the expected binary form.
+// ErrMalformed reports that input is not a valid binary encoding.
 var ErrMalformed = errors.New("malformed")
 
-// CommandKind says who appends, and whether the append depends on the previous one in its entry.
-// Its numbers are part of the entry format.
+// CommandKind specifies whether a command comes from a client or from the cluster, and whether it depends on the
+// previous command in its Raft entry. Its values are part of the entry format.
 type CommandKind uint8
 
 const (
 	// KindAppend is an append by a client.
 	KindAppend CommandKind = 1
-	// KindSystem is an append by the cluster itself to one of its '$' streams.
+	// KindSystem is an append by the cluster itself to a system ('$') stream.
 	KindSystem CommandKind = 2
-	// KindFollowing is an append by a client that must stay behind the previous one in its entry.
-	// If that one has to be proposed again, so does this one. From ClusterVersionDependent on.
+	// KindFollowing is a client append that must not overtake the previous command in its Raft entry. If that command
+	// has to be proposed again, so does this one. It requires ClusterVersionDependent.
 	KindFollowing CommandKind = 3
-	// KindDependent is KindFollowing, but attempted only if the previous append is accepted.
+	// KindDependent is like KindFollowing, but is attempted only if the previous append succeeds.
 	KindDependent CommandKind = 4
 )
 
-// Withheld reports whether a command of this kind is not attempted because of the outcome of the
-// previous one, and returns its outcome then.
+// Withheld reports whether a command of this kind must be skipped, given the outcome of the previous command. If so, it
+// also returns the skipped command's outcome.
 func (k CommandKind) Withheld(before *Outcome) (o Outcome, withheld bool) {
 	switch {
 	case k != KindFollowing && k != KindDependent:
@@ -69,21 +73,21 @@ func (k CommandKind) Withheld(before *Outcome) (o Outcome, withheld bool) {
 	return Outcome{}, false
 }
 
-// Command is an append as it is in an entry. The state machine may refuse it.
+// Command is an append as it is replicated in a Raft entry. The state machine may still reject it.
 type Command struct {
 	Kind CommandKind
-	// VerifiedTo is a position up to which the leader found no event that a query of the conditions
-	// matches. So Apply checks only later events.
+	// VerifiedTo is the log position up to which the leader has already verified that no event matches the query
+	// conditions, so that Apply needs to check only later events.
 	VerifiedTo uint64
-	// Seed is random. The salts of the events are derived from it, so that nobody can find a short
-	// payload by trying which one has its digest.
+	// Seed is a random value from which the events' salts are derived. Salting prevents recovering a short payload from
+	// its digest by brute force.
 	Seed   [16]byte
 	Append Append
 }
 
-// Entry is a decoded entry. Its commands are still encoded.
+// Entry is a decoded Raft entry. Its commands are still encoded.
 type Entry struct {
-	Time     int64    // the leader's clock, nanoseconds
+	Time     int64    // the leader's clock, in Unix nanoseconds
 	Commands [][]byte // encoded commands, in order; they share the entry's memory
 }
 
@@ -104,7 +108,7 @@ func EncodeEntry(dst []byte, time int64, commands [][]byte) []byte {
 	return dst
 }
 
-// DecodeEntry reads what EncodeEntry wrote. The result shares b's memory.
+// DecodeEntry decodes the output of EncodeEntry. The result aliases b.
 func DecodeEntry(b []byte) (Entry, error) {
 	if len(b) < entryHeader {
 		return Entry{}, fmt.Errorf("entry of %d bytes: %w", len(b), ErrMalformed)
@@ -122,8 +126,7 @@ func DecodeEntry(b []byte) (Entry, error) {
 	return e, r.end("entry")
 }
 
-// The bits of a command's kind that say that the caller's number, the append's key, the number of
-// schemas and what it settles follow.
+// These bits in a command's kind byte indicate the presence of Append.ByNumber, Key, Schemas and Settles.
 const (
 	flagBy      = 0x80
 	flagKey     = 0x40
@@ -133,7 +136,7 @@ const (
 	commandFlags = flagBy | flagKey | flagSchemas | flagSettles
 )
 
-// EncodeCommand appends the binary form of c to dst.
+// EncodeCommand appends the binary encoding of c to dst.
 func EncodeCommand(dst []byte, c *Command) []byte {
 	kind := len(dst)
 	dst = append(dst, byte(c.Kind))
@@ -171,8 +174,8 @@ func SetVerifiedTo(command []byte, position uint64) {
 	binary.LittleEndian.PutUint64(command[verifiedToOffset:], position)
 }
 
-// DecodeCommand reads what EncodeCommand wrote. The result shares b's memory, also for texts. So b
-// must never be changed again, except by SetVerifiedTo.
+// DecodeCommand decodes the output of EncodeCommand. The result, including its strings, aliases b, so b must not be
+// modified afterwards except by SetVerifiedTo.
 func DecodeCommand(b []byte) (Command, error) {
 	if len(b) < commandHeader {
 		return Command{}, fmt.Errorf("command of %d bytes: %w", len(b), ErrMalformed)
@@ -214,8 +217,8 @@ func DecodeCommand(b []byte) (Command, error) {
 	return c, r.end("command")
 }
 
-// The least bytes that a condition and an event take. This bounds the memory that a wrong count in
-// malformed or hostile data can make a decoder allocate.
+// These are the minimum encoded sizes of a condition and an event, in bytes. They bound the memory that a corrupt or
+// malicious count can make the decoder allocate.
 const (
 	minCondition = 5
 	minEvent     = 12
@@ -279,7 +282,7 @@ func (r *reader) event() Event {
 	return e
 }
 
-// flagStreams is the bit of a condition's kind that says that its query names streams.
+// flagStreams is set in a condition's kind byte if its query is restricted to a category or to streams.
 const flagStreams = 0x80
 
 func appendCondition(dst []byte, c *Condition) []byte {

@@ -5,39 +5,38 @@ import (
 	"fmt"
 )
 
-// The stream and the events that erase payloads. From ClusterVersionErasure on.
+// The system stream and event types that record payload erasures. They require ClusterVersionErasure.
 const (
 	StreamErasures       = "$erasures"
 	TypePayloadsErased   = "payloads-erased"
 	TypeErasuresReleased = "erasures-released"
 
-	MaxErased      = 10_000  // positions of one PayloadsErased
-	maxErasureText = 1 << 10 // bytes of its reason, and of its By
+	MaxErased      = 10_000  // maximum number of positions per PayloadsErased
+	maxErasureText = 1 << 10 // maximum size of PayloadsErased.Reason and By, in bytes
 )
 
-// PayloadsErased erases the data and meta of some events: nobody can read them any more. An erasure
-// of more events consists of several PayloadsErased with the same id.
+// PayloadsErased erases the data and metadata of events, so that reads no longer return them. A large erasure is split
+// into several PayloadsErased events with the same erasure ID.
 type PayloadsErased struct {
-	Erasure string `json:"erasure"` // its id, a UUID
+	Erasure string `json:"erasure"` // erasure ID, a UUID
 	Reason  string `json:"reason"`
-	By      string `json:"by,omitempty"` // who requested it, as stated in the request
-	// Stream and Tag are the stream and the tag whose events were to be erased, if the request did
-	// not name positions.
+	By      string `json:"by,omitempty"` // requester, as stated in the request
+	// Stream and Tag record the request's selectors, if it selected events by stream or tag rather than by position.
 	Stream    string   `json:"stream,omitempty"`
 	Tag       string   `json:"tag,omitempty"`
-	Streams   []string `json:"streams,omitempty"` // more of them, also in the next one
+	Streams   []string `json:"streams,omitempty"` // Streams and Tags record any additional selectors
 	Tags      []string `json:"tags,omitempty"`
-	Positions []uint64 `json:"positions"` // ascending
-	// Projections are the projections that may have folded one of the events, as of position Through.
+	Positions []uint64 `json:"positions"` // positions of the erased events, ascending
+	// Projections lists the projections that may have applied one of the erased events, as of position Through.
 	Projections []string `json:"projections,omitempty"`
 	Through     uint64   `json:"through"`
-	// History names the log that the positions are of. From ClusterVersionNamedErasures on.
+	// History identifies the log that the positions refer to. It requires ClusterVersionNamedErasures.
 	History
 	// Wiped is true if this log never had the payloads, because it was restored without them.
 	Wiped bool `json:"wiped,omitempty"`
 }
 
-// Check reports the first rule that an erasure breaks. It does not look at the log.
+// Check validates the erasure without consulting the log, and returns the first error.
 func (p *PayloadsErased) Check() error {
 	switch {
 	case len(p.Reason) > maxErasureText:
@@ -61,16 +60,16 @@ func (p *PayloadsErased) Check() error {
 	return nil
 }
 
-// ErasuresReleased says that no node needs the payloads any more that all erasures up to a position
-// have erased. They may be overwritten.
+// ErasuresReleased records that no node needs the payloads of any erasure up to position Through, so they may be
+// overwritten on disk.
 type ErasuresReleased struct {
-	Through uint64 `json:"through"` // position of the newest of these erasures
+	Through uint64 `json:"through"` // position of the newest released erasure
 }
 
 // IsErasure reports whether an event erases payloads.
 func IsErasure(e *Event) bool { return e.Stream == StreamErasures && e.Type == TypePayloadsErased }
 
-// DecodeErasure reads a PayloadsErased.
+// DecodeErasure decodes the PayloadsErased payload of e.
 func DecodeErasure(e *Event) (*PayloadsErased, error) {
 	var p PayloadsErased
 	if err := json.Unmarshal(e.Data, &p); err != nil {

@@ -1,8 +1,14 @@
-// Package event defines Cairn's values and their rules: Event, Append, Condition, Query, Filter and
-// Outcome, their limits, their JSON form and their binary form in a Raft entry.
+// Package event defines Cairn's data model, which clients and servers share.
 //
-// Values are plain data. Functions here never block, have no state and may be called from any
-// goroutine. A value that goroutines share must not be changed.
+// An [Event] is an immutable fact in a stream. An [Append] adds events atomically, subject to optional [Condition]
+// values: a stream's expected version (optimistic concurrency) or a [Query] (dynamic consistency boundary, DCB). A
+// [Filter] selects events for reads and subscriptions. Applications rarely need more than these types.
+//
+// The rest of the package serves the server: validation and size limits, the JSON encoding, the binary encoding of Raft
+// entries ([Command], [Entry]) and their results ([Outcome]), and the payloads of system events.
+//
+// All types are plain data. Functions are stateless, never block, and are safe for concurrent use. A value that is
+// shared between goroutines must not be modified.
 package event
 
 import (
@@ -11,128 +17,128 @@ import (
 	"strings"
 )
 
-// A new field of an event that clients send, read and search by, such as CorrelationID:
+// To add a string field that clients can send, read and filter by, like CorrelationID:
 //
-//  1. event/event.go: the field in Event and Filter, its pointer in both Attributes methods,
-//     and its row in Attributes. JSON, the Go client, HTTP, filters, subscriptions, the index,
-//     sizes, comparisons and the flags of the commands follow from that row.
-//  2. event/system.go: the cluster version that brings it.
-//  3. event/entry.go: its place in a Raft entry. A new bit of an event's flags says that it is there.
-//  4. fsm/schemacheck.go: Check refuses it while the cluster version is older.
-//  5. log/recordheader.go: its numbers in a record's header.
-//  6. httpapi/form: its member in the events that are sent and read; httpapi/request/routeparams.go: its parameter.
-//  7. make generate
+//  1. event/event.go: add the field to Event and Filter, a pointer to both Attributes methods,
+//     and an entry to Attributes. That entry drives JSON, the Go client, HTTP, filters,
+//     subscriptions, the index, size limits, comparisons and CLI flags.
+//  2. event/system.go: add the cluster version that introduces the field.
+//  3. event/entry.go: encode it in Raft entries, with a new event flag to mark its presence.
+//  4. fsm/schemacheck.go: make Check reject it at older cluster versions.
+//  5. log/recordheader.go: assign its field numbers in the record header.
+//  6. httpapi/form: add it to the request and response events; httpapi/request/routeparams.go: add its parameter.
+//  7. Run make generate.
 //
-// These places name fields one by one, and each needs a decision whether it knows the new one:
+// The following code lists fields individually, so decide whether each should support the new one:
 // fsm/projection/expr/event.go and compile.go (expressions), event/cloudevent (CloudEvents),
-// cmd/cairn/importer/table.go (columns of tables), feature/removal/eraseplan.go (ids in the plan of an erasure).
+// cmd/cairn/importer/table.go (table columns), feature/removal/eraseplan.go (IDs in erasure plans).
 //
-// Tests in event, log, client and httpapi fail until the field passes through each of them. A field
-// that is not such a text, or that clients don't send, is also in event/json.go and
-// client/eventform.go, and in event/rules.go, event/same.go and event/appendjson if clients send
-// it. Its kind is in event/eventtest/fields.go.
+// Tests in event, log, client and httpapi fail until the field round-trips through each package.
+// Any other kind of field must also be added to event/json.go and client/eventform.go and, if clients
+// send it, to event/rules.go, event/same.go and event/appendjson. Classify it in event/eventtest/fields.go.
 
-// Event is one immutable fact. Position, Version, Time, AppendSize and AppendPlace are zero until
-// the event is accepted.
+// Event is an immutable fact. To append one, set Type and usually Data. The cluster assigns Position, Version, Time,
+// AppendSize and AppendPlace when it accepts the event.
 type Event struct {
-	Position uint64 // place in the whole log: 1, 2, 3, … without gaps
-	Version  uint64 // place in its stream: 1, 2, 3, … without gaps
-	Time     int64  // nanoseconds since 1970-01-01 UTC; never less than the previous event's
+	Position uint64 // position in the global log: 1, 2, 3, … without gaps
+	Version  uint64 // sequence number within the stream: 1, 2, 3, … without gaps
+	Time     int64  // append time in Unix nanoseconds; never less than the previous event's
 
 	Stream string
 	Type   string
-	// ID is unique in its stream. IDChosen is true if the client sent the id. Otherwise the event
-	// gets an id when it is accepted.
+	// ID is unique within the stream, and is used to deduplicate retried appends. IDChosen is true if the client
+	// supplied the ID; otherwise the cluster assigns one when it accepts the event.
 	ID       string
 	IDChosen bool
 
-	// Erased is set when an event is read whose payload was erased. Data is then null, or empty if
-	// it was not JSON, and Meta is nil.
+	// Erased is set on reads if the event's payload has been erased. Data is then null (or empty for non-JSON content),
+	// and Meta is nil.
 	//
-	// An event that is appended with it is the copy of such an event: it is stored without payload, and
-	// folded by no projection. From ClusterVersionErasedCopies on. The client ignores it unless
+	// Setting Erased in an append imports a copy of an erased event, which is stored without a payload and skipped by
+	// projections. This requires ClusterVersionErasedCopies, and the Go client ignores the field unless
 	// PipelineOptions.KeepErased is set.
 	Erased bool
-	// ErasedCopy is set when such a copy is read. This log never had its payload.
+	// ErasedCopy is set on reads if the event was imported already erased, so this log never contained its payload.
 	ErasedCopy bool
 
-	Schema uint32 // number of the schema of its type that it was checked against; 0 = none; or BeforeSchemas
+	Schema uint32 // schema version that the data was validated against; zero for none, or BeforeSchemas
 	Tags   []string
 
-	CorrelationID string // "" = none, also in the next two
+	CorrelationID string // optional ID shared by related events
 	CausationID   string
-	Compensates   string // id of an event of the same stream
+	Compensates   string // optional ID of the event in the same stream that this one reverses
 
-	// Trace is the trace context (W3C) of the request that appended the event, so that a trace goes on in the
-	// programs that get it: its traceparent, and after a space its tracestate, if it has one. JoinTrace makes it.
-	// It is not part of the content. From ClusterVersionTraces on.
+	// Trace is the W3C trace context of the request that appended the event, so that consumers can continue the trace.
+	// It is the traceparent, optionally followed by a space and the tracestate; see [JoinTrace]. Deduplication ignores
+	// it. It requires ClusterVersionTraces.
 	Trace string
 
 	// ContentType is "" for JSON, otherwise the media type of the bytes in Data.
 	ContentType string
-	Data        []byte // JSON without insignificant white space, or bytes of ContentType
-	Meta        []byte // a JSON object, or nil
+	Data        []byte // compact JSON, or raw bytes if ContentType is set
+	Meta        []byte // metadata as a JSON object, or nil
 
-	// UpcastError is set when an event is read that could not be converted to the newest schema of
-	// its type. It is the reason, and the event is as it was stored. It is not stored itself.
+	// UpcastError is set on reads if the event could not be upcast to the latest schema version of its type. It holds
+	// the reason, and the event is returned as stored. The field itself is not stored.
 	UpcastError string
 
-	// DataSize is set when an event is read with Shorten, and its data was longer: Data has only the
-	// beginning, as text, and DataSize is the size of all of it in bytes. MetaSize is the size of a longer
-	// Meta, which is then nil. They are not stored.
+	// DataSize and MetaSize are the original sizes in bytes if a preview read truncated the event (see
+	// [Event.Shorten]), and zero otherwise. If DataSize is set, Data holds only a text prefix. If MetaSize is set, Meta
+	// is nil. Neither field is stored.
 	DataSize, MetaSize uint32
 
-	AppendSize  uint32 // number of events in its append
-	AppendPlace uint32 // its place among them, from 0
-	AppendKey   string // Append.Key, on the first event of the append
-	// Settles are the events of groups that the append settled, on its first event.
+	AppendSize  uint32 // number of events in the append that wrote this event
+	AppendPlace uint32 // zero-based index of this event within its append
+	AppendKey   string // idempotency key (Append.Key); set only on the first event of an append
+	// Settles lists the consumer group deliveries that the append acknowledged. It is set only on the first event of
+	// the append.
 	Settles []Settlement
 
-	// ByNumber is the number of the token that appended the event, or ByOperator. It is 0 if the
-	// cluster did not require tokens, or appended the event itself. By is the name that belongs to
-	// the number. It is set when the event is read, and not stored.
+	// ByNumber is the number of the token that appended the event, or ByOperator. It is zero if authentication was
+	// disabled or the cluster appended the event itself. By is the corresponding name, which is resolved on reads and
+	// not stored.
 	ByNumber uint64
 	By       string
 }
 
-// Attribute describes an optional text that clients may give an event, and search by. It is any
-// UTF-8 text of up to MaxID bytes.
+// Attribute describes an optional, indexed string field of an event, such as the correlation ID. Its value is any UTF-8
+// string of up to MaxID bytes.
 type Attribute struct {
-	Name   string // of its member in JSON, and of the parameter that searches by it
-	About  string // help of the flag that sets it
-	Search string // help of the flag that searches by it
-	Term   byte   // kind of its terms in the index; part of keys on disk
+	Name   string // name of the JSON field and of the query parameter
+	About  string // help text of the CLI flag that sets the attribute
+	Search string // help text of the CLI flag that filters by the attribute
+	Term   byte   // index term kind; part of the on-disk key format
 }
 
-// Attributes are all attributes, in the order in which the methods of that name return them.
+// Attributes lists all attributes, in the order used by [Event.Attributes] and [Filter.Attributes].
 var Attributes = []Attribute{
-	{"correlation_id", "id that all events of one process share", "only events with this correlation id", 5},
+	{"correlation_id", "id shared by all events of one business transaction", "only events with this correlation id", 5},
 	{"causation_id", "id of the event that caused this one", "only events with this causation id", 6},
 	{"compensates", "id of an earlier event of the stream that this one undoes", "only events that compensate the event with this id", 7},
 }
 
-// Attributes returns where the event has each of its Attributes; "" = it has none.
+// Attributes returns pointers to the event's attribute fields. An empty field is unset.
 func (e *Event) Attributes() []*string {
 	return []*string{&e.CorrelationID, &e.CausationID, &e.Compensates}
 }
 
-// Attributes returns where the filter has each of the Attributes that it asks for; "" = any.
+// Attributes returns pointers to the filter's attribute fields. An empty field matches any value.
 func (f *Filter) Attributes() []*string {
 	return []*string{&f.CorrelationID, &f.CausationID, &f.Compensates}
 }
 
-// Filter chooses events for a read or a subscription. All its members that are set must match; the
-// zero Filter matches every event, those of '$' streams too.
+// Filter selects events for a read or a subscription. An event must match every field that is set. The zero Filter
+// matches all events, including those of system ('$') streams.
 type Filter struct {
-	Query         Query // as in a condition, but without items it matches every event
+	Query         Query // selects by type and tags; the zero Query does not restrict the filter
 	Stream        string
 	Category      string
 	StreamPrefix  string
 	CorrelationID string
 	CausationID   string
 	Compensates   string
-	FromTime      int64 // nanoseconds; the first time that matches, 0 = any
-	ToTime        int64 // nanoseconds; the first time that no longer matches, 0 = any
+	FromTime      int64 // inclusive lower bound in Unix nanoseconds; zero means unbounded
+	ToTime        int64 // exclusive upper bound in Unix nanoseconds; zero means unbounded
 }
 
 // IsZero reports whether f matches every event.
@@ -145,7 +151,7 @@ func (f *Filter) hasAttribute() bool {
 	return slices.ContainsFunc(f.Attributes(), func(text *string) bool { return *text != "" })
 }
 
-// Matches reports whether f chooses e.
+// Matches reports whether e matches f.
 func (f *Filter) Matches(e *Event) bool {
 	switch {
 	case !f.Query.IsZero() && !f.Query.Matches(e),
@@ -165,30 +171,29 @@ func (f *Filter) Matches(e *Event) bool {
 	return true
 }
 
-// Append is one atomic request to add events: all of them or none.
+// Append is a request to add events atomically to one or more streams.
 type Append struct {
 	Events     []Event
-	Conditions []Condition // all must hold
-	ByNumber   uint64      // as in Event; the server sets it
-	// Key tells a retry from another program's append of the same events, with the same ids: all
-	// attempts of one append have the same key, and no other append has it. "" = nothing tells them
-	// apart. Clients send it as Idempotency-Key, and the log has a hash of it. From ClusterVersionKeys
-	// on.
+	Conditions []Condition // all must be met, or nothing is appended
+	ByNumber   uint64      // number of the caller's token (see Event.ByNumber); set by the server
+	// Key is an optional idempotency key that distinguishes a retry from another client's append of identical events
+	// with the same IDs. All attempts of one append must use the same key, and no other append may use it. Clients send
+	// it as the Idempotency-Key header, and the log stores its hash. It requires ClusterVersionKeys.
 	Key string
-	// Settles are events that groups handed out, and that this append answers. Each must still be open.
-	// They are settled if the append is accepted. From ClusterVersionGroups on.
+	// Settles lists consumer group deliveries to acknowledge atomically with the append. The append is rejected unless
+	// all of them are still outstanding. It requires ClusterVersionGroups.
 	Settles []Settlement
 
-	// Unnamed are the places of the events that name no schema, and for which the server chose one.
-	// Schemas is how many schemas there were then. If there are others when the append is applied, the
-	// server chooses again. From ClusterVersionForms on.
+	// Unnamed holds the indexes of the events for which the server chose the schema version, because the client
+	// specified none. Schemas is the number of schemas that existed at that time. If that number has changed when the
+	// append is applied, the server chooses again. Both require ClusterVersionForms.
 	Unnamed []int
 	Schemas uint32
 }
 
-// BeforeSchemas is the Schema of an appended event that has the form from before the first schema
-// of its type. It is stored without a schema, and upcast like the events from that time. Without
-// BeforeSchemas, the schemas of its type say which one an event has that names none.
+// BeforeSchemas is a special value of Event.Schema for appending data in the shape that its type had before its first
+// schema was registered. The event is stored without a schema version, and is upcast like other events from that time.
+// In contrast, an event appended with Schema zero gets the default version of its type.
 const BeforeSchemas = math.MaxUint32
 
 // Category returns the part of a stream's name before the first '-', or the whole name if it has
@@ -200,6 +205,6 @@ func Category(stream string) string {
 	return stream
 }
 
-// IsSystem reports whether a stream is one of the store's own. Their names begin with '$'. Clients
-// can read these streams but not append to them, and no query matches their events.
+// IsSystem reports whether stream is a system stream, whose name begins with '$'. Clients can read system streams but
+// cannot append to them, and queries never match their events.
 func IsSystem(stream string) bool { return strings.HasPrefix(stream, "$") }

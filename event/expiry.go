@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// The events of StreamDeletions that are about rules. A rule ends the streams of a category some time after their last
-// event.
+// These event types in StreamDeletions record expiry rules and their progress. An expiry rule deletes each stream of a
+// category a fixed time after its last event.
 const (
 	TypeExpirySet    = "expiry-set"
 	TypeExpiryEnded  = "expiry-ended"
@@ -17,38 +17,39 @@ const (
 	TypeExpiryClock  = "expiry-clock"
 )
 
-// Limits of how long after its last event a stream ends.
+// MinExpiry and MaxExpiry bound the retention period of an expiry rule.
 const (
 	MinExpiry = time.Second
 	MaxExpiry = 100 * 365 * 24 * time.Hour
 )
 
-// ExpirySet sets the rule of a category, or changes it.
+// ExpirySet creates or replaces the expiry rule of a category.
 type ExpirySet struct {
 	Category string `json:"category"`
-	After    string `json:"after"` // as FormatExpiry returns it
+	After    string `json:"after"` // retention period, in the format of FormatExpiry
 }
 
-// ExpiryEnded ends the rule of a category. Streams that are deleted stay deleted.
+// ExpiryEnded removes the expiry rule of a category. It does not restore deleted streams.
 type ExpiryEnded struct {
 	Category string `json:"category"`
 }
 
-// ExpiryPassed says that no stream of a category has its last event at a position up to Through, but deleted ones. That stays
-// true, so another leader need not look there, whatever the rule is by then.
+// ExpiryPassed is a checkpoint of the expiry scan: every stream of the category whose last event is at or before
+// Through has been deleted. This stays true even if the rule changes, so a new leader can resume the scan after
+// Through.
 type ExpiryPassed struct {
 	Category string `json:"category"`
 	Through  uint64 `json:"through"`
 }
 
-// ExpiryClock notes the time by the clocks of most voters, and how long the leader has run since it began or noted that before.
-// So the next leader finds out whether the clocks have jumped ahead.
+// ExpiryClock records the time according to a majority of voters, and how long the leader has run since it took over or
+// since its previous record. The next leader uses it to detect clocks that have jumped forward.
 type ExpiryClock struct {
 	Clock time.Time `json:"clock"`
-	Ran   string    `json:"ran"` // as time.Duration has it
+	Ran   string    `json:"ran"` // elapsed time, in time.Duration format
 }
 
-// IsExpiry reports whether an event is about rules.
+// IsExpiry reports whether e is one of the system events for expiry rules.
 func IsExpiry(e *Event) bool {
 	if e.Stream != StreamDeletions {
 		return false
@@ -78,7 +79,8 @@ func DecodeExpiry(e *Event) (body any, err error) {
 	return body, nil
 }
 
-// ParseExpiry reads a duration such as 90m, 12h or 30d. If it is not one, or out of bounds, the error is an *InvalidError.
+// ParseExpiry parses a retention period such as 90m, 12h or 30d. It returns an *InvalidError if the value is malformed
+// or out of range.
 func ParseExpiry(text string) (time.Duration, error) {
 	d, err := ParseDuration(text)
 	if err != nil || d < MinExpiry || d > MaxExpiry {
@@ -87,7 +89,7 @@ func ParseExpiry(text string) (time.Duration, error) {
 	return d, nil
 }
 
-// FormatExpiry returns a duration as ParseExpiry reads it: in days if they are whole.
+// FormatExpiry formats d for ParseExpiry, in days if d is a whole number of days.
 func FormatExpiry(d time.Duration) string {
 	if d%day == 0 {
 		return strconv.Itoa(int(d/day)) + "d"

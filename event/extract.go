@@ -6,33 +6,34 @@ import (
 	"iter"
 )
 
-// The stream that has what projections read of deleted events, because their payloads go. From ClusterVersionDeletions on.
+// The system stream that preserves the fields of deleted events that projections need, so that the payloads can be
+// removed. It requires ClusterVersionDeletions.
 const (
 	StreamExtracts      = "$extracts"
 	TypeEventsExtracted = "events-extracted"
 )
 
-// EventsExtracted has the extracts of some events.
+// EventsExtracted is the payload of a system event that stores a batch of Extracts.
 type EventsExtracted struct {
 	Extracts []Extract `json:"extracts"`
 }
 
-// Extract has the members of an event's data and meta that the projections read which count the event. So they get the same
-// rows from it.
+// Extract holds those fields of a deleted event's data and metadata that projections read. It lets them rebuild the
+// same rows after the payload is gone.
 type Extract struct {
 	Position uint64          `json:"position"`
-	Data     json.RawMessage `json:"data,omitempty"` // in the form that the projections folded; empty: they read nothing of it
+	Data     json.RawMessage `json:"data,omitempty"` // in the schema version that the projections applied; empty if they read no data
 	Meta     json.RawMessage `json:"meta,omitempty"`
-	Size     int             `json:"size"`           // of the event's data in bytes, because rows count it
-	Type     string          `json:"type,omitempty"` // the name that the type has in that form; empty: that of the event
-	// OfRow says that it is for the row of the event's own stream, too.
+	Size     int             `json:"size"`           // original data size in bytes, which rows keep track of
+	Type     string          `json:"type,omitempty"` // type name after upcasting; empty if unchanged
+	// OfRow is true if the extract also applies to the projection row that is keyed by the event's own stream.
 	OfRow bool `json:"of_row,omitzero"`
 }
 
-// IsExtraction reports whether an event has extracts of others.
+// IsExtraction reports whether e is an EventsExtracted system event.
 func IsExtraction(e *Event) bool { return e.Stream == StreamExtracts && e.Type == TypeEventsExtracted }
 
-// DecodeExtraction reads an EventsExtracted. If its payload was erased, there are no extracts.
+// DecodeExtraction decodes the EventsExtracted payload of e. It returns no extracts if that payload was erased.
 func DecodeExtraction(e *Event) ([]Extract, error) {
 	if e.Erased {
 		return nil, nil
@@ -44,7 +45,7 @@ func DecodeExtraction(e *Event) ([]Extract, error) {
 	return body.Extracts, nil
 }
 
-// SplitExtracts yields extracts in parts for one EventsExtracted each.
+// SplitExtracts splits extracts into batches that each fit in one EventsExtracted.
 func SplitExtracts(all []Extract) iter.Seq[[]Extract] {
 	return func(yield func([]Extract) bool) {
 		for from, size, i := 0, 0, 0; i < len(all); i++ {
@@ -61,11 +62,11 @@ func SplitExtracts(all []Extract) iter.Seq[[]Extract] {
 }
 
 const (
-	// extractBytes is how many bytes of extracts one event has. The last one may be larger.
+	// extractBytes is the target size of a batch of extracts. The batch's last extract may exceed it.
 	extractBytes = 256 << 10
-	// extractOverhead is about what an extract takes besides data and meta.
+	// extractOverhead is the approximate encoded size of an extract without its data and metadata.
 	extractOverhead = 24
 )
 
-// Bytes returns about how many bytes an extract takes.
+// Bytes returns the approximate encoded size of the extract.
 func (x *Extract) Bytes() int { return extractOverhead + len(x.Type) + len(x.Data) + len(x.Meta) }

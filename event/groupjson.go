@@ -2,8 +2,8 @@ package event
 
 import "strconv"
 
-// appendSettles appends the member "settles" of an event. A timer has the time when it was due instead of a
-// fence.
+// appendSettles appends the "settles" field of an event's JSON. For a timer it writes the due time instead of a fencing
+// token.
 func appendSettles(dst []byte, all []Settlement) []byte {
 	dst = append(dst, `,"settles":[`...)
 	for i, s := range all {
@@ -22,7 +22,7 @@ func appendSettles(dst []byte, all []Settlement) []byte {
 	return append(dst, ']')
 }
 
-// settles reads what appendSettles wrote. It skips unknown members, because a newer server may send more.
+// settles decodes the output of appendSettles. It skips unknown fields, which newer servers may add.
 func (d *Decoder) settles() (all []Settlement, err error) {
 	err = d.Array("must be an array of objects", func() error {
 		var b []byte
@@ -57,7 +57,7 @@ func (s *Settlement) member(name string, d *Decoder) (known bool, err error) {
 	return false, nil
 }
 
-// DecodeSettlement reads one settlement of an append, and checks it.
+// DecodeSettlement decodes and validates one element of an append's "settles" array.
 func DecodeSettlement(b []byte) (s Settlement, err error) {
 	err = DecodeObject(b, func(name string, d *Decoder) error {
 		if known, err := s.member(name, d); known {

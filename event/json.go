@@ -16,8 +16,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// AppendJSON appends an event to dst in the JSON form in which clients read it
-// (httpapi/openapi.json).
+// AppendJSON appends e to dst in the JSON format that reads return (see httpapi/openapi.json).
 func AppendJSON(dst []byte, e *Event) []byte {
 	dst = append(dst, `{"position":`...)
 	dst = strconv.AppendUint(dst, e.Position, 10)
@@ -30,7 +29,8 @@ func AppendJSON(dst []byte, e *Event) []byte {
 	return appendSent(append(dst, '"'), e)
 }
 
-// AppendWaiting appends an event that is not in the log yet, without its place there.
+// AppendWaiting is like AppendJSON for an event that is not in the log yet, such as that of a timer. It omits position,
+// version and time.
 func AppendWaiting(dst []byte, e *Event) []byte {
 	dst = append(dst, `{"stream":`...)
 	sent := *e
@@ -40,7 +40,7 @@ func AppendWaiting(dst []byte, e *Event) []byte {
 	return appendSent(appendQuoted(dst, e.Stream), &sent)
 }
 
-// appendSent appends the members after the place of an event in the log.
+// appendSent appends all JSON fields of e other than position, stream, version and time, and the closing brace.
 func appendSent(dst []byte, e *Event) []byte {
 	dst = appendMember(dst, "id", e.ID)
 	dst = appendMember(dst, "type", e.Type)
@@ -97,8 +97,8 @@ func appendSent(dst []byte, e *Event) []byte {
 	return append(dst, '}')
 }
 
-// JSONSize returns at least the length of what AppendJSON writes, even if each character of a text
-// needs an escape.
+// JSONSize returns an upper bound on the size of AppendJSON's output, assuming that every character of every string
+// needs escaping.
 func (e *Event) JSONSize() int {
 	data := len(e.Data)
 	switch {
@@ -110,7 +110,7 @@ func (e *Event) JSONSize() int {
 	return 6*e.textSize() + 3*len(e.Tags) + 100*len(e.Settles) + data + len(e.Meta) + 512
 }
 
-// textSize returns the length of all texts of an event but its data and meta.
+// textSize returns the total length of the event's string fields. It excludes Data and Meta.
 func (e *Event) textSize() int {
 	n := len(e.Stream) + len(e.Type) + len(e.ID) + len(e.ContentType) + len(e.By) + len(e.UpcastError) + len(e.Trace)
 	for _, text := range e.Attributes() {
@@ -125,7 +125,7 @@ func (e *Event) textSize() int {
 	return n
 }
 
-// appendMember appends a member that is left out when it has no value.
+// appendMember appends a JSON string field, unless value is empty.
 func appendMember(dst []byte, name, value string) []byte {
 	if value == "" {
 		return dst
@@ -136,7 +136,7 @@ func appendMember(dst []byte, name, value string) []byte {
 	return appendQuoted(dst, value)
 }
 
-// appendQuoted appends s as a JSON string. Nearly all texts need no escapes.
+// appendQuoted appends s as a JSON string, with a fast path for strings that need no escaping.
 func appendQuoted(dst []byte, s string) []byte {
 	if !isPlain([]byte(s)) {
 		quoted, err := jsontext.AppendQuote(dst, s)
@@ -150,10 +150,9 @@ func appendQuoted(dst []byte, s string) []byte {
 	return append(dst, '"')
 }
 
-// isPlain reports whether b is ASCII and needs no escapes in a JSON string. It checks eight bytes
-// at once. The last check covers the last eight bytes, and may overlap the previous one. If all
-// bytes are below 0x80, a subtraction sets the top bit of the lowest byte that is less than what is
-// subtracted from it, and of no byte below that.
+// isPlain reports whether b is ASCII and needs no escaping in a JSON string. It checks eight bytes at a time, and the
+// last word may overlap the previous one. If all bytes are below 0x80, subtracting a constant from each byte sets the
+// top bit of the lowest byte that is smaller than the constant, and of no byte below it.
 func isPlain(b []byte) bool {
 	const each, top = 0x0101010101010101, 0x8080808080808080
 	for len(b) >= 8 {
@@ -175,12 +174,11 @@ func isPlain(b []byte) bool {
 	return true
 }
 
-// timeForm is RFC 3339 in UTC. It always has nine digits for nanoseconds, so that times can be
-// compared as texts.
+// timeForm is RFC 3339 in UTC with exactly nine fractional digits, so that timestamps sort correctly as strings.
 const timeForm = "2006-01-02T15:04:05.000000000Z"
 
-// appendTime appends nanoseconds since 1970 in timeForm, as time.AppendFormat does, but with less work: each
-// event that is read has a time.
+// appendTime appends a Unix time in nanoseconds in the timeForm layout. It avoids the slower time.AppendFormat, because
+// it runs for every event that is read.
 func appendTime(dst []byte, ns int64) []byte {
 	t := time.Unix(0, ns).UTC()
 	year, month, day := t.Date()
@@ -206,22 +204,20 @@ func appendTime(dst []byte, ns int64) []byte {
 // put2 writes n, which has two digits, to the first two bytes of b.
 func put2(b []byte, n int) { b[0], b[1] = byte('0'+n/10), byte('0'+n%10) }
 
-// FormatTime returns nanoseconds since 1970 in the form that Cairn uses everywhere, such as
-// 2026-01-31T09:30:00.000000000Z.
+// FormatTime formats a Unix time in nanoseconds in Cairn's timestamp format, such as 2026-01-31T09:30:00.000000000Z.
 func FormatTime(ns int64) string { return string(appendTime(nil, ns)) }
 
-// DecodeNew reads one event in the JSON form in which clients append it (httpapi/openapi.json). It
-// is strict. An unknown or duplicate member, nesting over MaxDepth, text that is not UTF-8 and
-// anything after the object are an *InvalidError. It does not check lengths, which Append.Check
-// does, and does not create an id. It accepts "stream", for appends to several streams, and ignores
-// "origin".
+// DecodeNew strictly decodes one event in the JSON format that appends use (see httpapi/openapi.json). It returns an
+// *InvalidError for unknown or duplicate fields, nesting deeper than MaxDepth, invalid UTF-8 and trailing data. It does
+// not assign an ID or check lengths; [Append.Check] does the latter. It accepts "stream", for multi-stream appends, and
+// ignores "origin".
 func DecodeNew(b []byte) (Event, error) {
 	e, _, err := DecodeExported(b)
 	return e, err
 }
 
-// DecodeExported is DecodeNew for a line of an export. It also returns its "origin", the position
-// of the event in the log that was exported, as POSITION@LOG; "" = the line has none.
+// DecodeExported is like DecodeNew for one line of an export. It also returns the optional "origin" field, which is the
+// event's position in the exported log as POSITION@LOG.
 func DecodeExported(b []byte) (e Event, origin string, err error) {
 	var kind struct{ data, base64 bool }
 	var schema uint32
@@ -263,8 +259,8 @@ func DecodeExported(b []byte) (e Event, origin string, err error) {
 	return e, origin, e.resolveContent(kind.data, kind.base64)
 }
 
-// resolveContent sets ContentType and Data by the members that were sent: ContentType is "" for
-// JSON, and Data is null if there was no content.
+// resolveContent validates the combination of content fields that the client sent, and normalizes it: ContentType is
+// empty for JSON, and missing data becomes null.
 func (e *Event) resolveContent(hasData, hasBase64 bool) error {
 	isJSON := e.ContentType == "" || e.ContentType == "application/json"
 	switch {
@@ -284,7 +280,7 @@ func (e *Event) resolveContent(hasData, hasBase64 bool) error {
 	return nil
 }
 
-// member reads a member that an event has both when it is appended and when it is read.
+// member decodes a JSON field that is common to the append and read formats. known is false for any other field.
 func (e *Event) member(name string, d *Decoder, maxTags int) (known bool, err error) {
 	switch name {
 	case "stream":
@@ -321,8 +317,7 @@ func (e *Event) member(name string, d *Decoder, maxTags int) (known bool, err er
 	return false, nil
 }
 
-// DecodeEvent reads what AppendJSON wrote. It skips unknown members, because a newer server may
-// send more.
+// DecodeEvent decodes the output of AppendJSON. It skips unknown fields, which newer servers may add.
 func DecodeEvent(b []byte) (Event, error) {
 	var e Event
 	err := DecodeObject(b, func(name string, d *Decoder) (err error) {
@@ -365,10 +360,10 @@ func DecodeEvent(b []byte) (Event, error) {
 	return e, err
 }
 
-// ErrUnknownMember is returned to DecodeObject by its function member, for an unknown name.
+// ErrUnknownMember is the error that a DecodeObject callback returns for an unknown field name.
 var ErrUnknownMember = errors.New("is not a known member")
 
-// Decoder reads the value of one member. Its methods return errors without the member's name, which
+// Decoder reads the value of one JSON field in a DecodeObject callback. Its errors omit the field name, which
 // DecodeObject adds.
 type Decoder struct {
 	buf bytes.Buffer
@@ -381,17 +376,16 @@ var decoders = sync.Pool{New: func() any {
 	return d
 }}
 
-// DecodeObject reads b, which must be one JSON object. It calls member for each member of the
-// object, and member must read the value with exactly one call of a method of d. Duplicate names at
-// any depth, nesting over MaxDepth, invalid UTF-8 and trailing data are errors. All errors are
-// *InvalidError, or a *TooLargeError that member returned.
+// DecodeObject decodes b, which must be a single JSON object. It calls member for each field, and member must consume
+// the value with exactly one method call on d. Duplicate names at any depth, nesting deeper than MaxDepth, invalid
+// UTF-8 and trailing data are errors. Every error is an *InvalidError, except for a *TooLargeError returned by member.
 func DecodeObject(b []byte, member func(name string, d *Decoder) error) error {
 	if err := CheckDepth(b); err != nil {
 		return err
 	}
 	d := decoders.Get().(*Decoder)
 	defer func() {
-		d.buf = bytes.Buffer{} // so that the pool does not keep the memory of a request
+		d.buf = bytes.Buffer{} // do not let the pool retain the request's memory
 		decoders.Put(d)
 	}()
 	d.buf = *bytes.NewBuffer(b)
@@ -445,7 +439,7 @@ func syntaxError(err error) error {
 // need not be valid JSON.
 func CheckDepth(b []byte) error {
 	if bytes.Count(b, []byte("{"))+bytes.Count(b, []byte("[")) <= MaxDepth {
-		return nil // nearly always, and much faster than Depth
+		return nil // fast path: there are too few brackets to exceed the limit
 	}
 	if Depth(b) > MaxDepth {
 		return &InvalidError{"body", fmt.Sprintf("is nested deeper than %d levels", MaxDepth)}

@@ -6,20 +6,21 @@ import (
 	"strings"
 )
 
-// Names are the names by which a read or a definition chooses events. All that are set must match.
+// Names holds the category, stream, tag and type names by which a read or a definition selects events. An event must
+// match every field that is set.
 //
-// There is one rule for them, wherever they are given: a name that no event can ever match is refused. Otherwise a read would find
-// nothing and a guard would guard nothing, and nobody would be told. The rule does not look at the log, so a name that no event
-// has yet is fine.
+// A name that no event could ever match is rejected wherever it is used. Otherwise a read would silently return
+// nothing, and a guard would silently enforce nothing. The check does not consult the log, so names that are merely
+// unused are valid.
 type Names struct {
 	Category     string
 	StreamPrefix string
-	Streams      []string // any of them
-	Tags         []string // all of them
-	Types        []string // any of them
+	Streams      []string // the event must be in one of these streams
+	Tags         []string // the event must have all of these tags
+	Types        []string // the event must have one of these types
 }
 
-// Check returns the first of Faults, or nil.
+// Check returns the first error from Faults, or nil.
 func (n Names) Check() error {
 	if faults := n.Faults(); len(faults) > 0 {
 		return faults[0]
@@ -27,8 +28,8 @@ func (n Names) Check() error {
 	return nil
 }
 
-// Faults returns an *InvalidError or a *TooLargeError for each name that can never match, by itself or because of the others.
-// The fields are called category, stream_prefix, streams[i], types[i] and tags[i].
+// Faults returns an *InvalidError or a *TooLargeError for each name that can never match, alone or in combination with
+// the others. The errors use the field names category, stream_prefix, streams[i], types[i] and tags[i].
 func (n Names) Faults() (faults []error) {
 	add := func(err error) {
 		if err != nil {
@@ -46,7 +47,7 @@ func (n Names) Faults() (faults []error) {
 		add(checkText("stream_prefix", n.StreamPrefix, MaxStream))
 	}
 	if len(faults) > 0 {
-		n.Category, n.StreamPrefix = "", "" // the other names are not to blame for them
+		n.Category, n.StreamPrefix = "", "" // avoid follow-on errors for the other names
 	}
 	add(n.checkPrefix())
 	for i, name := range n.Streams {
@@ -62,10 +63,10 @@ func (n Names) Faults() (faults []error) {
 	return faults
 }
 
-// dashed returns a name with one '-' at its end.
+// dashed converts name to a stream prefix by removing a trailing '*' and ensuring a trailing '-'.
 func dashed(name string) string { return strings.TrimSuffix(strings.TrimSuffix(name, "*"), "-") + "-" }
 
-// checkPrefix returns an error if no stream of the category begins with the prefix.
+// checkPrefix returns an error if no stream in n.Category can start with n.StreamPrefix.
 func (n Names) checkPrefix() error {
 	of := n.Category + "-"
 	if n.Category == "" || strings.HasPrefix(of, n.StreamPrefix) || strings.HasPrefix(n.StreamPrefix, of) {
@@ -74,7 +75,7 @@ func (n Names) checkPrefix() error {
 	return never("stream_prefix", n.StreamPrefix, "no stream of the category %q begins with it", n.Category)
 }
 
-// checkStream returns an error if there can be no such stream, or if the category or the prefix leaves it out.
+// checkStream returns an error if name is not a valid stream name, or if n.Category or n.StreamPrefix excludes it.
 func (n Names) checkStream(field, name string) error {
 	if err := checkStreamName(field, name); err != nil {
 		return err
@@ -88,7 +89,7 @@ func (n Names) checkStream(field, name string) error {
 	return nil
 }
 
-// checkAllTags returns an error if no event can have all of the tags.
+// checkAllTags returns an error if there are more distinct tags than one event can have.
 func checkAllTags(field string, tags []string) error {
 	if len(tags) <= MaxTags {
 		return nil
@@ -99,7 +100,7 @@ func checkAllTags(field string, tags []string) error {
 	return nil
 }
 
-// CheckCategory returns an *InvalidError or a *TooLargeError if no stream can be of that category.
+// CheckCategory returns an *InvalidError or a *TooLargeError if name is not a valid category.
 func CheckCategory(name string) error { return checkCategory("category", name) }
 
 func checkCategory(field, name string) error {
@@ -112,14 +113,14 @@ func checkCategory(field, name string) error {
 	return nil
 }
 
-// CheckType returns an *InvalidError or a *TooLargeError if no event can have that type.
+// CheckType returns an *InvalidError or a *TooLargeError if name is not a valid event type.
 func CheckType(name string) error { return checkText("type", name, MaxType) }
 
-// CheckTag returns an *InvalidError or a *TooLargeError if no event can have that tag.
+// CheckTag returns an *InvalidError or a *TooLargeError if name is not a valid tag.
 func CheckTag(name string) error { return checkText("tag", name, MaxTag) }
 
-// CheckName returns an *InvalidError if no projection or group can have that name. Their names must be usable in a path, a file name
-// and a flag.
+// CheckName returns an *InvalidError if name is not valid for a projection or consumer group. Such names must be safe
+// to use in URL paths, file names and flags.
 func CheckName(name string) error {
 	valid := name != "" && len(name) <= maxName
 	for i, c := range []byte(name) {

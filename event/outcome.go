@@ -6,82 +6,83 @@ import (
 	"strings"
 )
 
-// OutcomeCode says how the state machine decided about an append. Nodes send each other its numbers.
+// OutcomeCode is the state machine's result for an append. Its values are part of the protocol between nodes.
 type OutcomeCode uint8
 
 const (
-	// Accepted means that the events are in the log, permanently.
+	// Accepted means that the events were committed to the log.
 	Accepted OutcomeCode = 1
-	// Duplicate means that the same append was accepted before. The outcome is that of the first.
+	// Duplicate means that the same append was accepted earlier. The outcome describes that original append.
 	Duplicate OutcomeCode = 2
-	// ConditionFailed means that a condition did not hold.
+	// ConditionFailed means that an append condition was not met.
 	ConditionFailed OutcomeCode = 3
-	// IDReused means that another append already used an id.
+	// IDReused means that a different append has already used one of the event IDs.
 	IDReused OutcomeCode = 4
-	// Refused means that the command broke a rule of the state machine. Reason says which.
+	// Refused means that the command failed validation in the state machine. Outcome.Reason explains why.
 	Refused OutcomeCode = 5
-	// GuardFailed means that a guard of a projection refused an event.
+	// GuardFailed means that an event would violate a guard, an invariant that a projection enforces at append time.
 	GuardFailed OutcomeCode = 6
-	// FoldFailed means that a guarding projection could not fold an event.
+	// FoldFailed means that a projection with guards could not apply an event to its row.
 	FoldFailed OutcomeCode = 7
 	// SchemaViolation means that an event's data does not conform to a schema of its type.
 	SchemaViolation OutcomeCode = 8
-	// SchemaChanged means that the append was checked against schemas that are no longer in force.
-	// The node that received it checks and proposes it again.
+	// SchemaChanged means that the active schemas changed after the append was validated. The node that received the
+	// append validates and proposes it again.
 	SchemaChanged OutcomeCode = 9
 	// NotAttempted means that the append depended on the previous one, which was not accepted.
 	NotAttempted OutcomeCode = 10
-	// CallerUnknown means that the caller's token was revoked before the append. From
-	// ClusterVersionAccess on.
+	// CallerUnknown means that the caller's token was revoked before the append was applied. It requires
+	// ClusterVersionAccess.
 	CallerUnknown OutcomeCode = 11
-	// NotOpen means that an event can't be settled, because its delivery no longer counts. Settled says
-	// which. From ClusterVersionGroups on.
+	// NotOpen means that the append acknowledges a consumer group delivery that is no longer outstanding.
+	// Outcome.Settled identifies the delivery. It requires ClusterVersionGroups.
 	NotOpen OutcomeCode = 14
-	// NotNow is like Refused, but the same command may be accepted a moment later.
+	// NotNow is a temporary rejection: unlike with Refused, the same command may succeed if it is retried.
 	NotNow OutcomeCode = 16
 )
 
-// These codes stand for others between nodes.
+// These codes appear only in the wire encoding between nodes, where they indicate optional fields.
 const (
-	duplicateErased OutcomeCode = 12 // a Duplicate with Erased
-	acceptedSettled OutcomeCode = 13 // an Accepted with Settled
-	duplicateGone   OutcomeCode = 15 // a Duplicate with Deleted
-	costly          OutcomeCode = 17 // GuardCost follows, and then the outcome with its own code
+	duplicateErased  OutcomeCode = 12 // Duplicate with Outcome.Erased set
+	acceptedSettled  OutcomeCode = 13 // Accepted, followed by settle statuses
+	duplicateDeleted OutcomeCode = 15 // Duplicate with Outcome.Deleted set
+	guardCostPrefix  OutcomeCode = 17 // prefix: GuardCost follows, and then the actual outcome
 )
 
-// TryAgain is how NotNow is sent between nodes, in a form that all releases know: as Refused, with a Reason that begins with this.
+// TryAgain is the Reason prefix that encodes NotNow as Refused between nodes, so that older releases can decode it.
 const TryAgain = "try again: "
 
-// Outcome is the decision about one append. Only Accepted and Duplicate have positions, because an
-// append that is refused leaves nothing in the log.
+// Outcome is the result of applying one append. Only Accepted and Duplicate outcomes have positions, because a rejected
+// append writes nothing to the event log.
 type Outcome struct {
 	Code OutcomeCode
-	// Erased is true for a Duplicate of events of which at least one is erased: its data could not be
-	// compared. From ClusterVersionKeys on.
+	// Erased is true for a Duplicate if one of the original events has been erased, so that its data could not be
+	// compared. It requires ClusterVersionKeys.
 	Erased bool
-	// Deleted is true for a Duplicate of events of which at least one was deleted with its stream: nobody gets it any
-	// more. From ClusterVersionDeletions on.
+	// Deleted is true for a Duplicate if one of the original events has been deleted with its stream and can no longer
+	// be read. It requires ClusterVersionDeletions.
 	Deleted bool
-	// GuardCost is how many thousand steps guards have taken for the append, rounded down. From ClusterVersionTeams on.
+	// GuardCost is the cost of evaluating guards for the append, in thousands of expression steps, rounded down. It
+	// requires ClusterVersionTeams.
 	GuardCost uint32
 
-	First    uint64          // position of its first event
-	Last     uint64          // position of its last event
-	Time     int64           // of its events, nanoseconds
-	Versions []StreamVersion // of each stream after the append, in the order of its events
+	First    uint64          // position of the append's first event
+	Last     uint64          // position of the append's last event
+	Time     int64           // timestamp of the events, in Unix nanoseconds
+	Versions []StreamVersion // version of each stream after the append, in event order
 
-	Conflict *Conflict // of ConditionFailed
-	Reused   []IDAt    // of IDReused
-	Reason   string    // of Refused and NotNow
+	Conflict *Conflict // set for ConditionFailed
+	Reused   []IDAt    // set for IDReused
+	Reason   string    // set for Refused and NotNow
 
-	settled *[]SettleStatus // a pointer, because each append has an outcome, and few of them settle something
+	settled *[]SettleStatus // a pointer keeps Outcome small, because few appends acknowledge deliveries
 
-	Guard     *GuardFailure // of GuardFailed and FoldFailed
-	Violation *Violation    // of SchemaViolation
+	Guard     *GuardFailure // set for GuardFailed and FoldFailed
+	Violation *Violation    // set for SchemaViolation
 }
 
-// Settled says which results of a Settled event counted, in their order. For an append with Settles there are
-// some only if the append was refused for them.
+// Settled returns the status of each result in a Settled system event, in order. For an append with Settles, it returns
+// the status of each delivery only if one of them caused the append to be rejected.
 func (o *Outcome) Settled() []SettleStatus {
 	if o.settled == nil {
 		return nil
@@ -89,7 +90,7 @@ func (o *Outcome) Settled() []SettleStatus {
 	return *o.settled
 }
 
-// WithSettled returns the outcome with what Settled returns.
+// WithSettled returns a copy of o whose Settled method returns all.
 func (o Outcome) WithSettled(all []SettleStatus) Outcome {
 	if o.settled = nil; len(all) > 0 {
 		o.settled = &all
@@ -97,28 +98,28 @@ func (o Outcome) WithSettled(all []SettleStatus) Outcome {
 	return o
 }
 
-// GuardFailure says which projection refused an event of an append, and why.
+// GuardFailure describes which projection rejected an event of an append, and why.
 type GuardFailure struct {
-	Event         int    // place among the append's events, from 0
-	Projection    string // its name
-	Key           string // of the row
-	Guard         int    // place among the guards of the type, from 0; 0 for a fold that failed
-	Rule          string // the guard's expression; "" for a fold that failed
-	Message       string // for people
-	StatePosition uint64 // of the last event in the row that the guard saw; 0 = there was no row
+	Event         int    // zero-based index of the event in the append
+	Projection    string // projection name
+	Key           string // key of the projection row
+	Guard         int    // zero-based index among the event type's guards; zero for FoldFailed
+	Rule          string // the guard's expression; empty for FoldFailed
+	Message       string // human-readable explanation
+	StatePosition uint64 // position of the last event in the row that the guard checked; zero if there was no row
 }
 
-// Violation says where an event's data does not conform to a schema.
+// Violation describes how an event's data fails to conform to its schema.
 type Violation struct {
-	Event  int    // place among the append's events, from 0
-	Type   string // of the event
-	Schema uint32 // number of the schema
+	Event  int    // zero-based index of the event in the append
+	Type   string // event type
+	Schema uint32 // schema version
 	Errors []ViolationError
 }
 
-// ViolationError is one value in the data that does not conform.
+// ViolationError describes one value in an event's data that violates the schema.
 type ViolationError struct {
-	Path    string // JSON pointer (RFC 6901); "" = all of the data
+	Path    string // JSON pointer (RFC 6901); empty for the root value
 	Message string
 }
 
@@ -128,26 +129,27 @@ type StreamVersion struct {
 	Version uint64
 }
 
-// Conflict says which condition failed, and why.
+// Conflict describes which append condition failed, and why.
 type Conflict struct {
-	Condition int           // place among the append's conditions, from 0
-	Kind      ConditionKind // of the condition
-	Stream    string        // for the kinds about a stream, as are Expected and Actual
-	Expected  uint64        // the version in the condition (StreamAtVersion)
-	Actual    uint64        // the version of the stream
-	// Position is the first event that the query matches, for NoMatch. For the other kinds, if the
-	// outcome came from another node, reads as of this position or later see Actual.
+	Condition int           // zero-based index in Append.Conditions
+	Kind      ConditionKind // kind of the failed condition
+	Stream    string        // set for stream conditions, as are Expected and Actual
+	Expected  uint64        // expected version, for StreamAtVersion
+	Actual    uint64        // current version of the stream
+	// Position is, for NoMatch, the position of the first event that matches the query. For stream conditions whose
+	// outcome came from another node, it is a log position at or after which reads observe Actual.
 	Position uint64
 }
 
-// IDAt is an id and the position of the event that has it; Position 0 = no event has it.
+// IDAt is an event ID in a stream and the position of the event that has it. Position is zero if the ID is unused.
 type IDAt struct {
 	ID       string
 	Stream   string
 	Position uint64
 }
 
-// ReusedID names for a message the first id of an IDReused that another append has used: id "7" of stream "cart-1".
+// ReusedID formats the first conflicting ID of an IDReused outcome for an error message, such as: id "7" of stream
+// "cart-1".
 func (o *Outcome) ReusedID() string {
 	for _, id := range o.Reused {
 		if id.Position != 0 || len(o.Reused) == 1 {
@@ -157,8 +159,8 @@ func (o *Outcome) ReusedID() string {
 	return "an id"
 }
 
-// AsOf returns a position from which on reads show the reason for the decision; 0 = the outcome
-// names none.
+// AsOf returns a log position at or after which reads reflect the state that caused this outcome, or zero if the
+// outcome has no such position.
 func (o *Outcome) AsOf() uint64 {
 	at := o.Last
 	if o.Conflict != nil {
@@ -176,7 +178,7 @@ func (o *Outcome) AsOf() uint64 {
 // OK reports whether the events of the append are in the log.
 func (o *Outcome) OK() bool { return o.Code == Accepted || o.Code == Duplicate }
 
-// String describes a conflict for people.
+// String returns a human-readable description of the conflict.
 func (c *Conflict) String() string {
 	switch c.Kind {
 	case StreamAtVersion:
@@ -186,22 +188,22 @@ func (c *Conflict) String() string {
 	case StreamMissing:
 		return fmt.Sprintf("stream %q already exists, at version %d", c.Stream, c.Actual)
 	case NoMatch:
-		if c.Position == 0 { // the caller may not learn it
+		if c.Position == 0 { // the position is withheld from callers that lack read permission
 			return "the query matches an event"
 		}
 	}
 	return fmt.Sprintf("the query matches the event at position %d", c.Position)
 }
 
-// EncodeOutcome appends the binary form of o to dst, for another node.
+// EncodeOutcome appends the binary encoding of o to dst, for sending to another node.
 func EncodeOutcome(dst []byte, o *Outcome) []byte {
 	if o.GuardCost > 0 {
-		dst = binary.AppendUvarint(append(dst, byte(costly)), uint64(o.GuardCost))
+		dst = binary.AppendUvarint(append(dst, byte(guardCostPrefix)), uint64(o.GuardCost))
 	}
 	code := o.Code
 	switch {
-	case o.Deleted: // whether it was erased before, too, no longer matters
-		code = duplicateGone
+	case o.Deleted: // deletion takes precedence over an earlier erasure
+		code = duplicateDeleted
 	case o.Erased:
 		code = duplicateErased
 	case code == Accepted && o.settled != nil:
@@ -269,18 +271,18 @@ func EncodeOutcome(dst []byte, o *Outcome) []byte {
 	return dst
 }
 
-// DecodeOutcome reads the outcome at the beginning of b and returns its length.
+// DecodeOutcome decodes the outcome at the start of b, and also returns the number of bytes consumed.
 func DecodeOutcome(b []byte) (Outcome, int, error) {
 	r := reader{b: b}
 	o := Outcome{Code: OutcomeCode(r.byte())}
-	if o.Code == costly {
+	if o.Code == guardCostPrefix {
 		o.GuardCost = uint32(r.uvarint())
 		o.Code = OutcomeCode(r.byte())
 	}
 	switch o.Code {
 	case duplicateErased:
 		o.Code, o.Erased = Duplicate, true
-	case duplicateGone:
+	case duplicateDeleted:
 		o.Code, o.Deleted = Duplicate, true
 	case acceptedSettled, NotOpen:
 		settled := make([]SettleStatus, r.count(1))

@@ -8,33 +8,33 @@ import (
 	"unicode/utf8"
 )
 
-// The limits of an append. Those of texts are in bytes of UTF-8.
+// These are the limits of an append. String lengths are in bytes of UTF-8.
 const (
-	MaxData         = 1 << 20  // data of one event
-	MaxMeta         = 64 << 10 // meta of one event
+	MaxData         = 1 << 20  // bytes of data per event
+	MaxMeta         = 64 << 10 // bytes of metadata per event
 	MaxAppendEvents = 10_000
-	MaxAppendBytes  = 2 << 20 // all texts, data and meta of an append together, without ids that the client left out
+	MaxAppendBytes  = 2 << 20 // total size of an append's strings, data and metadata, excluding server-assigned IDs
 	MaxStream       = 512
 	MaxType         = 256
-	MaxID           = 256 // also of each of the Attributes
+	MaxID           = 256 // also applies to each of Attributes, such as the correlation ID
 	MaxTags         = 32
 	MaxTag          = 256
 	MaxContentType  = 256
 	MaxConditions   = 64
 	MaxSettles      = 1000
-	MaxQueryTerms   = 256 // items, types and tags of one query together
+	MaxQueryTerms   = 256 // total number of items, types, tags and streams in one query
 	MaxDepth        = 128 // how deeply arrays and objects in JSON may be nested
 )
 
-// InvalidError says that a field of a request is not valid.
+// InvalidError reports an invalid field in a request.
 type InvalidError struct {
-	Field  string // such as `events[3].tags[0]`
+	Field  string // path of the field, such as `events[3].tags[0]`
 	Reason string
 }
 
 func (e *InvalidError) Error() string { return e.Field + ": " + e.Reason }
 
-// TooLargeError says that a field is larger, or has more elements, than its limit.
+// TooLargeError reports that a field exceeds its size or element limit.
 type TooLargeError struct {
 	Field string
 	Size  int
@@ -45,8 +45,8 @@ func (e *TooLargeError) Error() string {
 	return fmt.Sprintf("%s: %d is over the limit of %d", e.Field, e.Size, e.Limit)
 }
 
-// Check returns an *InvalidError or a *TooLargeError for the first field of a client's append that
-// is not valid. It does not look at the log.
+// Check validates a client's append without consulting the log. It returns an *InvalidError or a *TooLargeError for the
+// first invalid field.
 func (a *Append) Check() error {
 	if len(a.Events) == 0 {
 		return &InvalidError{"events", "must have at least one event"}
@@ -88,14 +88,14 @@ func (s *Settlement) check() error {
 	case IsSystem(s.Group):
 		return &InvalidError{"group", "must be the name of a group, which never begins with '$'"}
 	case s.Position == 0 || s.Fence <= s.Position:
-		return &InvalidError{"fence", "must be that of the delivery, and position that of its event"}
+		return &InvalidError{"fence", "must be the fencing token of the delivery, and position must be that of the delivered event"}
 	}
 	return nil
 }
 
 type streamID struct{ stream, id string }
 
-// fieldOf returns the prefix for the names of fields of the i-th of n events.
+// fieldOf returns the field path prefix for errors in the i-th of n events. It is empty for a single event.
 func fieldOf(n, i int) string {
 	if n == 1 {
 		return ""
@@ -103,7 +103,7 @@ func fieldOf(n, i int) string {
 	return fmt.Sprintf("events[%d].", i)
 }
 
-// size is how much of MaxAppendBytes an event uses.
+// size returns the number of bytes that the event counts toward MaxAppendBytes.
 func (e *Event) size() int {
 	n := e.textSize() - len(e.By) - len(e.UpcastError) - len(e.Trace) + len(e.Data) + len(e.Meta)
 	if !e.IDChosen {
@@ -112,8 +112,8 @@ func (e *Event) size() int {
 	return n
 }
 
-// under puts a prefix before the field that an error names. Prefixes are added only to errors,
-// because it would cost time for each valid event.
+// under prepends prefix to the field path of a validation error. Paths are built only on failure, to keep the common
+// case fast.
 func under(prefix string, err error) error {
 	switch e := err.(type) {
 	case *InvalidError:
@@ -153,7 +153,7 @@ func (e *Event) checkTrace() error {
 	parent, state := e.TraceContext()
 	switch {
 	case parent != "" && !CheckTrace(parent):
-		return &InvalidError{"traceparent", "must be as W3C Trace Context has it, such as 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"}
+		return &InvalidError{"traceparent", "must be in W3C Trace Context format, such as 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"}
 	case state != "" && parent == "":
 		return &InvalidError{"tracestate", "needs a traceparent"}
 	case !utf8.ValidString(state):
@@ -233,9 +233,10 @@ func (q Query) check(at string) error {
 	return nil
 }
 
-// checkStreams refuses names that no event of a client can have: a condition with one would always hold.
+// checkStreams rejects a category or stream that no client event can have, because a condition that uses it could never
+// fail.
 func (q Query) checkStreams(at string) error {
-	const system = "must not begin with '$': no query matches events of the store's own streams"
+	const system = "must not begin with '$': queries never match events of system streams"
 	if IsSystem(q.Category) {
 		return &InvalidError{at + "category", system}
 	}
@@ -253,7 +254,8 @@ func (q Query) checkStreams(at string) error {
 			return &InvalidError{field, system}
 		}
 	}
-	// A program may add its token's category to any streams, to get those that it may read. So one of them is enough.
+	// A client may combine its token's category with arbitrary streams to select the ones that it may read, so it is
+	// enough that one stream is in the category.
 	if q.Category != "" && len(q.Streams) > 0 && !slices.ContainsFunc(q.Streams, func(name string) bool { return Category(name) == q.Category }) {
 		return Names{Category: q.Category}.checkStream(at+"streams[0]", q.Streams[0])
 	}
@@ -263,7 +265,7 @@ func (q Query) checkStreams(at string) error {
 // CheckStream returns an error if clients can't append to a stream with that name.
 func CheckStream(name string) error { return checkStream("stream", name) }
 
-// CheckStreamName returns an error if no stream can have that name.
+// CheckStreamName returns an error if name is not a valid stream name. Unlike CheckStream, it accepts system streams.
 func CheckStreamName(name string) error { return checkStreamName("stream", name) }
 
 func checkStream(field, name string) error {
@@ -271,7 +273,7 @@ func checkStream(field, name string) error {
 		return err
 	}
 	if IsSystem(name) {
-		return &InvalidError{field, "must not begin with '$': clients can read the store's own streams, but not append to them"}
+		return &InvalidError{field, "must not begin with '$': clients can read system streams, but not append to them"}
 	}
 	return nil
 }
@@ -300,7 +302,7 @@ func checkText(field, s string, limit int) error {
 	return nil
 }
 
-// checkID checks an id, which may be any text of up to MaxID bytes, or "" for none.
+// checkID validates an optional ID, which may be any UTF-8 string of up to MaxID bytes.
 func checkID(field, id string) error {
 	if !utf8.ValidString(id) {
 		return &InvalidError{field, "must be UTF-8"}

@@ -10,10 +10,10 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// SameContent reports whether two events have the same content. Spelling does not matter: the order
-// of JSON members, escapes, 1.0 for 1, the order of tags, and an empty meta for none. The events'
-// own ids, positions, versions, times and schema numbers are not compared. Data and meta are not
-// either if one of the events is erased.
+// SameContent reports whether two events are semantically equal, for deduplication. It ignores the order of JSON fields
+// and of tags, string escapes, number notation (1.0 equals 1), and the difference between empty and absent metadata. It
+// does not compare IDs, positions, versions, times or schema versions. If either event is erased, it does not compare
+// data and metadata either.
 func SameContent(a, b *Event) bool {
 	return sameHeader(a, b) && (a.Erased || b.Erased || samePayload(a, b))
 }
@@ -23,7 +23,7 @@ func samePayload(a, b *Event) bool {
 		(bytes.Equal(a.Meta, b.Meta) || sameJSON(orEmpty(a.Meta), orEmpty(b.Meta)))
 }
 
-// sameHeader compares what is left of an erased event.
+// sameHeader compares the content fields that survive an erasure.
 func sameHeader(a, b *Event) bool {
 	texts := b.Attributes()
 	for i, text := range a.Attributes() {
@@ -39,14 +39,14 @@ func sameTags(a, b []string) bool {
 	return slices.Equal(a, b) || len(a) == len(b) && slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
-// sameMedia compares media types, ignoring case and spaces. The one parameter in which case
-// matters, the boundary, is in the content too.
+// sameMedia compares media types, ignoring case and spaces. The multipart boundary is case-sensitive, but it also
+// appears in the data, which is compared separately.
 func sameMedia(a, b string) bool {
 	return a == b || strings.EqualFold(strings.ReplaceAll(a, " ", ""), strings.ReplaceAll(b, " ", ""))
 }
 
-// isJSON reports whether content of a media type is JSON. That is "", and by RFC 6839 any type that
-// ends in +json.
+// isJSON reports whether a media type denotes JSON: either the empty default, or a type with the +json suffix (RFC
+// 6839).
 func isJSON(media string) bool {
 	media, _, _ = strings.Cut(media, ";")
 	return media == "" || strings.HasSuffix(strings.ToLower(strings.TrimSpace(media)), "+json")

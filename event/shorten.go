@@ -2,8 +2,9 @@ package event
 
 import "unicode/utf8"
 
-// Shorten leaves only the beginning of data that is longer than most bytes, and notes its size. Of data that
-// is not JSON, and of meta, it leaves nothing. Data and Meta themselves are not changed.
+// Shorten truncates e for a preview. JSON data longer than most bytes is cut at a rune boundary, and oversized binary
+// data or metadata is dropped. DataSize and MetaSize record the original sizes. The underlying byte arrays are not
+// modified.
 func (e *Event) Shorten(most int) {
 	if size := len(e.Data); size > most {
 		e.DataSize = uint32(size)

@@ -8,8 +8,8 @@ import (
 	"github.com/google/uuid"
 )
 
-// The store's own streams and the types of their events. Every decision about the log is such an
-// event. So it has a position, and all nodes apply it in the same order.
+// These are system streams and their event types. Every administrative change is recorded as a system event, so it has
+// a log position and all nodes apply it in the same order.
 const (
 	StreamLog          = "$log"
 	TypeLogCreated     = "log-created"
@@ -30,141 +30,144 @@ const (
 	TypeSchemaLive       = "schema-live"
 )
 
-// Cluster versions. The cluster version decides in which forms commands, records, frames and
-// footers are written, and which system events a program must know.
+// Cluster versions gate features during rolling upgrades. The active version determines the encoding of commands,
+// records, frames and footers, and which system events every node must understand.
 const (
 	ClusterVersionFirst = 1
-	// ClusterVersionProjections adds the events of '$projections' and '$types', and an index whose
-	// heads can be merged.
+	// ClusterVersionProjections adds the $projections and $types system streams, and an index in which the per-term
+	// heads (newest postings) can be merged.
 	ClusterVersionProjections = 2
 
-	// ClusterVersionRecovery adds logs whose files have different ids, because they were recovered.
+	// ClusterVersionRecovery allows the segment files of a recovered log to carry different log IDs.
 	ClusterVersionRecovery = 3
-	// ClusterVersionSize adds the event that sets how many voters a cluster wants.
+	// ClusterVersionSize adds the system event that sets the target number of voters.
 	ClusterVersionSize = 3
-	// ClusterVersionDecimals adds definitions and schemas whose expressions calculate in decimals.
+	// ClusterVersionDecimals adds decimal arithmetic to the expressions of projections and schemas.
 	ClusterVersionDecimals = 3
-	// ClusterVersionRenamed refuses definitions and schemas under which events would no longer
-	// reach the rules that are meant for them.
+	// ClusterVersionRenamed rejects projection definitions and schemas under which events of a renamed type would
+	// bypass the projection rules written for them.
 	ClusterVersionRenamed = 3
-	// ClusterVersionStranded adds projections in which an event whose upcast fails stops its row.
+	// ClusterVersionStranded makes a projection row fail if one of its events cannot be upcast.
 	ClusterVersionStranded = 3
-	// ClusterVersionImports adds appends of events from before the schemas of their types.
+	// ClusterVersionImports allows appending events that predate the first schema of their type (BeforeSchemas).
 	ClusterVersionImports = 3
-	// ClusterVersionRepeats treats an append as a repeat if its content is the same, even if it is
-	// spelt differently.
+	// ClusterVersionRepeats deduplicates a retried append if its content is semantically equal, even if the JSON is
+	// formatted differently.
 	ClusterVersionRepeats = 3
-	// ClusterVersionChained adds a checksum of the previous entries to each entry of Raft's log.
+	// ClusterVersionChained adds to each Raft log entry a chained checksum of the preceding entries.
 	ClusterVersionChained = 3
-	// ClusterVersionPlaceIDs adds appends of events without ids, which get them when they are applied.
+	// ClusterVersionPlaceIDs allows proposing events without IDs, which the state machine then assigns.
 	ClusterVersionPlaceIDs = 3
-	// ClusterVersionDependent adds appends that depend on the previous one in their entry.
+	// ClusterVersionDependent adds appends that depend on the previous command in their Raft entry.
 	ClusterVersionDependent = 3
 	// ClusterVersionBirths adds projections that record which event created a row.
 	ClusterVersionBirths = 3
-	// ClusterVersionKeeps puts schemas in force without rebuilding the projections that have no
-	// event of the type.
+	// ClusterVersionKeeps activates schemas without rebuilding projections that contain no events of the affected type.
 	ClusterVersionKeeps = 3
-	// ClusterVersionAccess adds the events of '$access', and appends and events that say who
-	// appended them.
+	// ClusterVersionAccess adds the $access system stream, and records the caller in appends and events.
 	ClusterVersionAccess = 3
 	// ClusterVersionEncrypted makes nodes accept only encrypted connections, if the cluster has a
 	// secret.
 	ClusterVersionEncrypted = 3
-	// ClusterVersionErasure adds the events of '$erasures', and records whose payloads are overwritten.
+	// ClusterVersionErasure adds the $erasures system stream, and records whose payloads have been overwritten.
 	ClusterVersionErasure = 3
 
-	// ClusterVersionForms adds schemas that say how older programs go on: with "downcast", "unnamed"
-	// and "from". The rules for a type's events without a schema number change with its next schema.
+	// ClusterVersionForms adds the schema options "downcast", "unnamed" and "from", which keep older clients working.
+	// For each event type, the new handling of events without a schema version starts with its next registered schema.
 	ClusterVersionForms = 4
-	// ClusterVersionKeys adds appends with keys. An append with a known id whose conditions don't hold
-	// is refused for these, unless it is a retry. A retry of erased events must equal all that is left
-	// of them.
+	// ClusterVersionKeys adds idempotency keys to appends. An append that reuses an event ID and also fails a condition
+	// is rejected for the condition, unless it is a retry. A retry of erased events must match all of their remaining
+	// fields.
 	ClusterVersionKeys = 4
 
-	// ClusterVersionNamedErasures adds erasures that name their log. Another log refuses them.
+	// ClusterVersionNamedErasures binds erasures to a log ID, so that a different log rejects them.
 	ClusterVersionNamedErasures = 4
 
-	// ClusterVersionOwnDefinitions lets nodes define a projection again without naming a caller, also
-	// if the cluster asks for tokens.
+	// ClusterVersionOwnDefinitions lets nodes redefine a projection without a caller identity, even if authentication
+	// is enabled.
 	ClusterVersionOwnDefinitions = 4
 
-	// ClusterVersionBackup adds tokens that may copy the log, but not administer. Older nodes would not
-	// know the right.
+	// ClusterVersionBackup adds the backup permission, which allows copying the log without admin access. Older nodes
+	// would not recognize it.
 	ClusterVersionBackup = 4
 
-	// ClusterVersionBlocked keeps generations of projections from going live whose guards would refuse
-	// every append.
+	// ClusterVersionBlocked prevents a new build of a projection from going live if its guards would reject every
+	// append.
 	ClusterVersionBlocked = 4
 
-	// ClusterVersionReplaces lets nodes name the generation of a projection that they replace. So they
-	// never undo a change that somebody made meanwhile.
+	// ClusterVersionReplaces lets a node that rebuilds a projection specify the generation that it replaces, so that it
+	// never overwrites a concurrent redefinition.
 	ClusterVersionReplaces = 4
 
-	// ClusterVersionNulls adds definitions and schemas whose expressions treat members of null like
-	// missing ones, if access to them is optional.
+	// ClusterVersionNulls makes expressions in new projections and schemas treat optional access to a field of null as
+	// a missing field.
 	ClusterVersionNulls = 4
-	// ClusterVersionErasedCopies adds appends of events that were erased where they were copied from.
+	// ClusterVersionErasedCopies allows importing events that were already erased in the source log.
 	ClusterVersionErasedCopies = 4
 
-	// ClusterVersionQuotedKeys makes ids of an Idempotency-Key without the quotes of its header. Retries
-	// are recognized in both spellings.
+	// ClusterVersionQuotedKeys strips the quotes from an Idempotency-Key header before deriving event IDs from it.
+	// Retries are recognized with or without the quotes.
 	ClusterVersionQuotedKeys = 4
 
-	// ClusterVersionGroups adds the events of groups, and appends that settle what a group handed out.
+	// ClusterVersionGroups adds consumer groups, and appends that acknowledge their deliveries.
 	ClusterVersionGroups = 4
 
-	// ClusterVersionTraces adds events that have the trace context of their append.
+	// ClusterVersionTraces stores the trace context of an append in its events.
 	ClusterVersionTraces = 4
 
-	// ClusterVersionLater puts schemas in force without the projections whose first definition is blocked.
+	// ClusterVersionLater activates schemas without waiting for projections whose first build is blocked from going
+	// live.
 	ClusterVersionLater = 4
 
-	// ClusterVersionEnds adds projections whose rows can end.
+	// ClusterVersionEnds lets projections delete rows.
 	ClusterVersionEnds = 4
 
-	// ClusterVersionParts adds projections that fold one event into several rows.
+	// ClusterVersionParts lets projections apply one event to several rows.
 	ClusterVersionParts = 4
 
-	// ClusterVersionRedelivered adds results that say whether a worker has begun an event. Groups note it
-	// for the next worker.
+	// ClusterVersionRedelivered lets workers report whether they started on an event, which the consumer group passes
+	// on to the next worker.
 	ClusterVersionRedelivered = 5
 
-	// ClusterVersionTypeRights adds tokens whose rights name types of events. Older nodes would take the
-	// type for a part of the stream's name.
+	// ClusterVersionTypeRights adds append permissions that are restricted to event types. Older nodes would treat the
+	// type as part of the stream name.
 	ClusterVersionTypeRights = 5
 
-	// ClusterVersionNamedStreams adds conditions whose query names streams or a category.
+	// ClusterVersionNamedStreams adds query conditions that are restricted to streams or to a category.
 	ClusterVersionNamedStreams = 5
 
-	// ClusterVersionPacked allows nodes to pack segments, which older programs can't read.
+	// ClusterVersionPacked lets nodes compress segments, which older releases cannot read.
 	ClusterVersionPacked = 5
 
-	// ClusterVersionDeletions adds the events of '$deletions'. Nobody gets the events of deleted streams.
+	// ClusterVersionDeletions adds the $deletions system stream. Reads skip the events of deleted streams.
 	ClusterVersionDeletions = 5
 
-	// ClusterVersionMatches lets a group change which events it hands out.
+	// ClusterVersionMatches allows changing the event filter of an existing consumer group.
 	ClusterVersionMatches = 5
 
-	// ClusterVersionRestoredDeletions adds logs that were restored to a moment from which only first versions of a stream are
-	// left, which were deleted later. Older programs take such a stream for one that is still there.
+	// ClusterVersionRestoredDeletions supports a point-in-time restore that retains only early events of a stream, all
+	// of which were deleted later. Older releases would treat such a stream as still existing.
 	ClusterVersionRestoredDeletions = 6
 
-	// ClusterVersionArchivedState lets nodes store their state in the archive. Older programs would leave erased data in it.
+	// ClusterVersionArchivedState lets nodes upload their state to the archive. Older releases would not remove erased
+	// data from it.
 	ClusterVersionArchivedState = 6
 
-	// ClusterVersionWithin lets projections and groups choose streams by patterns, in match.within.
+	// ClusterVersionWithin lets projections and consumer groups select streams by pattern, with match.within.
 	ClusterVersionWithin = 7
-	// ClusterVersionSmallBlocks lets nodes pack segments in small blocks with a dictionary, which older programs can't read.
+	// ClusterVersionSmallBlocks lets nodes compress segments in small blocks with a dictionary, which older releases
+	// cannot read.
 	ClusterVersionSmallBlocks = 7
-	// ClusterVersionCancellations says that all nodes stop a cancelled process before its next step, and not only at its next wait.
+	// ClusterVersionCancellations guarantees that all nodes stop a cancelled workflow before its next step, rather than
+	// only at its next wait.
 	ClusterVersionCancellations = 7
-	// ClusterVersionTeams adds the rights define and metrics, and limits of tokens.
+	// ClusterVersionTeams adds the define and metrics permissions, and rate limits for tokens.
 	ClusterVersionTeams = 7
-	// ClusterVersionSignIn adds providers of OpenID Connect, their users, and tokens without a secret.
+	// ClusterVersionSignIn adds OpenID Connect providers, users and roles.
 	ClusterVersionSignIn = 7
 
-	// ClusterVersionNewest is the version of a new log, if all nodes know it.
+	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
+	// support it.
 	ClusterVersionNewest = 7
 )
 
@@ -176,16 +179,16 @@ type LogCreated struct {
 	ClusterVersion uint32 `json:"cluster_version"`
 }
 
-// LogRestored begins a new log. The events before it were restored from a backup of another log, or
-// recovered from a log that had lost its majority. Both logs have the same events up to Position.
-// The events between Position and this one come from a recovered node that did not know whether
-// they were committed. The other log may have different events there, or none.
+// LogRestored starts a log with a new ID. The preceding events were restored from a backup of another log, or recovered
+// from a cluster that lost its quorum. Both logs are identical up to Position. Any events between Position and this one
+// come from a recovered node that could not tell whether they were committed, so the old log may have different events
+// there, or none.
 type LogRestored struct {
-	LogID     string `json:"log_id"`   // a UUID; the id of the new log
-	From      string `json:"from"`     // id of the other log
-	Position  uint64 `json:"position"` // of the last event that both surely have
+	LogID     string `json:"log_id"`   // ID of the new log, a UUID
+	From      string `json:"from"`     // ID of the old log
+	Position  uint64 `json:"position"` // last position that both logs are known to share
 	Recovered bool   `json:"recovered,omitempty"`
-	// KeepsTokens is true if the tokens of the other log stay valid. They do after a recovery.
+	// KeepsTokens is true if the old log's tokens remain valid, as they do after a recovery.
 	KeepsTokens bool `json:"keeps_tokens,omitempty"`
 }
 
@@ -199,39 +202,38 @@ type MemberRemoved struct {
 	NodeID string `json:"node_id"`
 }
 
-// ClusterSize sets how many voters the cluster wants. From ClusterVersionSize on.
+// ClusterSize sets the target number of voters. It requires ClusterVersionSize.
 type ClusterSize struct {
 	Size int `json:"size"`
 }
 
-// ProjectionDefined begins a generation of a projection. The generation's number is the position of
-// this event.
+// ProjectionDefined starts a new generation (build) of a projection. The generation number is the position of this
+// event.
 type ProjectionDefined struct {
 	Name       string          `json:"name"`
 	Definition json.RawMessage `json:"definition"` // in canonical form, with defaults filled in
-	Engine     int             `json:"engine"`     // number of the expression engine that evaluates it
-	// Schemas are the numbers of schemas, by type. Events are upcast to them before they are
-	// folded. They are the newest ones as of this event. Types without schemas are left out.
+	Engine     int             `json:"engine"`     // version of the expression engine that evaluates the definition
+	// Schemas maps each event type to its latest schema version as of this event. Events are upcast to these versions
+	// before the projection applies them. Types without a schema are omitted.
 	Schemas map[string]uint32 `json:"schemas,omitempty"`
-	// Version is the cluster version whose rules apply to the fold; 0 = the rules before
-	// ClusterVersionStranded.
+	// Version is the cluster version whose semantics the projection uses to apply events. Zero means the semantics
+	// before ClusterVersionStranded.
 	Version uint32 `json:"version,omitempty"`
-	// Replaces is set if a node defines the projection again, without a change. It is the newest
-	// generation that the node knew. If there is a newer one by now, the event is refused. From
-	// ClusterVersionReplaces on.
+	// Replaces is set when a node triggers a rebuild with an unchanged definition. It is the newest generation that the
+	// node knew, and the event is rejected if a newer one exists. It requires ClusterVersionReplaces.
 	Replaces uint64 `json:"replaces,omitempty"`
-	// BlockedBy is set if that generation can't go live, and an erasure waits for it. Then this event
-	// has the definition in force. BlockedBy is the position of the event that blocked the other one.
+	// BlockedBy is set if the replaced generation is withdrawn because it cannot go live and is holding up an erasure.
+	// It is the position of the event that blocked that generation. Definition then repeats the active definition.
 	BlockedBy uint64 `json:"blocked_by,omitempty"`
 }
 
-// ProjectionLive puts a generation in force. From this event on, reads use it, and its guards check
+// ProjectionLive activates a generation (build) of a projection. From this event on, reads use it and its guards check
 // appends.
 type ProjectionLive struct {
 	Name       string `json:"name"`
-	Generation uint64 `json:"generation"` // position of its ProjectionDefined
-	// Built is a position up to which every reachable voter had folded the generation. It limits
-	// how much Apply has to fold at once.
+	Generation uint64 `json:"generation"` // position of the generation's ProjectionDefined event
+	// Built is a position up to which every reachable voter had built the generation. It bounds the catch-up work that
+	// Apply must do synchronously.
 	Built uint64 `json:"built"`
 }
 
@@ -240,40 +242,37 @@ type ProjectionDeleted struct {
 	Name string `json:"name"`
 }
 
-// SchemaRegistered adds the next schema of a type. It is in force at once, unless it has an upcast
-// and projections fold events of the type. Body is the registration in canonical form (package
-// schema).
+// SchemaRegistered adds the next schema version of an event type. The version becomes active immediately, unless it has
+// an upcast and projections use the type. Body is the registration in canonical form (see package schema).
 type SchemaRegistered struct {
 	Type   string          `json:"type"`
 	Number uint32          `json:"number"`
-	Engine int             `json:"engine"` // number of the engine for schemas and upcasts
+	Engine int             `json:"engine"` // version of the engine that evaluates the schema and its upcast
 	Body   json.RawMessage `json:"body"`
-	// Version is the cluster version whose rules apply to the type from this schema on; 0 = those from
+	// Version is the cluster version whose semantics apply to the type from this schema on. Zero means the semantics
 	// before ClusterVersionForms.
 	Version uint32 `json:"version,omitempty"`
-	// Continues is true if the schema gives the type a name that had neither events nor schemas. Then
-	// events with that name count as events of later schemas of this type.
+	// Continues is true if the schema renames the type to a name that had neither events nor schemas. Events with the
+	// new name are then treated as later schema versions of this type.
 	Continues bool `json:"continues,omitempty"`
 }
 
-// SchemaLive puts a schema in force that had to wait for projections that fold its type. It also
-// puts their generations in force that were built for this schema.
+// SchemaLive activates a schema version that was waiting for projections to be rebuilt. It also activates those rebuilt
+// generations.
 type SchemaLive struct {
 	Type   string `json:"type"`
 	Number uint32 `json:"number"`
-	Built  uint64 `json:"built"` // as in ProjectionLive, for all these generations
+	Built  uint64 `json:"built"` // position up to which every reachable voter had rebuilt the projections
 }
 
-// SchemaLiveKeeps is the stored form of SchemaLive from ClusterVersionKeeps on. It is a type of its
-// own because programs may compare values of SchemaLive, and a struct with a slice can't be
-// compared.
+// SchemaLiveKeeps is the stored payload of SchemaLive since ClusterVersionKeeps. It is a separate type because adding
+// slices to SchemaLive would break code that compares its values.
 type SchemaLiveKeeps struct {
 	SchemaLive
-	// Keeps are projections that keep their rows, because they contain no event that the schema's
-	// upcast changes.
+	// Keeps lists the projections that need no rebuild, because they contain no event that the schema's upcast changes.
 	Keeps []string `json:"keeps,omitempty"`
-	// Later are projections that were never in force and can't go live yet, because they are blocked. They
-	// are built on for the schema. From ClusterVersionLater on.
+	// Later lists the projections that have never been live and are blocked from going live. The schema does not wait
+	// for them, and their builds continue under the new schema. It requires ClusterVersionLater.
 	Later []string `json:"later,omitempty"`
 }
 
@@ -304,6 +303,6 @@ func NewID() string { return uuid.Must(uuid.NewV7()).String() }
 
 // NewSeed returns a random seed for the salts of a command.
 func NewSeed() (seed [16]byte) {
-	_, _ = rand.Read(seed[:]) // never fails: crypto/rand ends the process instead
+	_, _ = rand.Read(seed[:]) // never returns an error: crypto/rand crashes the process instead
 	return seed
 }

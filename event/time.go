@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// RFC3339 reads a time in the format of RFC 3339, of any zone. It accepts lower-case letters and
-// leap seconds, which count as the beginning of the next minute. Unlike package time, it refuses
-// hours of one digit, a comma before the fraction, and offsets of 24 hours and more.
+// RFC3339 parses an RFC 3339 timestamp in any time zone. It accepts lower-case letters and leap seconds, which map to
+// the start of the next minute. Unlike package time, it rejects single-digit hours, a comma before the fraction, and
+// offsets of 24 hours or more.
 func RFC3339(s string) (t time.Time, ok bool) {
 	if len(s) < 20 || s[13] != ':' || s[19] == ',' {
 		return t, false
@@ -32,15 +32,15 @@ func RFC3339(s string) (t time.Time, ok bool) {
 	return t, hour == 0 && minute == 0
 }
 
-// firstTime and lastTime are the first and the last time that an event can have.
+// firstTime and lastTime bound the range of event timestamps.
 var (
 	firstTime = time.Unix(0, 0)
 	lastTime  = time.Date(2261, 12, 31, 23, 59, 59, 999_999_999, time.UTC)
 )
 
-// ParseTime reads an RFC 3339 time of any zone and returns nanoseconds since 1970. A time before
-// the first or after the last that an event can have becomes that one. It selects the same events.
-// Many programs write 9999-12-31T23:59:59Z for "never".
+// ParseTime parses an RFC 3339 timestamp and returns Unix nanoseconds. Times outside the range of event timestamps are
+// clamped, which selects the same events. They are accepted because many applications use 9999-12-31T23:59:59Z to mean
+// "never".
 func ParseTime(s string) (int64, error) {
 	t, ok := RFC3339(s)
 	if !ok {
@@ -57,7 +57,7 @@ func ParseTime(s string) (int64, error) {
 
 const day = 24 * time.Hour
 
-// ParseDuration is [time.ParseDuration] that also reads days, such as 2d or 1d12h. A day has 24 hours.
+// ParseDuration is like [time.ParseDuration], but also accepts days of 24 hours, as in 2d or 1d12h.
 func ParseDuration(text string) (time.Duration, error) {
 	days, rest, ok := strings.Cut(text, "d")
 	n, err := strconv.ParseUint(days, 10, 16)

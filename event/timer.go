@@ -1,35 +1,34 @@
 package event
 
-// The stream of timers and its events. A timer is an append that waits for its time. From
-// ClusterVersionGroups on.
+// The system stream and event types of timers (scheduled appends). They require ClusterVersionGroups.
 const (
 	StreamTimers = "$timers"
 	TypeTimerSet = "timer-set"
-	// TypeTimerAppend comes after each timer-set. Its data is the append, as EncodeCommand writes it. It is an
-	// event of its own, because it can be erased.
+	// TypeTimerAppend follows each timer-set event. Its data is the scheduled append, encoded by EncodeCommand. It is a
+	// separate event so that it can be erased.
 	TypeTimerAppend = "timer-append"
 	TypeTimerEnded  = "timer-ended"
 
-	// TypeTimersUsed in StreamGroups says that the log has timers, so that they wait after a restore.
+	// TypeTimersUsed, in StreamGroups, records that the log uses timers, so that they are suspended after a restore.
 	TypeTimersUsed = "timers-used"
 
-	// AppendContent is the content type of a timer-append.
+	// AppendContent is the content type of a timer-append event.
 	AppendContent = "application/vnd.cairn.append"
 )
 
-// TimerSet sets a timer. Its position is the number of the timer, and its id the timer's id.
+// TimerSet creates a timer. The event's position is the timer's number, and the event's ID is the timer's ID.
 type TimerSet struct {
-	Due int64 `json:"due"` // when the append is proposed; nanoseconds since 1970
+	Due int64 `json:"due"` // when to propose the append, in Unix nanoseconds
 }
 
-// TimerEnded ends a timer whose append is not in the log. A Failed event with the reason may follow.
+// TimerEnded finishes a timer without appending its events. A Failed event with the reason may follow.
 type TimerEnded struct {
-	Position uint64 `json:"position"` // of the timer
+	Position uint64 `json:"position"` // position of the timer's TimerSet event
 	Result   string `json:"result"`
 }
 
-// How timers end. One that has fired has no TimerEnded, unless the log had its events already: its append
-// settles it.
+// These are the final states of a timer. A timer that fires is normally completed by its own append, and gets a
+// TimerEnded event only if that append was a duplicate.
 const (
 	TimerFired     = "fired"
 	TimerRefused   = "refused"

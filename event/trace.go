@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// traceBytes is the length of the binary form of a traceparent: trace id, span id and flags.
+// traceBytes is the size of a binary-encoded traceparent: trace ID, span ID and flags.
 const traceBytes = 16 + 8 + 1
 
-// MaxTraceState is the most bytes of a tracestate.
+// MaxTraceState is the maximum size of a tracestate in bytes.
 const MaxTraceState = 512
 
-// CheckTrace reports whether a text is the traceparent of a trace, as W3C Trace Context has it:
-// 00-<32 hex digits>-<16 hex digits>-<2 hex digits>.
+// CheckTrace reports whether s is a valid W3C Trace Context traceparent: 00-<32 hex digits>-<16 hex digits>-<2 hex
+// digits>.
 func CheckTrace(s string) bool {
 	if len(s) != 55 || s[:3] != "00-" || s[35] != '-' || s[52] != '-' || s[3:35] == zeros[:32] || s[36:52] == zeros[:16] {
 		return false
@@ -27,15 +27,15 @@ func CheckTrace(s string) bool {
 
 const zeros = "00000000000000000000000000000000"
 
-// AppendTrace appends the binary form of a text for which CheckTrace is true.
+// AppendTrace appends the binary encoding of the traceparent s, which must pass CheckTrace.
 func AppendTrace(dst []byte, s string) []byte {
 	for _, part := range []string{s[3:35], s[36:52], s[53:]} {
-		dst, _ = hex.AppendDecode(dst, []byte(part)) // it has only hex digits
+		dst, _ = hex.AppendDecode(dst, []byte(part)) // cannot fail, because CheckTrace has validated the digits
 	}
 	return dst
 }
 
-// DecodeTrace returns the text of what AppendTrace has written, or "" if b has another length.
+// DecodeTrace converts the output of AppendTrace back to a traceparent. It returns "" if b has the wrong length.
 func DecodeTrace(b string) string {
 	if len(b) != traceBytes {
 		return ""
@@ -46,7 +46,7 @@ func DecodeTrace(b string) string {
 	return string(hex.AppendEncode(text, []byte(b[24:])))
 }
 
-// JoinTrace returns the Trace of an event.
+// JoinTrace combines a traceparent and an optional tracestate into a value for Event.Trace.
 func JoinTrace(parent, state string) string {
 	if state == "" {
 		return parent
@@ -54,7 +54,7 @@ func JoinTrace(parent, state string) string {
 	return parent + " " + state
 }
 
-// TraceContext returns the traceparent and the tracestate of an event; "" = it has none.
+// TraceContext returns the event's traceparent and tracestate. Either may be empty.
 func (e *Event) TraceContext() (parent, state string) {
 	parent, state, _ = strings.Cut(e.Trace, " ")
 	return parent, state

@@ -1,11 +1,11 @@
-// Package appendjson writes and reads the JSON in which clients send appends: events, conditions, queries and settlements. The Go
-// client writes it, and nodes read it. Both directions of each part stand in one file, but for single events, which event.DecodeNew
-// reads.
+// Package appendjson encodes and decodes the JSON of append requests: events, conditions, queries and settlements. The
+// Go client encodes, and nodes decode. Each part has its encoder and decoder in the same file, except for single
+// events, which event.DecodeNew decodes.
 //
-// Reading is strict. Its errors are *event.InvalidError and *event.TooLargeError, and name the member. The rules of an append are
-// not checked here: event.Append.Check does that. Only one goroutine may use an Encoder or a List.
+// Decoding is strict, and returns an *event.InvalidError or *event.TooLargeError that identifies the field. Semantic
+// validation is left to event.Append.Check. Encoder and List are not safe for concurrent use.
 //
-// Other programs should use package client. This package may change.
+// This package has no compatibility guarantee. Applications should use package client.
 package appendjson
 
 import (
@@ -14,14 +14,14 @@ import (
 	"cairn/event"
 )
 
-// Append appends the body of POST /v1/append.
+// Append encodes a as the body of POST /v1/append.
 func (w *Encoder) Append(a *event.Append) {
 	w.Raw("{")
 	w.Members(a)
 	w.Raw("}")
 }
 
-// Members appends the members of an append without braces, so that others can follow.
+// Members encodes the fields of an append without the enclosing braces, so that the caller can add more.
 func (w *Encoder) Members(a *event.Append) {
 	w.Raw(`"events":`)
 	w.Events(a.Events, true)
@@ -29,7 +29,7 @@ func (w *Encoder) Members(a *event.Append) {
 	w.settles(a.Settles)
 }
 
-// settles appends a comma and the member settles, unless there is nothing to settle.
+// settles writes a comma and the "settles" field, unless all is empty.
 func (w *Encoder) settles(all []event.Settlement) {
 	if len(all) == 0 {
 		return
@@ -46,7 +46,7 @@ func (w *Encoder) settles(all []event.Settlement) {
 	})
 }
 
-// Decode decodes an append. It calls other with members that not every append may have.
+// Decode decodes an append. It calls other for every field except "events", "conditions" and "settles".
 func Decode(body []byte, other func(name string, raw []byte) error) (event.Append, error) {
 	var a event.Append
 	var seen [3]bool
@@ -72,5 +72,5 @@ func Decode(body []byte, other func(name string, raw []byte) error) (event.Appen
 	return a, err
 }
 
-// Twice returns the error for a member that is there twice.
-func Twice(name string) error { return &event.InvalidError{Field: name, Reason: "is there twice"} }
+// Twice returns the error for a duplicate JSON field.
+func Twice(name string) error { return &event.InvalidError{Field: name, Reason: "appears twice"} }

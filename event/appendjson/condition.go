@@ -7,7 +7,7 @@ import (
 	"cairn/event"
 )
 
-// conditions appends a comma and the member conditions, unless there are none.
+// conditions writes a comma and the "conditions" field, unless all is empty.
 func (w *Encoder) conditions(all []event.Condition) {
 	if len(all) > 0 {
 		w.Raw(`,"conditions":`)
@@ -42,7 +42,7 @@ func (w *Encoder) condition(c *event.Condition) {
 	w.Raw("}")
 }
 
-// numberIn appends a position or version, with the log that it belongs to unless that is "".
+// numberIn writes a position or version, as the string "n@log" if log is not empty.
 func (w *Encoder) numberIn(n uint64, log string) {
 	if log == "" {
 		w.Number(n)
@@ -51,7 +51,7 @@ func (w *Encoder) numberIn(n uint64, log string) {
 	w.text(strconv.FormatUint(n, 10) + "@" + log)
 }
 
-// decodeCondition decodes a condition, which has one of three forms.
+// decodeCondition decodes an append condition: an expected version, an existence check or a query.
 func decodeCondition(raw []byte) (event.Condition, error) {
 	var c event.Condition
 	var exists bool

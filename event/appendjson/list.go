@@ -7,10 +7,10 @@ import (
 	"cairn/event"
 )
 
-// List collects parts of a request, such as the events of an append. Those over the limit are only counted, because the
-// problem says how many there are.
+// List decodes and collects up to Most elements of a request, such as the events of an append. Further elements are
+// only counted, so that the error can report the total.
 type List[T any] struct {
-	Field  string // of the parts
+	Field  string // JSON field name, for errors
 	Most   int
 	Decode func([]byte) (T, error)
 	parts  []T
@@ -40,7 +40,7 @@ func (l *List[T]) All() ([]T, error) {
 func DecodeArray[T any](field string, array []byte, most int, decode func([]byte) (T, error)) ([]T, error) {
 	l := List[T]{Field: field, Most: most, Decode: decode}
 	err := EachElement(field, array, func(raw []byte) error {
-		if l.parts == nil { // most elements are of about the same size
+		if l.parts == nil { // estimate the capacity from the size of the first element
 			l.parts = make([]T, 0, min((len(array)-1)/(len(raw)+1), most, 1000))
 		}
 		return l.Add(raw)
@@ -51,7 +51,7 @@ func DecodeArray[T any](field string, array []byte, most int, decode func([]byte
 	return l.All()
 }
 
-// within makes an error name the part of the body it is about.
+// within prefixes the field path of a validation error with part.
 func within(part string, err error) error {
 	var invalid *event.InvalidError
 	if large, ok := errors.AsType[*event.TooLargeError](err); ok {

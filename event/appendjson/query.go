@@ -25,15 +25,15 @@ func (w *Encoder) Query(q event.Query) {
 		w.Raw("}")
 	})
 	w.Member("category", q.Category)
-	if q.Streams != nil { // the cluster refuses an empty list, which may be a mistake
+	if q.Streams != nil { // send an empty list too, so that the cluster rejects it as a likely mistake
 		w.Raw(`,"streams":`)
 		w.texts(q.Streams)
 	}
 	w.Raw("}")
 }
 
-// DecodeQuery decodes a query. It stops when there are too many terms, because they take many times
-// the memory of their JSON.
+// DecodeQuery decodes a query. It stops storing items beyond event.MaxQueryTerms, because decoded terms use many times
+// more memory than their JSON.
 func DecodeQuery(d *event.Decoder) (event.Query, error) {
 	var q event.Query
 	terms := 0
@@ -44,7 +44,7 @@ func DecodeQuery(d *event.Decoder) (event.Query, error) {
 	err = event.DecodeObject(raw, func(name string, d *event.Decoder) error {
 		switch name {
 		case "items":
-		case "category": // an empty one by mistake would match far too much
+		case "category": // an accidentally empty category would match every stream
 			if err := d.Text(&q.Category); err != nil || q.Category != "" {
 				return err
 			}
@@ -58,7 +58,7 @@ func DecodeQuery(d *event.Decoder) (event.Query, error) {
 			return event.ErrUnknownMember
 		}
 		return d.Array("must be an array", func() error {
-			if terms > event.MaxQueryTerms { // the rest is only counted
+			if terms > event.MaxQueryTerms { // over the limit, only count the terms for the error
 				n, err := d.CountTexts()
 				terms += 1 + n
 				return err
@@ -94,8 +94,8 @@ func decodeQueryItem(raw []byte) (event.QueryItem, error) {
 	return item, nested(err)
 }
 
-// nested changes an error about a whole value, so that DecodeObject can put the name of the member
-// before it.
+// nested strips the placeholder field name "body" from an error, so that the enclosing DecodeObject can add the real
+// field name.
 func nested(err error) error {
 	if invalid, ok := errors.AsType[*event.InvalidError](err); ok && invalid.Field == "body" {
 		return errors.New(invalid.Reason)

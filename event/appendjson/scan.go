@@ -9,14 +9,14 @@ import (
 	"cairn/event"
 )
 
-// Appends are decoded in one pass: elements and members only find where values begin and end, and a
-// strict decoder of package event then reads each value. Between values they accept exactly what JSON
-// allows there, so that the whole is checked strictly.
+// Appends are decoded in one pass. EachElement and EachMember only find the boundaries of values, and a strict decoder
+// from package event then parses each value. Between values they accept exactly what JSON allows, so the whole document
+// is validated.
 
-// Space has the characters that JSON allows between values.
+// Space lists the JSON white space characters.
 const Space = " \t\r\n"
 
-// EachElement calls each with every element of the JSON array b, as text.
+// EachElement calls each with the raw JSON of every element of the array b.
 func EachElement(field string, b []byte, each func(raw []byte) error) error {
 	at := skipSpace(b, 0)
 	if at == len(b) || b[at] != '[' {
@@ -30,7 +30,7 @@ func EachElement(field string, b []byte, each func(raw []byte) error) error {
 	})
 }
 
-// EachMember calls each with every member of the JSON object b. The value is text.
+// EachMember calls each with the name and raw JSON value of every field of the object b.
 func EachMember(b []byte, each func(name string, raw []byte) error) error {
 	at := skipSpace(b, 0)
 	if at == len(b) || b[at] != '{' {
@@ -55,8 +55,8 @@ func EachMember(b []byte, each func(name string, raw []byte) error) error {
 	})
 }
 
-// eachPart calls each with the place of every part of an array or object, from its first one at at to the bracket that ends it.
-// each returns where the part ends.
+// eachPart iterates over the elements of an array or the fields of an object, from offset at to the closing bracket.
+// The callback receives an item's start offset and returns its end offset.
 func eachPart(b []byte, at int, bracket byte, what string, each func(at int) (end int, err error)) error {
 	if at = skipSpace(b, at); at < len(b) && b[at] == bracket {
 		return endOf(b, at+1)
@@ -99,8 +99,8 @@ func skipSpace(b []byte, at int) int {
 	return at
 }
 
-// valueEnd returns where the value that begins at at ends, provided that it is valid. It returns -1
-// if b ends before the value does.
+// valueEnd returns the end offset of the JSON value that starts at b[at], assuming that it is valid. It returns -1 if
+// the value is truncated.
 func valueEnd(b []byte, at int) int {
 	depth := 0
 	for i := at; i < len(b); {
@@ -117,7 +117,7 @@ func valueEnd(b []byte, at int) int {
 			i++
 		case ',', ':', ' ', '\n', '\r', '\t':
 			if depth == 0 {
-				return i // right where it began: an empty value, which no decoder takes
+				return i // an empty value, which the caller's decoder rejects
 			}
 			i++
 			continue
@@ -135,12 +135,12 @@ func valueEnd(b []byte, at int) int {
 	return -1
 }
 
-// isWord reports whether a number, true, false or null may continue at a byte.
+// isWord reports whether b[at] can continue a number or a literal (true, false or null).
 func isWord(b []byte, at int) bool {
 	return at < len(b) && !bytes.ContainsRune([]byte("{}[],: \n\r\t\""), rune(b[at]))
 }
 
-// textEnd returns where the string that begins at at ends, or -1.
+// textEnd returns the end offset of the JSON string that starts at b[at], or -1 if it is unterminated.
 func textEnd(b []byte, at int) int {
 	for i := at + 1; ; {
 		next := bytes.IndexByte(b[i:], '"')

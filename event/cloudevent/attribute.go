@@ -18,16 +18,16 @@ import (
 	"cairn/event"
 )
 
-// CloudEvents 1.0 (https://cloudevents.io) can be appended and read; examples/cloudevents/README.md
-// says how they are mapped to events. Attributes for which an Event has no field are kept in its meta:
+// Events can be appended and read as CloudEvents 1.0 (https://cloudevents.io); examples/cloudevents/README.md describes
+// the mapping. Attributes that have no corresponding Event field are stored in the event's metadata:
 //
 //	{"cloudevent":{"id":…,"source":…,"subject":…,…}}
 //
-// The names are sorted. Each value is a string, a boolean or an integer. If the CloudEvent had no data,
-// which is not the same as null, there is "data":false.
+// Names are sorted, and each value is a string, a boolean or an integer. "data":false marks a CloudEvent without data,
+// as distinct from one whose data is null.
 
 const (
-	// MaxAttribute is the most bytes of an attribute that has no other limit.
+	// MaxAttribute is the size limit in bytes for attributes that have no specific limit.
 	MaxAttribute = 16 << 10
 
 	mediaJSON     = "application/json"
@@ -40,22 +40,21 @@ const (
 // attribute is a context attribute of a CloudEvent.
 type attribute struct {
 	name   string
-	raw    []byte // its value as JSON, always written in the same way
+	raw    []byte // value as canonical JSON
 	text   string
 	isText bool
 }
 
 type attributes []attribute
 
-// elsewhere are the attributes that are not kept in meta: those for which an Event has a field, and
-// those that say where in a log an event is, and how it was read.
+// elsewhere lists the attributes that are not stored in metadata, because they map to Event fields or are generated on
+// reads.
 var elsewhere = []string{"specversion", "type", "correlationid", "causationid", "cairnposition", "cairnversion", "cairnby", upcastError, erased}
 
-// attributeRules has the rules for the attributes of the standard. They must be strings and not
-// empty.
+// attributeRules holds the validation rules for standard attributes, all of which must be non-empty strings.
 var attributeRules = map[string]struct {
-	limit int                       // bytes
-	fault func(value string) string // "" = no error; nil = any value is allowed
+	limit int                       // maximum size in bytes
+	fault func(value string) string // optional validator that returns an error message, or "" if valid
 }{
 	"specversion":     {limit: MaxAttribute},
 	"id":              {limit: MaxAttribute},
@@ -97,7 +96,7 @@ func faultOfMedia(s string) string {
 	return ""
 }
 
-// isJSONMedia reports whether a media type is one of JSON. An empty one is.
+// isJSONMedia reports whether a media type denotes JSON, which is the default if it is empty.
 func isJSONMedia(s string) bool {
 	if s == "" {
 		return true
@@ -107,8 +106,8 @@ func isJSONMedia(s string) bool {
 	return err == nil && (subtype == "json" || strings.HasSuffix(subtype, "+json"))
 }
 
-// add adds an attribute from its JSON, which it does not keep. A null means that there is no such
-// attribute. Its errors do not name the attribute.
+// add adds an attribute from its JSON value, without retaining raw. A null value means that the attribute is absent.
+// Errors do not include the attribute name.
 func (as *attributes) add(name string, raw []byte) error {
 	switch raw[0] {
 	case 'n':
@@ -149,12 +148,12 @@ func (as *attributes) put(a attribute) error {
 func checkAttributeName(name string) error {
 	odd := func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') }
 	if name == "" || strings.ContainsFunc(name, odd) || name == noData {
-		return fmt.Errorf("is no name of an attribute: characters a-z and 0-9, and not %q", noData)
+		return fmt.Errorf("is not a valid attribute name: use only a-z and 0-9, and not %q", noData)
 	}
 	return nil
 }
 
-// isNoText reports characters that strings of CloudEvents must not contain.
+// isNoText reports whether r is forbidden in CloudEvents strings.
 func isNoText(r rune) bool {
 	return r < 0x20 || 0x7f <= r && r < 0xa0 || 0xfdd0 <= r && r <= 0xfdef || r&0xfffe == 0xfffe
 }
@@ -184,7 +183,7 @@ func (as attributes) check() error {
 	return nil
 }
 
-// text returns an attribute that is a string, or "" if there is none.
+// text returns the value of the named string attribute, or "" if there is none.
 func (as attributes) text(name string) string {
 	for i := range as {
 		if as[i].name == name {
@@ -194,9 +193,9 @@ func (as attributes) text(name string) string {
 	return ""
 }
 
-// ID returns the id under which a CloudEvent is stored. source and id together identify a
-// CloudEvent, so a retry gets the same one. It is the base64url, without padding, of SHA-256 over
-// the length of source (four bytes, little-endian), source, and id.
+// ID derives the event ID of a CloudEvent from its source and id, which together identify it, so that retries are
+// deduplicated. The result is the unpadded base64url encoding of the SHA-256 of len(source) as a little-endian uint32,
+// source, and id.
 func ID(source, id string) string {
 	b := binary.LittleEndian.AppendUint32(nil, uint32(len(source)))
 	sum := sha256.Sum256(append(append(b, source...), id...))
@@ -204,6 +203,6 @@ func ID(source, id string) string {
 }
 
 func appendText(dst []byte, s string) []byte {
-	quoted, _ := jsontext.AppendQuote(dst, s) // the error only says that something was replaced
+	quoted, _ := jsontext.AppendQuote(dst, s) // the error only reports that invalid UTF-8 was replaced
 	return quoted
 }

@@ -65,7 +65,7 @@ func TestAppend_WhatWasDecoded(t *testing.T) {
 func TestDecode_NamesTheFault(t *testing.T) {
 	for more, want := range map[string]string{
 		`,"time":"noon"`:                           "time: must be a time",
-		`,"Zone":"b"`:                              "Zone: is no name",
+		`,"Zone":"b"`:                              "Zone: is not a valid attribute name",
 		`,"tries":2147483648`:                      "tries: must be an integer",
 		`,"data":1,"data_base64":"AA=="`:           "data_base64: can't be combined",
 		`,"datacontenttype":"text/plain","data":5`: "data: must be a string",

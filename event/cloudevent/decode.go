@@ -14,17 +14,17 @@ import (
 	"cairn/event"
 )
 
-// binaryPrefix begins the headers that are attributes in binary mode.
+// binaryPrefix is the prefix of the HTTP headers that carry attributes in binary mode.
 const binaryPrefix = "Ce-"
 
-// IsBinary reports whether the body is the data of a CloudEvent, whose attributes are in
-// the headers. One without specversion counts too, so that it is refused for that.
+// IsBinary reports whether the headers indicate a CloudEvent in binary mode. A request with Ce-Id but no Ce-Specversion
+// counts too, so that it is rejected for the missing attribute.
 func IsBinary(h http.Header) bool {
 	return (len(h["Ce-Specversion"]) > 0 || len(h["Ce-Id"]) > 0) && !IsMedia(h.Get("Content-Type"))
 }
 
-// IsMedia reports whether the body has one or more whole CloudEvents, in any format. Then
-// headers are not attributes.
+// IsMedia reports whether s is a CloudEvents media type for structured or batched mode, in which headers do not carry
+// attributes.
 func IsMedia(s string) bool {
 	const prefix = "application/cloudevents"
 	return len(s) >= len(prefix) && strings.EqualFold(s[:len(prefix)], prefix)
@@ -89,7 +89,7 @@ func DecodeBinary(h http.Header, body []byte) (event.Event, error) {
 		}
 	}
 	if media := h["Content-Type"]; len(media) > 1 {
-		return event.Event{}, &event.InvalidError{Field: "datacontenttype", Reason: "Content-Type must be there only once"}
+		return event.Event{}, &event.InvalidError{Field: "datacontenttype", Reason: "Content-Type must appear only once"}
 	} else if len(media) == 1 {
 		if err := c.attributes.addText("datacontenttype", media[0]); err != nil {
 			return event.Event{}, &event.InvalidError{Field: "datacontenttype", Reason: err.Error()}
@@ -105,14 +105,13 @@ func (c *cloudEvent) addHeader(name string, values []string) error {
 		return errors.New("is the header Content-Type in binary mode")
 	}
 	if len(values) > 1 {
-		return errors.New("must be there only once")
+		return errors.New("must appear only once")
 	}
 	return c.attributes.addText(name, headerText(values[0]))
 }
 
-// headerText decodes the value of a header: first quotes, which older senders use, then
-// percent-encoding. A percent sign without two hexadecimal digits stands for itself, because many
-// senders do not encode.
+// headerText decodes a header value: it removes the quoting that older senders use, and then percent-decodes. A percent
+// sign that is not followed by two hex digits is kept literally, because many senders do not encode.
 func headerText(s string) string {
 	if len(s) >= 2 && s[0] == '"' && s[len(s)-1] == '"' {
 		b := make([]byte, 0, len(s))
@@ -194,7 +193,7 @@ func (d *content) resolve(media string) (contentType string, data []byte, err er
 			v := jsontext.Value(d.value)
 			err := v.Compact(jsontext.PreserveRawStrings(true))
 			return "", v, err
-		case media == "": // the sender says nothing about these bytes
+		case media == "": // the sender did not declare a content type
 			return OpaqueContent, d.value, nil
 		default:
 			return "", nil, &event.InvalidError{Field: "data", Reason: fault}
@@ -204,7 +203,7 @@ func (d *content) resolve(media string) (contentType string, data []byte, err er
 	case isJSON:
 		return "", d.value, nil
 	case d.value[0] != '"':
-		return "", nil, &event.InvalidError{Field: "data", Reason: "must be a string, or data_base64 be there instead, since datacontenttype is not JSON"}
+		return "", nil, &event.InvalidError{Field: "data", Reason: "must be a string, or be replaced by data_base64, since datacontenttype is not JSON"}
 	}
 	data, err = jsontext.AppendUnquote(nil, d.value)
 	return media, data, err
@@ -213,7 +212,7 @@ func (d *content) resolve(media string) (contentType string, data []byte, err er
 // faultOfJSON returns why bytes can't be the JSON data of an event, or "" if they can.
 func faultOfJSON(b []byte) string {
 	switch {
-	case event.CheckDepth(slices.Concat([]byte{'{'}, b)) != nil: // the event is one level more
+	case event.CheckDepth(slices.Concat([]byte{'{'}, b)) != nil: // the enclosing event adds one nesting level
 		return "is nested deeper than " + strconv.Itoa(event.MaxDepth-1) + " levels"
 	case !jsontext.Value(b).IsValid():
 		return "is not the JSON that datacontenttype says it is"
@@ -221,8 +220,8 @@ func faultOfJSON(b []byte) string {
 	return ""
 }
 
-// appendMeta appends the meta of an event that was a CloudEvent. The order of the attributes makes
-// no difference.
+// appendMeta appends the event metadata that stores the CloudEvent's attributes. It sorts them, so that the result does
+// not depend on their input order.
 func (as attributes) appendMeta(dst []byte, hasData bool) []byte {
 	kept := slices.SortedFunc(slices.Values(as), byName)
 	dst = append(dst, `{"`+metaMember+`":{`...)

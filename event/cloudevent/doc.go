@@ -1,3 +1,3 @@
-// Package cloudevent converts events to CloudEvents 1.0 (https://cloudevents.io) and back, as
-// examples/cloudevents/README.md says. All of it is a pure function of its arguments.
+// Package cloudevent converts between Cairn events and CloudEvents 1.0 (https://cloudevents.io), as described in
+// examples/cloudevents/README.md. Its functions are stateless and safe for concurrent use.
 package cloudevent

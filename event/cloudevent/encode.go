@@ -20,8 +20,8 @@ type original struct {
 
 var errNoCloudEvent = errors.New("no CloudEvent")
 
-// originalOf reads the original from the meta of e. Clients can write anything into meta, so it
-// counts only if it is a valid CloudEvent and gives the id that the event has.
+// originalOf reconstructs the original CloudEvent from e's metadata. Clients can write arbitrary metadata, so ok is
+// true only if it describes a valid CloudEvent whose derived ID equals e.ID.
 func originalOf(e *event.Event) (o original, ok bool) {
 	if !bytes.Contains(e.Meta, []byte(`"`+metaMember+`"`)) {
 		return o, false
@@ -56,14 +56,14 @@ func originalOf(e *event.Event) (o original, ok bool) {
 		(e.ContentType != "" || !o.hasData || isJSONMedia(as.text("datacontenttype")))
 }
 
-// Extension attributes for the members upcast_error and erased.
+// These extension attributes carry Event.UpcastError and Event.Erased.
 const (
 	upcastError = "cairnupcasterror"
 	erased      = "cairnerased"
 )
 
-// Append appends e to dst as a CloudEvent in structured mode. converted says that the data of e has another
-// schema than when it was appended. The CloudEvent needs no more room than the JSON of e.
+// Append appends e to dst as a CloudEvent in structured mode. converted indicates that e's data has been converted to
+// another schema version since it was appended. The output fits in the space reserved for e's ordinary JSON.
 func Append(dst []byte, e *event.Event, converted bool) []byte {
 	dst = append(dst, `{"specversion":"`+specVersion+`"`...)
 	dst = appendTextMember(dst, "type", e.Type)
@@ -71,7 +71,7 @@ func Append(dst []byte, e *event.Event, converted bool) []byte {
 	if ok {
 		for i := range o.attributes {
 			a := &o.attributes[i]
-			if converted && a.name == "dataschema" { // it is the schema of the original data
+			if converted && a.name == "dataschema" { // dataschema describes the unconverted data
 				continue
 			}
 			dst = append(append(append(append(dst, ',', '"'), a.name...), '"', ':'), a.raw...)
@@ -92,7 +92,7 @@ func Append(dst []byte, e *event.Event, converted bool) []byte {
 		parent, state := e.TraceContext()
 		dst = appendTextMember(appendTextMember(dst, "traceparent", parent), "tracestate", state)
 	}
-	dst = appendTextMember(dst, "cairnposition", strconv.FormatUint(e.Position, 10)) // a string, because integers of CloudEvents have only 32 bits
+	dst = appendTextMember(dst, "cairnposition", strconv.FormatUint(e.Position, 10)) // a string, because CloudEvents integers have only 32 bits
 	dst = appendTextMember(dst, "cairnversion", strconv.FormatUint(e.Version, 10))
 	dst = appendTextMember(dst, "cairnby", e.By)
 	dst = appendTextMember(dst, upcastError, e.UpcastError)
@@ -109,7 +109,7 @@ func Append(dst []byte, e *event.Event, converted bool) []byte {
 	return append(dst, '}')
 }
 
-// appendTextMember appends a member that is left out when it has no value.
+// appendTextMember appends a JSON string field, unless value is empty.
 func appendTextMember(dst []byte, name, value string) []byte {
 	if value == "" {
 		return dst
@@ -118,8 +118,7 @@ func appendTextMember(dst []byte, name, value string) []byte {
 	return appendText(dst, value)
 }
 
-// Source returns the source of events that were not appended as CloudEvents, when they are
-// read as such.
+// Source returns the CloudEvents source attribute for events in stream that were not appended as CloudEvents.
 func Source(stream string) string { return "/streams/" + url.PathEscape(stream) }
 
 // Origin returns the source and the id of the CloudEvent from which an event was made; ok is false if it was

@@ -12,10 +12,10 @@ import (
 	"cairn/event"
 )
 
-// SpellAs makes sent equal to stored, if both are CloudEvents with the same attributes. It returns
-// false if they can't mean the same.
+// SpellAs rewrites sent to use the representation of stored if both are CloudEvents with the same attributes, so that a
+// retry in another content mode is deduplicated. It returns false if the two cannot be equivalent.
 func SpellAs(stored, sent *event.Event) bool {
-	if stored.Erased { // the rest of what is left is compared when the append is proposed again
+	if stored.Erased { // the remaining fields are compared when the append is proposed again
 		sent.ContentType = stored.ContentType
 		return true
 	}
@@ -32,7 +32,7 @@ func SpellAs(stored, sent *event.Event) bool {
 	return same || was.hasData && is.hasData
 }
 
-// texts returns the attributes as text, which is what all modes have in common.
+// texts returns the attributes as normalized strings, which can be compared across content modes.
 func (o *original) texts(e *event.Event) map[string]string {
 	all := map[string]string{"datacontenttype": mediaJSON}
 	if e.ContentType != "" && !jsontext.Value(e.Data).IsValid() {
@@ -69,7 +69,7 @@ func plainMedia(s string) string {
 	return mime.FormatMediaType(media, params)
 }
 
-// content returns the data as binary mode sends it. No data is nil.
+// content returns the data as it would be sent in binary mode, or nil if there is none.
 func (o *original) content(e *event.Event) []byte {
 	if !o.hasData {
 		return nil

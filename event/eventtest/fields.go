@@ -9,26 +9,26 @@ import (
 	"cairn/event"
 )
 
-// Part groups the fields of an event.
+// Part classifies the fields of event.Event by their origin and purpose.
 type Part int
 
-// The parts of an event.
+// These are the classes of event fields.
 const (
-	Content Part = iota // clients send it, and two events are the same if their content is
-	Naming              // clients send it too: the event's id and schema
-	Placing             // the store sets it when it accepts the event
+	Content Part = iota // sent by clients and compared for deduplication
+	Naming              // sent by clients but not compared: ID, schema version and trace context
+	Placing             // assigned by the cluster when it accepts the event
 	Noting              // set when the event is read, and not stored
 )
 
-// parts has the fields of event.Event that are not its content. So a new field is tested as content
-// until it is listed here.
+// parts classifies the fields of event.Event that are not Content. A new field is therefore tested as Content until it
+// is listed here.
 var parts = map[string]Part{
 	"ID": Naming, "IDChosen": Naming, "Schema": Naming, "Trace": Naming,
 	"Position": Placing, "Version": Placing, "Time": Placing, "AppendSize": Placing, "AppendPlace": Placing, "AppendKey": Placing, "Settles": Placing, "ByNumber": Placing,
 	"By": Noting, "Erased": Noting, "ErasedCopy": Noting, "UpcastError": Noting, "DataSize": Noting, "MetaSize": Noting,
 }
 
-// Fields are all fields of event.Event.
+// Fields maps the name of every field of event.Event to its Part.
 var Fields = func() map[string]Part {
 	fields := make(map[string]Part)
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[event.Event]()) {
@@ -37,7 +37,7 @@ var Fields = func() map[string]Part {
 	return fields
 }()
 
-// With returns an event with a value in each field of some parts.
+// With returns an event in which every field of the given parts has a non-zero value.
 func With(parts ...Part) event.Event {
 	var e event.Event
 	for name, part := range Fields {
@@ -52,7 +52,7 @@ func With(parts ...Part) event.Event {
 
 // Fill sets a field to a value that depends on text.
 func Fill(e *event.Event, field, text string) {
-	if field == "Trace" { // has a form of its own
+	if field == "Trace" { // must be a valid W3C trace context
 		e.Trace = fmt.Sprintf("00-%032x-%016x-01 a=%.500s", text[:1], text[:1], text)
 		return
 	}
