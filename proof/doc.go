@@ -1,8 +1,8 @@
-// Package proof proves that an event is in the log, to people who don't trust the nodes: it has
-// signed heads of the log's Merkle tree and receipts, and verifies them. The formats are those of
-// C2SP (signed-note, tlog-checkpoint, tlog-proof), which other tools read. examples/verifier/verify.py says which
-// bytes are hashed.
+// Package proof lets a party that does not trust the nodes verify that an event is in the log. It encodes and verifies
+// signed Merkle tree heads, inclusion and consistency proofs, and receipts. It uses the C2SP formats (signed-note,
+// tlog-checkpoint and tlog-proof), which other transparency log tools can read. examples/verifier/verify.py documents
+// exactly which bytes are hashed.
 //
-// The package keeps no state. The caller says which keys to trust. Nodes sign with it, and the
-// command line verifies with it.
+// The package has no global state, and the caller chooses which keys to trust. Nodes use it to sign, and the CLI uses
+// it to verify.
 package proof

@@ -15,22 +15,22 @@ import (
 
 const originPrefix = "cairn/"
 
-// Origin returns the name of a log in its tree heads. The keys that sign them have the same name.
+// Origin returns the origin line that identifies a log in its tree heads. It is also the name of the signing keys.
 func Origin(logID string) string { return originPrefix + logID }
 
 // Head is the root of the Merkle tree over the first Size events of a log.
 type Head struct {
-	Log  string // the log's id
+	Log  string // log ID
 	Size uint64
 	Root [sha256.Size]byte
 }
 
-// Text returns the text that is signed.
+// Text returns the head in C2SP checkpoint format, which is the text that nodes sign.
 func (h Head) Text() string {
 	return string(checkpoint.Checkpoint{Origin: Origin(h.Log), Size: h.Size, Hash: h.Root[:]}.Marshal())
 }
 
-// ParseHead reads the output of Text and accepts no other form of it.
+// ParseHead parses the output of Head.Text. It rejects non-canonical encodings.
 func ParseHead(text string) (Head, error) {
 	var c checkpoint.Checkpoint
 	if _, err := c.Unmarshal([]byte(text)); err != nil {
@@ -52,7 +52,7 @@ func VerifierKey(logID string, public ed25519.PublicKey) (string, error) {
 	return note.NewEd25519VerifierKey(Origin(logID), public)
 }
 
-// NewSigner returns a signer of a log's heads.
+// NewSigner returns a signer for the tree heads of a log.
 func NewSigner(logID string, key ed25519.PrivateKey) (note.Signer, error) {
 	verifier, err := VerifierKey(logID, key.Public().(ed25519.PublicKey))
 	if err != nil {
@@ -62,7 +62,7 @@ func NewSigner(logID string, key ed25519.PrivateKey) (note.Signer, error) {
 	return signer{v, key}, err
 }
 
-// signer takes name and key hash from its verifier.
+// signer is a note.Signer that takes its name and key hash from the embedded verifier.
 type signer struct {
 	note.Verifier
 	key ed25519.PrivateKey
@@ -71,14 +71,14 @@ type signer struct {
 // Sign returns the signature of a note's text.
 func (s signer) Sign(text []byte) ([]byte, error) { return ed25519.Sign(s.key, text), nil }
 
-// Opened is a signed head with at least one valid signature of a trusted key.
+// Opened is a tree head with at least one valid signature from a trusted key.
 type Opened struct {
 	Head
-	Signers []string // trusted keys that have signed it
+	Signers []string // trusted keys that signed the head
 	Others  int      // number of signatures by other keys
 }
 
-// Open reads a signed head. It fails if none of the given keys has signed it, or if a signature of
+// Open parses and verifies a signed tree head. It fails if none of the given keys has signed it, or if a signature by
 // one of them is invalid.
 func Open(signed []byte, keys []string) (Opened, error) {
 	var verifiers []note.Verifier
@@ -114,7 +114,7 @@ func Unsigned(signed []byte) (Head, error) {
 	return ParseHead(string(signed[:end+1]))
 }
 
-// ChangedError says that the hash tree of a node no longer matches a tree head that it has signed.
+// ChangedError reports that a node's Merkle tree no longer matches a tree head that the node signed earlier.
 type ChangedError struct{ Size uint64 }
 
 func (e *ChangedError) Error() string {

@@ -18,14 +18,14 @@ import (
 	eventlog "cairn/log"
 )
 
-// Receipt proves one event without a server. It holds the event's record, a signed head of the
-// tree, and the inclusion proof between them. Its format is C2SP's tlog-proof, with the record as
-// extra data. A node makes receipts in httpapi/proofs/receipt.go.
+// Receipt is a self-contained proof of one event that can be verified offline. It holds the event's stored record, a
+// signed tree head, and the inclusion proof that links them. It is encoded as a C2SP tlog-proof with the record as
+// extra data. Nodes create receipts in httpapi/proofs/receipt.go.
 type Receipt struct {
 	Position uint64
 	Record   api.Record
-	Hashes   [][]byte // of the inclusion proof
-	Head     []byte   // signed
+	Hashes   [][]byte // Merkle inclusion proof
+	Head     []byte   // signed tree head
 }
 
 // Marshal returns the receipt as text.
@@ -41,8 +41,8 @@ func (r *Receipt) Marshal() ([]byte, error) {
 	return p.Marshal(), nil
 }
 
-// ParseReceipt reads a receipt. Check must verify it. The C2SP library can't read it here, because
-// it takes lines of at most 64 KiB, and an event may be larger.
+// ParseReceipt parses a receipt without verifying it; call Check for that. It does not use the C2SP library's parser,
+// which limits lines to 64 KiB, because an event may be larger.
 func ParseReceipt(text []byte) (*Receipt, error) {
 	bad := func(what string) (*Receipt, error) { return nil, fmt.Errorf("this is not a receipt: %s", what) }
 	proofText, head, _ := bytes.Cut(text, []byte("\n\n"))
@@ -72,9 +72,9 @@ func ParseReceipt(text []byte) (*Receipt, error) {
 	return r, nil
 }
 
-// Check returns the signed head whose tree contains the receipt's event. It also checks that the
-// record holds the data that were appended. The data of an erased event are gone; Event says whether
-// they are.
+// Check verifies the receipt against the trusted keys and returns its tree head. It verifies the signature, the
+// inclusion proof and the payload's digest. An erased event has no payload to verify; use Event to find out whether it
+// is erased.
 func (r *Receipt) Check(keys []string) (Opened, error) {
 	head, err := Open(r.Head, keys)
 	if err != nil {
@@ -96,8 +96,8 @@ func (r *Receipt) Check(keys []string) (Opened, error) {
 // the log.
 func (r *Receipt) Event() (event.Event, error) { return EventOf(r.Position, &r.Record) }
 
-// EventOf decodes the record at a position. It fails if the data do not have the digest that is in
-// the record's header. If the data are missing, the event has Erased set.
+// EventOf decodes the stored record of the event at position. It fails if the payload does not match the digest in the
+// record's header. If the payload is missing, the event has Erased set.
 func EventOf(position uint64, r *api.Record) (event.Event, error) {
 	record := eventlog.Record{Header: r.Header, Payload: r.Payload}
 	copy(record.Salt[:], r.Salt)
@@ -122,7 +122,7 @@ func CheckInclusion(i *api.Inclusion, root [sha256.Size]byte) error {
 	return nil
 }
 
-// CheckConsistency verifies that the events of head from are the first events of head to.
+// CheckConsistency verifies a Merkle consistency proof that the log at head from is a prefix of the log at head to.
 func CheckConsistency(from, to Head, hashes [][]byte) error {
 	if from.Log != to.Log {
 		return fmt.Errorf("log %s is not log %s", to.Log, from.Log)

@@ -7,13 +7,13 @@ import (
 	"github.com/transparency-dev/merkle/rfc6962"
 )
 
-// Tree computes the heads of a log from its events. It is not safe for concurrent use.
+// Tree incrementally computes the Merkle tree head of a log from its events. It is not safe for concurrent use.
 type Tree struct {
 	log    string
 	leaves *compact.Range
 }
 
-// NewTree returns the tree of a log without events.
+// NewTree returns an empty tree for the given log.
 func NewTree(logID string) *Tree {
 	f := &compact.RangeFactory{Hash: rfc6962.DefaultHasher.HashChildren}
 	return &Tree{log: logID, leaves: f.NewEmptyRange(0)}
