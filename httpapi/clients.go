@@ -12,12 +12,12 @@ import (
 	"cairn/httpapi/request"
 )
 
-// clientPackage is GET /clients/{file}.
+// clientPackage handles GET /clients/{file}.
 func (s *Server) clientPackage(x *request.Exchange) error {
 	name := mux.Vars(x.Request)["file"]
 	content := clients.Package(name)
 	if content == nil {
-		return request.Problemf(api.CodeNotFound, "there is no package %q: there are %s", name, strings.Join(clients.Names(), ", "))
+		return request.Problemf(api.CodeNotFound, "there is no package %q; available packages: %s", name, strings.Join(clients.Names(), ", "))
 	}
 	h := x.Header()
 	h["Content-Type"] = request.MediaBytes

@@ -8,19 +8,18 @@ import (
 	"cairn/httpapi/request"
 )
 
-// Browsers let pages of other origins use the API only if the response allows it (CORS, in the Fetch
-// standard). Cookies are never allowed, so that a page can do only what its own token allows.
+// This file implements CORS, which lets web pages from other origins use the API. Cookies are never allowed, so a page
+// can do only what its own token permits.
 
-// readable are the response headers that such a page may read, besides those that it always may.
+// readable lists the response headers exposed to cross-origin pages, in addition to the CORS-safelisted ones.
 const readable = "Cairn-Position, Cairn-Log, Cairn-Node, Cairn-Leader, Cairn-Server, Cairn-Request, " +
 	"ETag, Location, Link, Retry-After, Content-Range, Allow, WWW-Authenticate"
 
-// preflightAge is for how many seconds a browser remembers the response to a preflight.
+// preflightAge is the number of seconds for which a browser may cache a preflight response.
 const preflightAge = "7200"
 
-// allowPage sets the headers that let a page of an allowed origin read the response. It reports
-// whether the request is a preflight, which only asks for permission. That is answered with these
-// headers alone, and needs no token.
+// allowPage sets the CORS response headers if the request comes from an allowed origin. It reports whether the request
+// is a preflight. A preflight needs no token, and its response consists of these headers only.
 func (s *Server) allowPage(h http.Header, r *http.Request) (preflight bool) {
 	if len(s.opts.Origins) == 0 {
 		return false
@@ -43,7 +42,7 @@ func (s *Server) allowPage(h http.Header, r *http.Request) (preflight bool) {
 	}
 	h.Set("Access-Control-Allow-Methods", s.methods)
 	if wanted := r.Header.Values("Access-Control-Request-Headers"); len(wanted) > 0 {
-		h.Set("Access-Control-Allow-Headers", strings.Join(wanted, ", ")) // the route itself refuses headers that it does not know
+		h.Set("Access-Control-Allow-Headers", strings.Join(wanted, ", ")) // allow all requested headers; validating them is up to the route
 	}
 	h.Set("Access-Control-Max-Age", preflightAge)
 	return true
@@ -54,9 +53,9 @@ func (s *Server) allows(origin string) bool {
 	return slices.Contains(s.opts.Origins, "*") || slices.Contains(s.opts.Origins, origin)
 }
 
-// allMethods returns the methods of all routes.
+// allMethods returns the HTTP methods used by routes as a comma-separated list.
 func allMethods(routes []request.Route) string {
-	names := []string{http.MethodHead} // every GET route has it too
+	names := []string{http.MethodHead} // every GET route also supports HEAD
 	for _, r := range routes {
 		names = append(names, r.Method)
 	}

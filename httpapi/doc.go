@@ -1,36 +1,36 @@
-// Package httpapi serves Cairn over HTTP/1.1 and HTTP/2: appends, reads, subscriptions and the
-// administration of the cluster. Errors are problem documents (RFC 9457).
+// Package httpapi serves Cairn over HTTP/1.1 and HTTP/2: appends, reads, subscriptions and cluster administration.
+// Errors are returned as problem documents (RFC 9457).
 //
 // It guarantees that:
 //
-//   - nothing was written by a request whose response has a 4xx status or 503
-//   - a response about data names the position that it is as of, and all pages of one read are as of
-//     the same one
-//   - a node that is behind refuses nothing by its outdated state; package request has the rule
-//   - a subscriber gets each matching event once, in order
-//   - a position of another log is not taken for one of this log, unless it means the same event
+//   - a request that fails with a 4xx status or 503 has written nothing
+//   - a response with data reports the log position that it reflects, and all pages of one read reflect the same
+//     position
+//   - a lagging node does not reject a request based on stale state; package request describes the rule
+//   - a subscriber receives each matching event once, in order
+//   - a position from another log (for example, from before a restore) is accepted only if it refers to the same event
+//     in this log
 //
-// Deadlines bound how long a slow or dead client can occupy the server, and budgets bound the memory
-// that all clients together use.
+// Deadlines bound how long a slow or dead client can occupy the server, and a shared budget bounds the memory used by
+// all clients.
 //
-// A Server listens, and finds out which method of which path is asked for. Package request beside it has what all requests have
-// in common. Each of the other packages answers requests about one thing, and says with Routes which. Any number of
-// goroutines may use a Server.
+// A Server accepts connections and routes requests. It is safe for concurrent use. Package request contains the code
+// shared by all handlers. Each resource has a subpackage whose Routes method lists its routes.
 //
-// # Where to find what
+// # Layout
 //
-//	server.go, routes.go, limits.go     the server, all routes, and their limits
-//	listener/, cors.go, origin.go       connections, and what web pages may do
-//	refusals*.go                        the appends that were refused lately
-//	request/                            what a request is: its path, parameters, body, rights and problems
-//	form/, forms.go in each folder      the bodies of requests and responses, as openapi.json describes them
-//	appends/, timers/                   appends, and those that wait for their time
+//	server.go, routes.go, limits.go     the server, the route table and request limits
+//	listener/, cors.go, origin.go       connections, CORS and origin checks
+//	refusals*.go                        recently rejected appends
+//	request/                            routing, parameters, bodies, authorization and problem documents
+//	form/, forms.go in each folder      request and response schemas for openapi.json
+//	appends/, timers/                   appends and scheduled appends
 //	reads/                              reads and subscriptions
-//	groups/                             work that is handed out
-//	projections/                        definitions, rows, states of streams, and schemas
-//	removals/                           erasures, deletions and expiry
-//	proofs/, tokens/                    proofs that events are in the log; who may do what
-//	admin/                              members, probes, files for backups, and what needs a person
-//	apitest/, memserver/, memnode/      nodes in memory, for tests
-//	ui/                                 the page at /ui/
+//	groups/, processes/                 consumer groups and durable workflows
+//	projections/                        projections, read models, stream state and event schemas
+//	removals/                           erasure, deletion and expiry
+//	proofs/, tokens/                    Merkle proofs; tokens and permissions
+//	admin/                              membership, probes, backup files and items that need manual intervention
+//	apitest/, memserver/, memnode/      in-memory nodes for tests
+//	ui/                                 the web UI at /ui/
 package httpapi

@@ -2,7 +2,7 @@ package httpapi
 
 import "time"
 
-// The forms that the routes here name. They only describe: see package form.
+// This file declares the OpenAPI schemas of this package's routes. They are only documentation; see package form.
 
 //api:inline
 type GetLimitsJson struct {
@@ -25,7 +25,7 @@ type GetLimitsJson struct {
 	EventsOfPage       int64 `json:"events_of_page"`
 	RowKey             int64 `json:"row_key"`
 	Request            int64 `json:"request"`
-	ReadLine           int64 `json:"read_line,omitzero"` // A line of `POST /v1/reads`. Older nodes have neither.
+	ReadLine           int64 `json:"read_line,omitzero"` // Maximum size of a line of `POST /v1/reads`. Omitted by older nodes, which lack that route.
 }
 
 // A JSON-RPC message.
@@ -35,19 +35,19 @@ type CallToolJson map[string]any
 
 type Refusals struct {
 	Node  string    `json:"node"`
-	Since time.Time `json:"since"` // When the node started. It has forgotten what was before. Of several nodes that of the last one.
-	// The newest first.
+	Since time.Time `json:"since"` // When the node started; earlier rejections are not retained. For several nodes, the latest start time.
+	// Rejected appends, newest first.
 	Refusals []struct {
 		Time       time.Time `json:"time"`
-		Code       string    `json:"code"` // Of the problem: its type without `urn:cairn:error:`.
+		Code       string    `json:"code"` // Problem code: the problem type without `urn:cairn:error:`.
 		Status     uint      `json:"status"`
-		By         string    `json:"by,omitzero"` // Name of the token.
+		By         string    `json:"by,omitzero"` // Name of the token that sent the append.
 		Streams    []string  `json:"streams" api:"max=10"`
 		Types      []string  `json:"types" api:"max=10"`
-		Events     uint64    `json:"events"`              // How many the append had.
-		Projection string    `json:"projection,omitzero"` // Whose guard refused it, or that could not fold it.
-		Message    string    `json:"message,omitzero"`    // Which condition, guard or schema it was.
-		Node       string    `json:"node,omitzero"`       // Which node refused it, if all were asked.
+		Events     uint64    `json:"events"`              // Number of events in the append.
+		Projection string    `json:"projection,omitzero"` // The projection whose guard rejected the append, or that failed to apply an event.
+		Message    string    `json:"message,omitzero"`    // The condition, guard or schema that rejected the append.
+		Node       string    `json:"node,omitzero"`       // The node that rejected the append. Set only with `nodes=all`.
 	} `json:"refusals"`
-	Missing []string `json:"missing,omitzero"` // Nodes that didn't answer, or that run an older program. Left out if there are none.
+	Missing []string `json:"missing,omitzero"` // Nodes that did not respond or whose release lacks this route. Omitted if empty.
 }

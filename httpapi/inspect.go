@@ -2,13 +2,13 @@ package httpapi
 
 import "cairn/httpapi/request"
 
-// This file has what package apitest needs to look into a server.
+// This file exposes server internals to the test harness in package apitest.
 
 // Routes describes all routes. Their handlers must not be called.
 func Routes() []request.Route { return new(Server).routes() }
 
-// OpenAPIDocument returns what GET /v1/openapi.json responds. It must not be changed.
+// OpenAPIDocument returns the body of GET /v1/openapi.json. The caller must not modify it.
 func OpenAPIDocument() []byte { return openAPIDocument }
 
-// RequestNode returns what all requests of the server share, such as their counts and their budget of memory.
+// RequestNode returns the state shared by all requests, such as the request counters and the memory budget.
 func (s *Server) RequestNode() *request.Node { return s.node }

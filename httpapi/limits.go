@@ -22,7 +22,7 @@ var limits = []struct {
 	{"events_of_page", request.MaxLimit}, {"row_key", request.MaxRowKey}, {"request", request.MaxRequest}, {"read_line", reads.MaxReadLine},
 }
 
-// readLimits is GET /v1/limits.
+// readLimits handles GET /v1/limits.
 func (s *Server) readLimits(x *request.Exchange) error {
 	body := []byte{'{'}
 	for i, l := range limits {

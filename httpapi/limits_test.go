@@ -142,7 +142,7 @@ func testSlowNeverReads(t *testing.T) {
 	}
 	ts.Get("/v1/streams/a/events?limit=1").Check(t, 200)
 	eventually.True(t, "all are given up", func() bool { return ts.RequestNode().Streams.Load()+ts.RequestNode().Requests.Load() == 0 })
-	if _, said := log.Load("client cut off: it did not read"); !said {
+	if _, said := log.Load("disconnected a client that stopped reading"); !said {
 		t.Error("the log does not say so")
 	}
 }

@@ -7,12 +7,12 @@ import (
 	"cairn/httpapi/request"
 )
 
-// openAPIDocument describes every route in OpenAPI 3.0, which all generators of clients can read.
+// openAPIDocument describes every route. It uses OpenAPI 3.0 because client generators support that version best.
 //
 //go:embed openapi.json
 var openAPIDocument []byte
 
-// openAPI is GET /v1/openapi.json.
+// openAPI handles GET /v1/openapi.json.
 func (s *Server) openAPI(x *request.Exchange) error {
 	return x.Answer(http.StatusOK, openAPIDocument)
 }

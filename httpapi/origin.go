@@ -12,10 +12,9 @@ import (
 	"cairn/httpapi/request"
 )
 
-// checkOrigin refuses requests that a web page of another site may have made a browser send to a
-// node on the same machine: those with a name that a DNS server may have pointed at loopback (Host),
-// and writes from another origin. For other addresses than loopback, the network decides who can
-// reach the node.
+// checkOrigin protects a node on a loopback address from malicious web pages. It rejects unknown Host names (DNS
+// rebinding) and cross-origin writes (CSRF). Requests to other addresses are not checked, because there the network
+// controls access to the node.
 func (s *Server) checkOrigin(r *http.Request) error {
 	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok && !isLoopback(local) {
 		return nil
@@ -30,8 +29,9 @@ func (s *Server) checkOrigin(r *http.Request) error {
 	return s.checkPage(r, func(host string) bool { return sameHost(host, r.Host) })
 }
 
-// checkOriginOfTools refuses pages of other sites on every address, as MCP asks of its servers. Such a site can point a name of its own at
-// the node, so that Host has the same name. Then only an address or a configured name shows that the page is the node's.
+// checkOriginOfTools rejects requests from foreign origins on every address, as MCP requires. With DNS rebinding, a
+// foreign Origin can equal the Host header, so a matching origin is trusted only if it is an IP address, localhost or a
+// configured name.
 func (s *Server) checkOriginOfTools(r *http.Request) error {
 	return s.checkPage(r, func(host string) bool {
 		_, err := netip.ParseAddr(bareHost(host))
@@ -39,7 +39,8 @@ func (s *Server) checkOriginOfTools(r *http.Request) error {
 	})
 }
 
-// checkPage refuses requests of pages whose origin is neither allowed nor a configured name, unless isNode knows its host.
+// checkPage rejects a request unless each Origin header is an allowed origin, has a configured host name, or has a host
+// that isNode accepts.
 func (s *Server) checkPage(r *http.Request, isNode func(host string) bool) error {
 	for _, origin := range r.Header["Origin"] {
 		if s.allows(origin) {
@@ -47,7 +48,7 @@ func (s *Server) checkPage(r *http.Request, isNode func(host string) bool) error
 		}
 		u, err := url.Parse(origin)
 		if err != nil || u.Host == "" || !isNode(u.Host) && !slices.Contains(s.hosts, bareHost(u.Host)) {
-			return request.Problemf(api.CodeForbidden, "Origin: %q is not this node, nor one that it allows (cairn-node -allow-origin)", origin)
+			return request.Problemf(api.CodeForbidden, "Origin: %q is neither this node nor an allowed origin (cairn-node -allow-origin)", origin)
 		}
 	}
 	return nil
@@ -55,10 +56,10 @@ func (s *Server) checkPage(r *http.Request, isNode func(host string) bool) error
 
 func isLoopback(a net.Addr) bool {
 	tcp, ok := a.(*net.TCPAddr)
-	return !ok || tcp.IP.IsLoopback() // others, as of Unix sockets, are local too
+	return !ok || tcp.IP.IsLoopback() // non-TCP addresses, such as Unix sockets, are local too
 }
 
-// isLocalName reports whether host means this machine without asking a DNS server.
+// isLocalName reports whether host is localhost or a loopback IP address, neither of which depends on DNS.
 func isLocalName(host string) bool {
 	if host == "localhost" {
 		return true

@@ -107,7 +107,7 @@ func TestPlaces_NamedOneByOne(t *testing.T) {
 		part   string
 	}{
 		{"/v1/events?after=30@father&limit=1", 200, `"position":31`},
-		{"/v1/events?after=31@father", 409, `position 31 is of log father; this is log ` + apitest.LogID + `, which has only its events up to position 30`},
+		{"/v1/events?after=31@father", 409, `position 31 belongs to log father; this is log ` + apitest.LogID + `, which shares its events only up to position 30`},
 		{"/v1/events?after=12@grandfather&limit=1", 200, `"position":13`},
 		{"/v1/events?after=13@grandfather", 409, `"common_position":12`},
 		{"/v1/events/30@father", 200, `"position":30`},
@@ -154,7 +154,7 @@ func TestPlaces_ForeignClient(t *testing.T) {
 		{"DELETE", "/v1/cluster/members/node-2", "", nil},
 		{"GET", "/v1/types", "", nil},
 	} {
-		ts.Do(a.method, a.path, a.body, append(a.headers, "Cairn-Log: son")...).Check(t, 409, "log-changed", `"log":"`+apitest.LogID+`"`, "the request is of log son")
+		ts.Do(a.method, a.path, a.body, append(a.headers, "Cairn-Log: son")...).Check(t, 409, "log-changed", `"log":"`+apitest.LogID+`"`, "the request belongs to log son")
 	}
 	if store.Count() != before || len(store.Removed) > 0 {
 		t.Errorf("%d events, removed %v", store.Count(), store.Removed)
@@ -275,7 +275,7 @@ func TestFollow_RefusedEventSource(t *testing.T) {
 		}
 	}
 	behind := "Last-Event-ID: 31@father"
-	problem(ts.Get("/v1/events", apitest.AsEventStream, behind, apitest.AsBrowser), "10000", `"status":409,"detail":"position 31 is of log father`)
+	problem(ts.Get("/v1/events", apitest.AsEventStream, behind, apitest.AsBrowser), "10000", `"status":409,"detail":"position 31 belongs to log father`)
 	problem(ts.Get("/v1/events", apitest.AsEventStream, behind, "Cache-Control: no-cache"), "10000", `"common_position":30`)
 	problem(ts.Get("/v1/streams/a-1/events?limit=1", apitest.AsEventStream, apitest.AsBrowser), "10000", "invalid-request")
 	ts.Get("/v1/events", apitest.AsEventStream, behind).Check(t, 409, "log-changed")

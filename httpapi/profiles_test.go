@@ -59,7 +59,7 @@ func TestProfiles_OneAtATime(t *testing.T) {
 	for range cap(answers) {
 		go func() { answers <- ts.Get("/debug/pprof/profile?seconds=3600") }()
 	}
-	(<-answers).Check(t, 503, "another profile")
+	(<-answers).Check(t, 503, "already recording a CPU profile")
 	ts.RequestNode().End()
 	(<-answers).Check(t, 503, "ended the profile early")
 }
