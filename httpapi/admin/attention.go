@@ -16,31 +16,33 @@ import (
 )
 
 const (
-	// attentionAge is how old a response of GET /v1/attention may be. Every open page asks for it again and again.
+	// attentionAge is how long the result of GET /v1/attention is cached. Every open web UI tab polls that route.
 	attentionAge = 2 * time.Second
-	// attentionShare limits what that costs a node with much to count: a response may be older, so that the node spends
-	// a 20th of its time on the next one.
+	// attentionShare extends the cache lifetime to this multiple of the last scan's duration, so that a node spends at
+	// most about 5% of its time refreshing GET /v1/attention.
 	attentionShare = 20
 )
 
-// attention has what needs a person, as it was found last.
+// attention caches the latest scan for consumer groups and projections that need manual intervention.
 type attention struct {
-	mu    sync.Mutex // guards all below; held while somebody looks, so that others wait for what that finds
-	until time.Time  // when somebody has to look again
-	seen  uint64     // the decisions that found has
+	mu    sync.Mutex // guards the fields below; held during a scan, so concurrent requests wait for its result
+	until time.Time  // when the cached result expires
+	seen  uint64     // value of the change counter Node.Decisions when the cached scan began
 	log   string
 	found findings
 }
 
-// findings are entries with the definitions from before and after the look. A caller must be allowed to see those, because a name
-// may have had a wider definition then.
+// findings is a scan result together with the projection and group definitions from before and after the scan.
+// Permissions are checked against both, because a definition may have covered more streams during the scan than it does
+// now.
 type findings struct {
 	api.Attention
 	catalogs [2]*projection.Catalog
 	groups   [2]*group.Registry
 }
 
-// readAttention is GET /v1/attention. It has what concerns groups and projections that the caller may see.
+// readAttention handles GET /v1/attention. It returns only entries for the groups and projections that the caller may
+// see.
 func (s *Service) readAttention(x *request.Exchange) error {
 	if _, err := x.AwaitRead(x.Params()); err != nil {
 		return err
@@ -56,18 +58,19 @@ func (s *Service) readAttention(x *request.Exchange) error {
 			return !request.MayReadIn(all.catalogs[0], x.Caller, e.Projection) || !request.MayReadIn(all.catalogs[1], x.Caller, e.Projection)
 		}
 		isOwn := request.OwnsGroup(x.Caller, all.groups[0].Find(e.Group)) && request.OwnsGroup(x.Caller, all.groups[1].Find(e.Group))
-		// Reasons may quote data, and are for those who may list parked events.
+		// The reason for parking an event may quote event data, so only callers who may list parked events see it.
 		return !isOwn && !x.Caller.MayWork(e.Group) && (e.Kind == api.AttentionParked || !x.Caller.MayReadAll())
 	})
 	return x.AnswerJSON(http.StatusOK, &all.Attention)
 }
 
-// worst has the kinds of entries in the order in which a person sees them. What is paused, somebody has decided.
+// worst lists the entry kinds in display order, most severe first. Paused groups come last because pausing is
+// deliberate.
 var worst = []string{api.AttentionNoWorker, api.AttentionParked, api.AttentionStopped, api.AttentionPaused}
 
 func (s *Service) needsAttention(ctx context.Context) (findings, error) {
 	a := &s.attention
-	wanted := s.Decisions.Load() // before the wait: what is decided meanwhile, this request need not see
+	wanted := s.Decisions.Load() // read before locking: the response need not reflect changes made while waiting for the lock
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	begun, seen := time.Now(), s.Decisions.Load()
@@ -92,7 +95,8 @@ func (s *Service) needsAttention(ctx context.Context) (findings, error) {
 	return found, err
 }
 
-// addGroups adds groups whose events wait, and the causes for which events are parked.
+// addGroups adds an entry for each paused or unattended consumer group with pending events, and one for each cause of
+// parked events.
 func (s *Service) addGroups(ctx context.Context, a *api.Attention) error {
 	for after, more := "", true; more; {
 		var groups []dispatch.Counted
@@ -132,7 +136,8 @@ func (s *Service) addGroups(ctx context.Context, a *api.Attention) error {
 	return nil
 }
 
-// waitingFor returns why events of a group wait although a worker could have them, or "".
+// waitingFor returns why g's pending events are not being delivered (it is paused or has no worker), or "" if neither
+// applies.
 func waitingFor(g *api.Group) string {
 	switch {
 	case g.Paused && !g.Oldest.IsZero():
@@ -143,7 +148,7 @@ func waitingFor(g *api.Group) string {
 	return ""
 }
 
-// addStoppedRows adds the projections that can't fold some events.
+// addStoppedRows adds an entry for each projection that has rows which stopped because an event could not be applied.
 func (s *Service) addStoppedRows(a *api.Attention) error {
 	catalog := s.Machine.Catalog()
 	for _, name := range catalog.Names() {

@@ -17,7 +17,7 @@ import (
 	"cairn/internal/space"
 )
 
-// cachedStatus is the last response of GET /v1/cluster. It never changes.
+// cachedStatus is a cached response of GET /v1/cluster. It is immutable once stored.
 type cachedStatus struct {
 	asked    time.Time
 	log      string
@@ -25,14 +25,15 @@ type cachedStatus struct {
 	body     []byte
 }
 
-// clusterStatus is GET /v1/cluster. It asks all members, so those who poll can accept an older response.
+// clusterStatus handles GET /v1/cluster. It queries every member, so polling clients can send Cache-Control: max-age to
+// accept a cached response.
 func (s *Service) clusterStatus(x *request.Exchange) error {
 	if known := s.status.Load(); known != nil && time.Since(known.asked) < maxAge(x) && known.log == s.Reads.LogID() {
 		x.SetPosition(known.position)
 		return x.Answer(http.StatusOK, known.body)
 	}
 	ctx := x.Within(request.DefaultTimeout)
-	now := cachedStatus{asked: time.Now(), log: s.Reads.LogID(), position: s.Applied()} // before the status is read, which may miss later events
+	now := cachedStatus{asked: time.Now(), log: s.Reads.LogID(), position: s.Applied()} // read the position first, because the status may not reflect later events
 	x.SetPosition(now.position)
 	status := statusOf(s.Cluster.Status(ctx))
 	if status.Ancestors = s.Reads.Ancestors(); status.Ancestors == nil {
@@ -52,7 +53,7 @@ func (s *Service) clusterStatus(x *request.Exchange) error {
 		return fmt.Errorf("encode status: %w", err)
 	}
 	now.body = request.Newline(body)
-	if ctx.Err() == nil { // else some members had no time to answer
+	if ctx.Err() == nil { // do not cache after a timeout: some members may not have had time to respond
 		s.status.Store(&now)
 	}
 	return x.Answer(http.StatusOK, now.body)
@@ -72,7 +73,7 @@ func (s *Service) removed() (newest uint64, err error) {
 	return newest, nil
 }
 
-// maxAge returns how old a response the client accepts (RFC 9111), 0 if it does not say so.
+// maxAge returns the request's Cache-Control max-age (RFC 9111), or 0 if there is none.
 func maxAge(x *request.Exchange) time.Duration {
 	for _, header := range x.Request.Header["Cache-Control"] {
 		for directive := range strings.SplitSeq(header, ",") {
@@ -85,7 +86,7 @@ func maxAge(x *request.Exchange) time.Duration {
 	return 0
 }
 
-// statusOf returns the status of a cluster as clients get it, where nodes have ids.
+// statusOf converts a cluster status to its API representation, which identifies members by node ID.
 func statusOf(s cluster.Status) api.Cluster {
 	status := api.Cluster{
 		Log: s.Log, Leader: nodeid.Of(s.Leader), Term: s.Term, Size: s.Size, Survives: s.Survives, Members: make([]api.Member, len(s.Members)),
@@ -108,8 +109,9 @@ func statusOf(s cluster.Status) api.Cluster {
 	return status
 }
 
-// archiveOf returns the state of the archive, or nil if no node has one. Only a live node whose turn it is would notice if the archive
-// lost something. So what others have stored earlier does not count.
+// archiveOf returns the archive's status, or nil if no node has an archive. Only the progress of a live node that is
+// currently archiving counts, because the other nodes would not notice if the archive had lost data since their last
+// upload.
 func archiveOf(s *cluster.Status) *api.Archive {
 	var newest *api.Archive
 	var notices []string
@@ -134,7 +136,7 @@ func archiveOf(s *cluster.Status) *api.Archive {
 	return newest
 }
 
-// diskOf returns the free space of a disk as clients get it, or nil if it is not known.
+// diskOf converts free disk space to its API representation. It returns nil if the space is unknown.
 func diskOf(r space.Room) *api.Disk {
 	d := &api.Disk{Free: r.Free, Reserve: r.Reserve, State: "ok"}
 	switch {
@@ -148,10 +150,10 @@ func diskOf(r space.Room) *api.Disk {
 	return d
 }
 
-// seconds returns a duration in seconds, with milliseconds.
+// seconds converts d to seconds with millisecond precision.
 func seconds(d time.Duration) float64 { return float64(d.Milliseconds()) / 1000 }
 
-// transfer is POST /v1/cluster/transfer.
+// transfer handles POST /v1/cluster/transfer.
 func (s *Service) transfer(x *request.Exchange) error {
 	to := ""
 	if err := x.ReadMember("to", func(d *event.Decoder) error { return d.Text(&to) }); err != nil {
@@ -163,12 +165,12 @@ func (s *Service) transfer(x *request.Exchange) error {
 	}
 	x.LogAct("transfer the leadership", "to", request.Clip(to))
 	if err := s.Cluster.Transfer(ctx, to); err != nil {
-		return s.NotFound(err, fmt.Sprintf("there is no member %q that votes, and only a voter can lead", request.Clip(to)))
+		return s.NotFound(err, fmt.Sprintf("there is no voting member %q, and only a voter can lead", request.Clip(to)))
 	}
 	return x.AnswerNothing()
 }
 
-// removeMember is DELETE /v1/cluster/members/{id}.
+// removeMember handles DELETE /v1/cluster/members/{id}.
 func (s *Service) removeMember(x *request.Exchange) error {
 	id, err := x.PathText("id")
 	if err != nil {
@@ -187,7 +189,7 @@ func (s *Service) removeMember(x *request.Exchange) error {
 	return x.AnswerNothing()
 }
 
-// resize is PUT /v1/cluster/size.
+// resize handles PUT /v1/cluster/size.
 func (s *Service) resize(x *request.Exchange) error {
 	var size uint32
 	if err := x.ReadMember("size", func(d *event.Decoder) error { return d.Uint32(&size) }); err != nil {
@@ -204,7 +206,7 @@ func (s *Service) resize(x *request.Exchange) error {
 	return x.AnswerNothing()
 }
 
-// upgrade is POST /v1/cluster/upgrade.
+// upgrade handles POST /v1/cluster/upgrade.
 func (s *Service) upgrade(x *request.Exchange) error {
 	hold := false
 	if err := x.ReadMember("hold", func(d *event.Decoder) error { return d.Bool(&hold) }); err != nil {

@@ -102,7 +102,7 @@ func TestCluster_Routes(t *testing.T) {
 		t.Errorf("moved %q, removed %q, size %d, held %v", store.Moved, store.Removed, store.Size, store.Held)
 	}
 	ts.Get("/healthz").Check(t, 200, `"ok"`)
-	ts.Get("/readyz").Check(t, 503, "versions of its streams")
+	ts.Get("/readyz").Check(t, 503, "loading its stream versions")
 	ts.Get("/v1/events?consistency=local").Check(t, 200) // reads don't need them
 	store.Set(func() { store.Loading = false })
 	ts.Get("/readyz").Check(t, 200, `"ready"`)

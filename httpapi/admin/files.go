@@ -19,15 +19,15 @@ import (
 	eventlog "cairn/log"
 )
 
-// SnapshotInfo is a snapshot of this node.
+// SnapshotInfo describes a snapshot on this node.
 type SnapshotInfo struct {
 	ID       string `json:"id"`
-	Index    uint64 `json:"index"`    // Raft index of the last command in it
-	Position uint64 `json:"position"` // of the last event in it
-	Bytes    int64  `json:"bytes"`    // most that another node would need
+	Index    uint64 `json:"index"`    // Raft index of the last command in the snapshot
+	Position uint64 `json:"position"` // log position of the last event in the snapshot
+	Bytes    int64  `json:"bytes"`    // upper bound on the bytes that another node must download to install the snapshot
 }
 
-// logFiles is GET /v1/segments.
+// logFiles handles GET /v1/segments.
 func (s *Service) logFiles(x *request.Exchange) error {
 	p := x.Params()
 	q := p.ReadOptions()
@@ -60,12 +60,12 @@ func segmentsOf(have *fsm.LogFiles) api.LogFiles {
 	return list
 }
 
-// readSegment is GET /v1/segments/{name}.
+// readSegment handles GET /v1/segments/{name}.
 func (s *Service) readSegment(x *request.Exchange) error {
 	return s.sendFile(x, s.Machine.OpenSegment)
 }
 
-// readState is GET /v1/snapshots/{id}/state/{name}.
+// readState handles GET /v1/snapshots/{id}/state/{name}.
 func (s *Service) readState(x *request.Exchange) error {
 	id, err := x.PathText("id")
 	if err != nil {
@@ -81,7 +81,7 @@ func (s *Service) readState(x *request.Exchange) error {
 	})
 }
 
-// takeSnapshot is POST /v1/snapshots. Like every write it needs a Content-Type.
+// takeSnapshot handles POST /v1/snapshots. Like every write it needs a Content-Type.
 func (s *Service) takeSnapshot(x *request.Exchange) error {
 	if _, err := x.MediaType(request.MediaJSON[0]); err != nil {
 		return err
@@ -119,8 +119,8 @@ func (s *Service) snapshot(ctx context.Context) (SnapshotInfo, error) {
 	return SnapshotInfo{ID: meta.ID, Index: manifest.Index, Position: manifest.Position, Bytes: meta.Size}, nil
 }
 
-// backedUp is POST /v1/backups. Backup programs call it when a backup is complete, so that
-// monitoring and people see how old the newest one is. Like every write it needs a Content-Type.
+// backedUp handles POST /v1/backups. Backup tools call it after a completed backup so that the status and metrics show
+// the age of the latest one. Like every write, it requires a Content-Type.
 func (s *Service) backedUp(x *request.Exchange) error {
 	if _, err := x.MediaType(request.MediaJSON[0]); err != nil {
 		return err
@@ -132,13 +132,13 @@ func (s *Service) backedUp(x *request.Exchange) error {
 	}
 	ctx := x.Within(request.AppendTimeout)
 	if _, err := s.Change(ctx, event.StreamLog, event.TypeBackupMade, event.BackupMade{}); err != nil {
-		// The backup is complete all the same. Without a leader others learn of the next one.
+		// The backup itself succeeded, so the request does not fail. The other nodes just do not learn of this backup.
 		s.Logger.Warn("a backup could not be noted in the log", "error", err)
 	}
 	return x.AnswerNothing()
 }
 
-// lastBackup returns when the newest backup that the log tells of was complete, zero if there is none.
+// lastBackup returns the completion time of the latest backup recorded in the log, or the zero time if there is none.
 func (s *Service) lastBackup(ctx context.Context) (at time.Time, err error) {
 	v := s.Reads.View(0)
 	defer v.Close()
@@ -152,13 +152,13 @@ func (s *Service) lastBackup(ctx context.Context) (at time.Time, err error) {
 	return at, err
 }
 
-// NoteBackup notes that there is a backup of everything that was acknowledged before a time.
+// NoteBackup records in the metrics that every event acknowledged before at is backed up.
 func (s *Service) NoteBackup(at time.Time) {
 	s.Metrics.Backup.Set(float64(at.UnixMilli()) / 1000)
 }
 
-// sendFile answers with a file, or with the range of it that the client asks for. It sends no faster
-// than Options.FileRate, because appends need the disk and the network too.
+// sendFile responds with a file or the requested range of it. It is throttled to Options.FileRate to leave disk and
+// network capacity for appends.
 func (s *Service) sendFile(x *request.Exchange, open func(name string) (vfs.File, int64, error)) error {
 	name, err := x.PathText("name")
 	if err != nil {
@@ -179,7 +179,7 @@ func (s *Service) sendFile(x *request.Exchange, open func(name string) (vfs.File
 	}
 	w := &ratedWriter{Exchange: x, ctx: x.Request.Context(), limit: s.fileRate, patience: s.options.Patience}
 	http.ServeContent(w, x.Request, "", time.Time{}, io.NewSectionReader(f, 0, size))
-	if w.badRange { // Write has dropped the error text of net/http; the client gets a problem instead
+	if w.badRange { // Write discarded net/http's error text; send a problem document instead
 		p := request.Problemf(api.CodeInvalidRequest, "Range: %q is not in the file, which has %d bytes", request.Clip(x.Request.Header.Get("Range")), size)
 		p.Status = http.StatusRequestedRangeNotSatisfiable
 		return p
@@ -187,29 +187,29 @@ func (s *Service) sendFile(x *request.Exchange, open func(name string) (vfs.File
 	return nil
 }
 
-// ratePiece is how much of a file is sent at a time.
+// ratePiece is the chunk size of throttled file downloads, in bytes.
 const ratePiece = 256 << 10
 
-// newRate returns the limit that all files share.
+// newRate returns the rate limiter shared by all file downloads.
 func newRate(bytesPerSecond int64) *rate.Limiter {
 	return rate.NewLimiter(rate.Limit(bytesPerSecond), int(max(bytesPerSecond/20, ratePiece)))
 }
 
-// ratedWriter sends a file in pieces. Each piece has its own deadline.
+// ratedWriter writes a response in rate-limited chunks, each with its own write deadline.
 type ratedWriter struct {
 	*request.Exchange
 	ctx      context.Context
 	limit    *rate.Limiter
-	patience func() int // see Options.Patience
-	badRange bool       // the range is not in the file; sendFile answers with a problem
+	patience func() int // returns the current slowdown factor; see Options.Patience
+	badRange bool       // the requested range is not satisfiable; sendFile sends the error
 }
 
-// WriteHeader sends the header at once, so that the client need not wait until there is room for the
-// first piece. It sends nothing if the range is not in the file.
+// WriteHeader flushes the header immediately, so that the rate limiter does not delay it. It sends nothing if the
+// requested range is not satisfiable.
 func (w *ratedWriter) WriteHeader(status int) {
 	if w.badRange = status == http.StatusRequestedRangeNotSatisfiable; !w.badRange {
 		w.Exchange.WriteHeader(status)
-		_ = w.Controller.Flush() // an error shows again at the next write
+		_ = w.Controller.Flush() // the next write reports any error
 	}
 }
 
@@ -227,7 +227,7 @@ func (w *ratedWriter) await(bytes int) error {
 	return nil
 }
 
-// Write sends b. It returns an error if the client has left.
+// Write sends b at the limited rate. It returns an error if the client has disconnected.
 func (w *ratedWriter) Write(b []byte) (int, error) {
 	if w.badRange { // b is the error text of net/http
 		return len(b), nil
@@ -238,7 +238,7 @@ func (w *ratedWriter) Write(b []byte) (int, error) {
 		if err := w.await(len(piece)); err != nil {
 			return sent, err
 		}
-		_ = w.Controller.SetWriteDeadline(time.Now().Add(w.Node.StallTimeout)) // fails only in tests
+		_ = w.Controller.SetWriteDeadline(time.Now().Add(w.Node.StallTimeout)) // unsupported only by test response writers
 		n, err := w.Exchange.Write(piece)
 		sent += n
 		if err != nil {

@@ -1,10 +1,10 @@
 package admin
 
-// The forms that the routes here name. They only describe: see package form.
+// This file declares the OpenAPI schemas of this package's routes. They are only documentation; see package form.
 
 //api:inline
 type TransferJson struct {
-	To string `json:"to,omitzero"` // Node id.
+	To string `json:"to,omitzero"` // ID of the node that should become leader.
 }
 
 //api:inline
@@ -23,22 +23,23 @@ type Status struct {
 
 //api:inline
 type ClusterAncestors struct {
-	Log      string `json:"log"`      // Id of that log.
-	Position uint64 `json:"position"` // Up to here both have the same events.
+	Log      string `json:"log"`      // ID of an earlier log that this log continues.
+	Position uint64 `json:"position"` // Both logs have the same events up to this position.
 }
 
-// Settings are those that a node was started with.
+// Settings is the configuration that the node was started with.
 type Settings struct {
-	// By the name of the flag, also if a variable or the file has set it. Defaults are left out, and so are credentials in URLs.
+	// Values by flag name, including those set by an environment variable or the config file. Defaults and credentials
+	// in URLs are omitted.
 	Given map[string]string `json:"given"`
 }
 
-// As the list of files, or a snapshot's manifest, has it.
+// A file name as it appears in the segment list or in a snapshot's manifest.
 type FileName string
 
 type Snapshot struct {
 	ID       string `json:"id"`
-	Index    uint64 `json:"index"`    // Raft index of the last command in it.
-	Position uint64 `json:"position"` // Of the last event in it.
-	Bytes    uint64 `json:"bytes"`    // That a node which has nothing would need.
+	Index    uint64 `json:"index"`    // Raft index of the last command in the snapshot.
+	Position uint64 `json:"position"` // Position of the last event in the snapshot.
+	Bytes    uint64 `json:"bytes"`    // Number of bytes that an empty node must download to install the snapshot.
 }

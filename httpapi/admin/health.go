@@ -10,12 +10,13 @@ import (
 	"cairn/httpapi/request"
 )
 
-// healthy is GET /healthz: the process serves requests.
+// healthy handles GET /healthz, the liveness probe. It succeeds whenever the process serves requests.
 func (s *Service) healthy(x *request.Exchange) error {
 	return x.Answer(http.StatusOK, []byte(`{"status":"ok"}`))
 }
 
-// ready is GET /readyz: the node is ready for traffic, and the next one may be stopped.
+// ready handles GET /readyz. Success means that the node is ready for traffic and that a rolling restart may stop the
+// next node.
 func (s *Service) ready(x *request.Exchange) error {
 	if s.draining.Load() || s.Ending.Err() != nil {
 		return request.Problemf(api.CodeOverloaded, "the node is stopping")
@@ -28,12 +29,13 @@ func (s *Service) ready(x *request.Exchange) error {
 	}
 	s.Started.Store(true)
 	if !s.Reads.Loaded() {
-		return request.Problemf(api.CodeTimeout, "the node reads the versions of its streams; until then appends wait")
+		return request.Problemf(api.CodeTimeout, "the node is loading its stream versions; appends wait until that is done")
 	}
 	return x.Answer(http.StatusOK, []byte(`{"status":"ready"}`))
 }
 
-// withTokens returns what serves the metrics of the node together with those of tokens. others serves only the former.
+// withTokens returns a handler that serves the node's metrics plus per-token usage metrics. If the node has no
+// registry, it returns others, which serves the node's metrics only.
 func withTokens(n *request.Node, others http.Handler) http.Handler {
 	if n.Registerer == nil {
 		return others
@@ -43,7 +45,8 @@ func withTokens(n *request.Node, others http.Handler) http.Handler {
 	return promhttp.HandlerFor(prometheus.Gatherers{n.Registerer, tokens}, promhttp.HandlerOpts{})
 }
 
-// serveMetrics is GET /metrics. Any token may read them, but not every token may learn what the others are called and do.
+// serveMetrics handles GET /metrics. Any token may read the node's metrics. Per-token metrics require a permission,
+// because they reveal the names and activity of other tokens.
 func (s *Service) serveMetrics(x *request.Exchange) error {
 	if s.options.Metrics == nil {
 		return request.Problemf(api.CodeNotFound, "this node has no metrics")

@@ -11,8 +11,8 @@ import (
 	"cairn/httpapi/request"
 )
 
-// readProfile is GET /debug/pprof/{profile}. Package net/http/pprof is not used, because it also serves the command line, and
-// registers itself globally. Profiles have names of functions and counts, but no values from memory.
+// readProfile handles GET /debug/pprof/{profile}. It avoids net/http/pprof, which also exposes the command line and
+// registers global handlers. Profiles contain function names and counts, but no values from memory.
 func (s *Service) readProfile(x *request.Exchange) error {
 	name, err := x.PathText("profile")
 	if err != nil {
@@ -34,10 +34,10 @@ func (s *Service) readProfile(x *request.Exchange) error {
 		err = profileProcessor(x, &profile, time.Duration(seconds)*time.Second)
 	case "heap", "allocs", "goroutine":
 		err = pprof.Lookup(name).WriteTo(&profile, 0)
-	case "stacks": // as text, and without the arguments of functions, which may be data
+	case "stacks": // goroutine stacks as text, without function arguments, which may contain user data
 		err = pprof.Lookup("goroutine").WriteTo(&profile, 1)
 	default:
-		err = request.Problemf(api.CodeNotFound, "there is no profile %q; there are profile, heap, allocs, goroutine and stacks", request.Clip(name))
+		err = request.Problemf(api.CodeNotFound, "there is no profile %q; use profile, heap, allocs, goroutine or stacks", request.Clip(name))
 	}
 	if err != nil {
 		return err
@@ -48,23 +48,23 @@ func (s *Service) readProfile(x *request.Exchange) error {
 	return x.Send(profile.Bytes())
 }
 
-// profileProcessor records for what the node uses its processors. It stops early if the client leaves or loses its right, or the
-// node stops.
+// profileProcessor records a CPU profile for the given duration. It stops early if the client disconnects, its token
+// becomes invalid, or the node shuts down.
 func profileProcessor(x *request.Exchange, profile *bytes.Buffer, long time.Duration) error {
 	x.LiftDeadline()
 	x.EndWithToken()
 	if pprof.StartCPUProfile(profile) != nil {
-		return request.Problemf(api.CodeOverloaded, "the node records another profile of its processor time; ask again when that has ended")
+		return request.Problemf(api.CodeOverloaded, "the node is already recording a CPU profile; retry when it has finished")
 	}
 	defer pprof.StopCPUProfile()
 	select {
 	case <-time.After(long):
 		return nil
 	case <-x.Ending.Done():
-		if reason := x.EndReason(); reason != nil { // the caller has lost the right
+		if reason := x.EndReason(); reason != nil { // the caller's token is no longer valid
 			return reason
 		}
-		return request.Problemf(api.CodeTimeout, "the node ended the profile early, because it stops or now requires tokens")
+		return request.Problemf(api.CodeTimeout, "the node ended the profile early, because it is shutting down or now requires tokens")
 	case <-x.Request.Context().Done():
 		if reason := x.EndReason(); reason != nil {
 			return reason

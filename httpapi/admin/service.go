@@ -1,7 +1,7 @@
-// Package admin answers requests of those who keep a cluster running: its members, probes, files for backups, and what needs a
-// person.
+// Package admin implements the HTTP routes for operators: cluster membership, health probes, metrics, backup files, and
+// the list of items that need manual intervention.
 //
-// New returns its Service, and Routes says what it answers. Any number of goroutines may use it.
+// Package httpapi creates a Service with New and serves its Routes. A Service is safe for concurrent use.
 package admin
 
 import (
@@ -17,32 +17,32 @@ import (
 	"cairn/snapshot"
 )
 
-// Options are those of files and metrics.
+// Options configures a Service.
 type Options struct {
 	Snapshots *snapshot.Store
-	Metrics   http.Handler      // serves GET /metrics; nil = 404
-	Peers     Peers             // nil = there are none
-	FileRate  int64             // bytes a second for all files that are being sent
-	Patience  func() int        // by which factor they are sent slower for now; nil = 1
-	Settings  map[string]string // that the node was given, by name
+	Metrics   http.Handler      // serves GET /metrics; if nil, that route returns 404
+	Peers     Peers             // nil if there are no other nodes
+	FileRate  int64             // combined limit for all file downloads, in bytes per second
+	Patience  func() int        // returns the factor by which downloads are currently slowed; nil means 1
+	Settings  map[string]string // the node's explicit settings by flag name
 }
 
-// Service answers requests of those who keep a cluster running.
+// Service handles cluster administration requests.
 type Service struct {
 	*request.Node
 	options     Options
-	groups      *groups.Service      // of which some need a person
-	projections *projections.Service // likewise
+	groups      *groups.Service      // supplies consumer group status for GET /v1/attention
+	projections *projections.Service // supplies projection status for GET /v1/attention
 
-	allMetrics http.Handler // Options.Metrics, and those with the names of tokens
+	allMetrics http.Handler // serves Options.Metrics plus the per-token metrics
 	attention  attention
 	status     atomic.Pointer[cachedStatus]
-	fileRate   *rate.Limiter       // of all files together
-	snapshots  *semaphore.Weighted // acquired while a request has a snapshot taken
+	fileRate   *rate.Limiter       // bandwidth limit shared by all file downloads
+	snapshots  *semaphore.Weighted // serializes snapshot requests
 	draining   atomic.Bool         // Drain was called
 }
 
-// New returns what answers requests of those who keep a cluster running.
+// New returns a Service for n.
 func New(n *request.Node, o Options, groups *groups.Service, projections *projections.Service) *Service {
 	return &Service{
 		Node: n, options: o, groups: groups, projections: projections, fileRate: newRate(o.FileRate), snapshots: semaphore.NewWeighted(1),
@@ -50,5 +50,5 @@ func New(n *request.Node, o Options, groups *groups.Service, projections *projec
 	}
 }
 
-// Drain makes /readyz say that the node is stopping.
+// Drain makes /readyz report that the node is stopping.
 func (s *Service) Drain() { s.draining.Store(true) }

@@ -9,7 +9,8 @@ import (
 	"cairn/internal/redact"
 )
 
-// readSettings is GET /debug/settings. Secrets and keys are in files, of which settings have only the names.
+// readSettings handles GET /debug/settings. It exposes no secrets or keys, because settings contain only the paths of
+// those files.
 func (s *Service) readSettings(x *request.Exchange) error {
 	x.LogAct("read the settings")
 	all := Settings{Given: map[string]string{}}

@@ -15,7 +15,7 @@ import (
 	"cairn/internal/sleep"
 )
 
-// How long the nodes are watched, if the caller doesn't say, and at most.
+// Default and maximum measurement interval of GET /v1/usage.
 const (
 	defaultWatch = 2 * time.Second
 	longestWatch = time.Minute
@@ -23,14 +23,16 @@ const (
 
 // Peers are the other nodes of the cluster.
 type Peers interface {
-	// Ask sends a GET to all of them, and returns their responses by their ids; nil = a node didn't answer.
+	// Ask sends a GET request to all other nodes and returns the response bodies by node ID. A body is nil if the node
+	// did not respond.
 	Ask(ctx context.Context, path string) map[string][]byte
 }
 
-// maySeeUsage reports whether a caller may know the names of all tokens, and what they do.
+// maySeeUsage reports whether c may see the names and usage of all tokens.
 func maySeeUsage(c *access.Caller) bool { return c.Rights.Admin || c.Rights.Metrics }
 
-// readUsage is GET /v1/usage. It takes the totals of the nodes twice, so that nothing has to be measured while nobody asks.
+// readUsage handles GET /v1/usage. It computes rates from two samples of the nodes' counters, so no background sampling
+// is needed.
 func (s *Service) readUsage(x *request.Exchange) error {
 	p := x.Params()
 	during := time.Duration(0)
@@ -49,7 +51,7 @@ func (s *Service) readUsage(x *request.Exchange) error {
 		ctx, cancel := context.WithCancel(x.Request.Context())
 		defer cancel()
 		defer context.AfterFunc(x.Ending, cancel)()
-		_ = sleep.For(ctx, during) // if the node stops, the report is of a shorter time
+		_ = sleep.For(ctx, during) // on shutdown, report on a shorter interval
 		after = s.sample(x, all)
 		between = time.Since(begun)
 	}
@@ -62,7 +64,7 @@ func (s *Service) readUsage(x *request.Exchange) error {
 	return x.AnswerJSON(http.StatusOK, &report)
 }
 
-// sample returns the totals of this node, or of all.
+// sample returns the usage counters of this node or, if all is true, of every node.
 func (s *Service) sample(x *request.Exchange, all bool) usage.Sample {
 	sample := usage.Sample{}
 	if all && s.options.Peers != nil {
