@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// members are the members of a JSON object, in their order.
+// members holds the fields of a JSON object in document order.
 type members[T any] []named[T]
 
 type named[T any] struct {
@@ -19,7 +19,7 @@ type named[T any] struct {
 func (m *members[T]) UnmarshalJSON(b []byte) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	if begin, err := d.Token(); err != nil || begin != json.Delim('{') {
-		return fmt.Errorf("%v is no object: %w", begin, err)
+		return fmt.Errorf("%v is not an object: %w", begin, err)
 	}
 	for d.More() {
 		name, err := d.Token()
@@ -35,7 +35,7 @@ func (m *members[T]) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// apiDocument is what the page shows of the OpenAPI document.
+// apiDocument is the subset of the OpenAPI document that the HTML page renders.
 type apiDocument struct {
 	Info       struct{ Description string }
 	Paths      members[members[json.RawMessage]]
@@ -46,7 +46,7 @@ type apiDocument struct {
 	}
 }
 
-// apiRoute is a method of a path.
+// apiRoute is an OpenAPI operation: one method on one path.
 type apiRoute struct {
 	method, path         string
 	Summary, Description string
@@ -59,10 +59,10 @@ type apiParameter struct {
 	Ref                   string `json:"$ref"`
 	Name, In, Description string
 	Schema                *apiType
-	common                bool // many routes have it, so it is explained once
+	common                bool // many routes use the parameter, so the page documents it only once
 }
 
-// apiContent is a body with its description, of a request or a response.
+// apiContent describes a request or response body.
 type apiContent struct {
 	Ref         string `json:"$ref"`
 	Description string
@@ -93,7 +93,7 @@ func parse(text []byte) (*apiDocument, []apiRoute, error) {
 	}
 	var routes []apiRoute
 	for _, path := range d.Paths {
-		var shared []apiParameter // by all methods of the path
+		var shared []apiParameter // parameters common to all methods of the path
 		for _, m := range path.Value {
 			if m.Name == "parameters" {
 				if err := json.Unmarshal(m.Value, &shared); err != nil {

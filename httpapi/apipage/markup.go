@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// prose returns a text of the document as HTML. What stands between backticks is code, and nothing else is markup.
+// prose converts an OpenAPI description to HTML. Text between backticks becomes code; no other markup is supported.
 func prose(text string) string {
 	parts := strings.Split(text, "`")
 	for i, part := range parts {
@@ -24,7 +24,7 @@ func code(value any) string { return "<code>" + html.EscapeString(fmt.Sprint(val
 // link returns a link to the heading with this title.
 func link(title string) string { return `<a href="#` + anchor(title) + `">` + prose(title) + "</a>" }
 
-// anchor is what a link to a heading has after #.
+// anchor returns the URL fragment for a heading.
 func anchor(title string) string {
 	return strings.Map(func(c rune) rune {
 		switch {
@@ -48,7 +48,7 @@ func paragraph(b *strings.Builder, content string) {
 	}
 }
 
-// table writes rows whose cells are HTML, unless there are none.
+// table writes an HTML table, unless rows is empty. The cells must already be HTML.
 func table(b *strings.Builder, title string, rows [][]string) {
 	if len(rows) == 0 {
 		return

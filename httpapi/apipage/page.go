@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// apiTopics are the headings of the page, with the beginnings of the paths below them. The longest one counts.
+// apiTopics lists the page's sections and the path prefixes that belong to each. The longest matching prefix wins.
 var apiTopics = []struct {
 	title string
 	paths []string
 }{
 	{"Append and read events", []string{"/v1/append", "/v1/streams", "/v1/events", "/v1/query", "/v1/find", "/v1/counts", "/v1/names"}},
-	{"States, projections and guards", []string{"/v1/projections", "/v1/streams/{stream}/state"}},
-	{"Share work", []string{"/v1/groups", "/v1/processes"}},
+	{"Projections, read models and guards", []string{"/v1/projections", "/v1/streams/{stream}/state"}},
+	{"Consumer groups and workflows", []string{"/v1/groups", "/v1/processes"}},
 	{"Timers", []string{"/v1/timers"}},
 	{"Schemas", []string{"/v1/types"}},
 	{"Delete and erase", []string{"/v1/expiry", "/v1/erasures", "DELETE /v1/streams"}},
@@ -23,7 +23,7 @@ var apiTopics = []struct {
 	{"The cluster and its nodes", []string{"/"}},
 }
 
-// topic returns the number of the heading below which a route stands.
+// topic returns the index in apiTopics of the section that r belongs to.
 func (r *apiRoute) topic() (found int) {
 	longest := 0
 	for i, topic := range apiTopics {
@@ -53,7 +53,7 @@ th, td { border-top: 1px solid #8886; padding: .3rem 1rem .3rem 0; text-align: l
 Errors are <a href="#problem">problem documents</a>. Fields with a * are required.</p>
 `
 
-// render returns the page of an OpenAPI document.
+// render converts an OpenAPI document to an HTML page.
 func render(document []byte) ([]byte, error) {
 	d, routes, err := parse(document)
 	if err != nil {
@@ -122,7 +122,7 @@ func (r *apiRoute) write(b *strings.Builder) {
 		bodies = append(bodies, []string{"request", r.RequestBody.types(), prose(r.RequestBody.Description)})
 	}
 	for _, a := range r.Responses {
-		if a.Name != "default" { // a problem document
+		if a.Name != "default" { // skip the default error response, which is the same for every route
 			bodies = append(bodies, []string{prose(a.Name), a.Value.types(), prose(a.Value.Description)})
 		}
 	}
@@ -167,7 +167,7 @@ func (c *apiContent) types() string {
 	return strings.Join(all, ", ")
 }
 
-// write describes a type of the document.
+// write renders the documentation of schema s as HTML.
 func (s *apiType) write(b *strings.Builder) {
 	paragraph(b, prose(s.Description))
 	if len(s.OneOf) > 0 {
@@ -195,7 +195,7 @@ func (s *apiType) write(b *strings.Builder) {
 	table(b, "fields", rows)
 }
 
-// name is the type in a word, with a link if it has a heading of its own.
+// name returns a short HTML label for the type, linked to the type's section if it has one.
 func (s *apiType) name() string {
 	switch {
 	case s == nil:
@@ -224,7 +224,7 @@ func (s *apiType) name() string {
 	return prose(s.Type)
 }
 
-// about is a description in a cell, with the members of a type that has no heading, and the default.
+// about returns the HTML for a table cell: the description, the field names of an inline type, and the default value.
 func (s *apiType) about(description string) string {
 	text := prose(description)
 	if s == nil {
