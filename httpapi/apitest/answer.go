@@ -6,14 +6,14 @@ import (
 	"testing"
 )
 
-// Answer is an answer, read to its end.
+// Answer is a fully read HTTP response.
 type Answer struct {
 	Status int
 	Header http.Header
 	Body   string
 }
 
-// Check compares an answer with its status and with what its body must hold.
+// Check fails the test unless the response has the given status and its body contains all parts.
 func (a Answer) Check(t *testing.T, status int, parts ...string) {
 	t.Helper()
 	if a.Status != status {
@@ -21,12 +21,12 @@ func (a Answer) Check(t *testing.T, status int, parts ...string) {
 	}
 	for _, part := range parts {
 		if !strings.Contains(a.Body, part) {
-			t.Errorf("the answer lacks %s: %s", part, a.Body)
+			t.Errorf("the response lacks %s: %s", part, a.Body)
 		}
 	}
 }
 
-// CheckHeader compares headers, which are given as pairs of a name and a value.
+// CheckHeader asserts response headers, given as alternating names and values.
 func (a Answer) CheckHeader(t *testing.T, pairs ...string) {
 	t.Helper()
 	for i := 0; i < len(pairs); i += 2 {

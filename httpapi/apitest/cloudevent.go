@@ -1,6 +1,6 @@
 package apitest
 
-// These are the headers that send and ask for CloudEvents.
+// Request headers for sending and receiving CloudEvents.
 const (
 	IsCloudEvent = "Content-Type: application/cloudevents+json"
 	IsBatch      = "Content-Type: application/cloudevents-batch+json"
@@ -8,7 +8,7 @@ const (
 	AsksBatch    = "Accept: application/cloudevents-batch+json"
 )
 
-// CloudEvent is a CloudEvent with what every one has, and more members.
+// CloudEvent returns a JSON CloudEvent with the required attributes, followed by the fields in more.
 func CloudEvent(id, more string) string {
 	return `{"specversion":"1.0","id":"` + id + `","source":"/shop","type":"OrderPlaced"` + more + `}`
 }

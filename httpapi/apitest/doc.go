@@ -1,9 +1,9 @@
-// Package apitest is the harness for tests of the HTTP API. It serves a node in memory on loopback, or in a bubble of
-// synctest. A test can delay the node, hold it back and make it fail. Each answer that Server.Do gets is checked
-// against the OpenAPI document.
+// Package apitest is the test harness for the HTTP API. It serves an in-memory node on loopback or in a synctest
+// bubble. Tests can inject delays, replication lag and failures. Server.Do validates every response against the OpenAPI
+// document.
 //
-// The tests of httpapi and of the folders in it use this package. It imports all of them, so these tests are in
-// packages whose names end with _test. Clients and commands are tested with the simpler memserver.
+// This package imports httpapi and its subpackages, so their tests must be in external _test packages to use it.
+// Clients and commands are tested with the simpler package memserver.
 //
-// A Server may be used by several goroutines. While it runs, change the fields of its Node only inside of Node.Set.
+// A Server is safe for concurrent use. While it runs, modify the fields of its Node only inside Node.Set.
 package apitest

@@ -14,10 +14,10 @@ import (
 // FirstSegment is the name of a log's first file.
 const FirstSegment = "00000000000000000001.seg"
 
-// ServeFiles serves a log whose segment has at least so many bytes, and checks that no file stays open.
+// ServeFiles serves a log whose segment has at least size bytes, and checks at cleanup that no file handle leaked.
 func ServeFiles(t *testing.T, size int, change ...func(*httpapi.Options)) *Server {
 	t.Helper()
-	store := Filled(2) // and its birth
+	store := Filled(2) // two events after the initial log-created event
 	for ; size > 0; size -= 64 << 10 {
 		store.AddEvents(event.Event{Stream: "big", Type: "T", Data: fmt.Appendf(nil, "%q", strings.Repeat("x", 64<<10))})
 	}
@@ -29,7 +29,7 @@ func ServeFiles(t *testing.T, size int, change ...func(*httpapi.Options)) *Serve
 	return ts
 }
 
-// StateFile has a snapshot taken, and returns the path of a file of its state and what is in it.
+// StateFile takes a snapshot and returns the URL path and contents of one of its state files.
 func (ts *Server) StateFile(t testing.TB) (target, contents string) {
 	t.Helper()
 	if err := ts.Store.Snapshot(t.Context()); err != nil {
@@ -40,7 +40,7 @@ func (ts *Server) StateFile(t testing.TB) (target, contents string) {
 		t.Fatal(err)
 	}
 	for _, f := range manifest.StateFiles {
-		if f.Size < 100 { // some are almost empty
+		if f.Size < 100 { // skip nearly empty files
 			continue
 		}
 		file, size, err := ts.Store.Snapshots.OpenState(meta.ID, f.Name)

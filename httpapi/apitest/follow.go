@@ -13,10 +13,10 @@ import (
 	"cairn/event"
 )
 
-// AsBrowser is a header by which a node knows a browser.
+// AsBrowser is a header that makes the server treat the client as a browser.
 const AsBrowser = "User-Agent: Mozilla/5.0"
 
-// Tail is an open follower.
+// Tail is an open subscription.
 type Tail struct {
 	T      testing.TB
 	Lines  *bufio.Scanner
@@ -24,7 +24,7 @@ type Tail struct {
 	Close  func()
 }
 
-// Follow begins a subscription, which ends with the test.
+// Follow opens a subscription that is closed when the test ends.
 func (ts *Server) Follow(client *http.Client, path string, headers ...string) *Tail {
 	ts.T.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -71,14 +71,14 @@ func (f *Tail) Message() string {
 		case "":
 			return name + "|" + id + "|" + data
 		default:
-			f.T.Fatalf("a line that is none: %q", f.Lines.Text())
+			f.T.Fatalf("invalid server-sent event line: %q", f.Lines.Text())
 		}
 	}
-	f.T.Fatalf("the follower ended: %v", f.Lines.Err())
+	f.T.Fatalf("the subscription ended: %v", f.Lines.Err())
 	return ""
 }
 
-// History returns the positions of events until caught_up, and that position.
+// History reads up to the caught_up message. It returns the positions of the events and the position in that message.
 func (f *Tail) History() (positions []uint64, upTo uint64) {
 	f.T.Helper()
 	for {
@@ -86,7 +86,7 @@ func (f *Tail) History() (positions []uint64, upTo uint64) {
 		name, rest, _ := strings.Cut(m, "|")
 		id, data, _ := strings.Cut(rest, "|")
 		if data == "" {
-			continue // a sign of life
+			continue // skip heartbeats
 		}
 		var e struct {
 			Position uint64 `json:"position"`
@@ -104,11 +104,11 @@ func (f *Tail) History() (positions []uint64, upTo uint64) {
 	}
 }
 
-// Until returns the positions of events up to the first that has mark in it.
+// Until returns the positions of the events up to and including the first whose JSON contains mark.
 func (f *Tail) Until(mark string) (positions []uint64) {
 	for f.Lines.Scan() {
 		data, ok := strings.CutPrefix(f.Lines.Text(), "data: ")
-		if !ok || strings.Count(data, ":") == 1 { // caught_up
+		if !ok || strings.Count(data, ":") == 1 { // a data line with a single field is a caught_up message
 			continue
 		}
 		e, err := event.DecodeEvent([]byte(data))
@@ -120,6 +120,6 @@ func (f *Tail) Until(mark string) (positions []uint64) {
 			return positions
 		}
 	}
-	f.T.Errorf("the follower ended: %v", f.Lines.Err())
+	f.T.Errorf("the subscription ended: %v", f.Lines.Err())
 	return positions
 }

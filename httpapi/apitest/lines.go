@@ -11,7 +11,7 @@ import (
 // IsLines is the header of an NDJSON body.
 const IsLines = "Content-Type: application/x-ndjson"
 
-// Duplex is an NDJSON append that is under way.
+// Duplex is an open full-duplex NDJSON append request.
 type Duplex struct {
 	t       testing.TB
 	In      *io.PipeWriter
@@ -19,7 +19,7 @@ type Duplex struct {
 	Close   func()
 }
 
-// Duplex begins one over h2c, or over HTTP/1.1 if the path asks for it.
+// Duplex opens an NDJSON append request over h2c, or over HTTP/1.1 if path contains duplex=true.
 func (ts *Server) Duplex(path string) *Duplex {
 	ts.T.Helper()
 	client, protocol := ts.HTTP2, 2
@@ -45,7 +45,7 @@ func (ts *Server) Duplex(path string) *Duplex {
 	return d
 }
 
-// Send sends lines.
+// Send writes lines to the request body, each followed by a newline.
 func (d *Duplex) Send(lines ...string) {
 	d.t.Helper()
 	for _, line := range lines {
@@ -59,21 +59,21 @@ func (d *Duplex) Send(lines ...string) {
 func (d *Duplex) Answer() string {
 	d.t.Helper()
 	if !d.Answers.Scan() {
-		d.t.Fatalf("no answer: %v", d.Answers.Err())
+		d.t.Fatalf("no response: %v", d.Answers.Err())
 	}
 	return d.Answers.Text()
 }
 
-// Expect requires that the next line of the response has all parts.
+// Expect asserts that the next response line contains all parts.
 func (d *Duplex) Expect(parts ...string) {
 	d.t.Helper()
 	got := d.Answer()
 	for _, part := range parts {
 		if !strings.Contains(got, part) {
-			d.t.Errorf("the answer lacks %s: %s", part, got)
+			d.t.Errorf("the response lacks %s: %s", part, got)
 		}
 	}
 }
 
-// One returns an append of one event.
+// One returns the JSON body of an append with a single event.
 func One(stream string) string { return `{"events":[{"stream":"` + stream + `","type":"T"}]}` }

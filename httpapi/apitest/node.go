@@ -28,48 +28,48 @@ const LogID = "0192f0c1-0000-7000-8000-000000000001"
 
 var discard = slog.New(slog.DiscardHandler)
 
-// ErrUnknown leaves open whether an append was written.
+// ErrUnknown simulates an append whose outcome is unknown.
 var ErrUnknown = &cluster.UnknownError{Cause: errors.New("the connection broke")}
 
-// Damaged is what reading a damaged segment returns.
+// Damaged simulates the error from reading a corrupt segment.
 var Damaged = &eventlog.CorruptError{File: "log/00000000000000000001.seg", Offset: 4711, Reason: "a checksum is wrong"}
 
-// Node is a node in memory that tests can delay, hold back and make fail.
+// Node is an in-memory node into which tests can inject delays, replication lag and failures.
 type Node struct {
 	*memnode.Node
 	Segments *segmentFaults
 
 	mu            sync.Mutex
 	changed       chan struct{}
-	OtherLogID    string // not "" = the log has this id
+	OtherLogID    string // if set, overrides the log ID
 	Parents       []event.Ancestor
-	limit         uint64 // not 0 = positions above are not applied here yet
-	Unborn        bool   // nothing is applied here yet
-	Readings      int    // views that were opened for reads
+	limit         uint64 // if nonzero, simulates lag: later positions appear unapplied
+	Unborn        bool   // simulates a node that has applied nothing
+	Readings      int    // number of read views opened
 	Slow          time.Duration
 	Hook          func(context.Context, *event.Append) error
-	Refuses       *event.Outcome // of every append
-	Undefined     error          // of changes of definitions
-	Defining      func()         // called before each of them
-	Indexed       error          // of ReadIndex
-	NotYet        error          // of Ready
-	Loading       bool           // the versions of streams are still being read
+	Refuses       *event.Outcome // if set, the outcome returned for every append
+	Undefined     error          // if set, the error returned by ProposeSystem
+	Defining      func()         // called before each system command is applied
+	Indexed       error          // if set, the error returned by ReadIndex
+	NotYet        error          // the error returned by Ready and Established
+	Loading       bool           // simulates a node that is still loading stream versions
 	IsAlone       bool
 	LeaderlessFor time.Duration
 	LeaderURL     string
-	Together      int  // most appends that were proposed together
-	Unlinked      bool // not all nodes know appends that depend on the one before
+	Together      int  // size of the largest batch passed to ProposeAll
+	Unlinked      bool // simulates a cluster that does not support dependent appends yet
 	Removed       []string
 	Moved         []string
 	Size          int
 	Held          []bool
-	Busy          bool // an event comes whenever the server asks for something
+	Busy          bool // append an event after every ReadIndex and Status call
 }
 
-// NewNode returns a node whose log has nothing but its birth.
+// NewNode returns a node whose log contains only the log-created event.
 func NewNode() *Node { return NewNodeAt(event.ClusterVersionNewest) }
 
-// NewNodeAt is newNode with an older cluster version.
+// NewNodeAt is like NewNode, but uses the given cluster version.
 func NewNodeAt(version uint32) *Node {
 	segments := &segmentFaults{FS: vfs.NewMem()}
 	n, err := memnode.Open(segments)
@@ -85,7 +85,7 @@ func NewNodeAt(version uint32) *Node {
 	return f
 }
 
-// Filled is a store with n events in streams a-0 … a-4 and b.
+// Filled returns a node with n events in the streams a-0 … a-4 and b.
 func Filled(n int) *Node {
 	store := NewNode()
 	for i := range n {
@@ -98,7 +98,7 @@ func Filled(n int) *Node {
 	return store
 }
 
-// close ends the node, and reports whether all views of its log were closed.
+// close shuts down the node. It returns an error if a read view was left open.
 func (f *Node) close() error {
 	done := make(chan error, 1)
 	go func() { done <- f.Node.Close() }()
@@ -110,7 +110,7 @@ func (f *Node) close() error {
 	}
 }
 
-// Set changes the node, and wakes those that wait for a change.
+// Set runs change under the node's lock and wakes the goroutines waiting for a state change.
 func (f *Node) Set(change func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -119,21 +119,21 @@ func (f *Node) Set(change func()) {
 	f.changed = make(chan struct{})
 }
 
-// get reads something that set changes.
+// get reads a field of f under the lock that Set holds.
 func get[T any](f *Node, field *T) T {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return *field
 }
 
-// SetLimit has the node behave as if it had applied no position above n; 0 = all.
+// SetLimit makes the node behave as if it had applied no position above n. Zero removes the limit.
 func (f *Node) SetLimit(n uint64) { f.Set(func() { f.limit = n }) }
 
-// Fail has all reads of segments fail, until it is called with nil.
+// Fail makes all segment reads return err, until it is called with nil.
 func (f *Node) Fail(err error) { f.Segments.err.Store(&err) }
 
-// AddEvents appends events, each a second after the one before, and returns the last position. What the
-// leader would refuse is appended too.
+// AddEvents appends events with timestamps one second apart and returns the last position. It bypasses the leader's
+// validation.
 func (f *Node) AddEvents(events ...event.Event) uint64 {
 	for _, e := range events {
 		if e.Time == 0 {
@@ -144,16 +144,16 @@ func (f *Node) AddEvents(events ...event.Event) uint64 {
 	return f.Last()
 }
 
-// Count is Last as an int.
+// Count returns the last log position as an int.
 func (f *Node) Count() int { return int(f.Last()) }
 
-// Last returns the last position of the log, also while it is not applied here.
+// Last returns the last log position, ignoring simulated lag.
 func (f *Node) Last() uint64 {
 	_, position := f.Machine.Applied()
 	return position
 }
 
-// meet calls the hook.
+// meet panics if a is invalid, and otherwise calls the test's Hook.
 func (f *Node) meet(ctx context.Context, a *event.Append) error {
 	if err := a.Check(); err != nil {
 		panic("an append that breaks a rule got through: " + err.Error())
@@ -172,13 +172,13 @@ func (f *Node) Propose(ctx context.Context, a *event.Append) (event.Outcome, err
 		return *refused, nil
 	}
 	out, err := f.Node.Propose(ctx, a)
-	if c := out.Conflict; c != nil && c.Position == 0 && get(f, &f.limit) != 0 { // another node leads, and says as of when
+	if c := out.Conflict; c != nil && c.Position == 0 && get(f, &f.limit) != 0 { // simulate a remote leader, which reports the position at which it saw the conflict
 		c.Position = f.Last()
 	}
 	return out, err
 }
 
-// ProposeAll writes none if the hook refuses one.
+// ProposeAll applies a batch of appends. If Hook rejects any of them, none is written.
 func (f *Node) ProposeAll(ctx context.Context, appends []*event.Append, link event.CommandKind) ([]event.Outcome, error) {
 	if get(f, &f.Unlinked) && link != event.KindAppend {
 		panic("appends that depend on each other, before all nodes know that")
@@ -221,7 +221,7 @@ func (f *Node) come() {
 	}
 }
 
-// ReadIndex waits until all that was added is applied here.
+// ReadIndex waits until simulated lag no longer hides any of the appended events.
 func (f *Node) ReadIndex(ctx context.Context) error {
 	defer f.come()
 	if err := get(f, &f.Indexed); err != nil {
@@ -274,7 +274,7 @@ func (f *Node) Upgrade(_ context.Context, hold bool) error {
 	return nil
 }
 
-// Reads is the log as far as the node has applied it.
+// Reads implements request.LogReads with the node's simulated lag.
 type Reads struct{ *Node }
 
 func (r Reads) Applied() (index, position uint64) {
@@ -330,7 +330,7 @@ func (r Reads) Ancestors() []event.Ancestor { return get(r.Node, &r.Parents) }
 
 func (r Reads) Loaded() bool { return !get(r.Node, &r.Loading) }
 
-// Access knows the tokens that are applied.
+// Access returns the token registry as of the simulated applied position.
 func (r Reads) Access() *access.Registry {
 	limit := get(r.Node, &r.limit)
 	if limit == 0 {
@@ -347,12 +347,12 @@ func (r Reads) Access() *access.Registry {
 	return known
 }
 
-// segmentFaults is a file system whose segments are slow to read, or can't be read while err is set.
+// segmentFaults is a file system that injects delays and errors into segment reads.
 type segmentFaults struct {
 	vfs.FS
 	err   atomic.Pointer[error]
-	Delay atomic.Int64 // of each read, in nanoseconds
-	open  atomic.Int64 // segments that are open
+	Delay atomic.Int64 // delay added to each read, in nanoseconds
+	open  atomic.Int64 // number of open segment files
 }
 
 func (f *segmentFaults) wrap(name string, file vfs.File, err error) (vfs.File, error) {

@@ -24,7 +24,7 @@ var readDocument = sync.OnceValues(func() (d Document, err error) {
 	return d, dec.Decode(&d)
 })
 
-// OpenDocument returns the document.
+// OpenDocument returns the decoded OpenAPI document.
 func OpenDocument(t *testing.T) Document {
 	t.Helper()
 	d, err := readDocument()
@@ -34,12 +34,11 @@ func OpenDocument(t *testing.T) Document {
 	return d
 }
 
-// Routes are those of the server.
+// Routes lists all routes of the server.
 var Routes = httpapi.Routes()
 
-// asDescribed reports how an answer is not as the document says. Every answer that
-// a test gets from Do is held against it, so that what is put together by
-// hand is tried with whatever any test thinks of.
+// asDescribed returns an error if a response does not match the OpenAPI document. Server.Do calls it for every
+// response, so every test also checks the hand-written JSON encoders.
 func asDescribed(verb, path string, a Answer) error {
 	d, err := readDocument()
 	if err != nil {
@@ -54,13 +53,13 @@ func asDescribed(verb, path string, a Answer) error {
 	return nil
 }
 
-// onRoute reports whether a path is one of a route.
+// onRoute reports whether path matches the route template.
 func onRoute(route, path string) bool {
 	want, got := strings.Split(route, "/"), strings.Split(path, "/")
 	return slices.EqualFunc(want, got, func(w, g string) bool { return w == g || strings.HasPrefix(w, "{") && g != "" })
 }
 
-// At follows names, and references on the way.
+// At returns the JSON value at path below from, resolving $ref references along the way.
 func (d Document) At(from any, path ...string) any {
 	from = d.resolve(from)
 	for _, name := range path {
@@ -88,16 +87,15 @@ func (d Document) resolve(v any) any {
 	return v
 }
 
-// compiled are the schemas of the document that a test has used, by what they are of.
+// compiled caches compiled JSON Schemas by method, path, status and media type.
 var compiled sync.Map
 
-// validate reports how a value breaks a schema of the document, which is that of
-// what is named.
+// validate checks the JSON text value against schema. what is the cache key of the compiled schema.
 func (d Document) validate(what string, schema any, value string) error {
 	known, ok := compiled.Load(what)
 	if !ok {
 		whole := maps.Clone(d.resolve(schema).(map[string]any))
-		whole["components"] = d["components"] // where its references lead
+		whole["components"] = d["components"] // lets the schema's $ref references resolve
 		c := jsonschema.NewCompiler()
 		if err := c.AddResource("answer.json", whole); err != nil {
 			return err
@@ -118,12 +116,12 @@ func (d Document) validate(what string, schema any, value string) error {
 	return nil
 }
 
-// Concrete fills in the variables of a path.
+// Concrete replaces the variables in a path template with example values.
 func Concrete(path string) string {
 	return strings.NewReplacer("{stream}", "b", "ids/{id}", "ids/9", "{position}", "2", "{version}", "1", "{id}", "node-2", "{name}", FirstSegment, "{key}", "a-1", "{type}", "T", "{number}", "1", "{level}", "0", "{tile}", "000.p/20", "{file}", "cairn-events.tgz", "{profile}", "goroutine").Replace(path)
 }
 
-// response is what is described for the status of an answer.
+// response returns the OpenAPI response object for a's status code.
 func (d Document) response(method, path string, a Answer) any {
 	responses := d.At(d["paths"], path, strings.ToLower(method), "responses")
 	if one := d.At(responses, fmt.Sprint(a.Status)); one != nil || a.Status < 400 {
@@ -132,7 +130,7 @@ func (d Document) response(method, path string, a Answer) any {
 	return d.At(responses, "default")
 }
 
-// Fits reports how an answer is not as it is described for an operation.
+// Fits returns an error if response a does not match the operation's OpenAPI description.
 func (d Document) Fits(method, path string, a Answer) error {
 	response := d.response(method, path, a)
 	if response == nil {
@@ -158,7 +156,7 @@ func (d Document) Fits(method, path string, a Answer) error {
 	return nil
 }
 
-// HasHeaders reports which header an answer lacks that is described for it.
+// HasHeaders returns an error if a successful response lacks a documented header.
 func (d Document) HasHeaders(method, path string, a Answer) error {
 	described, _ := d.At(d.response(method, path, a), "headers").(map[string]any)
 	for name := range described {

@@ -7,11 +7,11 @@ import (
 	"testing"
 )
 
-// Counting counts the events of each stream.
+// Counting defines a projection that counts the events of each stream.
 const Counting = `{"when":{"*":"{'n': (has(state.n) ? state.n : 0) + 1}"}}`
 
-// ServeProjections is Serve with a log of 60 events and the projection "counts", which is defined by
-// event 62 and live from event 63 on.
+// ServeProjections starts a server with 60 events and the projection "counts", which is defined at position 62 and live
+// from position 63.
 func ServeProjections(t testing.TB) *Server {
 	t.Helper()
 	ts := Serve(t, Filled(60))
@@ -25,10 +25,10 @@ func ServeProjections(t testing.TB) *Server {
 // BySKU defines a projection with a row for each line of an order.
 const BySKU = `{"match":{"types":["OrderPlaced"]},"parts":{"OrderPlaced":"event.data.lines"},"key":"part.sku","when":{"OrderPlaced":"{}"}}`
 
-// Registration registers a schema that any object fits.
+// Registration is a request body that registers a schema accepting any object.
 const Registration = `{"schema":{"type":"object"}}`
 
-// Registers registers the schemas of a type, from number 1 on.
+// Registers registers bodies as schema versions 1, 2, … of an event type.
 func (ts *Server) Registers(t *testing.T, typ string, bodies ...string) {
 	t.Helper()
 	for i, body := range bodies {

@@ -17,21 +17,22 @@ import (
 	"cairn/httpapi/request"
 )
 
-func init() { projections.LiveWait = 4 * time.Second } // tests read rows at once, on busy machines too
+func init() { projections.LiveWait = 4 * time.Second } // tests read rows right after defining a projection, even on slow machines
 
-// Server is a server on a free port of loopback.
+// Server is a test server with HTTP clients connected to it.
 type Server struct {
 	*httpapi.Server
 	T     testing.TB
 	Store *Node
-	Forms *atomic.Pointer[request.Upcasts] // not nil = what the server brings events to the newest schemas with
+	Forms *atomic.Pointer[request.Upcasts] // if set, overrides the server's default schema conversions
 	URL   string
 	HTTP1 *http.Client
 	HTTP2 *http.Client
 	Dials func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Serve starts a server for a node. Both end with the test. change may adjust the options.
+// Serve starts a server for store on a free loopback port. Both are closed when the test ends. change may adjust the
+// options.
 func Serve(t testing.TB, store *Node, change ...func(*httpapi.Options)) *Server {
 	t.Helper()
 	s := NewHandler(t, store, change...)
@@ -42,7 +43,7 @@ func Serve(t testing.TB, store *Node, change ...func(*httpapi.Options)) *Server 
 	return ServeOn(t, store, s, l, new(net.Dialer).DialContext)
 }
 
-// NewHandler returns the API of a node, which does not listen yet.
+// NewHandler returns an API server for store that is not yet listening.
 func NewHandler(t testing.TB, store *Node, change ...func(*httpapi.Options)) *httpapi.Server {
 	t.Helper()
 	o := store.Options()
@@ -66,20 +67,20 @@ func (f *Node) Options() httpapi.Options {
 	}
 }
 
-// ServeInBubble is Serve in a bubble of synctest, where time passes only while
-// everybody waits: the network is one in memory, which holds nothing.
+// ServeInBubble is like Serve for use in a synctest bubble, where time advances only while all goroutines are blocked.
+// It uses unbuffered in-memory connections.
 func ServeInBubble(t testing.TB, store *Node, change ...func(*httpapi.Options)) *Server {
 	t.Helper()
 	return InBubble(t, store, NewHandler(t, store, change...))
 }
 
-// InBubble is ServeInBubble for a handler that the test has made itself.
+// InBubble is like ServeInBubble, but serves a server that the test created.
 func InBubble(t testing.TB, store *Node, s *httpapi.Server) *Server {
 	p := &pipes{conns: make(chan net.Conn), closed: make(chan struct{})}
 	return ServeOn(t, store, s, p, p.dial)
 }
 
-// pipes is a listener of connections in memory.
+// pipes is a net.Listener for in-memory connections.
 type pipes struct {
 	conns  chan net.Conn
 	closed chan struct{}
@@ -112,7 +113,7 @@ func (p *pipes) Close() error {
 
 func (p *pipes) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 7070} }
 
-// ServeOn has a server answer on l, which dial reaches.
+// ServeOn serves s on l and returns a Server whose clients connect with dial.
 func ServeOn(t testing.TB, store *Node, s *httpapi.Server, l net.Listener, dial func(context.Context, string, string) (net.Conn, error)) *Server {
 	plain := &http.Transport{MaxIdleConnsPerHost: 100, DialContext: dial}
 	h2c := &http.Transport{Protocols: new(http.Protocols), DialContext: dial}
@@ -132,7 +133,7 @@ func ServeOn(t testing.TB, store *Node, s *httpapi.Server, l net.Listener, dial 
 	go func() { served <- s.Serve(l) }()
 	t.Cleanup(func() {
 		plain.CloseIdleConnections()
-		h2c.CloseIdleConnections() // Shutdown gives HTTP/2 connections a second
+		h2c.CloseIdleConnections() // otherwise Shutdown waits a second for HTTP/2 connections
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if err := s.Shutdown(ctx); err != nil {
@@ -174,12 +175,12 @@ func (ts *Server) Do(method, path, body string, headers ...string) Answer {
 	}
 	a := Answer{resp.StatusCode, resp.Header, string(b)}
 	if err := asDescribed(method, req.URL.EscapedPath(), a); err != nil {
-		ts.T.Errorf("%s %s is not answered as the OpenAPI document says: %v", method, path, err)
+		ts.T.Errorf("the response to %s %s does not match the OpenAPI document: %v", method, path, err)
 	}
 	return a
 }
 
-// Get is Do for a GET.
+// Get sends a GET request with Do.
 func (ts *Server) Get(path string, headers ...string) Answer {
 	ts.T.Helper()
 	return ts.Do("GET", path, "", headers...)
@@ -188,7 +189,7 @@ func (ts *Server) Get(path string, headers ...string) Answer {
 // IsJSON is the header of a JSON body.
 const IsJSON = "Content-Type: application/json"
 
-// Post is Do for a POST of JSON.
+// Post sends a POST request with a JSON body.
 func (ts *Server) Post(path, body string, headers ...string) Answer {
 	ts.T.Helper()
 	return ts.Do("POST", path, body, append([]string{IsJSON}, headers...)...)

@@ -8,7 +8,7 @@ import (
 	"cairn/fsm/access"
 )
 
-// decide has a command of '$access' decided, as the operator's.
+// decide appends a system event to $access as the operator and returns its position.
 func (ts *Server) decide(typ string, body any) uint64 {
 	ts.T.Helper()
 	c, err := event.SystemCommand(event.StreamAccess, typ, body)
@@ -23,10 +23,10 @@ func (ts *Server) decide(typ string, body any) uint64 {
 	return o.First
 }
 
-// Require has the cluster ask callers for tokens from now on.
+// Require enables authentication for the cluster.
 func (ts *Server) Require() { ts.decide(event.TypeAuthRequired, event.AuthRequired{}) }
 
-// Operator is the header of the caller who holds the cluster's secret.
+// Operator returns an Authorization header signed with the cluster secret.
 func (ts *Server) Operator() string {
 	o, err := ts.Store.Operator()
 	if err != nil {
@@ -35,7 +35,7 @@ func (ts *Server) Operator() string {
 	return "Authorization: Bearer " + o.Token(time.Now())
 }
 
-// Token makes a token, and returns the header with it.
+// Token creates a token and returns its Authorization header.
 func (ts *Server) Token(t *testing.T, name string, r event.Rights) string {
 	t.Helper()
 	secret := access.NewSecret()

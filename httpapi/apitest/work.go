@@ -12,13 +12,13 @@ import (
 	"cairn/httpapi"
 )
 
-// WorkServer serves a node whose clock a test sets, with the group mailer for events of orders.
+// WorkServer is a test server with a manual clock and a consumer group named "mailer".
 type WorkServer struct {
 	*Server
 	Now atomic.Int64
 }
 
-// ServeWork starts a WorkServer. With the definition "" there is no group yet.
+// ServeWork starts a WorkServer. If definition is empty, the consumer group is not created.
 func ServeWork(t *testing.T, definition string, options ...func(*httpapi.Options)) *WorkServer {
 	t.Helper()
 	w := &WorkServer{}
@@ -32,7 +32,7 @@ func ServeWork(t *testing.T, definition string, options ...func(*httpapi.Options
 	return w
 }
 
-// Want requires a status, and returns the answer.
+// Want asserts that a has the given status and returns a.
 func (w *WorkServer) Want(status int, a Answer) Answer {
 	w.T.Helper()
 	if a.Status != status {
@@ -41,7 +41,7 @@ func (w *WorkServer) Want(status int, a Answer) Answer {
 	return a
 }
 
-// AddEvents appends events to orders, each a stream.
+// AddEvents appends one OrderPlaced event to each stream and returns the last position.
 func (w *WorkServer) AddEvents(streams ...string) (last uint64) {
 	for _, s := range streams {
 		last = w.Store.AddEvents(event.Event{Stream: s, Type: "OrderPlaced", Data: []byte(`{}`), Time: w.Now.Load()})
@@ -49,7 +49,7 @@ func (w *WorkServer) AddEvents(streams ...string) (last uint64) {
 	return last
 }
 
-// Delivered is an event that was handed out.
+// Delivered is an event that the consumer group delivered to a worker.
 type Delivered struct {
 	Event struct {
 		Position uint64
@@ -66,13 +66,13 @@ type Delivered struct {
 	Redelivered bool
 }
 
-// Lease asks the group for events.
+// Lease leases events from the "mailer" group.
 func (w *WorkServer) Lease(body string, headers ...string) []Delivered {
 	w.T.Helper()
 	return w.Deliveries(w.Want(200, w.Post("/v1/groups/mailer/lease", body, headers...)))
 }
 
-// Deliveries decodes the answer to a lease.
+// Deliveries decodes the response to a lease request.
 func (w *WorkServer) Deliveries(a Answer) []Delivered {
 	w.T.Helper()
 	var l struct{ Deliveries []Delivered }
@@ -82,7 +82,7 @@ func (w *WorkServer) Deliveries(a Answer) []Delivered {
 	return l.Deliveries
 }
 
-// Settled settles one delivery and returns the code of its problem, "" = it counted.
+// Settled reports result for one delivery. It returns the problem code, or "" if the result was accepted.
 func (w *WorkServer) Settled(d Delivered, result string) string {
 	w.T.Helper()
 	a := w.Want(200, w.Post("/v1/groups/mailer/settle", fmt.Sprintf(`{"worker":"w","results":[{"position":%d,"fence":%d,%s}]}`, d.Event.Position, d.Fence, result)))
@@ -93,7 +93,7 @@ func (w *WorkServer) Settled(d Delivered, result string) string {
 	return strings.TrimPrefix(s.Results[0].Type, api.CodePrefix)
 }
 
-// Done is the result for Settled with which an event is done.
+// Done is the result to pass to Settled to acknowledge an event.
 const Done = `"result":"done"`
 
 // Group returns the state of the group.
