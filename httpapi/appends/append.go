@@ -18,10 +18,10 @@ import (
 	"cairn/internal/idempotency"
 )
 
-// keyBytes is how much of the hash of a key is stored.
+// keyBytes is the number of bytes of an idempotency key's SHA-256 hash that are stored.
 const keyBytes = 16
 
-// appendToStream is POST /v1/streams/{stream}/events.
+// appendToStream handles POST /v1/streams/{stream}/events.
 func (s *Service) appendToStream(x *request.Exchange) error {
 	name, err := x.PathStream()
 	if err != nil {
@@ -59,7 +59,7 @@ func (s *Service) appendToStream(x *request.Exchange) error {
 	for i := range a.Events {
 		e := &a.Events[i]
 		if e.Stream != "" {
-			return request.Problemf(api.CodeInvalidEvent, "%sstream: the path names the stream; POST /v1/append takes events of several", eventPrefix(len(a.Events), i))
+			return request.Problemf(api.CodeInvalidEvent, "%sstream: the path names the stream; use POST /v1/append for events of several streams", eventPrefix(len(a.Events), i))
 		}
 		e.Stream = name
 	}
@@ -69,13 +69,13 @@ func (s *Service) appendToStream(x *request.Exchange) error {
 	return s.appendOne(x, &a, key, http.StatusPreconditionFailed)
 }
 
-// appendParams reads the parameters of an append: schema, and receipt.
+// appendParams parses and validates the "schema" and "receipt" query parameters of a single append.
 func appendParams(x *request.Exchange) error {
 	p := x.Params()
 	x.WithReceipt, x.Schemas = p.Flag("receipt"), p.Schemas()
 	for _, name := range [...]string{"on_error", "ordered", "duplex"} {
 		if p.Has(name) {
-			p.Fault(name, "is for several lines of NDJSON")
+			p.Fault(name, "applies only to NDJSON requests with one append per line")
 		}
 	}
 	if p.Err != nil || x.Schemas == nil {
@@ -85,8 +85,8 @@ func appendParams(x *request.Exchange) error {
 	return err
 }
 
-// appendNothing answers a batch without CloudEvents, which is allowed. The conditions in the headers
-// are checked all the same.
+// appendNothing handles an empty CloudEvents batch, which is valid and writes nothing. The If-Match and If-None-Match
+// conditions are still checked.
 func (s *Service) appendNothing(x *request.Exchange, conditions []event.Condition) error {
 	if err := checkConditions(x, x.Request.Context(), conditions); err != nil {
 		return err
@@ -110,7 +110,7 @@ func (s *Service) appendNothing(x *request.Exchange, conditions []event.Conditio
 	return x.AnswerNothing()
 }
 
-// appendToStreams is POST /v1/append.
+// appendToStreams handles POST /v1/append.
 func (s *Service) appendToStreams(x *request.Exchange) error {
 	media, err := x.MediaType(request.MediaJSON[0], request.MediaLines[0])
 	if err != nil {
@@ -146,7 +146,7 @@ func (s *Service) appendToStreams(x *request.Exchange) error {
 	return s.appendOne(x, &a, key, http.StatusConflict)
 }
 
-// eventPrefix is how a problem names event i of n.
+// eventPrefix returns the field path prefix, such as "events[2].", for errors about event i of n.
 func eventPrefix(n, i int) string {
 	if n == 1 {
 		return ""
@@ -154,20 +154,21 @@ func eventPrefix(n, i int) string {
 	return "events[" + strconv.Itoa(i) + "]."
 }
 
-// Append makes an append in the name of the caller of x, and writes no response. The caller's rights, schemas, conditions and
-// guards all count. key is an idempotency key, or "". refused is the status of the problem if a condition does not hold. If the
-// cluster refuses the append, the outcome says why, and the error is the problem for the client.
-func (s *Service) Append(ctx context.Context, x *request.Exchange, a *event.Append, key string, refused int) (event.Outcome, error) {
+// Append performs an append on behalf of x's caller without writing a response. Permissions, schemas, conditions and
+// guards are all enforced. key is an optional idempotency key, and conflictStatus is the HTTP status for a failed
+// condition. If the append is rejected, the outcome gives the reason and the error is the problem to send to the
+// client.
+func (s *Service) Append(ctx context.Context, x *request.Exchange, a *event.Append, key string, conflictStatus int) (event.Outcome, error) {
 	if err := prepare(x, a, key); err != nil {
 		return event.Outcome{}, err
 	}
-	x.Charge(len(a.Events) - 1) // it isn't refused, because the request may have written something before
-	return s.appendPrepared(ctx, x, a, refused)
+	x.Charge(len(a.Events) - 1) // charge the rate limit without rejecting, because the request may already have written events
+	return s.appendPrepared(ctx, x, a, conflictStatus)
 }
 
-// appendPrepared is Append for an append that is prepared, and that the caller was charged for.
-func (s *Service) appendPrepared(ctx context.Context, x *request.Exchange, a *event.Append, refused int) (event.Outcome, error) {
-	o, p := s.propose(ctx, x, a, refused)
+// appendPrepared proposes an append that has already been validated, authorized and charged to the rate limit.
+func (s *Service) appendPrepared(ctx context.Context, x *request.Exchange, a *event.Append, conflictStatus int) (event.Outcome, error) {
+	o, p := s.propose(ctx, x, a, conflictStatus)
 	if p != nil {
 		x.SetPosition(max(s.Applied(), o.AsOf()))
 		return o, p
@@ -175,15 +176,15 @@ func (s *Service) appendPrepared(ctx context.Context, x *request.Exchange, a *ev
 	return o, nil
 }
 
-// appendOne makes an append, and answers with its outcome.
-func (s *Service) appendOne(x *request.Exchange, a *event.Append, key string, refused int) error {
+// appendOne performs a single append and responds with its outcome.
+func (s *Service) appendOne(x *request.Exchange, a *event.Append, key string, conflictStatus int) error {
 	if err := prepare(x, a, key); err != nil {
 		return err
 	}
 	if err := x.AdmitEvents(len(a.Events)); err != nil {
 		return err
 	}
-	o, err := s.appendPrepared(x.Request.Context(), x, a, refused)
+	o, err := s.appendPrepared(x.Request.Context(), x, a, conflictStatus)
 	if err != nil {
 		return err
 	}
@@ -206,7 +207,8 @@ func (s *Service) appendOne(x *request.Exchange, a *event.Append, key string, re
 	return x.Answer(status, body.B)
 }
 
-// prepare completes an append by what the request says about all of its events, and checks it.
+// prepare fills in event IDs, schema versions and trace context from the request, and then validates and authorizes the
+// append.
 func prepare(x *request.Exchange, a *event.Append, key string) error {
 	keyIDs(a, key)
 	x.Schemas.Stamp(a.Events)
@@ -217,7 +219,7 @@ func prepare(x *request.Exchange, a *event.Append, key string) error {
 	return authorizeAppend(x, a)
 }
 
-// location returns the path of the first event of an append.
+// location returns the URL path of the append's first event, for the Location header.
 func location(x *request.Exchange, a *event.Append, o *event.Outcome) string {
 	if x.Route == request.PathStreamEvents && len(o.Versions) == 1 {
 		v := o.Versions[0]
@@ -226,27 +228,28 @@ func location(x *request.Exchange, a *event.Append, o *event.Outcome) string {
 	return "/v1/events/" + strconv.FormatUint(o.First, 10)
 }
 
-// keyIDs gives every event without an id one that is made of the idempotency key and its index, so
-// that a retry is recognised. Without a key such events get random ids when they are accepted. If
-// every event has an id, the key tells a retry from another append with the same events.
+// keyIDs gives each event without an ID one derived from the idempotency key and the event's index, so that retries are
+// deduplicated. Without a key, such events get random IDs when they are accepted. If all events already have IDs,
+// keyIDs stores a hash of the key, which distinguishes a retry from a different append of the same events.
 func keyIDs(a *event.Append, key string) {
 	if key == "" {
 		return
 	}
-	named := true
+	allHaveIDs := true
 	for i := range a.Events {
 		if e := &a.Events[i]; !e.IDChosen {
-			e.ID, e.IDChosen, named = idempotency.ID(key, i), true, false
+			e.ID, e.IDChosen, allHaveIDs = idempotency.ID(key, i), true, false
 		}
 	}
-	if named {
+	if allHaveIDs {
 		sum := sha256.Sum256([]byte(idempotency.Unquote(key)))
 		a.Key = string(sum[:keyBytes])
 	}
 }
 
-// propose lets the cluster decide an append. It returns either an outcome that is OK, or a problem.
-func (s *Service) propose(ctx context.Context, x *request.Exchange, a *event.Append, refused int) (event.Outcome, *request.Problem) {
+// propose submits an append to Raft and waits for its outcome. The problem is nil if the append was accepted or is a
+// duplicate.
+func (s *Service) propose(ctx context.Context, x *request.Exchange, a *event.Append, conflictStatus int) (event.Outcome, *request.Problem) {
 	ctx, cancel := context.WithTimeout(ctx, request.AppendTimeout)
 	defer cancel()
 	defer x.NoteDecided(time.Now(), 1)
@@ -267,13 +270,13 @@ func (s *Service) propose(ctx context.Context, x *request.Exchange, a *event.App
 			o, err = s.Cluster.Propose(ctx, a)
 		}
 	}
-	return o, s.decided(ctx, x, a, &o, err, refused)
+	return o, s.recordOutcome(ctx, x, a, &o, err, conflictStatus)
 }
 
-// decided counts a decision and returns its problem, or nil if the append was accepted. It may look
-// up the event that was in conflict until ctx is done.
-func (s *Service) decided(ctx context.Context, x *request.Exchange, a *event.Append, o *event.Outcome, err error, refused int) *request.Problem {
-	x.Charge(int(o.GuardCost)) // a thousand steps take about as long as a request, and all other appends wait meanwhile
+// recordOutcome updates the metrics and the list of rejections for a proposed append. It returns the problem for the
+// client, or nil if the append succeeded. ctx bounds the lookup of a conflicting event.
+func (s *Service) recordOutcome(ctx context.Context, x *request.Exchange, a *event.Append, o *event.Outcome, err error, conflictStatus int) *request.Problem {
+	x.Charge(int(o.GuardCost)) // guards block all other appends, so charge one request per 1,000 evaluation steps, which take about as long
 	var p *request.Problem
 	switch {
 	case err != nil:
@@ -281,14 +284,14 @@ func (s *Service) decided(ctx context.Context, x *request.Exchange, a *event.App
 	case o.Code == event.NotOpen:
 		p = s.groups.SettleProblem(ctx, a, o)
 	case o.Code == event.CallerUnknown:
-		p = cmp.Or(request.CallerChanged(access.Of(ctx)), request.OutcomeProblem(o, len(a.Events), refused))
+		p = cmp.Or(request.CallerChanged(access.Of(ctx)), request.OutcomeProblem(o, len(a.Events), conflictStatus))
 	case !o.OK():
-		seen := o.Conflict != nil && access.Of(ctx).MissingQuery(&a.Conditions[o.Conflict.Condition].Query) == ""
-		if c := o.Conflict; c != nil && c.Kind == event.NoMatch && !seen {
-			c.Position = 0 // the caller may only learn that there is a conflict
+		mayRead := o.Conflict != nil && access.Of(ctx).MissingQuery(&a.Conditions[o.Conflict.Condition].Query) == ""
+		if c := o.Conflict; c != nil && c.Kind == event.NoMatch && !mayRead {
+			c.Position = 0 // the caller may not read the conflicting event, so hide its position
 		}
-		p = request.OutcomeProblem(o, len(a.Events), refused)
-		if c := o.Conflict; c != nil && c.Kind == event.NoMatch && seen {
+		p = request.OutcomeProblem(o, len(a.Events), conflictStatus)
+		if c := o.Conflict; c != nil && c.Kind == event.NoMatch && mayRead {
 			if typ := s.typeAt(ctx, c.Position); typ != "" {
 				p.Text("conflicting_type", typ)
 				p.Detail += fmt.Sprintf(", of type %q", typ)
@@ -298,7 +301,7 @@ func (s *Service) decided(ctx context.Context, x *request.Exchange, a *event.App
 	switch {
 	case p != nil:
 		s.Metrics.Appends.WithLabelValues(string(p.Code)).Inc()
-		if o.Conflict == nil || o.Conflict.Stream != event.StreamErasures { // otherwise the program looks again, and goes on
+		if o.Conflict == nil || o.Conflict.Stream != event.StreamErasures { // a conflict on $erasures is routine: the client rereads and retries
 			s.refused(ctx, a, o, p)
 		}
 	case o.Code == event.Duplicate:
@@ -310,8 +313,8 @@ func (s *Service) decided(ctx context.Context, x *request.Exchange, a *event.App
 	return p
 }
 
-// appendProblem returns the problem of an append that was not decided. The outcome is unknown,
-// unless the error is one that guarantees that nothing was written.
+// appendProblem converts a proposal error to a problem. It reports outcome-unknown unless the error guarantees that
+// nothing was written.
 func (s *Service) appendProblem(a *event.Append, err error) *request.Problem {
 	if p := request.NodeProblem(err); p != nil {
 		switch p.Code {
@@ -327,13 +330,13 @@ func (s *Service) appendProblem(a *event.Append, err error) *request.Problem {
 		}
 	}
 	if len(chosen) == 0 {
-		p.Detail += "; no event has an id of yours: read before you retry"
+		p.Detail += "; no event has a client-supplied id: read before you retry"
 	}
 	return p.IDs(chosen)
 }
 
-// conflictWait is how long a response waits for this node to apply the event that was in conflict.
-// Appends in a group of lines have no conditions, so that this never delays a group.
+// conflictWait is how long an error response waits for this node to apply the conflicting event, in order to report its
+// type. It never delays a batch of NDJSON lines, because batched appends have no conditions.
 const conflictWait = 100 * time.Millisecond
 
 // typeAt returns the type of a committed event, or "" if this node does not apply it in time.
@@ -347,12 +350,13 @@ func (s *Service) typeAt(ctx context.Context, position uint64) string {
 	defer v.Close()
 	e, err := v.Event(position)
 	if err != nil {
-		return "" // the client learns of the error when it reads that event
+		return "" // the type is optional; the client sees the error if it reads the event
 	}
 	return e.Type
 }
 
-// appendOutcome appends the response to an append. A status other than 0 becomes a member of it.
+// appendOutcome encodes the JSON response of a successful append onto dst. A nonzero status is included as the "status"
+// field.
 func appendOutcome(dst []byte, o *event.Outcome, status int) []byte {
 	dst = append(dst, '{')
 	if status != 0 {

@@ -10,15 +10,15 @@ import (
 	"cairn/httpapi/request"
 )
 
-// A client may read events as CloudEvents and send them back to the same stream. restoreOriginals changes
-// such CloudEvents into the original events again, so that they are recognised as duplicates. If
-// one was changed since it was read, only its id is restored.
+// restoreOriginals handles events that a client read as CloudEvents and sent back to the same stream. It replaces each
+// with the stored original, so that it is recognized as a duplicate. If the client modified the event, only the ID is
+// restored.
 func restoreOriginals(x *request.Exchange, ctx context.Context, events []event.Event) error {
 	var v *fsm.View
 	for i := range events {
 		e := &events[i]
 		source, id, ok := cloudevent.Origin(e)
-		if ok && e.Erased { // like the data, its attributes are not kept
+		if ok && e.Erased { // an erased event stores neither data nor CloudEvents attributes
 			e.Meta = nil
 		}
 		if !ok || source != cloudevent.Source(e.Stream) {
@@ -33,12 +33,12 @@ func restoreOriginals(x *request.Exchange, ctx context.Context, events []event.E
 		}
 		stored, err := v.EventByID(e.Stream, id)
 		if request.IsNotFound(err) {
-			continue // it comes from another store
+			continue // the event originated in another event store
 		}
 		if err != nil {
 			return err
 		}
-		if _, _, came := cloudevent.Origin(&stored); came { // its source is another one
+		if _, _, came := cloudevent.Origin(&stored); came { // the stored event is itself a CloudEvent, with a different source
 			continue
 		}
 		read, err := cloudevent.Decode(cloudevent.Append(nil, &stored, false))
@@ -54,13 +54,13 @@ func restoreOriginals(x *request.Exchange, ctx context.Context, events []event.E
 	return nil
 }
 
-// A retry of a CloudEvent may use another mode than the first attempt, and then it looks different:
-// headers have no types, and always have a time zone and a media type, which JSON may leave out. So if
-// an append is refused and its ids exist already, and its CloudEvents mean the same as the stored
-// ones, it is proposed again exactly as they are stored. Then it is recognised as a duplicate.
+// A retried CloudEvent may use a different content mode than the first attempt, which changes its encoding: binary mode
+// headers are untyped and always include a time zone and a media type, which JSON may omit. If an append is rejected,
+// its IDs already exist, and its CloudEvents are equivalent to the stored ones, the server proposes it again in the
+// stored encoding. The state machine then recognizes it as a duplicate.
 
-// useStoredForm makes the events of a, which was refused for its ids or conditions, equal to the stored
-// events with these ids, if they mean the same. It reports whether a should be proposed again.
+// useStoredForm rewrites the CloudEvents of the rejected append a to match the stored events with the same IDs, if they
+// are equivalent. It reports whether a should be proposed again.
 func useStoredForm(x *request.Exchange, ctx context.Context, a *event.Append, refusal *event.Outcome) (bool, error) {
 	if _, _, ok := cloudevent.Origin(&a.Events[0]); !ok {
 		return false, nil

@@ -59,8 +59,8 @@ func headerConditions(x *request.Exchange, stream string) ([]event.Condition, er
 	return conditions, nil
 }
 
-// An append can require only one version of a stream. oneOf returns the current version if it is
-// among versions. Otherwise it returns another one of them, so that the append fails.
+// oneOf picks the expected version from an If-Match list, since an append condition can hold only one. It returns the
+// stream's current version if that is listed, and otherwise the first listed version, so that the condition fails.
 func oneOf(x *request.Exchange, stream string, versions []uint64) (uint64, error) {
 	if len(versions) == 1 {
 		return versions[0], nil

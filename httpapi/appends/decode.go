@@ -12,8 +12,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// eventDecoder returns the function that decodes the body of an append to one stream. The request's
-// headers say which.
+// eventDecoder selects the decoder for the body of a single-stream append, based on the request headers.
 func eventDecoder(x *request.Exchange) (func(body []byte) ([]event.Event, error), error) {
 	if cloudevent.IsBinary(x.Request.Header) {
 		return func(body []byte) ([]event.Event, error) { return only(cloudevent.DecodeBinary(x.Request.Header, body)) }, x.PlainEncoding()
@@ -28,7 +27,7 @@ func eventDecoder(x *request.Exchange) (func(body []byte) ([]event.Event, error)
 	return func(body []byte) ([]event.Event, error) { return decodeEvents(body, media == request.MediaLines[0]) }, err
 }
 
-// only returns one event as a list.
+// only wraps a single decoded event in a slice.
 func only(e event.Event, err error) ([]event.Event, error) { return []event.Event{e}, err }
 
 // decodeEvents decodes the body of an append to one stream: an event, an array of events, or NDJSON.
@@ -61,12 +60,12 @@ func decodeEventLines(body []byte) ([]event.Event, error) {
 	return events.All()
 }
 
-// keyMember is the member of a line that is what the header Idempotency-Key is for a single append.
+// keyMember is the JSON field of an NDJSON line that takes the place of the Idempotency-Key header.
 const keyMember = "idempotency_key"
 
-// decodeLine decodes an append that is one of many lines, with its members request, by which the
-// client recognises the response, as JSON, and idempotency_key. It returns named, the request, also with an error,
-// if it can be found.
+// decodeLine decodes one NDJSON append line. named is the raw JSON of its optional "request" field, which the client
+// uses to match the response, and key is its optional idempotency key. If possible, named is returned even when
+// decoding fails.
 func decodeLine(line []byte) (a event.Append, named []byte, key *string, err error) {
 	takeRequest := func(name string, raw []byte) error {
 		switch {
@@ -108,7 +107,7 @@ func decodeLine(line []byte) (a event.Append, named []byte, key *string, err err
 	return a, named, key, err
 }
 
-// isNumber reports whether a JSON value is a whole number.
+// isNumber reports whether raw is a non-negative JSON integer.
 func isNumber(raw []byte) bool {
 	for _, c := range raw {
 		if c < '0' || c > '9' {
@@ -118,7 +117,7 @@ func isNumber(raw []byte) bool {
 	return len(raw) > 0 && (raw[0] != '0' || len(raw) == 1)
 }
 
-// decodeMembers decodes an append. It calls other with members that not every append may have.
+// decodeMembers decodes an append. It calls other for each JSON field that is not common to all appends.
 func decodeMembers(body []byte, other func(name string, raw []byte) error) (event.Append, error) {
 	if err := request.CheckDepth(body); err != nil {
 		return event.Append{}, err

@@ -6,14 +6,14 @@ import (
 	"cairn/httpapi/form"
 )
 
-// The forms that the routes here name. They only describe: see package form.
+// This file declares the OpenAPI schemas of this package's routes. They are only documentation; see package form.
 
-// The data of a CloudEvent in binary mode, whose Content-Type may be any other too.
+// The data of a CloudEvent in binary mode. Any Content-Type is allowed.
 //
 //api:inline format=binary
 type AppendToStreamOctetStream string
 
-// An event, or several.
+// One event or an array of events.
 //
 //api:oneOf
 type NewEvents struct {
@@ -21,97 +21,102 @@ type NewEvents struct {
 	Kind2 []form.NewEvent `api:"min=1 max=10000"`
 }
 
-// What must hold for an append to be accepted, decided in the order of the log.
+// An append condition. The append is accepted only if the condition is true at its place in the log.
 //
 //api:oneOf
 type Condition struct {
-	// The stream has exactly so many events; 0 = it does not exist.
+	// Expected version (optimistic concurrency): the stream must be at exactly this version. 0 means that it must not
+	// exist.
 	Kind1 struct {
 		Stream  form.StreamName `json:"stream"`
 		Version uint64          `json:"version"`
 	}
-	// The stream exists, or does not.
+	// The stream must exist, or must not exist.
 	Kind2 struct {
 		Stream form.StreamName `json:"stream"`
 		Exists bool            `json:"exists"`
 	}
-	// No event that the query matches stands behind the position.
+	// Dynamic consistency boundary (DCB): no event after the given position may match the query.
 	Kind3 struct {
 		Query form.Query `json:"query"`
-		After uint64     `json:"after,omitzero"` // 0 if left out. `"123@<log id>"` says which log it was read in, as with `version`.
+		After uint64     `json:"after,omitzero"` // Defaults to 0. Like `version`, it can specify the log that it was read from: `"123@<log id>"`.
 	}
 }
 
-// Events of several streams, all of which are appended or none. Data, meta and texts of all events together have up to 2 MiB; ids
-// made of an `Idempotency-Key` count too.
+// An atomic append to one or more streams. The data, metadata and string fields of all events may total 2 MiB,
+// including IDs derived from an `Idempotency-Key`.
 type AppendRequest struct {
 	Events     []form.NewStreamEvent `json:"events" api:"min=1 max=10000"`
 	Conditions []Condition           `json:"conditions,omitzero" api:"max=64"`
-	// Events of groups that the append answers. It is accepted only if each is still with this worker, and settles them in the
-	// same step; else it is 409 `already-settled` or `lease-lost`. A repeat of an append that is in the log settles too. Needs the
-	// right `work`.
+	// Consumer group deliveries to acknowledge atomically with the append. The worker must still hold each lease, or
+	// the append fails with 409 `already-settled` or `lease-lost`. A duplicate of an earlier append also acknowledges
+	// them. Requires the `work` permission.
 	Settles []Settlement `json:"settles,omitzero" api:"max=1000"`
-	// Decide the append at this time: until then it is a timer. Conditions, guards and ids are checked then, with the rights and
-	// schemas of now.
+	// Schedules the append for this time (a timer). Permissions and schemas are checked now. Conditions, guards and IDs
+	// are checked when the timer fires.
 	At time.Time `json:"at,omitzero"`
 	In string    `json:"in,omitzero"` // Like `at`, as a duration from now, such as `90s`, `15m` or `2d`.
 }
 
-// One line of many: an append, and what its client calls it.
+// One line of an NDJSON append request: an append with an optional request ID.
 type AppendLine struct {
 	Request form.LineRequest `json:"request,omitzero"`
-	// What the header Idempotency-Key is for a single append.
+	// The equivalent of the Idempotency-Key header for this line.
 	IdempotencyKey string                `json:"idempotency_key,omitzero" api:"min=1 max=240"`
 	Events         []form.NewStreamEvent `json:"events" api:"min=1 max=10000"`
 	Conditions     []Condition           `json:"conditions,omitzero" api:"max=64"`
-	// Events of groups that the append answers. It is accepted only if each is still with this worker, and settles them in the
-	// same step; else it is 409 `already-settled` or `lease-lost`. A repeat of an append that is in the log settles too. Needs the
-	// right `work`.
+	// Consumer group deliveries to acknowledge atomically with the append. The worker must still hold each lease, or
+	// the append fails with 409 `already-settled` or `lease-lost`. A duplicate of an earlier append also acknowledges
+	// them. Requires the `work` permission.
 	Settles []Settlement `json:"settles,omitzero" api:"max=1000"`
 }
 
-// The outcome of an append. `version` is there when it was to one stream.
+// The result of an append. `version` is present if the append was to a single stream.
 type Appended struct {
 	FirstPosition form.Position           `json:"first_position"`
 	LastPosition  form.Position           `json:"last_position"`
 	Version       form.Version            `json:"version,omitzero"`
-	Versions      map[string]form.Version `json:"versions"` // Version of each stream that was appended to, after the append.
+	Versions      map[string]form.Version `json:"versions"` // The version of each stream after the append.
 	Time          form.Time               `json:"time"`
-	Duplicate     bool                    `json:"duplicate"` // This append was accepted before; the rest is the answer it got then.
-	// `true` with `duplicate`: at least one of the events is erased, so that its data could not be compared.
+	Duplicate     bool                    `json:"duplicate"` // The append had already been accepted. The other fields repeat the original result.
+	// Set with `duplicate` if at least one of the events has been erased, so its data could not be compared.
 	Erased bool `json:"erased,omitzero"`
-	// `true` with `duplicate`: at least one of the events was deleted since. Nobody can read it, and nothing was written.
+	// Set with `duplicate` if at least one of the events has since been deleted. It cannot be read, and was not written
+	// again.
 	Deleted bool `json:"deleted,omitzero"`
-	// With `receipt=true`: that of each event, as `/v1/receipts/{position}` gives it. Left out if they can't be made in time.
+	// With `receipt=true`, each event's receipt as returned by `/v1/receipts/{position}`. Omitted if the receipts
+	// cannot be created in time.
 	Receipts []string `json:"receipts,omitzero"`
 }
 
-// The answer to one line: the outcome of its append and a status, or a problem document.
+// The response to one NDJSON line: the append's result with a status, or a problem document.
 //
 //api:oneOf
 type LineAnswer struct {
 	Kind1 struct {
 		Request form.LineRequest `json:"request,omitzero"`
-		// In the answer to a line with a `request`: the URL of the leader, when another node leads than the client was told.
+		// The leader's URL, if it has changed since it was last reported. Only in responses to lines that have a
+		// `request` ID.
 		Leader        string                  `json:"leader,omitzero"`
 		Status        uint                    `json:"status" api:"enum=200|201"`
 		FirstPosition form.Position           `json:"first_position"`
 		LastPosition  form.Position           `json:"last_position"`
 		Version       form.Version            `json:"version,omitzero"`
-		Versions      map[string]form.Version `json:"versions"` // Version of each stream that was appended to, after the append.
+		Versions      map[string]form.Version `json:"versions"` // The version of each stream after the append.
 		Time          form.Time               `json:"time"`
-		Duplicate     bool                    `json:"duplicate"` // This append was accepted before; the rest is the answer it got then.
-		// `true` with `duplicate`: at least one of the events is erased, so that its data could not be compared.
+		Duplicate     bool                    `json:"duplicate"` // The append had already been accepted. The other fields repeat the original result.
+		// Set with `duplicate` if at least one of the events has been erased, so its data could not be compared.
 		Erased bool `json:"erased,omitzero"`
-		// `true` with `duplicate`: at least one of the events was deleted since. Nobody can read it, and nothing was written.
+		// Set with `duplicate` if at least one of the events has since been deleted. It cannot be read, and was not
+		// written again.
 		Deleted bool `json:"deleted,omitzero"`
 	}
 	Kind2 form.Problem
 }
 
-// An event that a group handed out.
+// A consumer group delivery to acknowledge.
 type Settlement struct {
 	Group    form.ProjectionName `json:"group"`
-	Position uint64              `json:"position" api:"min=1"` // Of the event.
-	Fence    uint64              `json:"fence" api:"min=1"`    // Of its delivery.
+	Position uint64              `json:"position" api:"min=1"` // Position of the delivered event.
+	Fence    uint64              `json:"fence" api:"min=1"`    // Fencing token of the delivery.
 }

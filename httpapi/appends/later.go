@@ -13,7 +13,7 @@ import (
 	"cairn/httpapi/timers"
 )
 
-// decodeTimed decodes the body of an append that may wait for its time; nil = it does not.
+// decodeTimed decodes an append and its optional schedule ("at" or "in"). The Moment is nil for an immediate append.
 func decodeTimed(body []byte) (event.Append, *timers.Moment, error) {
 	var when *timers.Moment
 	a, err := decodeMembers(body, func(name string, raw []byte) error {
@@ -29,7 +29,7 @@ func decodeTimed(body []byte) (event.Append, *timers.Moment, error) {
 	return a, when, err
 }
 
-// appendLater sets a timer for an append, and answers with it.
+// appendLater schedules an append and responds with the new timer.
 func (s *Service) appendLater(x *request.Exchange, a *event.Append, when *timers.Moment, key string) error {
 	if err := x.AdmitEvents(min(len(a.Events), event.MaxAppendEvents)); err != nil {
 		return err
@@ -43,13 +43,14 @@ func (s *Service) appendLater(x *request.Exchange, a *event.Append, when *timers
 	return x.AnswerJSON(http.StatusAccepted, &set)
 }
 
-// SetTimer is Append for an append that waits for its time. Conditions and guards count when that time has come.
+// SetTimer schedules an append on behalf of x's caller without writing a response. Conditions and guards are evaluated
+// when the timer fires.
 func (s *Service) SetTimer(ctx context.Context, x *request.Exchange, a *event.Append, when *timers.Moment, key string) (api.TimerSet, error) {
 	if len(a.Settles) > 0 {
-		return api.TimerSet{}, request.Problemf(api.CodeInvalidRequest, "settles: an append that waits can't settle events, because their leases would end before")
+		return api.TimerSet{}, request.Problemf(api.CodeInvalidRequest, "settles: a scheduled append can't settle events, because their leases would expire first")
 	}
 	if x.WithReceipt {
-		return api.TimerSet{}, request.Problemf(api.CodeInvalidRequest, "receipt: there is none before the events are appended")
+		return api.TimerSet{}, request.Problemf(api.CodeInvalidRequest, "receipt: is not available before the events are appended")
 	}
 	at, err := when.Due(time.Unix(0, s.Now()))
 	if err != nil {

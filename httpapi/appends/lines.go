@@ -18,25 +18,26 @@ import (
 )
 
 const (
-	linesTimeout = 30 * time.Second // until lines sent over HTTP/1.1 are answered
-	// MaxLines is how many lines a request may have over HTTP/1.1 if they are answered after all were
-	// read.
+	linesTimeout = 30 * time.Second // a half-duplex NDJSON request stops proposing lines and responds after this long
+	// MaxLines is the maximum number of NDJSON lines in a half-duplex HTTP/1.1 request, whose responses are buffered
+	// until the whole body is read.
 	MaxLines = 10_000
-	// WindowLines and windowBytes bound the lines of one request that are in flight.
+	// WindowLines and windowBytes limit the number and total size of one request's in-flight NDJSON lines.
 	WindowLines = 256
 	windowBytes = 4 << 20
-	// maxLost bounds the streams that a request remembers because a line of theirs was not decided.
+	// maxLost limits how many streams a request tracks individually as blocked by a line that failed with a retryable
+	// error.
 	maxLost = 4 << 10
 )
 
-// appendLines is POST /v1/append with one append per line of NDJSON. One goroutine reads lines,
+// appendLines handles POST /v1/append with one append per line of NDJSON. One goroutine reads lines,
 // others propose them, and the goroutine of the request writes the responses in the order of the
 // lines.
 func (s *Service) appendLines(x *request.Exchange) error {
 	p := x.Params()
 	duplex := p.Flag("duplex") || x.Request.ProtoMajor >= 2
 	if p.Flag("receipt") {
-		p.Fault("receipt", "is for a single append; GET /v1/receipts/{position} gives those of lines")
+		p.Fault("receipt", "is for a single append; for NDJSON lines use GET /v1/receipts/{position}")
 	}
 	link := event.KindDependent
 	goOn, ordered := p.Choice("on_error", "stop", "continue") == "continue", p.Flag("ordered")
@@ -65,7 +66,7 @@ func (s *Service) appendLines(x *request.Exchange) error {
 	x.Stream(request.MediaLines)
 	if duplex {
 		if x.Request.ProtoMajor < 2 {
-			// Few HTTP/1.1 clients read a response while they still send, so these ask for it.
+			// Few HTTP/1.1 clients can read a response while still sending, so full duplex is opt-in.
 			if err := x.Controller.EnableFullDuplex(); err != nil {
 				return err
 			}
@@ -76,7 +77,7 @@ func (s *Service) appendLines(x *request.Exchange) error {
 			return err
 		}
 	}
-	x.LiftDeadline() // reading the lines may take longer than writing may
+	x.LiftDeadline() // reading the request body may take longer than the server's write timeout
 	ctx, cancel := context.WithCancel(x.Request.Context())
 	l := &lineAppends{
 		s: s, ctx: ctx, cancel: cancel, lines: newLineReader(x, duplex), duplex: duplex, link: link, chains: s.Cluster.Chains(),
@@ -102,7 +103,8 @@ func (s *Service) appendLines(x *request.Exchange) error {
 	if duplex {
 		return l.answerAll()
 	}
-	// Proxies give up on a server that sends nothing, although the lines are being appended.
+	// Respond after linesTimeout at the latest, because proxies time out a silent server even while it is making
+	// progress.
 	late := request.NewAlarm(func() {
 		l.late.Store(true)
 		l.lines.stop()
@@ -112,32 +114,32 @@ func (s *Service) appendLines(x *request.Exchange) error {
 	return l.answerAtEnd(x)
 }
 
-// pending is a line that was read. done is closed when its response is final: fault, or else
-// outcome.
+// pending is an NDJSON append line that is being processed. done is closed once its result is final. The result is
+// fault if that is set, and outcome otherwise.
 type pending struct {
 	append  event.Append
-	fault   *request.Problem // known from reading alone, or the reason why it failed
-	size    int64            // bytes that it takes of the window and of the budget
+	fault   *request.Problem // why the line failed, during either parsing or proposing
+	size    int64            // bytes reserved from the request's window and the node's memory budget
 	after   []*pending
-	simple  bool       // it can be proposed in a group: it is valid and has no conditions
-	stream  string     // if it is simple and has only one
-	group   *lineGroup // the lines that it is proposed with; owned by the reader
+	simple  bool       // the append can be batched with others: it is valid and has no conditions
+	stream  string     // the append's only stream; empty if it has several or cannot be batched
+	group   *lineGroup // the batch that the line is proposed in; owned by the reader goroutine
 	done    chan struct{}
 	failed  bool
-	undone  bool             // it failed, but could succeed if it is sent again
-	limited *request.Problem // why the limit of the token has refused it, if its fault doesn't say so
+	undone  bool             // the append failed with a retryable error
+	limited *request.Problem // the rate limit error to count when fault reports only not-attempted
 
-	request []byte        // the name that the client gave it, as JSON; nil = none
-	outcome event.Outcome // the answer, if there is no fault
+	request []byte        // client-supplied request ID as raw JSON; nil if absent
+	outcome event.Outcome // the append's result; valid if fault is nil
 }
 
-// compensates reports whether an event of an append compensates another one. That one may be in an
-// earlier line, which must be applied first.
+// compensates reports whether any event of a compensates an earlier event. Such an append is not batched, because the
+// earlier event may be in a preceding line that must be applied first.
 func compensates(a *event.Append) bool {
 	return slices.ContainsFunc(a.Events, func(e event.Event) bool { return e.Compensates != "" })
 }
 
-// onlyStream returns the stream of events that are all of one stream, else "".
+// onlyStream returns the stream that all events belong to, or "" if they span several.
 func onlyStream(events []event.Event) string {
 	if slices.ContainsFunc(events, func(e event.Event) bool { return e.Stream != events[0].Stream }) {
 		return ""
@@ -145,44 +147,43 @@ func onlyStream(events []event.Event) string {
 	return events[0].Stream
 }
 
-// lineAppends are the appends of one request that are in flight.
+// lineAppends pipelines the appends of one NDJSON request.
 //
-// A line is proposed when the earlier lines that it may depend on are decided. That is the previous
-// line if the client asked for lines that depend on each other, otherwise the lines with one of its
-// streams. A query can match any event, so a line with a query waits for all lines before it, and
-// all lines behind it wait for it. The outcome is the same as if the lines were decided one after
-// the other.
+// A line is proposed once the earlier lines that it depends on have an outcome. If the client requested total order, a
+// line depends on the previous line. Otherwise it depends on the lines that share a stream with it. A query condition
+// can match any event, so a line with one is a barrier: it waits for all earlier lines, and all later lines wait for
+// it. The outcomes are the same as with sequential execution.
 //
-// This also holds if the client sends an undecided line again. Lines that depend on an undecided
-// line are not attempted, or they would overtake it. The client has to send all of them in another
-// request: in this one the server could not distinguish them from lines that were sent before the
-// client had the response.
+// Order is also preserved across retries. If a line fails with a retryable error, the lines that depend on it are not
+// attempted, because they would overtake the retry. The client must resend all of them in a new request. Within the
+// same request, the server could not distinguish resent lines from lines sent before the client saw the failure.
 type lineAppends struct {
 	s      *Service
 	ctx    context.Context
-	cancel context.CancelFunc // of ctx
+	cancel context.CancelFunc // cancels ctx
 	lines  *lineReader
 	duplex bool
-	link   event.CommandKind   // how a line depends on the previous one; KindAppend = only by their streams
-	chains bool                // all nodes know such dependencies, so that dependent lines can be proposed together
-	window chan *pending       // in order; the reader closes it at the end
-	ended  chan struct{}       // closed when the reader has ended
-	bytes  *semaphore.Weighted // of windowBytes
-	work   sync.WaitGroup      // the reader and every line under way
-	late   atomic.Bool         // lines that are not proposed yet are not attempted any more
+	link   event.CommandKind   // how a line depends on the previous one; KindAppend means only through shared streams
+	chains bool                // all nodes support dependent commands, so dependent lines can be proposed in one batch
+	window chan *pending       // in-flight lines in request order; closed by the reader goroutine
+	ended  chan struct{}       // closed when the reader goroutine exits
+	bytes  *semaphore.Weighted // limits the total size of in-flight lines to windowBytes
+	work   sync.WaitGroup      // tracks the reader goroutine and the goroutines that propose ordered lines
+	late   atomic.Bool         // linesTimeout has passed, so no more lines are proposed
 	out    *lineWriter
 	named  namedLines
 
-	// The rest is owned by the reader.
+	// The remaining fields are owned by the reader goroutine.
 	last    *pending
-	newest  map[string]*pending // the last line of each stream
-	barrier *pending            // the last line with a query
-	since   []*pending          // the lines behind barrier
-	lost    *pending            // a line that was not decided, which stands for all of them
-	sweep   int                 // size of newest at which forgetDone is due
+	newest  map[string]*pending // the latest line that involves each stream
+	barrier *pending            // the latest line with a query condition; all later lines wait for it
+	since   []*pending          // the lines read since barrier
+	lost    *pending            // one line that failed with a retryable error, kept as a placeholder for all such lines
+	sweep   int                 // size of the newest map at which forgetDone next prunes it
 }
 
-// start runs f in a goroutine of the request. If it panics, the request ends, and nobody waits for it.
+// start runs f in a goroutine tracked by work. A panic in f cancels the request, so that no other goroutine blocks on
+// f's result.
 func (l *lineAppends) start(work *sync.WaitGroup, f func()) {
 	work.Go(func() {
 		defer func() {
@@ -194,7 +195,8 @@ func (l *lineAppends) start(work *sync.WaitGroup, f func()) {
 	})
 }
 
-// readAll reads all lines and puts each in the window.
+// readAll is the reader goroutine. It parses each line, starts its proposal, and queues it for an in-order response
+// unless it is independent of the others.
 func (l *lineAppends) readAll() {
 	defer close(l.window)
 	defer close(l.ended)
@@ -207,12 +209,12 @@ func (l *lineAppends) readAll() {
 		p := &pending{}
 		switch {
 		case l.late.Load() && err != io.EOF: //nolint:errorlint // io.EOF is the reader's own
-			l.end(p, l.tooLate("this line and those behind it were"))
+			l.end(p, l.tooLate("this line and those after it were"))
 			return
 		case err == io.EOF, errors.Is(err, request.ErrStopped), err != nil && l.ctx.Err() != nil:
 			return
 		case !l.duplex && n > MaxLines:
-			fault := request.Problemf(api.CodeTooLarge, "lines: over HTTP/1.1 there may be %d; this line and those behind it are not appended", MaxLines)
+			fault := request.Problemf(api.CodeTooLarge, "lines: over HTTP/1.1 there may be %d; this line and those after it are not appended", MaxLines)
 			l.end(p, fault.Number("limit", MaxLines).Number("actual", uint64(n+l.lines.count())))
 			return
 		case errors.Is(err, errLineTooLong):
@@ -238,7 +240,7 @@ func (l *lineAppends) readAll() {
 		if !l.awaitRate(p) {
 			return
 		}
-		l.sendNamed() // the window may stay full for long
+		l.sendNamed() // flush the batch of unordered lines, because enqueue may block for a long time
 		p.done = make(chan struct{})
 		l.order(p)
 		if !l.enqueue(p) {
@@ -253,14 +255,13 @@ func (l *lineAppends) readAll() {
 	}
 }
 
-// tooLate is the problem of lines for which the time was too short.
+// tooLate returns the problem for lines that were not attempted because linesTimeout passed.
 func (l *lineAppends) tooLate(which string) *request.Problem {
-	return request.Problemf(api.CodeNotAttempted, "over HTTP/1.1 lines are answered after %s, in which not all could be decided: %s not attempted, send them again", linesTimeout, which)
+	return request.Problemf(api.CodeNotAttempted, "over HTTP/1.1 the response is sent after %s, which was too short for all lines: %s not attempted, send them again", linesTimeout, which)
 }
 
-// makeRoom takes the memory for a line. If there is none, it waits only for lines of this request,
-// which are decided in any case. If requests waited for each other, each with the buffer of a line,
-// all of them could wait forever.
+// makeRoom reserves memory for a line. If the budget is exhausted, it waits only for this request's own lines, which
+// always finish. Waiting for other requests could deadlock, because each already holds a line buffer.
 func (l *lineAppends) makeRoom(size int64) error {
 	if !l.bytes.TryAcquire(size) {
 		l.sendNamed()
@@ -277,12 +278,12 @@ func (l *lineAppends) makeRoom(size int64) error {
 	}
 	l.bytes.Release(windowBytes - size)
 	if !l.s.Budget.Sem.TryAcquire(size) {
-		return request.Problemf(api.CodeOverloaded, "the node holds as many bytes of requests and answers as it may; this line and those behind it were not read")
+		return request.Problemf(api.CodeOverloaded, "the node has reached its memory limit for requests and responses; this line and those after it were not read")
 	}
 	return nil
 }
 
-// brokenLine is the problem of a body that can't be read any further.
+// brokenLine converts an error from reading an NDJSON body to a problem.
 func brokenLine(x *request.Exchange, err error) error {
 	if p, ok := errors.AsType[*request.Problem](err); ok {
 		return p
@@ -290,10 +291,10 @@ func brokenLine(x *request.Exchange, err error) error {
 	if request.IsTimeout(err) {
 		return request.Problemf(api.CodeTimeout, "the line did not arrive within %s", x.Node.BodyTimeout)
 	}
-	return request.Problemf(api.CodeInvalidRequest, "body: ended before its end: %v", err)
+	return request.Problemf(api.CodeInvalidRequest, "body: is truncated: %v", err)
 }
 
-// parse reads a line into p.
+// parse decodes, validates and authorizes line into p. On failure it sets p.fault.
 func (l *lineAppends) parse(line []byte, p *pending) {
 	defer func() {
 		if fault := l.s.Panicked(l.lines.x.Route, recover()); fault != nil {
@@ -321,7 +322,7 @@ func (l *lineAppends) parse(line []byte, p *pending) {
 	}
 }
 
-// end adds a last line to the window. The line has already failed.
+// end fails p with fault and queues it as the request's last response line.
 func (l *lineAppends) end(p *pending, fault *request.Problem) {
 	p.fail(fault)
 	p.done = make(chan struct{})
@@ -377,8 +378,9 @@ func hasQuery(a *event.Append) bool {
 	return slices.ContainsFunc(a.Conditions, func(c event.Condition) bool { return c.Kind == event.NoMatch })
 }
 
-// forgetDone drops lines that no later line has to wait for. Of the undecided lines it keeps one,
-// and their streams. If these are too many, all further lines depend on it.
+// forgetDone prunes finished lines from the dependency tracking. Lines that failed with a retryable error are replaced
+// by the single placeholder l.lost, which keeps their streams blocked. If more than maxLost streams are blocked, all
+// later lines are blocked instead.
 func (l *lineAppends) forgetDone() {
 	if len(l.since) < 2*WindowLines && len(l.newest) < l.sweep {
 		return
@@ -401,7 +403,8 @@ func (l *lineAppends) forgetDone() {
 	l.sweep = 2*len(l.newest) + 16<<10
 }
 
-// remember returns the line that later lines have to wait for instead of p, nil if there is none.
+// remember returns the dependency to keep for p: p itself while it is in flight, the placeholder l.lost after a
+// retryable failure, and nil otherwise.
 func (l *lineAppends) remember(p *pending) *pending {
 	switch {
 	case !p.isDone():
@@ -414,8 +417,8 @@ func (l *lineAppends) remember(p *pending) *pending {
 	return l.lost
 }
 
-// isDecided reports whether a line is done and sending it again would change nothing, so that later
-// lines need not know of it.
+// isDecided reports whether the line has a definitive result that a retry would not change, so later lines can ignore
+// it.
 func (p *pending) isDecided() bool { return p.isDone() && !p.undone }
 
 func (p *pending) isDone() bool {

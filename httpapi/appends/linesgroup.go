@@ -11,24 +11,24 @@ import (
 	"cairn/httpapi/request"
 )
 
-// lineGroup is a group of lines that are proposed together: a first line, and later ones that would
-// only have to wait for it. They are simple, so that all are written together or none.
+// lineGroup is a batch of NDJSON lines that are proposed together: a first line, and later lines that depend only on
+// lines in the batch. Batched lines have no conditions, and reach the Raft log together or not at all.
 type lineGroup struct {
 	mu     sync.Mutex
-	left   bool       // under mu; it is closed, and no line can join any more
+	left   bool       // guarded by mu; the batch is closed to further lines
 	lines  []*pending // in order; under mu until the group is closed
-	bytes  int64      // under mu
-	events int        // under mu
+	bytes  int64      // guarded by mu
+	events int        // guarded by mu
 }
 
-// What one group may hold: the limits of Cluster.ProposeAll.
+// Size limits of a batch of lines. They match the limits of Cluster.ProposeAll.
 const (
 	groupBytes  = 128 << 10
 	groupEvents = 1024
 )
 
-// join adds p to the group that contains all lines which p depends on, if there is one that is still
-// open.
+// join adds p to the open batch that contains all of p's unfinished dependencies. It returns false if there is no such
+// batch or p cannot be batched.
 func (l *lineAppends) join(p *pending) bool {
 	if !p.simple || l.link == event.KindDependent && !l.chains {
 		return false
@@ -58,7 +58,7 @@ func (l *lineAppends) join(p *pending) bool {
 	return true
 }
 
-// close closes the group to further lines and returns its lines.
+// close closes the batch to further lines and returns its lines.
 func (c *lineGroup) close() []*pending {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -66,8 +66,8 @@ func (c *lineGroup) close() []*pending {
 	return c.lines
 }
 
-// run decides the lines of a group when those that its first line waits for are decided. The other
-// lines wait for nothing else.
+// run waits for the dependencies of the batch's first line and then proposes the batch. The other lines have no
+// dependencies outside the batch.
 func (l *lineAppends) run(c *lineGroup, first *pending) {
 	failed, undone, ok := l.awaitLines(first.after)
 	lines := c.close()
@@ -81,16 +81,16 @@ func (l *lineAppends) run(c *lineGroup, first *pending) {
 	}()
 	var fault *request.Problem
 	switch {
-	case !ok: // the client may still read the responses, if the request ends with its token
+	case !ok: // the request was cancelled; if an invalid token caused that, the client can still read responses
 		fault = request.Problemf(api.CodeNotAttempted, "the request ended before this line could be appended; send it again")
 	case failed && l.link == event.KindDependent:
 		fault = request.Problemf(api.CodeNotAttempted, "an earlier line failed")
-	case first.fault != nil: // then it is the only line
+	case first.fault != nil: // an invalid line is always alone in its batch
 		fault = first.fault
 	case l.late.Load():
 		fault = l.tooLate("this line was")
 	case undone:
-		fault = request.Problemf(api.CodeNotAttempted, "an earlier line that this one depends on was not decided; send both again, in another request")
+		fault = request.Problemf(api.CodeNotAttempted, "an earlier line that this one depends on failed with a retryable error; send both again, in another request")
 	default:
 		l.propose(lines)
 		return
@@ -100,12 +100,12 @@ func (l *lineAppends) run(c *lineGroup, first *pending) {
 	}
 }
 
-// propose has lines decided: each has its outcome or its fault then.
+// propose submits lines to Raft and sets the outcome or fault of each.
 func (l *lineAppends) propose(lines []*pending) {
 	defer func() {
 		if fault := l.s.Panicked(l.lines.x.Route, recover()); fault != nil {
 			for _, p := range lines {
-				p.fail(request.Problemf(api.CodeOutcomeUnknown, "%s", fault.Detail)) // lines that depend on it must not overtake it
+				p.fail(request.Problemf(api.CodeOutcomeUnknown, "%s", fault.Detail)) // a retryable code keeps dependent lines from overtaking this one
 			}
 		}
 	}()
@@ -117,8 +117,8 @@ func (l *lineAppends) propose(lines []*pending) {
 	lines[0].setOutcome(&o, fault, l.s.Applied())
 }
 
-// awaitLines waits until lines are done and returns what became of them. ok is false if the request
-// has ended.
+// awaitLines waits for lines to finish. It reports whether any failed, and whether any failed with a retryable error
+// (undone). ok is false if the request was cancelled first.
 func (l *lineAppends) awaitLines(lines []*pending) (failed, undone, ok bool) {
 	for _, p := range lines {
 		select {
@@ -132,7 +132,7 @@ func (l *lineAppends) awaitLines(lines []*pending) (failed, undone, ok bool) {
 	return failed, undone, true
 }
 
-// proposeAll has the lines of a group decided together.
+// proposeAll proposes lines as one batch and stores each line's result.
 func (l *lineAppends) proposeAll(lines []*pending) {
 	s := l.s
 	ctx, cancel := context.WithTimeout(l.ctx, request.AppendTimeout)
@@ -142,7 +142,7 @@ func (l *lineAppends) proposeAll(lines []*pending) {
 		appends[i] = &p.append
 	}
 	link := l.link
-	if !l.chains { // then all lines of a group are of one stream
+	if !l.chains { // older nodes lack dependent commands, so join batched ordered lines only within one stream
 		link = event.KindAppend
 	}
 	proposed := time.Now()
@@ -153,15 +153,14 @@ func (l *lineAppends) proposeAll(lines []*pending) {
 		if err == nil {
 			o = outcomes[i]
 		}
-		p.setOutcome(&o, s.decided(ctx, l.lines.x, &p.append, &o, err, http.StatusConflict), s.Applied())
+		p.setOutcome(&o, s.recordOutcome(ctx, l.lines.x, &p.append, &o, err, http.StatusConflict), s.Applied())
 	}
 }
 
-// setOutcome stores the outcome of a line that was proposed. applied is the position that this node has
-// applied since.
+// setOutcome stores the result of a proposed line. applied is this node's current applied position.
 func (p *pending) setOutcome(o *event.Outcome, fault *request.Problem, applied uint64) {
 	if fault != nil {
-		if p.request != nil { // the header of the response was sent long ago
+		if p.request != nil { // report the position in the line, because the Cairn-Position header was already sent
 			fault.Number("position", max(applied, o.AsOf()))
 		}
 		p.fail(fault)
@@ -174,7 +173,7 @@ func (p *pending) fail(fault *request.Problem) {
 	p.fault, p.failed, p.undone = fault, true, fault.Code.IsRetryable()
 }
 
-// appendAnswer appends the response to a line that is done, with a line end.
+// appendAnswer encodes the finished line's response onto dst, followed by a newline.
 func (p *pending) appendAnswer(dst []byte) []byte {
 	if p.request != nil {
 		dst = append(append(dst, `{"request":`...), p.request...)
@@ -189,7 +188,7 @@ func (p *pending) appendAnswer(dst []byte) []byte {
 		dst = appendOutcome(dst, &p.outcome, http.StatusCreated)
 	}
 	if p.request != nil {
-		dst[begin] = ',' // the members of the response follow
+		dst[begin] = ',' // replace the opening brace to merge the response into the object that has "request"
 	}
 	return append(dst, '\n')
 }

@@ -56,7 +56,7 @@ func TestNDJSON_StopsAtAFailure(t *testing.T) {
 	}
 	check := func(answers []string) {
 		t.Helper()
-		for i, want := range []string{`{"status":201,`, `"urn:cairn:error:condition-failed","title":"A condition of the append does not hold","status":409`,
+		for i, want := range []string{`{"status":201,`, `"urn:cairn:error:condition-failed","title":"An append condition failed","status":409`,
 			`"urn:cairn:error:not-attempted"`, `"urn:cairn:error:not-attempted"`} {
 			if i >= len(answers) || !strings.Contains(answers[i], want) {
 				t.Fatalf("answer %d lacks %s: %q", i, want, answers)

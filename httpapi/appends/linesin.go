@@ -11,32 +11,32 @@ import (
 	"cairn/httpapi/request"
 )
 
-// lineReader reads the lines of an NDJSON body. A line that has begun must end within
-// Options.BodyTimeout. One goroutine reads; another one may call stop.
+// lineReader splits an NDJSON body into lines. Once a line has started, it must arrive completely within
+// Options.BodyTimeout. Only stop may be called concurrently with the reading goroutine.
 type lineReader struct {
 	x       *request.Exchange
 	buf     *request.Buffer
-	start   int            // of the bytes in buf that are not returned yet
-	scanned int            // bytes from start that contain no line end
-	begun   bool           // there is a deadline for the line that has begun
-	late    *request.Alarm // ends an endless body whose current line does not end in time
-	full    bool           // the last Read filled the buffer, so that there may be more
-	endless bool           // the client may wait as long as it likes between two lines
-	left    time.Duration  // otherwise: time that the client has for the rest
+	start   int            // offset in buf of the first unconsumed byte
+	scanned int            // number of bytes after start already searched for a newline
+	begun   bool           // the deadline for the current partial line is set
+	late    *request.Alarm // aborts a full-duplex body if the current line does not arrive in time
+	full    bool           // the last Read filled the buffer, so more data is probably available
+	endless bool           // full duplex: the client may be idle indefinitely between lines
+	left    time.Duration  // half duplex only: time remaining for the client to send the rest of the body
 	long    int            // size of the last line that was too long
-	err     error          // of the last Read
+	err     error          // error from the last Read
 	whole   atomic.Bool    // the body was read to its end
 	stopped atomic.Bool
 }
 
 const (
-	// keptBytes is the largest buffer that is kept between lines.
+	// keptBytes is the largest read buffer that is retained between lines.
 	keptBytes = 128 << 10
-	// busyBytes is up to where a buffer grows for a client that sends many lines at once.
+	// busyBytes is the size to which the read buffer grows when the client sends lines fast enough to fill it.
 	busyBytes = 64 << 10
 )
 
-// errLineTooLong says that a line was skipped.
+// errLineTooLong indicates that a line longer than request.MaxBody was skipped.
 var errLineTooLong = errors.New("line is too long")
 
 func newLineReader(x *request.Exchange, endless bool) *lineReader {
@@ -45,10 +45,9 @@ func newLineReader(x *request.Exchange, endless bool) *lineReader {
 	return l
 }
 
-// next returns the next line that is not empty, without its end. It is valid until the next call.
-// next returns io.EOF at the end, errLineTooLong in place of a line longer than MaxBody, and another
-// error if nothing more can be read. Text behind the last line end is a line only if the body is
-// complete.
+// next returns the next non-empty line without its newline. The slice is valid until the next call. next returns io.EOF
+// at the end of the body, errLineTooLong for a line longer than MaxBody, and another error if reading cannot continue.
+// A final line without a newline is returned only if the body ended normally.
 func (l *lineReader) next() ([]byte, error) {
 	for {
 		rest := l.buf.B[l.start:]
@@ -83,7 +82,7 @@ func (l *lineReader) ready() bool {
 	return l.err != nil || bytes.IndexByte(l.buf.B[l.start+l.scanned:], '\n') >= 0
 }
 
-// last returns the text behind the last line end when nothing more can be read.
+// last handles the text after the final newline, once reading has failed or reached EOF.
 func (l *lineReader) last(rest []byte) ([]byte, error) {
 	l.start, l.scanned = len(l.buf.B), 0
 	line := bytes.Trim(rest, appendjson.Space)
@@ -99,7 +98,7 @@ func (l *lineReader) last(rest []byte) ([]byte, error) {
 	return line, nil
 }
 
-// count reads to the end and returns the number of lines.
+// count consumes the rest of the body and returns the number of remaining lines.
 func (l *lineReader) count() int {
 	for n := 0; ; n++ {
 		if _, err := l.next(); err != nil && !errors.Is(err, errLineTooLong) {
@@ -108,20 +107,20 @@ func (l *lineReader) count() int {
 	}
 }
 
-// read adds to buf, and first moves what is left in it to the front.
+// read moves the unconsumed bytes to the front of buf and reads more of the body.
 func (l *lineReader) read() error {
 	if l.start > 0 {
 		n := copy(l.buf.B, l.buf.B[l.start:])
 		l.buf.B, l.start = l.buf.B[:n], 0
 	}
-	if cap(l.buf.B) > keptBytes && len(l.buf.B) < request.FreeBytes/2 { // a long line is over
+	if cap(l.buf.B) > keptBytes && len(l.buf.B) < request.FreeBytes/2 { // shrink the buffer after a long line
 		fresh := l.x.Node.Budget.NewBuffer()
 		fresh.B = append(fresh.B, l.buf.B...)
 		l.buf.Release()
 		l.buf = fresh
 	}
 	if l.full && cap(l.buf.B) < busyBytes {
-		_ = l.buf.Grow(cap(l.buf.B)) // if there is no memory, it takes more reads
+		_ = l.buf.Grow(cap(l.buf.B)) // best effort: a smaller buffer only means more reads
 	}
 	if err := l.buf.Grow(1); err != nil {
 		return err
@@ -143,24 +142,23 @@ func (l *lineReader) read() error {
 	return nil
 }
 
-// setDeadline bounds the time for a line that has begun. If the body has an end it also bounds the time
-// between two lines, and the time for the whole body. The time that the server itself takes does not
-// count.
+// setDeadline limits the time for a partial line to complete. In half-duplex mode it also limits the time between lines
+// and the total time for the body. Server processing time is not counted.
 func (l *lineReader) setDeadline() {
 	begun := len(l.buf.B) > 0
 	if begun && l.begun || !begun && l.endless {
-		return // one byte now and then is no progress
+		return // never extend a line's deadline, or a client could trickle bytes forever
 	}
 	l.begun = begun
 	wait := l.x.Node.BodyTimeout
 	if l.endless {
-		l.late.Reset(wait) // cheaper than a deadline of HTTP/2, which wakes its connection
+		l.late.Reset(wait) // a timer is cheaper than an HTTP/2 read deadline, which wakes the connection's goroutine
 		return
 	}
 	_ = l.x.Controller.SetReadDeadline(time.Now().Add(min(wait, l.left)))
 }
 
-// ended says that the current line is complete.
+// ended records that the current line is complete, so that the next line gets a new deadline.
 func (l *lineReader) ended() {
 	if l.begun && l.endless {
 		l.liftReadDeadline()
@@ -168,9 +166,9 @@ func (l *lineReader) ended() {
 	l.begun = false
 }
 
-// liftReadDeadline lifts the deadline while the server works on lines that have arrived. Over
-// HTTP/2 the deadline would end the body even then. Over HTTP/1.1 it would end the request when the
-// body is complete.
+// liftReadDeadline clears the read deadline while the server processes received lines. An expired deadline would abort
+// the body under HTTP/2 even with no read in progress, and would cancel the request under HTTP/1.1 once the body is
+// complete.
 func (l *lineReader) liftReadDeadline() {
 	if l.endless {
 		l.late.Stop()
@@ -179,14 +177,14 @@ func (l *lineReader) liftReadDeadline() {
 	_ = l.x.Controller.SetReadDeadline(time.Time{})
 }
 
-// expire ends the body, and a Read that waits for it.
+// expire sets the read deadline in the past, which interrupts a blocked Read and fails later ones.
 func (l *lineReader) expire() { _ = l.x.Controller.SetReadDeadline(time.Unix(1, 0)) }
 
 // skipLine skips the rest of a line that is too long.
 func (l *lineReader) skipLine() error {
 	l.long = len(l.buf.B) - l.start
 	for l.err == nil {
-		l.buf.B, l.start, l.scanned = l.buf.B[:1], 0, 0 // one byte stays, because the line has begun
+		l.buf.B, l.start, l.scanned = l.buf.B[:1], 0, 0 // keep one byte so that setDeadline still sees a partial line
 		if err := l.read(); err != nil {
 			return err
 		}
@@ -204,10 +202,10 @@ func (l *lineReader) skipLine() error {
 	return errLineTooLong
 }
 
-// stop makes the reader end soon, also while it waits for the client.
+// stop makes the reader return promptly, even if it is blocked on the client.
 func (l *lineReader) stop() {
 	l.stopped.Store(true)
-	if !l.whole.Load() { // otherwise the deadline would end the request; see liftReadDeadline
+	if !l.whole.Load() { // after EOF, an expired deadline would cancel the whole request; see liftReadDeadline
 		l.expire()
 	}
 }

@@ -8,10 +8,11 @@ import (
 	"cairn/httpapi/request"
 )
 
-// Each line counts against the limit of the token as a request of its own would. A named line is refused like one. Lines in order are
-// read more slowly instead, so that none is left out between others.
+// Each NDJSON line counts against the token's rate limit like a separate request. An unordered (named) line that
+// exceeds the limit is rejected. Ordered lines are throttled instead, so that none is skipped.
 
-// admitNamed reports whether a named line is within the limit. If not, it has the line answered.
+// admitNamed reports whether an unordered line is within the rate limit. If it is not, admitNamed arranges for a
+// rate-limited response.
 func (l *lineAppends) admitNamed(p *pending) bool {
 	x := l.lines.x
 	v := x.AdmitLine(len(p.append.Events), usage.AtOnce)
@@ -26,8 +27,9 @@ func (l *lineAppends) admitNamed(p *pending) bool {
 	return false
 }
 
-// awaitRate waits until a line in order is within the limit. If that would take long, it ends the request and returns false. The line
-// is then not attempted, which has clients of all releases send it again with those behind it. That request gets the 429.
+// awaitRate waits until the rate limit admits an ordered line. If the wait would be too long, it fails the line, stops
+// the request and returns false. It reports not-attempted rather than 429, because that makes clients of every release
+// resend this line and the later ones. The new request then gets the 429.
 func (l *lineAppends) awaitRate(p *pending) bool {
 	x := l.lines.x
 	v := x.AdmitLine(len(p.append.Events), usage.Flowing)
@@ -35,7 +37,7 @@ func (l *lineAppends) awaitRate(p *pending) bool {
 		l.release(p)
 		why := x.LimitProblem(v)
 		l.end(&pending{request: p.request, limited: why},
-			request.Problemf(api.CodeNotAttempted, "%s; this line and those behind it were not attempted, send them again", why.Detail))
+			request.Problemf(api.CodeNotAttempted, "%s; this line and those after it were not attempted, send them again", why.Detail))
 		return false
 	}
 	if v.Wait > 0 {
@@ -45,7 +47,7 @@ func (l *lineAppends) awaitRate(p *pending) bool {
 	return true
 }
 
-// count counts a line that is done, if it got a problem.
+// count records the line in the token's usage statistics if it failed.
 func (p *pending) count(x *request.Exchange) {
 	if p.fault != nil {
 		x.CountProblem(cmp.Or(p.limited, p.fault))

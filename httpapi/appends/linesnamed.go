@@ -9,31 +9,32 @@ import (
 	"cairn/event"
 )
 
-// A line can have a name, its member "request". Many callers of a client share one connection that way.
-// A named line waits for no other line and is answered as soon as it is decided. Simple lines that arrive
-// together are proposed together.
+// A named line is an NDJSON line with a request ID in its "request" field. Clients use named lines to multiplex
+// independent appends over one connection. A named line waits for no other line, and its response is sent as soon as
+// its outcome is known. Lines without conditions that arrive together are proposed as a batch.
 
-// MaxNamed limits the named lines of one request that are in flight. The limit is much higher than
-// for ordered lines, so that slow named lines do not delay others.
+// MaxNamed limits the in-flight named lines (unordered appends with a request ID) of one request. It is much higher
+// than WindowLines so that slow lines do not block the others.
 const MaxNamed = 4 << 10
 
-// namedLines are the named lines of a request.
+// namedLines tracks the unordered NDJSON lines of one request, which are matched to their responses by request ID.
 type namedLines struct {
-	gathered []*pending // not proposed yet; owned by the reader, as are bytes and events
+	gathered []*pending // the next batch to propose; owned by the reader goroutine, as are bytes and events
 	bytes    int64
 	events   int
 
-	room *semaphore.Weighted // MaxNamed
-	work sync.WaitGroup      // those in flight
+	room *semaphore.Weighted // limits the number of in-flight lines to MaxNamed
+	work sync.WaitGroup      // tracks the goroutines that propose these lines
 }
 
-// isNamed reports whether a line is decided independently of all others. Where lines depend on each
-// other, or are answered after all were read, the name only comes back in the response.
+// isNamed reports whether p is processed independently of all other lines. That requires a request ID, full duplex and
+// no ordering. In other modes the request ID is only echoed in the response.
 func (l *lineAppends) isNamed(p *pending) bool {
 	return p.request != nil && l.duplex && l.link == event.KindAppend
 }
 
-// addNamed proposes p: together with other lines, or at once if p may take long.
+// addNamed adds the unordered line p to the next batch, or proposes it on its own if it may be slow, such as when it
+// has conditions.
 func (l *lineAppends) addNamed(p *pending) {
 	if !l.named.room.TryAcquire(1) {
 		l.sendNamed()
@@ -57,8 +58,8 @@ func (l *lineAppends) addNamed(p *pending) {
 	c.bytes, c.events = c.bytes+p.size, c.events+len(p.append.Events)
 }
 
-// sendNamed proposes the named lines that were gathered. The reader calls it before it waits for
-// anything.
+// sendNamed proposes the current batch of unordered lines. The reader goroutine calls it before any operation that may
+// block.
 func (l *lineAppends) sendNamed() {
 	if lines := l.named.gathered; lines != nil {
 		l.named.gathered, l.named.bytes, l.named.events = nil, 0, 0
@@ -66,7 +67,7 @@ func (l *lineAppends) sendNamed() {
 	}
 }
 
-// runNamed decides lines and sends their responses.
+// runNamed proposes unordered lines and writes their responses.
 func (l *lineAppends) runNamed(lines []*pending) {
 	good := slices.DeleteFunc(slices.Clone(lines), func(p *pending) bool { return p.fault != nil })
 	if len(good) > 0 {
@@ -74,13 +75,13 @@ func (l *lineAppends) runNamed(lines []*pending) {
 	}
 	l.named.room.Release(int64(len(lines)))
 	_, leader := l.s.Cluster.Leader()
-	_ = l.answer(lines, leader) // the goroutine of the request learns of an error too
+	_ = l.answer(lines, leader) // the request's goroutine sees a write error through l.out.err
 	for _, p := range lines {
 		l.release(p)
 	}
 }
 
-// release gives back the memory of a line.
+// release frees the memory reserved for a line.
 func (l *lineAppends) release(p *pending) {
 	l.s.Budget.Sem.Release(p.size)
 	l.bytes.Release(p.size)

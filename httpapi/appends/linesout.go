@@ -9,23 +9,22 @@ import (
 	"cairn/httpapi/request"
 )
 
-// usualAnswer is the memory, in bytes, for the response to a line.
+// usualAnswer is the estimated size of one response line, in bytes.
 const usualAnswer = 256
 
-// lineWriter writes the responses to the lines of an endless request. Several goroutines add
-// responses, and one of them writes at a time. It also writes what the others add meanwhile, so
-// that these responses are sent together.
+// lineWriter writes the response lines of a full-duplex NDJSON request. Several goroutines add responses, but only one
+// writes at a time. That goroutine also flushes the responses added in the meantime, which coalesces writes.
 type lineWriter struct {
 	x     *request.Exchange
-	stall *request.Alarm // runs while a piece is being written; the client does not read if it fires
+	stall *request.Alarm // armed during each write; aborts the write if the client stops reading
 
 	mu      sync.Mutex
-	taken   sync.Cond       // of mu; waiting was written
-	waiting *request.Buffer // under mu, as is the rest
+	taken   sync.Cond       // uses mu; broadcast after buffered responses are written
+	waiting *request.Buffer // responses not yet written; mu guards this field and those below
 	spare   *request.Buffer
 	writing bool
-	err     error  // of the first write that failed
-	leader  string // the leader that the client knows from an earlier response
+	err     error  // the first write error
+	leader  string // the leader URL last reported to the client
 }
 
 func newLineWriter(x *request.Exchange) *lineWriter {
@@ -35,9 +34,8 @@ func newLineWriter(x *request.Exchange) *lineWriter {
 	return w
 }
 
-// add writes the responses to lines that are done, or leaves them to the goroutine that is writing. If the
-// client reads slowly and much is waiting, add waits too. A leader that the client does not know yet is named
-// in the first response; "" = none.
+// add writes the responses of finished lines, or buffers them for the goroutine that is already writing. It blocks
+// while the buffer is full. If leader is not empty and has changed, the first response includes it.
 func (w *lineWriter) add(lines []*pending, leader string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -78,7 +76,7 @@ func (w *lineWriter) add(lines []*pending, leader string) error {
 	return w.err
 }
 
-// write sends b at once.
+// write sends and flushes b.
 func (w *lineWriter) write(b []byte) error {
 	defer w.stall.Stop()
 	for len(b) > 0 {
@@ -92,15 +90,14 @@ func (w *lineWriter) write(b []byte) error {
 	return w.x.Flush()
 }
 
-// release gives the buffers back when no goroutine adds anything any more.
+// release frees the buffers. No goroutine may still be calling add.
 func (w *lineWriter) release() {
 	w.stall.Close()
 	w.waiting.Release()
 	w.spare.Release()
 }
 
-// answer sends the responses to lines that are done. If the client does not read them, no further lines are
-// read.
+// answer sends the responses of finished lines. If writing fails, it stops reading further lines.
 func (l *lineAppends) answer(lines []*pending, leader string) error {
 	if len(lines) == 0 {
 		return nil
@@ -112,8 +109,8 @@ func (l *lineAppends) answer(lines []*pending, leader string) error {
 	return err
 }
 
-// answerAll writes the response to each ordered line as soon as it is final, together with those of
-// later lines that are final too. Named lines are answered by runNamed.
+// answerAll writes the responses of ordered lines in request order as they finish, coalescing those that are ready.
+// runNamed writes the responses of unordered lines.
 func (l *lineAppends) answerAll() error {
 	var done []*pending
 	flush := func() error {
@@ -147,7 +144,7 @@ func (l *lineAppends) answerAll() error {
 	}
 }
 
-// poll takes the next line from the window, if there is one.
+// poll takes the next in-flight line from the queue without blocking. ready is false if the queue is empty.
 func (l *lineAppends) poll() (p *pending, more, ready bool) {
 	select {
 	case p, more = <-l.window:
@@ -157,8 +154,8 @@ func (l *lineAppends) poll() (p *pending, more, ready bool) {
 	}
 }
 
-// await takes the next line from the window. When the request is to end, or the token of the caller
-// does, no further lines are read. Those that were read are still answered.
+// await blocks for the next in-flight line. On shutdown or cancellation it stops the reader, but still returns the
+// lines already read.
 func (l *lineAppends) await() (p *pending, more bool) {
 	ending, over := l.lines.x.Ending.Done(), l.ctx.Done()
 	for {
@@ -175,7 +172,7 @@ func (l *lineAppends) await() (p *pending, more bool) {
 	}
 }
 
-// awaitFinal returns nil when the response to p is final.
+// awaitFinal waits for p's result. It returns an error if the request is cancelled first.
 func (l *lineAppends) awaitFinal(p *pending) error {
 	select {
 	case <-p.done:
@@ -202,21 +199,21 @@ func (l *lineAppends) answerAtEnd(x *request.Exchange) error {
 		full = out.Add(p.appendAnswer(nil))
 		p.count(x)
 	}
-	if full != nil || l.lines.err != io.EOF { // after await returned no more line, the reader has ended
+	if full != nil || l.lines.err != io.EOF { // reading l.lines.err is safe here because the reader goroutine has exited
 		x.Header()["Connection"] = []string{"close"}
 	}
 	x.SetPosition(l.s.Applied())
 	if full == nil {
 		x.SetLength(len(out.B))
 	} else {
-		x.SetLength(len(out.B) + 1) // more is missing, but any number shows that
+		x.SetLength(len(out.B) + 1) // overstate the length so that the client detects the truncation
 	}
 	if err := x.Send(out.B); err != nil {
 		return err
 	}
 	if full != nil {
-		// Some lines were appended, but a 503 would say that nothing was written. So the response
-		// is cut off where there was no more memory for it.
+		// Memory for the response ran out after some lines were appended. A 503 would wrongly promise that nothing was
+		// written, so truncate the response instead.
 		return request.Gone(full)
 	}
 	return nil

@@ -10,7 +10,8 @@ func mayAppendHere(x *request.Exchange) error {
 	return x.InStream("append", (*access.Caller).MayAppend)
 }
 
-// authorizeAppend checks that the caller may make an append, and notes the caller in it.
+// authorizeAppend checks the caller's permissions for a's events, conditions and acknowledgements, and records the
+// caller in a.
 func authorizeAppend(x *request.Exchange, a *event.Append) error {
 	c := x.Caller
 	a.ByNumber = c.Number
@@ -32,7 +33,7 @@ func authorizeAppend(x *request.Exchange, a *event.Append) error {
 			if err := x.MayQuery(&on.Query, "condition"); err != nil {
 				return err
 			}
-		} else if !c.MayAppend(on.Stream) && !c.MayRead(on.Stream) && on.Stream != event.StreamErasures { // anybody may ask that nothing was erased meanwhile
+		} else if !c.MayAppend(on.Stream) && !c.MayRead(on.Stream) && on.Stream != event.StreamErasures { // any caller may make an append conditional on no new erasures
 			return x.Missing("read " + on.Stream)
 		}
 	}

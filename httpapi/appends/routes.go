@@ -9,8 +9,9 @@ func (s *Service) Routes() []request.Route {
 			Method: "POST", Path: request.PathStreamEvents, Handle: s.appendToStream, May: mayAppendHere, Traits: request.Writes | request.TakesParams,
 			ID: "appendToStream", Summary: "Append to one stream",
 			Params: []request.Param{
-				{Name: "If-Match", Form: "string", Text: "`\"7\"`: the stream is exactly at version 7. `*`: it exists. Else 412."},
-				{Name: "If-None-Match", Form: "string enum=*", Text: "`*`: the stream does not exist. Else 412."},
+				{Name: "If-Match", Form: "string", Text: "The expected version (optimistic concurrency). `\"7\"` requires version 7, and `*` requires that the stream exists. A " +
+					"mismatch returns 412."},
+				{Name: "If-None-Match", Form: "string enum=*", Text: "`*` requires that the stream does not exist. Otherwise the response is 412."},
 				request.ParamIdempotencyKey,
 				request.ParamSpecversion,
 				request.ParamCeId,
@@ -21,39 +22,41 @@ func (s *Service) Routes() []request.Route {
 			},
 			Body: "NewEvents application/x-ndjson=NewEvent application/cloudevents+json=CloudEvent " +
 				"application/cloudevents-batch+json=CloudEvents application/octet-stream=AppendToStreamOctetStream",
-			BodyText: "One event or an array, or a line each, or CloudEvents; one atomic append in any case. Data, meta and texts of all events " +
-				"together have up to 2 MiB; the name of the stream and ids made of an `Idempotency-Key` count for each event. With " +
-				"`ce-specversion`, the data of a CloudEvent.",
+			BodyText: "One event, an array of events, one event per line, or CloudEvents. The append is always atomic. The data, metadata and " +
+				"string fields of all events may total 2 MiB; the stream name and IDs derived from an `Idempotency-Key` count once per event. " +
+				"With `ce-specversion`, the body is the data of a CloudEvent.",
 			Answers: []request.Given{
-				{Status: 201, Form: "Appended", Text: "Appended: durable on a majority.", Headers: "ETag Location"},
-				{Status: 200, Form: "Appended", Text: "Was appended before: the same answer as then.", Headers: "ETag Location"},
-				{Status: 204, Text: "A batch without CloudEvents: nothing was appended.", Headers: "Cairn-Position Cairn-Log Cairn-Node Cairn-Leader"},
+				{Status: 201, Form: "Appended", Text: "The events are appended and durable on a quorum.", Headers: "ETag Location"},
+				{Status: 200, Form: "Appended", Text: "A duplicate of an earlier append. The body repeats the original result.", Headers: "ETag Location"},
+				{Status: 204, Text: "The CloudEvents batch was empty, so nothing was appended.", Headers: "Cairn-Position Cairn-Log Cairn-Node Cairn-Leader"},
 			},
 		},
 		{
 			Method: "POST", Path: "/v1/append", Handle: s.appendToStreams, May: request.MayAppendSomewhere, Traits: request.Writes | request.TakesParams,
-			ID: "append", Summary: "Append to several streams, all or nothing",
+			ID: "append", Summary: "Append atomically to several streams",
 			Params: []request.Param{
-				{Name: "on_error", Form: "string enum=stop|continue default=stop", Text: "Of lines: whether those behind one that failed are attempted. With `continue` the lines of one stream keep their order, " +
-					"others only if they are `ordered`. Lines that gather while one is decided are proposed together: what is unknown of one is " +
-					"unknown of all of them. After a line that was not decided (503 or 504) those of its streams are `not-attempted`, and so is " +
-					"every line with a query and what follows that: send them again in another request."},
-				{Name: "ordered", Form: "Flag", Text: "Of lines, with `on_error=continue`: `true` has all of them decided in their order, whatever their streams. After a line that " +
-					"was not decided (503 or 504) the rest is `not-attempted`. With `on_error=stop` they always are in order."},
-				{Name: "duplex", Form: "Flag", Text: "Of lines: `true` has them answered one by one over HTTP/1.1 too, while the client still sends. The client must read at the " +
-					"same time, and the connection closes with the request. Over HTTP/2 it is always so. Send `Expect: 100-continue`: then an " +
-					"older node refuses the parameter at once. If no response begins within a second, a proxy waits for the end of the request."},
+				{Name: "on_error", Form: "string enum=stop|continue default=stop", Text: "NDJSON only: whether to attempt the lines after a failed one. With `continue`, order is preserved within each stream, and " +
+					"across streams only with `ordered`. Lines that queue behind an in-flight line are proposed as a batch, so an unknown outcome " +
+					"applies to all of them. After a line fails with 503 or 504, later lines for its streams are `not-attempted`, as are any line " +
+					"with a query condition and all lines after that one. Resend them in a new request."},
+				{Name: "ordered", Form: "Flag", Text: "NDJSON with `on_error=continue` only: if `true`, all lines are applied in order, regardless of stream. After a line fails " +
+					"with 503 or 504, the remaining lines are `not-attempted`. With `on_error=stop`, lines are always ordered."},
+				{Name: "duplex", Form: "Flag", Text: "NDJSON only: if `true`, responses are streamed over HTTP/1.1 while the client is still sending, as they always are over " +
+					"HTTP/2. The client must read concurrently, and the connection closes after the request. Send `Expect: 100-continue` so that " +
+					"an older node rejects the parameter immediately. If the response does not start within a second, a proxy is buffering the " +
+					"request."},
 				request.ParamIdempotencyKey,
 				request.ParamReceipt,
 				request.ParamSchemas,
 			},
 			Body: "AppendRequest application/x-ndjson=AppendLine",
-			BodyText: "An append, or a line for each of many. Over HTTP/1.1 at most 10,000 lines, answered after they are read; over HTTP/2, or " +
-				"with `duplex=true`, without end, answered one by one. Lines with a `request` are answered in any order.",
+			BodyText: "One append, or NDJSON with one append per line. Over HTTP/1.1, at most 10,000 lines are allowed and the responses follow the " +
+				"end of the body. Over HTTP/2 or with `duplex=true`, there is no limit and responses are streamed. Responses to lines with a " +
+				"`request` ID may arrive in any order.",
 			Answers: []request.Given{
-				{Status: 201, Form: "Appended", Text: "Appended: durable on a majority.", Headers: "ETag Location"},
-				{Status: 202, Form: "TimerSet", Text: "The append waits for its time, because of `at` or `in`. `Location` is the timer.", Headers: "Location"},
-				{Status: 200, Form: "Appended application/x-ndjson=LineAnswer", Text: "Was appended before; or the answers to lines, one a line, in the same order but for those with a `request`.", Headers: "ETag Location"},
+				{Status: 201, Form: "Appended", Text: "The events are appended and durable on a quorum.", Headers: "ETag Location"},
+				{Status: 202, Form: "TimerSet", Text: "The append is scheduled, because `at` or `in` was set. `Location` is the timer's URL.", Headers: "Location"},
+				{Status: 200, Form: "Appended application/x-ndjson=LineAnswer", Text: "A duplicate of an earlier append or, for NDJSON, one response per line. Responses are in request order, except for lines with a `request` ID.", Headers: "ETag Location"},
 			},
 		},
 	}

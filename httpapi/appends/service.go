@@ -1,13 +1,15 @@
-// Package appends answers appends, one in a request or many. Nothing was written if the response has a 4xx status or 503. Other
-// resources call Append and SetTimer to append in the name of their caller.
+// Package appends implements the HTTP routes that append events, with one append per request or one per NDJSON line. A
+// 4xx or 503 response guarantees that nothing was written. Other handlers call Append and SetTimer to append on behalf
+// of their caller.
 //
-// New returns its Service, and Routes says what it answers. Any number of goroutines may use it.
+// Package httpapi creates a Service with New and serves its Routes. A Service is safe for concurrent use.
 //
-// # Where to find what
+// # Layout
 //
-//	append*.go, trace.go        one append: its conditions, the caller's rights, and its time
-//	lines*.go                   many appends, a line for each
-//	decode.go, cloudevent*.go   the events in a body, as JSON and as CloudEvents
+//	append.go, later.go                  immediate and scheduled appends
+//	conditions.go, rights.go, trace.go   append conditions, permissions and trace context
+//	lines*.go                            pipelined NDJSON appends
+//	decode.go, cloudevent*.go            decoding of JSON events and CloudEvents
 package appends
 
 import (
@@ -20,19 +22,20 @@ import (
 	"cairn/httpapi/timers"
 )
 
-// Refused is told of each append that was refused. o is zero if the cluster has not decided it.
+// Refused is called for each rejected append. o is the zero Outcome if the append failed without an outcome from the
+// cluster.
 type Refused func(ctx context.Context, a *event.Append, o *event.Outcome, p *request.Problem)
 
-// Service answers appends.
+// Service handles append requests.
 type Service struct {
 	*request.Node
-	groups  *groups.Service // whose events an append may settle
-	timers  *timers.Service // keeps appends that wait for their time
-	proofs  *proofs.Service // makes the receipts of events
+	groups  *groups.Service // for appends that acknowledge consumer group deliveries
+	timers  *timers.Service // creates scheduled appends
+	proofs  *proofs.Service // creates receipts (inclusion proofs) for appended events
 	refused Refused
 }
 
-// New returns what answers appends.
+// New returns a Service for n. It calls refused for each rejected append.
 func New(n *request.Node, groups *groups.Service, timers *timers.Service, proofs *proofs.Service, refused Refused) *Service {
 	return &Service{Node: n, groups: groups, timers: timers, proofs: proofs, refused: refused}
 }

@@ -7,9 +7,8 @@ import (
 	"cairn/httpapi/request"
 )
 
-// addTrace gives the events of an append that have no trace context that of the request. Programs with
-// OpenTelemetry, and their proxies, send it with every request. As the specification asks, one that is not
-// valid counts as none.
+// addTrace copies the request's W3C trace context, as sent by OpenTelemetry clients and proxies, to each event that has
+// none. An invalid traceparent header is ignored, as the specification requires.
 func addTrace(x *request.Exchange, events []event.Event) {
 	parent := x.Request.Header["Traceparent"]
 	if len(parent) != 1 || !event.CheckTrace(parent[0]) {
@@ -23,7 +22,7 @@ func addTrace(x *request.Exchange, events []event.Event) {
 	}
 }
 
-// traceState returns a tracestate, which may have several headers. One that is too long is left out.
+// traceState joins the values of the tracestate header. It returns "" if the result is too long.
 func traceState(values []string) string {
 	state := strings.Join(values, ",")
 	if len(state) > event.MaxTraceState {
