@@ -1,8 +1,9 @@
-// Package form declares the forms that several resources of the API use. Each resource has its own ones in its file forms.go.
+// Package form declares the OpenAPI schemas (forms) shared by several resources. Resource-specific schemas are in each
+// package's forms.go.
 //
-// These forms only describe the API: no Go program reads or writes them as a whole. Hot paths do it by hand, and programs use the
-// types of package api. Package openapi reads the source, so the comments are texts for the authors of clients. All forms share
-// one set of names. A form with the name of a type in package api replaces that type in the description.
+// These types exist only for documentation. Hot paths encode JSON by hand, and other code uses the types of package
+// api. Package openapi parses this source, so the comments become descriptions for client authors. All forms share one
+// namespace. A form with the same name as a type in package api replaces that type in the document.
 package form
 
 import (
@@ -20,23 +21,24 @@ type Place string
 //api:inline pattern=:[1-9][0-9]*$
 type SchemaItem string
 
-// Place of an event in the whole log: 1, 2, 3, … without gaps, the same on every node.
+// An event's global position in the log. Positions start at 1, have no gaps and are the same on every node.
 //
 //api:min=1
 type Position uint64
 
-// Place of an event in its stream: 1, 2, 3, … without gaps. A stream at version n has had n events.
+// An event's sequence number in its stream. Versions start at 1 and have no gaps, so a stream at version n has had n
+// events.
 //
 //api:min=1
 type Version uint64
 
-// Up to 512 bytes of UTF-8 without control characters, not `.` or `..`. Names that begin with `$` are the store's own: they can be
-// read, not appended to.
+// Up to 512 bytes of UTF-8 without control characters, other than `.` and `..`. Names that begin with `$` are system
+// streams, which are read-only.
 //
 //api:min=1 max=512
 type StreamName string
 
-// RFC 3339, UTC, nanoseconds. Never runs backwards from one position to the next.
+// An RFC 3339 time in UTC with nanosecond precision. Event times never decrease from one position to the next.
 type Time time.Time
 
 //api:inline min=1 max=256
@@ -45,7 +47,7 @@ type Text256 string
 //api:min=1 max=64 pattern=^[a-z0-9][a-z0-9_.-]*$
 type ProjectionName string
 
-// A row that an erasure stops.
+// A read model row that can no longer be computed because of an erasure.
 type StoppedRow struct {
 	api.StoppedRow
 	Key string `json:"key"`
