@@ -14,7 +14,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// setPaused is POST /v1/groups/{name}/pause, and /v1/groups/{name}/resume.
+// setPaused handles POST /v1/groups/{name}/pause, and /v1/groups/{name}/resume.
 func (s *Service) setPaused(x *request.Exchange, name string) error {
 	if err := x.ReadEmpty(); err != nil {
 		return err
@@ -30,14 +30,14 @@ func (s *Service) setPaused(x *request.Exchange, name string) error {
 }
 
 const (
-	// drainTime is how long a group that is to begin anew waits for its workers.
+	// drainTime is how long a seek waits for the consumer group's outstanding leases to finish.
 	drainTime = 30 * time.Second
-	// moveTime is how long it hands nothing out after that, so that it can begin anew.
+	// moveTime is how long a consumer group stays paused after drainTime, so that the seek can commit.
 	moveTime = 5 * time.Second
 )
 
-// seekGroup is POST /v1/groups/{name}/seek. It pauses the group until its workers have settled what they
-// have. Otherwise two workers could have the same event.
+// seekGroup handles POST /v1/groups/{name}/seek. It first pauses the group until no leases are outstanding, because two
+// workers could otherwise hold the same event.
 func (s *Service) seekGroup(x *request.Exchange, name string) error {
 	var to struct {
 		given int
@@ -62,13 +62,13 @@ func (s *Service) seekGroup(x *request.Exchange, name string) error {
 		return err
 	}
 	if to.given != 1 {
-		return request.Problemf(api.CodeInvalidRequest, "body: must have a position, after which the group goes on, or a time, from which on it does")
+		return request.Problemf(api.CodeInvalidRequest, "body: must have a position after which the group resumes, or a time from which it resumes")
 	}
 	if to.after.Log == "" {
 		to.after.Log = x.Log
 	}
 	ctx := x.Within(drainTime + request.AppendTimeout)
-	// This node may not know yet that somebody has paused the group, or the newest events.
+	// Without a read barrier, this node might miss a recent pause of the group or the latest events.
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return err
 	}
@@ -86,13 +86,13 @@ func (s *Service) seekGroup(x *request.Exchange, name string) error {
 		return err
 	}
 	x.LiftDeadline()
-	if err := s.moveGroup(ctx, g, to.after.N); err != nil { // to move it twice would hand out again what was done since
-		return s.ChangeErrorWith(err, "look at the group before you move it again")
+	if err := s.moveGroup(ctx, g, to.after.N); err != nil { // not safe to retry blindly: a second seek would redeliver events processed since the first
+		return s.ChangeErrorWith(err, "check the group's cursor before you seek again")
 	}
 	return s.answerGroup(ctx, x, http.StatusOK, name)
 }
 
-// positionBefore returns the position before the first event from a time on.
+// positionBefore returns the position just before the first event whose time is t or later.
 func (s *Service) positionBefore(t int64) (uint64, error) {
 	v := s.Reads.View(0)
 	defer v.Close()
@@ -107,8 +107,8 @@ func (s *Service) positionBefore(t int64) (uint64, error) {
 	return v.Position(), c.Err()
 }
 
-// moveGroup makes a group begin anew after a position, when its workers have nothing. Until then it is paused. The
-// pause ends by itself, because this node may fail meanwhile.
+// moveGroup pauses g, waits for its leases to finish, and moves its cursor to after. The pause expires automatically in
+// case this node fails before the move.
 func (s *Service) moveGroup(ctx context.Context, g *group.Group, after uint64) error {
 	pause := event.GroupPaused{Name: g.Name, Paused: true, For: int64(drainTime + moveTime)}
 	paused, err := s.Change(ctx, event.StreamGroups, event.TypeGroupPaused, pause)
@@ -125,10 +125,10 @@ func (s *Service) moveGroup(ctx context.Context, g *group.Group, after uint64) e
 	return err
 }
 
-// drainCheck is how often awaitDrained checks at least, because a lease may have ended.
+// drainCheck is the polling interval of awaitDrained. Polling is needed because leases expire without a state change.
 const drainCheck = time.Second
 
-// awaitDrained waits until no worker has events of a group that is paused.
+// awaitDrained waits up to drainTime until the paused group g has no outstanding leases.
 func (s *Service) awaitDrained(ctx context.Context, g *group.Group) error {
 	for until := time.Now().Add(drainTime); ; {
 		changed := s.Reads.Changed()
@@ -137,7 +137,7 @@ func (s *Service) awaitDrained(ctx context.Context, g *group.Group) error {
 			return err
 		}
 		if !time.Now().Before(until) {
-			return request.Problemf(api.CodeTimeout, "workers still have events of group %s after %s, so it was not moved: try again, or pause the group first and wait until 'cairn group show %s' says that none is under way",
+			return request.Problemf(api.CodeTimeout, "workers still have events of group %s after %s, so it was not moved: try again, or pause the group first and wait until 'cairn group show %s' reports no events in flight",
 				g.Name, drainTime, g.Name)
 		}
 		select {
@@ -149,7 +149,7 @@ func (s *Service) awaitDrained(ctx context.Context, g *group.Group) error {
 	}
 }
 
-// resumeWork is POST /v1/cluster/resume.
+// resumeWork handles POST /v1/cluster/resume.
 func (s *Service) resumeWork(x *request.Exchange) error {
 	if err := x.ReadEmpty(); err != nil {
 		return err

@@ -5,7 +5,7 @@ import (
 	"cairn/httpapi/form"
 )
 
-// The forms that the routes here name. They only describe: see package form.
+// This file declares the OpenAPI schemas of this package's routes. They are only documentation; see package form.
 
 //api:inline
 type ResumeWorkJson struct {
@@ -21,12 +21,13 @@ type ResumeGroupJson struct {
 
 //api:inline
 type GroupDefinitionMatch struct {
-	Streams      []form.StreamName `json:"streams,omitzero"` // Any of them.
+	Streams      []form.StreamName `json:"streams,omitzero"` // Matches events in any of these streams.
 	StreamPrefix string            `json:"stream_prefix,omitzero"`
-	Category     string            `json:"category,omitzero"` // What stands before the first '-' of the stream's name.
-	Types        []string          `json:"types,omitzero"`    // Any of them.
-	Tags         []string          `json:"tags,omitzero"`     // All of them.
-	// Streams by name or pattern, as in the rights of tokens: `order-*`. Any of them. From cluster version 7 on.
+	Category     string            `json:"category,omitzero"` // The part of a stream name before the first `-`.
+	Types        []string          `json:"types,omitzero"`    // Matches events of any of these types.
+	Tags         []string          `json:"tags,omitzero"`     // Matches events that have all of these tags.
+	// Matches streams by any of these names or patterns, such as `order-*`, with the syntax of token permissions.
+	// Requires cluster version 7.
 	Within []string `json:"within,omitzero"`
 }
 
@@ -36,8 +37,8 @@ type GroupDefinitionStart struct {
 	Kind2 uint64
 }
 
-// Which events a group hands out to workers, and how. The `key` of a group never changes, nor does `match` before cluster version
-// 5.
+// Defines which events a consumer group delivers to workers, and how. `key` cannot be changed. Changing `match`
+// requires cluster version 5.
 type GroupDefinition struct {
 	api.GroupDefinition
 	Name form.ProjectionName `json:"name,omitzero"`

@@ -29,12 +29,12 @@ const (
 	pathPause  = pathGroup + "/pause"
 )
 
-// CheckInForce returns an error while nodes may not know groups.
+// CheckInForce returns an error if the cluster version does not support consumer groups yet.
 func (s *Service) CheckInForce(ctx context.Context) error {
 	return s.needsVersion(ctx, "groups need", event.ClusterVersionGroups)
 }
 
-// needsVersion returns an error while the cluster has a lower version than something needs.
+// needsVersion returns an error if the cluster version is below version. what starts the message, as in "groups need".
 func (s *Service) needsVersion(ctx context.Context, what string, version uint32) error {
 	return s.Confirmed(ctx, func() error {
 		if now := s.Machine.ClusterVersion(); now < version {
@@ -44,8 +44,7 @@ func (s *Service) needsVersion(ctx context.Context, what string, version uint32)
 	})
 }
 
-// Named returns a group. Before it says that there is none, this node applies everything that is
-// committed.
+// Named looks up a consumer group by name. It performs a read barrier before reporting that the group does not exist.
 func (s *Service) Named(ctx context.Context, name string) (g *group.Group, err error) {
 	err = s.Confirmed(ctx, func() error {
 		if g = s.Machine.Groups().Find(name); g == nil {
@@ -56,7 +55,7 @@ func (s *Service) Named(ctx context.Context, name string) (g *group.Group, err e
 	return g, err
 }
 
-// defineGroup is PUT /v1/groups/{name}.
+// defineGroup handles PUT /v1/groups/{name}.
 func (s *Service) defineGroup(x *request.Exchange, name string) error {
 	body, err := x.ReadJSON(request.MaxDefinition)
 	if err != nil {
@@ -76,7 +75,8 @@ func (s *Service) defineGroup(x *request.Exchange, name string) error {
 	return s.answerGroup(ctx, x, status, name)
 }
 
-// Put defines or changes a group if the caller may, and reports whether it was known before.
+// Put creates or updates a consumer group, subject to the caller's permissions. It reports whether the group already
+// existed.
 func (s *Service) Put(ctx context.Context, x *request.Exchange, name string, given []byte) (known bool, err error) {
 	def, start, err := group.Parse(name, given, nil)
 	if err != nil {
@@ -98,7 +98,7 @@ func (s *Service) Put(ctx context.Context, x *request.Exchange, name string, giv
 	if err := checkOwn(x, g); err != nil {
 		return true, err
 	}
-	if g != nil && start.Replaces != nil { // who has read the definition changes what the new one names
+	if g != nil && start.Replaces != nil { // with "replaces", omitted fields keep their current values
 		if def, start, err = group.Parse(name, given, g.Definition); err != nil {
 			return true, err
 		}
@@ -116,8 +116,8 @@ func (s *Service) Put(ctx context.Context, x *request.Exchange, name string, giv
 		case !bytes.Equal(g.MatchForm(), def.MatchForm()) && s.Machine.ClusterVersion() < event.ClusterVersionMatches:
 			return true, unchangeable(name, "match", string(g.MatchForm()))
 		case start.Replaces == nil && narrows(&g.Match, &def.Match):
-			return true, &group.Error{Path: "match", Message: fmt.Sprintf("may leave out events that group %s has now, with %s. An older program "+
-				"may define it again. If this is meant, use 'cairn group put', or say which definition it 'replaces'", name, g.MatchForm())}
+			return true, &group.Error{Path: "match", Message: fmt.Sprintf("may leave out events that group %s matches now, with %s. An outdated application may be redefining it. If this is intended, "+
+				"use 'cairn group put', or specify which definition it 'replaces'", name, g.MatchForm())}
 		}
 		known = true
 	} else if start.After != nil {
@@ -135,7 +135,7 @@ func (s *Service) Put(ctx context.Context, x *request.Exchange, name string, giv
 	if s.Machine.ClusterVersion() >= event.ClusterVersionMatches {
 		body.NewMatch, body.Replaces = known, start.Replaces
 	}
-	if x.Caller.DefinesSome() { // an admin may define the group in the meantime
+	if x.Caller.DefinesSome() { // make the write conditional, in case an admin redefines the group concurrently
 		body.Replaces = new(definedAt(g))
 	}
 	if !known {
@@ -150,7 +150,8 @@ func (s *Service) Put(ctx context.Context, x *request.Exchange, name string, giv
 	return known, err
 }
 
-// overtaken returns an error if a group has another definition than the one that a new one replaces; nil = that doesn't matter.
+// overtaken returns an error unless g's current definition is at position *replaces (optimistic concurrency). A nil
+// replaces skips the check.
 func overtaken(name string, g *group.Group, replaces *uint64) error {
 	defined := definedAt(g)
 	if replaces == nil || *replaces == defined {
@@ -167,8 +168,8 @@ func definedAt(g *group.Group) uint64 {
 	return g.Defined
 }
 
-// wasGroup reports whether a group with a name, which was deleted, has handed out events. It is false while older
-// nodes would not understand it.
+// wasGroup reports whether a deleted consumer group with this name ever delivered events. It returns false if the
+// cluster version cannot record that fact.
 func (s *Service) wasGroup(name string) (bool, error) {
 	if s.Machine.ClusterVersion() < event.ClusterVersionRedelivered {
 		return false, nil
@@ -179,12 +180,12 @@ func (s *Service) wasGroup(name string) (bool, error) {
 	return version > 0, err
 }
 
-// narrows reports whether a new match may leave out events of the old one.
+// narrows reports whether the filter next may exclude events that old matches.
 func narrows(old, next *projection.Match) bool {
 	within := func(some, all []string) bool {
 		return !slices.ContainsFunc(some, func(text string) bool { return !slices.Contains(all, text) })
 	}
-	fewer := func(old, next []string) bool { return len(next) > 0 && (len(old) == 0 || !within(old, next)) } // none = all
+	fewer := func(old, next []string) bool { return len(next) > 0 && (len(old) == 0 || !within(old, next)) } // an empty list matches everything
 	if next.Within != nil && pattern.Beyond(old.Reach(), next.Within) != "" {
 		return true
 	}
@@ -192,13 +193,13 @@ func narrows(old, next *projection.Match) bool {
 		!within(next.Tags, old.Tags) || fewer(old.Types, next.Types) || fewer(old.Streams, next.Streams)
 }
 
-// unchangeable is the error of a definition that changes what a group keeps for good.
+// unchangeable returns the error for an attempt to change an immutable field of a group definition.
 func unchangeable(name, member, value string) error {
 	return &group.Error{Path: member, Message: fmt.Sprintf(
 		"is %s in group %s, and can't be changed: define a group with another name, which can start at the cursor of this one", value, name)}
 }
 
-// readGroup is GET /v1/groups/{name}.
+// readGroup handles GET /v1/groups/{name}.
 func (s *Service) readGroup(x *request.Exchange, name string) error {
 	if _, err := x.AwaitRead(x.Params()); err != nil {
 		return err
@@ -207,7 +208,7 @@ func (s *Service) readGroup(x *request.Exchange, name string) error {
 	return s.answerGroup(ctx, x, http.StatusOK, name)
 }
 
-// deleteGroup is DELETE /v1/groups/{name}.
+// deleteGroup handles DELETE /v1/groups/{name}.
 func (s *Service) deleteGroup(x *request.Exchange, name string) error {
 	ctx := x.Within(request.AppendTimeout)
 	if _, err := s.controlled(ctx, x, name); err != nil {
@@ -216,7 +217,7 @@ func (s *Service) deleteGroup(x *request.Exchange, name string) error {
 	return s.AnswerChange(ctx, x, event.StreamGroups, event.TypeGroupDeleted, event.GroupDeleted{Name: name})
 }
 
-// listGroups is GET /v1/groups.
+// listGroups handles GET /v1/groups.
 func (s *Service) listGroups(x *request.Exchange) error {
 	p := x.Params()
 	after, limit := p.Text("after"), int(p.Number("limit", request.DefaultLimit, 1, request.MaxRows))
@@ -240,13 +241,13 @@ func (s *Service) listGroups(x *request.Exchange) error {
 	return x.AnswerJSON(http.StatusOK, &page)
 }
 
-// answerGroup answers with a group as it is now.
+// answerGroup responds with the consumer group's current definition and state.
 func (s *Service) answerGroup(ctx context.Context, x *request.Exchange, status int, name string) error {
 	g, err := s.Named(ctx, name)
 	if err != nil {
 		return err
 	}
-	x.SetPosition(s.Applied()) // before the events are counted, which may miss later ones
+	x.SetPosition(s.Applied()) // read the position first, because the counts may not reflect later events
 	state, err := dispatch.StateOf(ctx, s.Machine, g, s.LogTime())
 	if err != nil {
 		return err
@@ -261,14 +262,14 @@ func (s *Service) answerGroup(ctx context.Context, x *request.Exchange, status i
 		}
 		for i := range form.Delays {
 			if !s.MayWork(x.Caller, name) {
-				form.Delays[i].Reason = "" // as in readHandling
+				form.Delays[i].Reason = "" // the reason may quote event data, so it requires the work permission
 			}
 		}
 	}
 	return x.AnswerJSON(status, &form)
 }
 
-// FormOf returns a group with its state as responses have it.
+// FormOf converts a consumer group and its state to the API representation.
 func (s *Service) FormOf(ctx context.Context, g *dispatch.Counted) (api.Group, error) {
 	state := &g.State
 	a := api.Group{

@@ -93,7 +93,7 @@ func TestGroup_NewMatch(t *testing.T) {
 	held := leased(open, other)
 	last = add("order-1", "A")
 	narrow := `{"match":{"types":["A"]},"lease":"10s"%s}`
-	if a := w.Do("PUT", "/v1/groups/mailer", fmt.Sprintf(narrow, ""), apitest.IsJSON); a.Status != 422 || !strings.Contains(a.Body, "An older program may define it again") {
+	if a := w.Do("PUT", "/v1/groups/mailer", fmt.Sprintf(narrow, ""), apitest.IsJSON); a.Status != 422 || !strings.Contains(a.Body, "An outdated application may be redefining it") {
 		t.Errorf("%d %s", a.Status, a.Body)
 	}
 	w.Want(200, w.Do("PUT", "/v1/groups/mailer", fmt.Sprintf(narrow, fmt.Sprintf(`,"replaces":%d`, w.Group().Defined)), apitest.IsJSON))

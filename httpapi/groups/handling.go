@@ -10,7 +10,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// readHandling is GET /v1/events/{position}/groups. It names only groups that the caller may see.
+// readHandling handles GET /v1/events/{position}/groups. It lists only the groups that the caller may see.
 func (s *Service) readHandling(x *request.Exchange) error {
 	p := x.Params()
 	brief := p.Flag("brief")
@@ -32,7 +32,7 @@ func (s *Service) readHandling(x *request.Exchange) error {
 	for i := range found {
 		form := handlingOf(&found[i])
 		if !s.MayWork(x.Caller, form.Group) {
-			form.Reason = "" // it may quote data, and is for those who may list parked events
+			form.Reason = "" // the reason may quote event data, so it requires the work permission
 		}
 		answer.Groups = append(answer.Groups, form)
 	}

@@ -17,9 +17,9 @@ import (
 	"cairn/internal/sleep"
 )
 
-const maxWork = 1_000 // most events of a lease, and results of one request
+const maxWork = 1_000 // maximum number of events per lease, and of results per settle request
 
-// lease is POST /v1/groups/{name}/lease.
+// lease handles POST /v1/groups/{name}/lease.
 func (s *Service) lease(x *request.Exchange, name string) error {
 	p := x.Params()
 	q := request.ReadOptions{Schemas: p.Schemas()}
@@ -42,7 +42,7 @@ func (s *Service) lease(x *request.Exchange, name string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := s.Converter(x.Request.Context(), q); err != nil { // before anything is handed out
+	if _, err := s.Converter(x.Request.Context(), q); err != nil { // validate the requested schema versions before leasing any events
 		return err
 	}
 	s.Readers.Add(x.Caller, g.Match.Filter().Query, q)
@@ -51,15 +51,15 @@ func (s *Service) lease(x *request.Exchange, name string) error {
 		return err
 	}
 	if l != nil {
-		l.Again = l.Again && key != "" // otherwise nobody can have seen an earlier response
+		l.Again = l.Again && key != "" // without an idempotency key, no client can have seen this lease before
 		return s.deliver(x, g, l, q, key == "")
 	}
 	x.SetPosition(s.Applied())
 	return x.Answer(http.StatusOK, []byte(`{"deliveries":[]}`))
 }
 
-// take takes events of a group for the caller of x. If there are no events it waits for them, and returns nil after that time, when
-// the node ends or when the worker withdraws the request.
+// take leases events from a consumer group, long-polling for up to wait. It returns a nil lease if the wait expires,
+// the node shuts down, or the worker withdraws the request.
 func (s *Service) take(x *request.Exchange, name string, want dispatch.Request, wait time.Duration) (*dispatch.Lease, error) {
 	if wait > 0 {
 		if err := x.BecomeStream(); err != nil {
@@ -77,7 +77,7 @@ func (s *Service) take(x *request.Exchange, name string, want dispatch.Request, 
 	default:
 		r, overtaken := s.waits.begin(key, stop)
 		defer s.waits.end(r)
-		if overtaken { // or a program goes on with a key for which it has got nothing
+		if overtaken { // the worker may have stopped, or may just be reusing the key after an empty response
 			pause := min(wait, overtakenPause)
 			if wait -= pause; sleep.For(polling, pause) != nil {
 				return nil, endReason(x)
@@ -94,7 +94,7 @@ func (s *Service) take(x *request.Exchange, name string, want dispatch.Request, 
 	return nil, err
 }
 
-// endReason returns the problem with which the node has ended a request, or nil.
+// endReason returns x.EndReason as an error, avoiding a non-nil interface that holds a nil pointer.
 func endReason(x *request.Exchange) error {
 	if p := x.EndReason(); p != nil {
 		return p
@@ -102,7 +102,7 @@ func endReason(x *request.Exchange) error {
 	return nil
 }
 
-// LeaseMember reads a member of a request for events.
+// LeaseMember decodes one JSON field of a lease request into want or wait.
 func LeaseMember(name string, d *event.Decoder, want *dispatch.Request, wait *time.Duration) error {
 	switch name {
 	case "worker":
@@ -126,7 +126,7 @@ func decodeWorker(d *event.Decoder, to *string) error {
 	return err
 }
 
-// decodeCount reads how many events a worker takes.
+// decodeCount decodes a number of events between 1 and maxWork.
 func decodeCount(d *event.Decoder, to *int) error {
 	var n uint32
 	if err := d.Uint32(&n); err != nil {
@@ -152,8 +152,9 @@ func decodeDuration(d *event.Decoder, to *time.Duration, most time.Duration) err
 	return nil
 }
 
-// deliver answers with the events of a lease. It gives back what the worker can't get, and all of it if the
-// worker has left and nobody can ask for this lease again.
+// deliver responds with the leased events and releases for redelivery any that cannot be sent. once means that the
+// request has no idempotency key, so the lease cannot be fetched again. In that case deliver releases all events if the
+// worker has disconnected.
 func (s *Service) deliver(x *request.Exchange, g *group.Group, l *dispatch.Lease, q request.ReadOptions, once bool) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(x.Request.Context()), request.AppendTimeout)
 	defer cancel()
@@ -179,21 +180,22 @@ func (s *Service) deliver(x *request.Exchange, g *group.Group, l *dispatch.Lease
 	return x.Answer(http.StatusOK, append(d.body.B, "]}"...))
 }
 
-// deliveries is a response with the events of a lease.
+// deliveries builds the response to a lease request.
 type deliveries struct {
 	x        *request.Exchange
 	lease    *dispatch.Lease
-	once     bool // nobody else gets a response with this lease
+	once     bool // the request has no idempotency key, so no other response can contain this lease
 	body     *request.Buffer
 	count    int
-	all      []event.Result // gives everything back: the first event of each key
-	returned []event.Result // gives back what is not in the response
+	all      []event.Result // results that release the whole lease: one for the first event of each ordering key
+	returned []event.Result // results that release the events omitted from the response
 }
 
-// unreadPause is how long an event waits that the program of a worker can't read. A newer program may take it.
+// unreadPause is the redelivery delay for an event whose schema version the worker does not support. A newer worker may
+// lease it afterwards.
 const unreadPause = 5 * time.Second
 
-// read reads the events into the body. The error says why there is no response.
+// read encodes the leased events into d.body. It returns an error if no response can be sent.
 func (d *deliveries) read(ctx context.Context, g *group.Group, q request.ReadOptions) error {
 	s := d.x.Node
 	if err := s.Reads.WaitPosition(ctx, d.lease.Fence); err != nil {
@@ -204,12 +206,12 @@ func (d *deliveries) read(ctx context.Context, g *group.Group, q request.ReadOpt
 		return err
 	}
 	d.all = nil
-	for i, delivery := range list { // the worker may have settled some before it asked again
+	for i, delivery := range list { // on a retried request, the worker may already have acknowledged some of the events
 		if i == 0 || delivery.ID != list[i-1].ID {
 			d.all = append(d.all, d.retry(delivery, 0, !d.once))
 		}
 	}
-	if err := CheckWork(d.x, g.Name); err != nil { // the group may have got another definition while the request waited
+	if err := CheckWork(d.x, g.Name); err != nil { // check again, because the group may have been redefined during the long poll
 		return err
 	}
 	form, err := s.Converter(ctx, q)
@@ -219,15 +221,15 @@ func (d *deliveries) read(ctx context.Context, g *group.Group, q request.ReadOpt
 	v := s.Reads.View(0)
 	defer v.Close()
 	d.body.B = append(d.body.B, `{"deliveries":[`...)
-	var fault error // of the last event that goes back
+	var fault error // why the most recently released event could not be sent
 	var cut group.ID
 	for _, delivery := range list {
 		if fault != nil && delivery.ID == cut {
-			continue // it goes back with the earlier one of its key
+			continue // released together with the earlier event that has the same ordering key
 		}
 		e, err := v.Event(delivery.Position)
 		if errors.Is(err, fsm.ErrDeleted) {
-			continue // the group drops it when the lease ends
+			continue // the group skips the deleted event when the lease ends
 		}
 		if err != nil {
 			return err
@@ -236,7 +238,7 @@ func (d *deliveries) read(ctx context.Context, g *group.Group, q request.ReadOpt
 		a, unread := form.Convert(&e)
 		if unread == nil {
 			pause, unread = 0, d.add(ctx, delivery, a)
-			begun = !d.once && ctx.Err() != nil // another response may have had time for it
+			begun = !d.once && ctx.Err() != nil // another response for the same idempotency key may have included the event
 		}
 		if unread != nil {
 			fault, cut = unread, delivery.ID
@@ -244,15 +246,15 @@ func (d *deliveries) read(ctx context.Context, g *group.Group, q request.ReadOpt
 		}
 	}
 	if d.count == 0 && fault != nil {
-		d.all = d.returned // with their pauses, so that the worker gets later events when it asks again
+		d.all = d.returned // keep the redelivery delays, so that the worker's next request gets later events
 		return fault
 	}
 	d.x.CountRead(d.count)
 	return nil
 }
 
-// retry is the result that gives an event back, with the later ones of its key. begun is false if no worker can have
-// seen it in a response.
+// retry returns the result that releases an event for redelivery, together with later events of the same ordering key.
+// begun is false if no worker can have received the event.
 func (d *deliveries) retry(delivery dispatch.Delivery, pause time.Duration, begun bool) event.Result {
 	in := int64(pause)
 	return event.Result{Key: delivery.ID.Key, Position: delivery.Position, Fence: d.lease.Fence, Result: event.ResultRetry, In: &in, Begun: &begun}

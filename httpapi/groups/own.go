@@ -11,12 +11,13 @@ import (
 	"cairn/internal/pattern"
 )
 
-// What a caller with the right define may do with groups. Package request says which are the caller's own.
+// This file checks what a caller with the define permission may do with consumer groups. Package request defines which
+// groups a caller owns.
 
-// groupsShare is how many groups the names of one token may have: a tenth of those of the cluster.
+// groupsShare is the quota of consumer groups under one token's name patterns, a tenth of the cluster's limit.
 const groupsShare = 1_000
 
-// CheckWork returns an error if the caller may not take events of a group.
+// CheckWork returns an error unless the caller may lease events from the named consumer group.
 func CheckWork(x *request.Exchange, name string) error {
 	switch {
 	case x.Node.MayWork(x.Caller, name):
@@ -29,10 +30,10 @@ func CheckWork(x *request.Exchange, name string) error {
 	return x.Beyond("work "+name, "group", name)
 }
 
-// MayWork returns an error if the caller may not take events of the group in the path.
+// MayWork is the route check that the caller may lease events from the consumer group in the URL path.
 var MayWork = request.MayUse(CheckWork)
 
-// checkSees also allows those who may read all events.
+// checkSees returns an error unless the caller may lease from the named group or may read all events.
 func checkSees(x *request.Exchange, name string) error {
 	if x.Caller.MayReadAll() {
 		return nil
@@ -49,7 +50,8 @@ func mayListGroups(x *request.Exchange) error {
 	return x.Needs("read *", seesAllGroups(x) || x.Caller.DefinesSome())
 }
 
-// MayControl returns an error unless the caller is an admin, or the group in the path is the caller's own, or doesn't exist.
+// MayControl is the route check for modifying a consumer group. It allows admins, the group's owners and, if the group
+// does not exist, callers who may define its name.
 func MayControl(x *request.Exchange) error {
 	if err := request.MayDefineHere(x); err != nil || x.Caller.Rights.Admin {
 		return err
@@ -64,7 +66,8 @@ func MayControl(x *request.Exchange) error {
 	return checkOwn(x, x.Node.Machine.Groups().Find(name))
 }
 
-// checkOwn returns an error if the caller may not change a group. nil is for a group that doesn't exist.
+// checkOwn returns an error unless the caller may modify g. It succeeds if g is nil, meaning that the group does not
+// exist.
 func checkOwn(x *request.Exchange, g *group.Group) error {
 	if g == nil || request.OwnsGroup(x.Caller, g) {
 		return nil
@@ -72,8 +75,8 @@ func checkOwn(x *request.Exchange, g *group.Group) error {
 	return x.Beyond("admin", "group", g.Name)
 }
 
-// Worked returns a group for which the caller may work. The handler asks again, because the group may have been defined while
-// the body of the request came.
+// Worked returns the named consumer group if the caller may lease from it. It repeats the route's permission check,
+// because the group may have been defined while the request body was being read.
 func (s *Service) Worked(ctx context.Context, x *request.Exchange, name string) (*group.Group, error) {
 	g, err := s.Named(ctx, name)
 	if err == nil {
@@ -82,7 +85,7 @@ func (s *Service) Worked(ctx context.Context, x *request.Exchange, name string) 
 	return g, err
 }
 
-// controlled is Worked for a group that the caller may change.
+// controlled returns the named consumer group if the caller may modify it.
 func (s *Service) controlled(ctx context.Context, x *request.Exchange, name string) (*group.Group, error) {
 	g, err := s.Named(ctx, name)
 	if err == nil {
@@ -91,7 +94,8 @@ func (s *Service) controlled(ctx context.Context, x *request.Exchange, name stri
 	return g, err
 }
 
-// checkDefinition returns an error if the caller may not give a group a definition. old is nil for a new group.
+// checkDefinition returns an error if definition d exceeds the caller's permissions or quota. old is nil for a new
+// group.
 func (s *Service) checkDefinition(x *request.Exchange, name string, old *group.Group, d *group.Definition) error {
 	if x.Caller.Rights.Admin {
 		return nil
@@ -119,7 +123,7 @@ func (s *Service) checkDefinition(x *request.Exchange, name string, old *group.G
 	return x.CheckShare("groups", name, names, groupsShare)
 }
 
-// visibleStates is dispatch.States for the groups that the caller may see.
+// visibleStates is like dispatch.States, but returns only the groups that the caller may see.
 func (s *Service) visibleStates(ctx context.Context, x *request.Exchange, after string, limit int) (all []dispatch.Counted, more bool, err error) {
 	if seesAllGroups(x) {
 		return dispatch.States(ctx, s.Machine, after, limit, s.LogTime())

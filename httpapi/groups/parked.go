@@ -14,7 +14,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// listParked is GET /v1/groups/{name}/parked.
+// listParked handles GET /v1/groups/{name}/parked.
 func (s *Service) listParked(x *request.Exchange, name string) error {
 	p := x.Params()
 	after, limit, cause := p.Position("after", 0), int(p.Number("limit", request.DefaultLimit, 1, request.MaxRows)), p.Text("cause")
@@ -44,11 +44,11 @@ func (s *Service) listParked(x *request.Exchange, name string) error {
 	return x.AnswerJSON(http.StatusOK, &page)
 }
 
-// decidedBy has the decision about parked events that each route makes.
+// decidedBy maps each route for parked (dead-lettered) events to the action that it performs.
 var decidedBy = map[string]string{pathParked + "/retry": event.ResultRedo, pathParked + "/drop": event.ResultDrop}
 
-// decideParked is POST /v1/groups/{name}/parked/retry, and /v1/groups/{name}/parked/drop. It settles parked events, or has
-// them handed out again.
+// decideParked handles POST /v1/groups/{name}/parked/retry and /v1/groups/{name}/parked/drop, which redeliver or
+// discard parked events.
 func (s *Service) decideParked(x *request.Exchange, name string) error {
 	result := decidedBy[x.Route]
 	var positions []uint64
@@ -70,7 +70,7 @@ func (s *Service) decideParked(x *request.Exchange, name string) error {
 		return err
 	}
 	ctx := x.Within(request.ClusterTimeout)
-	if err := s.AwaitCurrent(ctx); err != nil { // first, because the group may have begun anew
+	if err := s.AwaitCurrent(ctx); err != nil { // before looking up the group, because a recent seek may have reset it
 		return err
 	}
 	g, err := s.controlled(ctx, x, name)
@@ -103,7 +103,7 @@ func (s *Service) decideParked(x *request.Exchange, name string) error {
 	return x.AnswerJSON(http.StatusOK, &decided)
 }
 
-// chunks returns a function that returns positions in parts, which are decided in one append each.
+// chunks returns an iterator over positions in batches that each fit in one append.
 func chunks(positions []uint64) func() ([]uint64, error) {
 	return func() ([]uint64, error) {
 		chunk := positions[:min(maxWork, len(positions))]
@@ -112,11 +112,11 @@ func chunks(positions []uint64) func() ([]uint64, error) {
 	}
 }
 
-// allParked is chunks for all parked events of a group, and then for those that wait until a time, if they are wanted. An
-// event that is parked again meanwhile comes only once.
+// allParked returns an iterator over batches of the positions of g's parked events, followed by its delayed events if
+// delayed is true. An event that is parked again during the iteration is not repeated.
 func (s *Service) allParked(ctx context.Context, g *group.Group, delayed bool) func() ([]uint64, error) {
 	after := uint64(0)
-	ended := map[uint64]bool{} // delayed events that have come; a worker may have given them back since
+	ended := map[uint64]bool{} // delayed events already returned, in case a worker delays them again
 	return func() (chunk []uint64, err error) {
 		v := s.Reads.View(0)
 		defer v.Close()
@@ -137,7 +137,7 @@ func (s *Service) allParked(ctx context.Context, g *group.Group, delayed bool) f
 	}
 }
 
-// listDelayed is GET /v1/groups/{name}/delayed.
+// listDelayed handles GET /v1/groups/{name}/delayed.
 func (s *Service) listDelayed(x *request.Exchange, name string) error {
 	p := x.Params()
 	after, limit := p.Moment("after"), int(p.Number("limit", request.DefaultLimit, 1, request.MaxRows))
@@ -161,8 +161,8 @@ func (s *Service) listDelayed(x *request.Exchange, name string) error {
 	return x.AnswerJSON(http.StatusOK, &page)
 }
 
-// delayedPage returns events that wait until later than a time, and whether there are more. Those that wait until the same time come
-// together, also if they are more than limit.
+// delayedPage returns a page of the events whose redelivery time is later than after, and whether there are more.
+// Events with the same redelivery time are never split across pages, even if that exceeds limit.
 func (s *Service) delayedPage(ctx context.Context, g *group.Group, after int64, limit int) (page []api.DelayedEvent, more bool, err error) {
 	for most := limit + 1; ; most *= 2 {
 		page, err = s.delays(ctx, g, max(after, s.LogTime()), most)
@@ -176,10 +176,10 @@ func (s *Service) delayedPage(ctx context.Context, g *group.Group, after int64, 
 	}
 }
 
-// maxDelays is how many delayed events the response about a group has.
+// maxDelays is the maximum number of delayed events listed in a consumer group's status.
 const maxDelays = 100
 
-// delays returns events of a group that wait until later than a time, as responses have them.
+// delays returns the API representation of g's events whose redelivery time is later than after.
 func (s *Service) delays(ctx context.Context, g *group.Group, after int64, limit int) ([]api.DelayedEvent, error) {
 	all, err := dispatch.Delayed(ctx, s.Machine, g, after, limit)
 	forms := make([]api.DelayedEvent, len(all))
@@ -193,13 +193,13 @@ func (s *Service) delays(ctx context.Context, g *group.Group, after int64, limit
 	return forms, err
 }
 
-// setParkedKeys sets the keys of events that may wait until a time.
+// setParkedKeys fills in each result's ordering key, which is needed to locate a delayed event.
 func (s *Service) setParkedKeys(g *group.Group, results []event.Result) error {
 	v := s.Reads.View(0).WithDeleted()
 	defer v.Close()
 	for i := range results {
 		if results[i].Position == 0 || results[i].Position > v.Position() {
-			continue // it can't be parked either
+			continue // an event that does not exist cannot be parked or delayed
 		}
 		e, err := v.Event(results[i].Position)
 		if err != nil {
@@ -210,7 +210,7 @@ func (s *Service) setParkedKeys(g *group.Group, results []event.Result) error {
 	return nil
 }
 
-// decideChunk decides about parked events, and returns how many were parked.
+// decideChunk retries or drops the events at positions in one command, and returns how many were affected.
 func (s *Service) decideChunk(ctx context.Context, g *group.Group, positions []uint64, result string) (n int, err error) {
 	results := make([]event.Result, len(positions))
 	for i, position := range positions {
@@ -219,7 +219,7 @@ func (s *Service) decideChunk(ctx context.Context, g *group.Group, positions []u
 	if err := s.setParkedKeys(g, results); err != nil {
 		return 0, err
 	}
-	defer s.Decisions.Add(1) // also if nobody knows what came of it
+	defer s.Decisions.Add(1) // invalidate cached status even if the outcome is unknown
 	statuses, err := s.settleResults(ctx, g, "", results, nil)
 	for _, status := range statuses {
 		if status == event.SettleOK {

@@ -7,18 +7,20 @@ func (s *Service) Routes() []request.Route {
 	return []request.Route{
 		{
 			Method: "GET", Path: "/v1/events/{position}/groups", Handle: s.readHandling, May: request.MayReadSomething, Traits: request.TakesParams,
-			ID: "readEventGroups", Summary: "Read what became of an event in groups",
-			Params:  request.Reads(request.Param{Name: "brief", Form: "string enum=true|false default=false", Text: "`true`: without who has settled the event and when, which takes time to find."}),
+			ID: "readEventGroups", Summary: "Get an event's delivery status in each consumer group",
+			Params:  request.Reads(request.Param{Name: "brief", Form: "string enum=true|false default=false", Text: "If `true`, omit which worker settled the event and when, which is slow to look up."}),
 			Answers: []request.Given{{Status: 200, Form: "Handlings", Text: "The groups that the caller may see and that match the event."}},
 		},
 		{
 			Method: "POST", Path: pathGroup + "/lease", Handle: request.WithName(s.lease), May: MayWork, Traits: request.Writes | request.TakesParams,
-			ID: "leaseEvents", Summary: "Take events of a group",
-			More: "Order by key holds whatever happens: a later event comes only when the earlier ones are settled, or with them. An event with " +
-				"a schema that the program does not know goes back for a newer program; if there is no other, that is 409 `schema-unknown`.",
+			ID: "leaseEvents", Summary: "Lease events from a consumer group",
+			More: "Events with the same key are always delivered in order: a later event is delivered only after the earlier ones are settled, " +
+				"or together with them. An event whose schema version the worker does not support is released for a newer worker. If that " +
+				"leaves no events, the response is 409 `schema-unknown`.",
 			Params: []request.Param{
-				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "The same key gets the same events again, as long as the worker still has them. Without a key, events whose response could " +
-					"not be sent go back at once. A worker that stops sends its last key again without `wait`. On the same node, that ends the wait of the first request."},
+				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "A request with the same key returns the same events while the worker still holds the lease. Without a key, events are " +
+					"released immediately if the response cannot be sent. A worker that shuts down should resend its last key without `wait`, " +
+					"which cancels the earlier long poll if it reaches the same node."},
 				request.ParamSchemas,
 			},
 			Body:    "LeaseRequest",
@@ -26,106 +28,106 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "POST", Path: pathGroup + "/settle", Handle: request.WithName(s.settleWork), May: MayWork, Traits: request.Writes | request.EndsWork,
-			ID: "settleEvents", Summary: "Say what became of events of a group",
-			More:    "Each result counts by itself. To settle an event together with its answer, see `settles` of `POST /v1/append`.",
+			ID: "settleEvents", Summary: "Acknowledge, retry or park leased events",
+			More:    "Each result succeeds or fails independently. To acknowledge an event atomically with an append, use `settles` in `POST /v1/append`.",
 			Body:    "SettleRequest",
-			Answers: []request.Given{{Status: 200, Form: "Settled", Text: "Which results counted."}},
+			Answers: []request.Given{{Status: 200, Form: "Settled", Text: "The status of each result."}},
 		},
 		{
 			Method: "PUT", Path: pathGroup, Handle: request.WithName(s.defineGroup), May: request.MayDefineHere, Traits: request.Writes,
-			ID: "defineGroup", Summary: "Define a group, which hands events out to workers",
+			ID: "defineGroup", Summary: "Create or update a consumer group",
 			Body: "GroupDefinition",
 			Answers: []request.Given{
-				{Status: 201, Form: "Group", Text: "It is defined.", Headers: "Location"},
-				{Status: 200, Form: "Group", Text: "It was there. Its options, such as `lease`, are these now.", Headers: "Location"},
+				{Status: 201, Form: "Group", Text: "The group was created.", Headers: "Location"},
+				{Status: 200, Form: "Group", Text: "The group already existed and now has the given options, such as `lease`.", Headers: "Location"},
 			},
 		},
 		{
 			Method: "GET", Path: pathGroup, Handle: request.Rechecked(checkSees, s.readGroup), May: maySeeGroup, Traits: request.TakesParams,
-			ID: "readGroup", Summary: "A group and its state",
+			ID: "readGroup", Summary: "Get a consumer group and its state",
 			Params:  request.Reads(),
-			Answers: []request.Given{{Status: 200, Form: "Group", Text: "The group, as the answering node counts it."}},
+			Answers: []request.Given{{Status: 200, Form: "Group", Text: "The group, with counts computed by the responding node."}},
 		},
 		{
 			Method: "DELETE", Path: pathGroup, Handle: request.WithName(s.deleteGroup), May: MayControl, Traits: request.Writes,
-			ID: "deleteGroup", Summary: "Delete a group",
-			More:    "Nobody can settle its events any more.",
-			Answers: []request.Given{{Status: 204, Text: "It is gone."}},
+			ID: "deleteGroup", Summary: "Delete a consumer group",
+			More:    "Outstanding deliveries can no longer be acknowledged.",
+			Answers: []request.Given{{Status: 204, Text: "The group is deleted."}},
 		},
 		{
 			Method: "GET", Path: "/v1/groups", Handle: s.listGroups, May: mayListGroups, Traits: request.TakesParams,
-			ID: "listGroups", Summary: "All groups and their state",
-			More: "A page may have fewer than `limit` and `next`, because counting events takes time.",
+			ID: "listGroups", Summary: "List consumer groups and their state",
+			More: "Counting events takes time, so a page may have a `next` URL even if it has fewer than `limit` groups.",
 			Params: request.Reads(
-				request.Param{Name: "after", Form: "string", Text: "Only groups whose names come after this one. `next` sets it."},
-				request.Param{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Most groups on the page."},
+				request.Param{Name: "after", Form: "string", Text: "Return only groups whose names sort after this one. The `next` URL sets it."},
+				request.Param{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Maximum number of groups per page."},
 			),
 			Answers: []request.Given{{Status: 200, Form: "Groups", Text: "The groups that the caller may see."}},
 		},
 		{
 			Method: "POST", Path: pathPause, Handle: request.WithName(s.setPaused), May: MayControl, Traits: request.Writes,
-			ID: "pauseGroup", Summary: "Have a group hand nothing out",
-			More:     "Workers can still settle what they have.",
+			ID: "pauseGroup", Summary: "Pause a consumer group",
+			More:     "No more events are delivered. Workers can still settle the events that they have leased.",
 			Body:     "PauseGroupJson",
-			BodyText: "`{}`, or nothing.",
-			Answers:  []request.Given{{Status: 200, Form: "Group", Text: "The group as it is now."}},
+			BodyText: "`{}` or an empty body.",
+			Answers:  []request.Given{{Status: 200, Form: "Group", Text: "The updated group."}},
 		},
 		{
 			Method: "POST", Path: pathGroup + "/resume", Handle: request.WithName(s.setPaused), May: MayControl, Traits: request.Writes,
-			ID: "resumeGroup", Summary: "Have a paused group go on",
+			ID: "resumeGroup", Summary: "Resume a paused consumer group",
 			Body:     "ResumeGroupJson",
-			BodyText: "`{}`, or nothing.",
-			Answers:  []request.Given{{Status: 200, Form: "Group", Text: "The group as it is now."}},
+			BodyText: "`{}` or an empty body.",
+			Answers:  []request.Given{{Status: 200, Form: "Group", Text: "The updated group."}},
 		},
 		{
 			Method: "POST", Path: pathGroup + "/seek", Handle: request.WithName(s.seekGroup), May: MayControl, Traits: request.Writes,
-			ID: "seekGroup", Summary: "Have a group begin anew at another place",
-			More: "It hands nothing out until its workers have settled what they have, or their time is up. If that takes longer than 30s, " +
-				"nothing changes: 503 `timeout`. Nor does it if somebody else pauses, resumes or moves the group meanwhile: 409 " +
-				"`cluster-conflict`. What was parked is forgotten.",
+			ID: "seekGroup", Summary: "Move a consumer group to a position or time",
+			More: "Delivery pauses until all leases are settled or expired. If that takes more than 30s, the request fails with 503 `timeout`. " +
+				"If another client pauses, resumes or moves the group in the meantime, it fails with 409 `cluster-conflict`. In both cases the " +
+				"group is not moved. A successful seek clears the list of parked events.",
 			Body:    "GroupSeek",
-			Answers: []request.Given{{Status: 200, Form: "Group", Text: "The group as it is now."}},
+			Answers: []request.Given{{Status: 200, Form: "Group", Text: "The updated group."}},
 		},
 		{
 			Method: "GET", Path: pathGroup + "/delayed", Handle: request.Rechecked(CheckWork, s.listDelayed), May: MayWork, Traits: request.TakesParams,
-			ID: "listDelayed", Summary: "The events that were given back, and wait until a time",
+			ID: "listDelayed", Summary: "List events that are waiting for a delayed retry",
 			Params: request.Reads(
-				request.Param{Name: "after", Form: "time.Time", Text: "Only events that wait until later. `next` sets it."},
-				request.Param{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Most events on the page. Those that wait until the same time come together, also if they are more."},
+				request.Param{Name: "after", Form: "time.Time", Text: "Return only events that are due after this time. The `next` URL sets it."},
+				request.Param{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Maximum number of events per page. Events that are due at the same time stay on one page, even if that exceeds the limit."},
 			),
 			Answers: []request.Given{{Status: 200, Form: "DelayedEvents", Text: "The events."}},
 		},
 		{
 			Method: "GET", Path: pathParked, Handle: request.Rechecked(CheckWork, s.listParked), May: MayWork, Traits: request.TakesParams,
-			ID: "listParked", Summary: "The events that wait for a person",
+			ID: "listParked", Summary: "List parked (dead-lettered) events",
 			Params: request.Reads(
-				request.Param{Name: "after", Form: "Place", Text: "Only events after this position. `next` sets it."},
-				request.Param{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Most events on the page."},
-				request.Param{Name: "cause", Form: "string", Text: "Only events with this cause, as `GET /v1/attention` names it."},
+				request.Param{Name: "after", Form: "Place", Text: "Return only events after this position. The `next` URL sets it."},
+				request.Param{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Maximum number of events per page."},
+				request.Param{Name: "cause", Form: "string", Text: "Return only events with this cause, as reported by `GET /v1/attention`."},
 			),
 			Answers: []request.Given{{Status: 200, Form: "ParkedEvents", Text: "The events."}},
 		},
 		{
 			Method: "POST", Path: pathParked + "/retry", Handle: request.WithName(s.decideParked), May: MayControl, Traits: request.Writes,
-			ID: "retryParked", Summary: "Hand events out again that are parked, or wait until a time",
-			More: "A parked event whose key went on comes back outside of its order. An event that was given back and waits until a time is " +
-				"handed out at once, from cluster version 5 on.",
+			ID: "retryParked", Summary: "Redeliver parked or delayed events",
+			More: "A parked event is redelivered out of order if later events with its key have been processed. From cluster version 5, a " +
+				"delayed event becomes available immediately.",
 			Body:    "ParkedRequest",
-			Answers: []request.Given{{Status: 200, Form: "ParkedDecided", Text: "How many events it was."}},
+			Answers: []request.Given{{Status: 200, Form: "ParkedDecided", Text: "The number of events affected."}},
 		},
 		{
 			Method: "POST", Path: pathParked + "/drop", Handle: request.WithName(s.decideParked), May: MayControl, Traits: request.Writes,
-			ID: "dropParked", Summary: "Settle parked events as they are",
+			ID: "dropParked", Summary: "Drop parked events without processing them",
 			Body:    "ParkedRequest",
-			Answers: []request.Given{{Status: 200, Form: "ParkedDecided", Text: "How many events it was."}},
+			Answers: []request.Given{{Status: 200, Form: "ParkedDecided", Text: "The number of events affected."}},
 		},
 		{
 			Method: "POST", Path: "/v1/cluster/resume", Handle: s.resumeWork, May: request.MayAdminister, Traits: request.Writes,
-			ID: "resumeWork", Summary: "Let groups hand events out after a restore or a recovery",
-			More:     "Until then they are held, because a copy made to test a backup must not write to customers.",
+			ID: "resumeWork", Summary: "Resume consumer groups and timers after a restore or recovery",
+			More:     "They are suspended until this call, so that a cluster restored to test a backup causes no side effects such as messages to customers.",
 			Body:     "ResumeWorkJson",
-			BodyText: "`{}`, or nothing.",
-			Answers:  []request.Given{{Status: 204, Text: "They do, and timers fire."}},
+			BodyText: "`{}` or an empty body.",
+			Answers:  []request.Given{{Status: 204, Text: "Groups deliver events and timers fire again."}},
 		},
 	}
 }

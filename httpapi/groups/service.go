@@ -1,7 +1,7 @@
-// Package groups answers requests about groups: what hands out events to workers, and what became of each event. Appends may
-// settle events, too, and call it for that.
+// Package groups implements the HTTP routes for consumer groups: defining them, leasing events to workers, and settling
+// (acknowledging, retrying or parking) those events. Package appends uses it for appends that also acknowledge events.
 //
-// New returns its Service, and Routes says what it answers. Any number of goroutines may use it.
+// Package httpapi creates a Service with New and serves its Routes. A Service is safe for concurrent use.
 package groups
 
 import (
@@ -12,15 +12,14 @@ import (
 	"cairn/httpapi/request"
 )
 
-// LeaseQueue hands out events of groups to workers.
+// LeaseQueue leases the events of consumer groups to workers.
 type LeaseQueue interface {
-	// Lease returns events of a group for a worker. If there are none it waits for them, and returns nil
-	// after that time. After an error nobody knows whether the worker got some: a request with the same id
-	// gets them.
+	// Lease leases events from a group. If none are available, it blocks for up to wait and then returns nil. After an
+	// error, events may or may not have been leased; a request with the same ID returns any that were.
 	Lease(ctx context.Context, group string, want dispatch.Request, wait time.Duration) (*dispatch.Lease, error)
 }
 
-// Service answers requests about groups.
+// Service handles consumer group requests.
 type Service struct {
 	*request.Node
 	queue    LeaseQueue
@@ -28,5 +27,5 @@ type Service struct {
 	definers request.Definers
 }
 
-// New returns what answers requests about groups.
+// New returns a Service that leases events from queue.
 func New(n *request.Node, queue LeaseQueue) *Service { return &Service{Node: n, queue: queue} }

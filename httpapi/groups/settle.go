@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	maxIn     = 24 * time.Hour // longest pause that a worker can ask for
-	maxReason = 4_000          // bytes of a reason that are kept
+	maxIn     = 24 * time.Hour // longest retry delay or lease extension that a worker can request
+	maxReason = 4_000          // failure reasons are truncated to this many bytes
 )
 
-// settleWork is POST /v1/groups/{name}/settle.
+// settleWork handles POST /v1/groups/{name}/settle.
 func (s *Service) settleWork(x *request.Exchange, name string) error {
 	who, given := "", []givenResult(nil)
-	var fault error // of a result, which names the result itself
+	var fault error // error from decoding a result; kept separate because it already includes the field path
 	err := x.ReadObject(request.MaxBody, func(member string, d *event.Decoder) error {
 		switch member {
 		case "worker":
@@ -82,7 +82,8 @@ func (s *Service) settleWork(x *request.Exchange, name string) error {
 	return x.AnswerJSON(http.StatusOK, &answer)
 }
 
-// mayExtendBy returns an error if a worker names how much time it needs, and older nodes would not understand it.
+// mayExtendBy returns an error if a result extends a lease by an explicit duration and the cluster version does not
+// support that.
 func (s *Service) mayExtendBy(ctx context.Context, results []event.Result) error {
 	if !slices.ContainsFunc(results, func(r event.Result) bool { return r.Result == event.ResultExtend && r.In != nil }) {
 		return nil
@@ -90,7 +91,7 @@ func (s *Service) mayExtendBy(ctx context.Context, results []event.Result) error
 	return s.needsVersion(ctx, "extend with in needs", event.ClusterVersionRedelivered)
 }
 
-// givenResult is what became of an event, and why.
+// givenResult is a worker's result for one delivered event, with an optional failure reason.
 type givenResult struct {
 	result event.Result
 	reason string
@@ -139,26 +140,26 @@ func decodeResult(raw []byte) (givenResult, error) {
 	case reason != "" && !fails:
 		err = &event.InvalidError{Field: "reason", Reason: "is for the results retry and park"}
 	}
-	if r.Begun != nil && !*r.Begun && r.In == nil { // nothing has failed, so there is no pause
+	if r.Begun != nil && !*r.Begun && r.In == nil { // the worker never started on the event, so redeliver it without backoff
 		r.In = new(int64)
 	}
 	return givenResult{r, reason}, err
 }
 
-// HasFence returns when this node has applied the delivery with a fence. The error says that the log does
-// not have it.
+// HasFence waits until this node has applied the delivery with the given fencing token, which is a log position. It
+// returns an error if this log does not contain that position.
 func (s *Service) HasFence(ctx context.Context, fence uint64, log string) error {
 	err := s.CheckPositions(ctx, request.Position{N: fence, Log: log})
 	if err == nil {
 		err = s.CheckEnd(ctx, fence)
 	}
 	if p, ok := errors.AsType[*request.Problem](err); ok && (p.Code == api.CodeLogChanged || p.Code == api.CodeBeyondEnd) {
-		p.Detail = "the fence is not of this log, so ask for events again: " + p.Detail
+		p.Detail = "the fence does not belong to this log, so lease the events again: " + p.Detail
 	}
 	return err
 }
 
-// setResultKeys sets the keys of the events, and returns the events that have the reasons.
+// setResultKeys fills in each result's ordering key, and returns system events that record the failure reasons.
 func (s *Service) setResultKeys(g *group.Group, results []event.Result, given []givenResult) (failed []event.Event, err error) {
 	v := s.Reads.View(0).WithDeleted()
 	defer v.Close()
@@ -180,11 +181,11 @@ func (s *Service) setResultKeys(g *group.Group, results []event.Result, given []
 	return failed, nil
 }
 
-// settleResults has the results decided, and returns which of them counted.
+// settleResults commits a worker's results and returns the status of each.
 func (s *Service) settleResults(ctx context.Context, g *group.Group, worker string, results []event.Result, failed []event.Event) ([]event.SettleStatus, error) {
 	if s.Machine.ClusterVersion() < event.ClusterVersionRedelivered {
 		for i := range results {
-			results[i].Begun = nil // older nodes don't know it
+			results[i].Begun = nil // older nodes do not support this field
 		}
 	}
 	c, err := event.SystemCommand(event.StreamGroupPrefix+g.Name, event.TypeSettled, event.Settled{Begin: g.Begin, Worker: worker, Results: results})
@@ -202,21 +203,21 @@ func (s *Service) settleResults(ctx context.Context, g *group.Group, worker stri
 	return o.Settled(), err
 }
 
-// returnEvents has events handed out to others that did not reach their worker. Otherwise they would wait until
-// the lease ends.
+// returnEvents releases leased events that did not reach their worker, so that they are redelivered without waiting for
+// the lease to expire.
 func (s *Service) returnEvents(ctx context.Context, g *group.Group, results []event.Result) {
 	if len(results) == 0 {
 		return
 	}
-	ctx = access.With(context.WithoutCancel(ctx), access.Anybody) // the node does it by itself, also if the caller's token has ended
+	ctx = access.With(context.WithoutCancel(ctx), access.Anybody) // act as the server, because the caller's token may no longer be valid
 	ctx, cancel := context.WithTimeout(ctx, request.AppendTimeout)
 	defer cancel()
 	if _, err := s.settleResults(ctx, g, "", results, nil); err != nil {
-		s.Logger.Debug("giving events back", "group", g.Name, "error", err)
+		s.Logger.Debug("could not release leased events", "group", g.Name, "error", err)
 	}
 }
 
-// settleCode returns the code of a result that did not count, or "".
+// settleCode returns the problem code for a rejected result, or "" for an accepted one.
 func settleCode(status event.SettleStatus) request.Code {
 	switch status {
 	case event.SettleOK:
@@ -227,7 +228,7 @@ func settleCode(status event.SettleStatus) request.Code {
 	return api.CodeLeaseLost
 }
 
-// SetSettledKeys sets the keys of the events that an append settles.
+// SetSettledKeys fills in the ordering key of each consumer group delivery that a acknowledges.
 func (s *Service) SetSettledKeys(ctx context.Context, a *event.Append, log string) error {
 	if err := s.CheckInForce(ctx); err != nil {
 		return err
@@ -241,7 +242,7 @@ func (s *Service) SetSettledKeys(ctx context.Context, a *event.Append, log strin
 		settles := &a.Settles[i]
 		g := s.Machine.Groups().Find(settles.Group)
 		if g == nil {
-			continue // it was deleted, or there is none; a repeated append is accepted all the same
+			continue // the group does not exist, but a retry of an earlier append must still succeed
 		}
 		e, err := v.Event(settles.Position)
 		if err != nil {
@@ -252,7 +253,7 @@ func (s *Service) SetSettledKeys(ctx context.Context, a *event.Append, log strin
 	return nil
 }
 
-// lastFence returns the highest fence of the events that an append settles.
+// lastFence returns the highest fencing token among the deliveries that a acknowledges.
 func lastFence(a *event.Append) (last uint64) {
 	for _, settles := range a.Settles {
 		last = max(last, settles.Fence)
@@ -260,16 +261,17 @@ func lastFence(a *event.Append) (last uint64) {
 	return last
 }
 
-// HasSettledKeys reports whether the keys of the events that an append settles could be set without waiting. Only
-// then it is proposed with other appends.
+// HasSettledKeys calls SetSettledKeys if that needs no waiting, and reports whether it succeeded. Only then can the
+// append be batched with others.
 func (s *Service) HasSettledKeys(x *request.Exchange, a *event.Append) bool {
 	if len(a.Settles) == 0 {
 		return true
 	}
-	return lastFence(a) <= s.Applied() && s.SetSettledKeys(x.Request.Context(), a, x.Log) == nil // otherwise it is proposed alone, and fails
+	return lastFence(a) <= s.Applied() && s.SetSettledKeys(x.Request.Context(), a, x.Log) == nil // on error the append is proposed on its own, which reports the error
 }
 
-// SettleProblem returns the problem of an append that settles what is not open.
+// SettleProblem returns the problem for an append that tried to acknowledge a delivery which is already settled or
+// whose lease was lost.
 func (s *Service) SettleProblem(ctx context.Context, a *event.Append, o *event.Outcome) *request.Problem {
 	for i, status := range o.Settled() {
 		code := settleCode(status)
@@ -278,12 +280,12 @@ func (s *Service) SettleProblem(ctx context.Context, a *event.Append, o *event.O
 		}
 		settles := &a.Settles[i]
 		var missing *request.Problem
-		why := "was handed out again, or taken back, since the delivery with fence %d: nothing was written, leave the event to its new worker"
+		why := "was redelivered or released since the delivery with fence %d: nothing was written, leave the event to its new worker"
 		switch _, err := s.Named(ctx, settles.Group); {
 		case errors.As(err, &missing) && missing.Code == api.CodeNotFound:
 			return request.Problemf(api.CodeNotFound, "settles[%d]: there is no group %q", i, request.Clip(settles.Group)).Text("group", settles.Group)
 		case code == api.CodeAlreadySettled:
-			why = "is settled already, and can't be by the delivery with fence %d: nothing was written"
+			why = "is settled already, so the delivery with fence %d cannot settle it: nothing was written"
 		}
 		return request.Problemf(code, "event %d of group %s "+why, settles.Position, settles.Group, settles.Fence).Text("group", settles.Group).Number("position", settles.Position)
 	}

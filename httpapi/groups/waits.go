@@ -8,40 +8,43 @@ import (
 	"time"
 )
 
-// A worker that stops breaks off its request for events, and sends the same idempotency key once more without a wait. So it gets
-// what was handed out, and gives that back. But the node may notice only later that the first request is over, and that
-// request may even arrive second. If it still took events, nobody would handle them until their lease ends.
+// A worker that shuts down aborts its long poll and repeats the request with the same idempotency key and no wait. That
+// returns any events that were leased to it, which it then releases. However, the node may notice the abort late, and
+// the long poll may even arrive after the repeat. If the long poll then leased events, they would be stuck until the
+// lease expired. The repeat therefore cancels long polls with the same key.
 //
-// A node knows only its own requests. Clients send both to the leader; a load balancer may not.
+// This works only if both requests reach the same node. Clients send both to the leader, but a load balancer may not.
 
-// errWithdrawn says that the worker no longer waits for the response.
+// errWithdrawn is the cancellation cause of a long poll that its worker has abandoned.
 var errWithdrawn = errors.New("a later request has the same idempotency key")
 
 const (
-	// keptKeys is how many keys of requests without a wait are remembered at least.
+	// keptKeys is the minimum number of idempotency keys of recent non-blocking lease requests that are remembered.
 	keptKeys = 4096
-	// overtakenPause is how long a request with such a key takes no events. If its worker has left, the node notices it by then.
+	// overtakenPause delays a long poll whose idempotency key was already seen in a non-blocking request. The delay
+	// gives the node time to notice if the worker has disconnected.
 	overtakenPause = time.Second
 )
 
-// waitKey identifies the requests with one idempotency key.
+// waitKey identifies lease requests by consumer group and idempotency key.
 type waitKey struct{ group, id string }
 
-// waiting is a request that waits for events.
+// waiting is a lease request that is long-polling for events.
 type waiting struct {
 	key   waitKey
 	stop  context.CancelCauseFunc
-	ended chan struct{} // closed when it takes no more events
+	ended chan struct{} // closed once the request can no longer lease events
 }
 
-// waits has the requests with an idempotency key that wait for events on this node. Its zero value has none.
+// waits tracks this node's long-polling lease requests by idempotency key. The zero value is ready to use.
 type waits struct {
 	mu        sync.Mutex
 	open      map[waitKey][]*waiting
-	withdrawn [2]map[waitKey]bool // keys of recent requests without a wait for which none was waiting; [0] has the newer ones
+	withdrawn [2]map[waitKey]bool // keys of recent non-blocking requests that found no long poll to cancel; [0] is the newer set
 }
 
-// begin notes a request that waits, and reports whether one without a wait may have overtaken it. The caller calls end.
+// begin registers a long poll and reports whether a non-blocking request with the same key arrived first. The caller
+// must call end.
 func (w *waits) begin(key waitKey, stop context.CancelCauseFunc) (r *waiting, overtaken bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -56,7 +59,7 @@ func (w *waits) begin(key waitKey, stop context.CancelCauseFunc) (r *waiting, ov
 	return r, overtaken
 }
 
-// end notes that a request takes no more events.
+// end unregisters a long poll that can no longer lease events.
 func (w *waits) end(r *waiting) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -67,7 +70,7 @@ func (w *waits) end(r *waiting) {
 	}
 }
 
-// withdraw ends the wait of the requests with a key, and returns when they take no more events, or when ctx ends.
+// withdraw cancels the long polls with the given key and waits until they have stopped or ctx is done.
 func (w *waits) withdraw(ctx context.Context, key waitKey) {
 	w.mu.Lock()
 	open := slices.Clone(w.open[key])
