@@ -1,5 +1,6 @@
-// Package listener wraps the listener of the HTTP API. It limits the open connections, closes those of machines that
-// are gone, and tells clients that use no TLS what to do. Any number of goroutines may use its listeners.
+// Package listener wraps the HTTP API's net.Listener. It limits open connections, closes connections to unreachable
+// hosts, and returns a helpful error to clients that send plain HTTP to a TLS port. Its listeners are safe for
+// concurrent use.
 package listener
 
 import (
@@ -10,18 +11,17 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// limitedListener limits how many connections are open. Further ones wait in the queue of the
-// operating system until another is closed. A new connection also waits until everything that can
-// run has run, so that a thousand programs that start together don't delay the appends of others.
+// limitedListener limits the number of open connections. Excess connections wait in the kernel's accept queue. Accept
+// also yields to the scheduler, so that a burst of new connections does not delay appends on existing ones.
 type limitedListener struct {
 	net.Listener
-	slots  chan struct{} // has a token for each open connection
+	slots  chan struct{} // semaphore with one element per open connection
 	open   prometheus.Gauge
 	closed chan struct{}
 	once   sync.Once
 }
 
-// Limit returns l with room for so many connections. The gauge counts those that are open.
+// Limit wraps l so that no more than most connections are open at a time. The gauge tracks their number.
 func Limit(l net.Listener, most int, open prometheus.Gauge) net.Listener {
 	return &limitedListener{Listener: l, slots: make(chan struct{}, most), open: open, closed: make(chan struct{})}
 }
@@ -32,7 +32,7 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 	case <-l.closed:
 		return nil, net.ErrClosed
 	}
-	runtime.Gosched() // lets everything run that can
+	runtime.Gosched() // let existing requests run before accepting another connection
 	c, err := l.Listener.Accept()
 	if err != nil {
 		<-l.slots
@@ -48,7 +48,7 @@ func (l *limitedListener) Close() error {
 	return l.Listener.Close()
 }
 
-// limitedConn makes room for another connection when it is closed.
+// limitedConn releases its slot in the listener when it is closed.
 type limitedConn struct {
 	net.Conn
 	l    *limitedListener
@@ -63,10 +63,10 @@ func (c *limitedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// CloseWrite lets the server end its response before it closes the connection, if the client has
-// sent more than the server read.
+// CloseWrite half-closes the connection. net/http uses it so that the client still receives the response when request
+// data is left unread.
 func (c *limitedConn) CloseWrite() error {
-	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok { // TCP and Unix sockets have it
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok { // implemented by TCP and Unix connections
 		return half.CloseWrite()
 	}
 	return nil

@@ -7,12 +7,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// silence is how long a client's machine may acknowledge nothing that was sent to it. Without this
-// limit the connection of a machine that was unplugged would stay open for a quarter of an hour,
-// because heartbeats fit into the buffers of the operating system.
+// silence is how long sent data may remain unacknowledged before the connection is closed. Without this limit, a
+// connection to an unplugged host would stay open for about 15 minutes, because heartbeats fit in the kernel's send
+// buffer.
 const silence = time.Minute
 
-// endSilent tells the operating system to close the connection after silence.
+// endSilent sets TCP_USER_TIMEOUT so that the kernel closes c if the peer stops acknowledging data.
 func endSilent(c net.Conn) {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {

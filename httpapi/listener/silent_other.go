@@ -4,5 +4,5 @@ package listener
 
 import "net"
 
-// endSilent leaves it to the operating system when a connection is dead.
+// endSilent is a no-op on this platform, which uses the operating system's default timeout for dead connections.
 func endSilent(net.Conn) {}

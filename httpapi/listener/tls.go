@@ -10,10 +10,10 @@ import (
 	"cairn/httpapi/request"
 )
 
-// ExpectTLS returns l for a server that speaks TLS. A client that speaks plain HTTP is told to use https://.
+// ExpectTLS wraps l for a TLS server. A client that sends plain HTTP gets an error that tells it to use https://.
 func ExpectTLS(l net.Listener) net.Listener { return secureListener{l} }
 
-// secureListener listens for TLS connections. It answers clients that use HTTP without TLS.
+// secureListener accepts connections that reject plain HTTP with an explanatory response.
 type secureListener struct{ net.Listener }
 
 func (l secureListener) Accept() (net.Conn, error) {
@@ -24,17 +24,17 @@ func (l secureListener) Accept() (net.Conn, error) {
 	return &secureConn{Conn: c}, nil
 }
 
-// secureConn checks the first byte that arrives. Only one goroutine reads from it.
+// secureConn detects plain HTTP from the first byte received. Only one goroutine may read from it.
 type secureConn struct {
 	net.Conn
 	begun bool
 }
 
-// speaksTLS is the response to a client without TLS. It has no code of Cairn, so that clients don't
-// take it for the response of a node, and try another node that has no TLS yet.
+// speaksTLS is the response body for a plain HTTP client. It deliberately has no Cairn problem code, so clients treat
+// it as a transport failure and try another node, which may not have switched to TLS yet.
 const speaksTLS = `{"type":"about:blank","title":"Bad Request","status":400,"detail":"this is an HTTPS port: write https:// in the address"}` + "\n"
 
-var errPlain = errors.New("it speaks HTTP without TLS")
+var errPlain = errors.New("client sent plain HTTP to a TLS port")
 
 func (c *secureConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
@@ -49,10 +49,10 @@ func (c *secureConn) Read(b []byte) (int, error) {
 	return 0, errPlain
 }
 
-// refuse sends speaksTLS and then reads what the client still sends. If a connection with unread
-// bytes were closed, the client might not get the response.
+// refuse sends a 400 response and drains the request. Closing a connection with unread data could make the client lose
+// the response.
 func (c *secureConn) refuse() {
-	_ = c.SetDeadline(time.Now().Add(10 * time.Second)) // the same as for a handshake
+	_ = c.SetDeadline(time.Now().Add(10 * time.Second)) // same as the TLS handshake timeout
 	_, _ = fmt.Fprintf(c.Conn, "HTTP/1.1 400 Bad Request\r\nContent-Type: %s\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s", request.MediaProblem[0], len(speaksTLS), speaksTLS)
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		_ = half.CloseWrite()
