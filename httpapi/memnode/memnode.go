@@ -1,7 +1,6 @@
-// Package memnode is a node in memory for tests of the HTTP API and its clients: the real state
-// machine, on a file system in memory. What is proposed is applied at once, without Raft, as on the
-// leader of a cluster of one node. Package httpapi serves it; tests embed a Node to delay it or to make
-// it fail.
+// Package memnode provides an in-memory node for tests of the HTTP API and its clients. It runs the real state machine
+// on an in-memory file system. Proposals are applied immediately without Raft, as if on the leader of a single-node
+// cluster. Package httpapi serves it, and tests embed a Node to inject delays and failures.
 package memnode
 
 import (
@@ -35,36 +34,36 @@ import (
 	"cairn/snapshot"
 )
 
-// ID is the id of the node, and Server that of its server.
+// ID is the node ID, and Server is its Raft server ID.
 const (
 	ID     = "node-1"
 	Server = "node-1~5f3a01bc"
 )
 
-// Node is a node in memory. Any number of goroutines may use it.
+// Node is an in-memory node. It is safe for concurrent use.
 type Node struct {
 	Machine   *fsm.Machine
 	Snapshots *snapshot.Store
 
-	Now     func() int64 // time of appends, in nanoseconds; set before the first one
-	Applied func()       // called after each entry; set before the first one
+	Now     func() int64 // clock for event timestamps, in Unix nanoseconds; set it before the first append
+	Applied func()       // called after each entry is applied; set it before the first append
 
-	Paused atomic.Bool // projections and schemas are not put in force
+	Paused atomic.Bool // while set, new projections and schemas are not activated
 
 	operator *access.Operator
 	key      ed25519.PrivateKey
 
 	mu    sync.Mutex // held while an entry is applied
-	index uint64     // of the last one, under mu
+	index uint64     // Raft index of the last applied entry; guarded by mu
 
-	dispatching sync.Mutex // held while events of a group are handed out
+	dispatching sync.Mutex // held while consumer group events are being leased
 
 	ending   chan struct{}
 	end      sync.Once
 	enforces sync.WaitGroup
 }
 
-// Open makes a node whose log is not born yet.
+// Open creates a node with an uninitialized log. Call GiveBirth to initialize it.
 func Open(fs vfs.FS) (*Node, error) {
 	if err := errors.Join(snapshot.MakeDir(fs, "logs", 0o755), snapshot.CreateImages(fs, "logs/main")); err != nil {
 		return nil, err
@@ -72,7 +71,7 @@ func Open(fs vfs.FS) (*Node, error) {
 	return reopen(fs)
 }
 
-// reopen opens the node that fs has.
+// reopen opens a node from the existing data in fs.
 func reopen(fs vfs.FS) (*Node, error) {
 	images, err := snapshot.OpenImages(fs, "logs/main", "raft/snapshots")
 	if err != nil {
@@ -104,8 +103,8 @@ func reopen(fs vfs.FS) (*Node, error) {
 	return n, err
 }
 
-// Restored returns a node with a new log that continues the log of n after a position, as a restored
-// backup does. n must have only appended events up to there.
+// Restored simulates restoring a backup: it returns a node whose new log continues n's log after position. Up to that
+// position, n must have only appended events.
 func (n *Node) Restored(logID string, position uint64) (*Node, error) {
 	fs, from := vfs.NewMem(), n.Machine.LogID()
 	next, err := Open(fs)
@@ -115,26 +114,26 @@ func (n *Node) Restored(logID string, position uint64) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	next.Paused.Store(true) // the log says what went live
+	next.Paused.Store(true) // the copied events already record which projections were activated
 	last := next.Add(n.All()[1:position]...)
 	err = next.Machine.Recover(&raft.Log{Index: next.index + 1, Term: 1}, n.Now(), event.LogRestored{LogID: logID, From: from, Position: last})
 	if err = errors.Join(err, next.Close()); err != nil {
 		return nil, err
 	}
-	return reopen(fs) // which finds out what the log continues
+	return reopen(fs) // reopening loads the new log's ancestry
 }
 
-// Close ends the node. It waits for views that are still open.
+// Close shuts down the node. It waits for open views to be closed.
 func (n *Node) Close() error {
 	n.end.Do(func() { close(n.ending) })
 	n.enforces.Wait()
 	return n.Machine.Close()
 }
 
-// GiveBirth begins the log.
+// GiveBirth initializes the log by appending the log-created event.
 func (n *Node) GiveBirth(logID string) error { return n.GiveBirthAt(logID, event.ClusterVersionNewest) }
 
-// GiveBirthAt begins the log under an older cluster version.
+// GiveBirthAt initializes the log with the given cluster version.
 func (n *Node) GiveBirthAt(logID string, version uint32) error {
 	c, err := event.SystemCommand(event.StreamLog, event.TypeLogCreated,
 		event.LogCreated{LogID: logID, SegmentSize: 64 << 20, ClusterVersion: version})
@@ -144,7 +143,7 @@ func (n *Node) GiveBirthAt(logID string, version uint32) error {
 	return err
 }
 
-// Apply applies commands as one entry and returns what was decided about each.
+// Apply applies commands as one Raft entry and returns their outcomes.
 func (n *Node) Apply(at int64, commands ...event.Command) ([]event.Outcome, error) {
 	encoded := make([][]byte, len(commands))
 	for i := range commands {
@@ -163,8 +162,8 @@ func (n *Node) Apply(at int64, commands ...event.Command) ([]event.Outcome, erro
 	return nil, cluster.ErrClosed
 }
 
-// Add appends events, one entry each, and returns the last position. An event without a time gets that of
-// Now. What the leader would refuse is appended too.
+// Add appends each event in its own entry and returns the last position. Timestamps default to n.Now. Add bypasses the
+// leader's validation.
 func (n *Node) Add(events ...event.Event) uint64 {
 	for _, e := range events {
 		if e.Time == 0 {
@@ -212,7 +211,7 @@ func (n *Node) All() (events []event.Event) {
 	return events
 }
 
-// Propose has an append decided.
+// Propose validates and applies one append.
 func (n *Node) Propose(ctx context.Context, a *event.Append) (event.Outcome, error) {
 	outcomes, err := n.ProposeAll(ctx, []*event.Append{a}, event.KindAppend)
 	if err != nil {
@@ -221,13 +220,13 @@ func (n *Node) Propose(ctx context.Context, a *event.Append) (event.Outcome, err
 	return outcomes[0], nil
 }
 
-// ProposeAll has several appends decided, in one entry.
+// ProposeAll validates several appends and applies them in one entry.
 func (n *Node) ProposeAll(ctx context.Context, appends []*event.Append, link event.CommandKind) ([]event.Outcome, error) {
 	outcomes := make([]event.Outcome, len(appends))
 	var commands []event.Command
 	var places []int
 	for i, a := range appends {
-		if link == event.KindDependent && i > len(commands) { // one before it was refused
+		if link == event.KindDependent && i > len(commands) { // an earlier append in the batch was rejected
 			outcomes[i].Code = event.NotAttempted
 			continue
 		}
@@ -258,7 +257,7 @@ func (n *Node) ProposeAll(ctx context.Context, appends []*event.Append, link eve
 	return outcomes, err
 }
 
-// ProposeSystem has a command of a '$' stream decided, and what it defines put in force soon.
+// ProposeSystem applies a system command, and activates any projection or schema that it defines in the background.
 func (n *Node) ProposeSystem(_ context.Context, c event.Command) (event.Outcome, error) {
 	outcomes, err := n.Apply(n.Now(), c)
 	if err != nil {
@@ -268,10 +267,11 @@ func (n *Node) ProposeSystem(_ context.Context, c event.Command) (event.Outcome,
 	return outcomes[0], nil
 }
 
-// dispatchEvery is how often Lease looks again, because Now may be any clock.
+// dispatchEvery is the polling interval of Lease. Lease cannot use timers for lease expiry, because Now may be a fake
+// clock.
 const dispatchEvery = 5 * time.Millisecond
 
-// Lease hands out events of a group, as the leader does.
+// Lease leases events from a consumer group, as the leader does.
 func (n *Node) Lease(ctx context.Context, name string, want dispatch.Request, wait time.Duration) (*dispatch.Lease, error) {
 	if want.ID == "" {
 		want.ID = event.NewID()
@@ -312,7 +312,7 @@ func (n *Node) FireTimers() error {
 	return err
 }
 
-// Enforce puts projections and schemas in force. It returns when there is nothing more to build.
+// Enforce activates pending projections and schemas. It returns when nothing is left to build.
 func (n *Node) Enforce() {
 	for n.enforceBuilt() {
 		select {
@@ -323,11 +323,12 @@ func (n *Node) Enforce() {
 	}
 }
 
-// enforceBuilt puts in force what is built, and reports whether something is not.
+// enforceBuilt activates the projections and schemas that have finished building, and reports whether any may still be
+// pending.
 func (n *Node) enforceBuilt() (more bool) {
 	propose := func(c event.Command, err error) {
 		if err == nil {
-			_, _ = n.Apply(n.Now(), c) // another goroutine may have been faster
+			_, _ = n.Apply(n.Now(), c) // another goroutine may already have applied the same command
 		}
 	}
 	isBuilt := func(g *projection.Generation) bool { f := n.Machine.Folded(g.ID); return f.Position >= f.Head }
@@ -357,7 +358,7 @@ func (n *Node) enforceBuilt() (more bool) {
 	return more
 }
 
-// The node leads a cluster of itself.
+// The following methods behave like the leader of a healthy single-node cluster.
 
 func (n *Node) Chains() bool                    { return true }
 func (n *Node) LogTime() int64                  { return n.Now() }
@@ -399,10 +400,10 @@ func (n *Node) Snapshot(context.Context) error {
 	return sink.Close()
 }
 
-// Operator returns who holds the cluster's secret.
+// Operator returns the signer and verifier of operator tokens for the test cluster secret.
 func (n *Node) Operator() (*access.Operator, error) { return n.operator, nil }
 
-// Head returns the signed head of the tree over the first size events, 0 = all.
+// Head returns the signed head of the Merkle tree over the first size events, or over all events if size is 0.
 func (n *Node) Head(_ context.Context, size uint64) ([]byte, error) {
 	v := n.Machine.View(0)
 	defer v.Close()
@@ -417,14 +418,14 @@ func (n *Node) Head(_ context.Context, size uint64) ([]byte, error) {
 	return []byte(signed), err
 }
 
-// Keys returns the key of the node.
+// Keys returns the node's public signing key.
 func (n *Node) Keys(context.Context) (api.Keys, error) {
 	log := n.Machine.LogID()
 	key, err := proof.VerifierKey(log, n.key.Public().(ed25519.PublicKey))
 	return api.Keys{Log: log, Origin: proof.Origin(log), Keys: []api.NodeKey{{Node: ID, Server: Server, Key: key}}}, err
 }
 
-// Attest signs a text.
+// Attest signs text with the node's key.
 func (n *Node) Attest(text string) (string, error) {
 	signer, err := proof.NewSigner(n.Machine.LogID(), n.key)
 	if err != nil {
@@ -434,11 +435,11 @@ func (n *Node) Attest(text string) (string, error) {
 	return string(signed), err
 }
 
-// Progress returns that erased payloads are hidden, and still in the files.
+// Progress reports erased payloads as hidden from readers but not yet removed from the files.
 func (n *Node) Progress(position uint64) api.ErasureNode {
 	_, applied := n.Machine.Applied()
 	return api.ErasureNode{Node: ID, Hidden: applied >= position}
 }
 
-// Others returns no other node.
+// Others returns nil, because there are no other nodes.
 func (n *Node) Others(context.Context, string) []api.ErasureNode { return nil }
