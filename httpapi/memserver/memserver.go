@@ -1,5 +1,5 @@
-// Package memserver serves a node in memory with the real HTTP API, for tests of clients and commands.
-// A test can replace single routes to let the node fail or behave like an older program.
+// Package memserver serves an in-memory node through the real HTTP API, for tests of clients and commands. A test can
+// replace individual routes to simulate failures or an older release.
 package memserver
 
 import (
@@ -26,8 +26,8 @@ const LogID = "0192f0c1-0000-7000-8000-000000000001"
 // time 2026-01-02T03:04:00Z plus n seconds.
 type Server struct {
 	*memnode.Node
-	URL string       // "" = it does not listen
-	API http.Handler // without the replaced routes
+	URL string       // empty if the server is not listening
+	API http.Handler // the real API, bypassing handlers installed with Replace
 
 	t        testing.TB
 	change   func(*httpapi.Options)
@@ -37,7 +37,7 @@ type Server struct {
 	requests []string
 }
 
-// New starts a server that ends with the test. change may adjust its options; nil = none.
+// New starts a server that is closed when the test ends. If change is not nil, it may adjust the options.
 func New(t testing.TB, change func(*httpapi.Options)) *Server {
 	t.Helper()
 	s := Open(t, change)
@@ -54,7 +54,7 @@ func New(t testing.TB, change func(*httpapi.Options)) *Server {
 	return s
 }
 
-// Open is New without a socket, for tests that serve the server themselves.
+// Open is like New but does not listen, for tests that serve the handler themselves.
 func Open(t testing.TB, change func(*httpapi.Options)) *Server {
 	t.Helper()
 	s := &Server{t: t, change: change, replaced: http.NewServeMux()}
@@ -69,7 +69,7 @@ func Open(t testing.TB, change func(*httpapi.Options)) *Server {
 	return s
 }
 
-// use has the server serve a node, until the test ends.
+// use switches the server to node, which is closed when the test ends.
 func (s *Server) use(node *memnode.Node) {
 	s.t.Helper()
 	start := time.Date(2026, 1, 2, 3, 4, 0, 0, time.UTC)
@@ -80,7 +80,7 @@ func (s *Server) use(node *memnode.Node) {
 	o := httpapi.Options{
 		RequestOptions: httpapi.RequestOptions{
 			NodeID: memnode.ID, Machine: node.Machine, Cluster: node, Operator: node.Operator, Logger: slog.New(slog.DiscardHandler),
-			Now: func() int64 { return node.Now() }, // a test may replace it
+			Now: func() int64 { return node.Now() }, // indirect, because a test may replace node.Now
 		},
 		Snapshots: node.Snapshots, Signer: node, Eraser: node, LeaseQueue: node,
 	}
@@ -106,8 +106,8 @@ func (s *Server) use(node *memnode.Node) {
 	})
 }
 
-// Restore gives the server a new log, which continues the present one after a position, as a restored
-// backup does. Event streams of the old log end.
+// Restore simulates restoring a backup: it switches to a new log that continues the current one after position.
+// Subscriptions to the old log are closed.
 func (s *Server) Restore(logID string, position uint64) {
 	old := s.API.(*httpapi.Server)
 	node, err := s.Node.Restored(logID, position)
@@ -120,7 +120,7 @@ func (s *Server) Restore(logID string, position uint64) {
 	}
 }
 
-// Replace has handler respond to the requests that match a pattern of http.ServeMux.
+// Replace routes requests that match an http.ServeMux pattern to handler instead of the real API.
 func (s *Server) Replace(pattern string, handler http.HandlerFunc) {
 	s.replaced.HandleFunc(pattern, handler)
 }
@@ -131,7 +131,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	api := s.API
 	s.mu.Unlock()
 	if _, pattern := s.replaced.Handler(r); pattern != "" {
-		// So the handler of the next request sees what this one has changed, also after a connection that broke.
+		// Taking the lock makes this handler's writes visible to the next request's handler, even after a broken
+		// connection.
 		defer func() {
 			s.mu.Lock()
 			defer s.mu.Unlock()
