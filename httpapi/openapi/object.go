@@ -12,13 +12,13 @@ import (
 // Object is a JSON object with its members in order.
 type Object []Member
 
-// Member is a member of an Object.
+// Member is one name and value in an Object.
 type Member struct {
 	Name  string
 	Value any
 }
 
-// MarshalJSONTo writes the object.
+// MarshalJSONTo encodes the object with its members in order.
 func (o Object) MarshalJSONTo(enc *jsontext.Encoder) error {
 	if err := enc.WriteToken(jsontext.BeginObject); err != nil {
 		return err
@@ -42,7 +42,7 @@ func (o *Object) Add(name string, value any) {
 	*o = append(*o, Member{name, value})
 }
 
-// Sort puts the members in the order of their names.
+// Sort sorts the members by name.
 func (o Object) Sort() {
 	slices.SortFunc(o, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
 }

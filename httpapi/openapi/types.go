@@ -1,18 +1,21 @@
-// Package openapi makes schemas of Go types. It reads their sources, because comments are the descriptions: the first
-// paragraph of each, without the name of a type and "is". What else has to be known stands in rules, in a tag `api:"…"` or after a
-// type's comment in a line //api:…
+// Package openapi generates OpenAPI schemas from Go types. It parses source files, because the first paragraph of each
+// comment becomes the description, without a leading "TypeName is". Additional rules come from an `api:"…"` struct tag,
+// or from an api: directive after a type's comment:
 //
-//	min=1 max=256       of a number, of the length of a text, or of a list
-//	enum=hold|skip      also pattern=, example=, default= and format=
-//	StreamName          the type that the document has, where Go's says less
-//	inline              its members stand here, instead of a reference
-//	required, optional  where omitzero says something else
-//	oneOf, anyOf        a struct's fields are the forms that there are
-//	open, open=true     nothing is said of other members; there may be some
+//	min=1 max=256       bounds of a number, a string's length or a list's length
+//	enum=hold|skip      allowed values; also pattern=, example=, default= and format=
+//	StreamName          a named schema to use instead of the less specific Go type
+//	inline              embed the schema instead of referring to it
+//	required, optional  override what omitzero implies
+//	oneOf, anyOf        the struct's fields are the alternatives
+//	open, open=true     omit additionalProperties, or set it to true
 //	small               a number without a format
-//	-, -next            not described: the field, or a member of an embedded struct
+//	-, -next            omit the field, or the named field of an embedded struct
 //
-// No program contains this package: a test writes httpapi/openapi.json with it. It panics at what it can't describe.
+// The package is not linked into any binary: a test uses it to write httpapi/openapi.json. It panics on unsupported
+// types.
+//
+// api:…
 package openapi
 
 import (
@@ -32,18 +35,19 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Types are the types of some packages, by name, and by name with the package. Of several with one name, the last one counts.
+// Types maps both plain and package-qualified type names to their declarations. If plain names collide, the last one
+// read wins.
 type Types map[string]declared
 
 type declared struct {
-	name  string // in the document
+	name  string // schema name in the OpenAPI document
 	of    ast.Expr
 	text  string
 	rules rules
-	form  bool // it is only there to describe the API
+	form  bool // the type exists only to document the API
 }
 
-// Read reads the types in the files that the patterns match.
+// Read parses the type declarations in the files that match the glob patterns.
 func Read(patterns ...string) Types {
 	all := Types{}
 	for _, pattern := range patterns {
@@ -74,7 +78,7 @@ func (all Types) add(pkg string, form bool, s *ast.TypeSpec, doc *ast.CommentGro
 	if rest, ok := strings.CutPrefix(d.text, d.name+" is "); ok {
 		d.text = strings.ToUpper(rest[:1]) + rest[1:]
 	} else if strings.HasPrefix(d.text, d.name+" ") && !form {
-		d.text = "" // for readers of Go
+		d.text = "" // the comment is ordinary godoc, not an API description
 	}
 	if doc != nil {
 		for _, c := range doc.List {
@@ -102,7 +106,7 @@ func text(c *ast.CommentGroup) string {
 	return strings.Join(strings.Fields(first), " ")
 }
 
-// Schema describes a type that others refer to.
+// Schema returns the component schema of the named type.
 func (all Types) Schema(name string) Object {
 	d := all.find(name)
 	return all.of(d.of, d.text, d.rules)
@@ -116,7 +120,8 @@ func (all Types) find(name string) declared {
 	return d
 }
 
-// Of describes a Go type with rules, such as "[]string max=10", or one of several: "Deletion|DeletionPlan".
+// Of returns the schema for a Go type with rules, such as "[]string max=10", or for alternatives, such as
+// "Deletion|DeletionPlan".
 func (all Types) Of(form string) (o Object) {
 	if one, others, ok := strings.Cut(form, "|"); ok && !strings.Contains(form, "=") {
 		o.Add("anyOf", []any{all.Of(one), all.Of(others)})
@@ -132,7 +137,7 @@ func (all Types) Of(form string) (o Object) {
 
 var reference = regexp.MustCompile(`"#/components/schemas/(\w+)"`)
 
-// Used returns the names of the types that values refer to, and of those that these refer to.
+// Used returns the sorted names of all schemas that the given values refer to, directly or indirectly.
 func (all Types) Used(from ...any) (names []string) {
 	for i := 0; i < len(from); i++ {
 		b, err := json.Marshal(from[i])
@@ -154,14 +159,14 @@ var (
 	moment = Object{{"type", "string"}, {"format", "date-time"}}
 	bytes  = Object{{"type", "string"}, {"format", "byte"}}
 
-	// basic are the types that are no others, as clients see them.
+	// basic maps primitive Go types to their OpenAPI schemas.
 	basic = map[string]Object{
 		"string": {{"type", "string"}}, "bool": {{"type", "boolean"}}, "float64": {{"type", "number"}}, "any": {}, "jsontext.Value": {},
 		"uint64": count, "uint32": count, "int": count, "int64": count[:2], "uint": count[:1], "time.Time": moment, "[]byte": bytes,
 	}
 )
 
-// of describes a type: what it is about, and with rules.
+// of returns the schema for type t, with the description about and the rules r.
 func (all Types) of(t ast.Expr, about string, r rules) (o Object) {
 	if better := r.typeName(); better != "" {
 		r = r.without(better)
@@ -201,7 +206,7 @@ func (all Types) of(t ast.Expr, about string, r rules) (o Object) {
 		if inner := all.of(t.Value, "", nil); len(inner) > 0 {
 			o.Add("additionalProperties", inner)
 		} else {
-			o.Add("additionalProperties", true) // to some generators {} is something else
+			o.Add("additionalProperties", true) // some client generators treat {} differently from true
 		}
 		return o
 	case *ast.StructType:
@@ -210,7 +215,8 @@ func (all Types) of(t ast.Expr, about string, r rules) (o Object) {
 	panic(fmt.Sprintf("%T can't be described", t))
 }
 
-// named describes a type that has a name: by a reference, if nothing is to be said besides.
+// named returns the schema for a use of a named type. It is a plain $ref unless the type is inlined or the use has a
+// description.
 func (all Types) named(name, about string, r rules) (o Object) {
 	d := all.find(name)
 	switch {
@@ -221,7 +227,7 @@ func (all Types) named(name, about string, r rules) (o Object) {
 		return all.of(d.of, about, slices.Concat(d.rules, r))
 	case about == "":
 		o.Add("$ref", "#/components/schemas/"+d.name)
-	default: // generators ignore what stands beside a reference
+	default: // wrap the $ref in allOf, because generators ignore its sibling fields
 		o.Add("description", about)
 		o.Add("allOf", []any{all.named(name, "", nil)})
 	}
@@ -251,7 +257,7 @@ func (all Types) object(t *ast.StructType, about string, r rules) (o Object) {
 	return o
 }
 
-// members returns the members of a struct with those of embedded ones, and the names of those that are always there.
+// members returns the properties of a struct, including those of embedded structs, and the names of the required ones.
 func (all Types) members(t *ast.StructType) (members Object, required []string) {
 	for _, f := range t.Fields.List {
 		name, options, _ := strings.Cut(tag(f).Get("json"), ",")
@@ -329,7 +335,7 @@ func (o *Object) limits(of string, r rules) {
 	}
 }
 
-// rules are what a type's name doesn't say, each as name or name=value.
+// rules are the schema annotations from an api tag or directive, each written as name or name=value.
 type rules []string
 
 func tag(f *ast.Field) reflect.StructTag {
@@ -342,7 +348,7 @@ func tag(f *ast.Field) reflect.StructTag {
 
 func rulesOf(f *ast.Field) rules { return strings.Fields(tag(f).Get("api")) }
 
-// value returns the value of a rule. Of several the last one counts.
+// value returns the value of the named rule. If the rule is repeated, the last one wins.
 func (r rules) value(name string) (value string, ok bool) {
 	for _, rule := range r {
 		if of, v, _ := strings.Cut(rule, "="); of == name {
@@ -369,7 +375,7 @@ func (r rules) requires(otherwise bool) bool {
 	return r.has("required") || otherwise && !r.has("optional")
 }
 
-// typeName returns the rule that is the name of a type.
+// typeName returns the capitalized rule, which names a replacement type, or "" if there is none.
 func (r rules) typeName() string {
 	i := slices.IndexFunc(r, func(rule string) bool { return unicode.IsUpper(rune(rule[0])) })
 	if i < 0 {
