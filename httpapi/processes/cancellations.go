@@ -15,7 +15,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// listCancellations is GET /v1/processes/{name}/cancellations.
+// listCancellations handles GET /v1/processes/{name}/cancellations.
 func (s *Service) listCancellations(x *request.Exchange, name string) error {
 	if _, err := x.AwaitRead(x.Params()); err != nil {
 		return err
@@ -43,13 +43,13 @@ func (s *Service) listCancellations(x *request.Exchange, name string) error {
 	return x.AnswerJSON(http.StatusOK, &list)
 }
 
-// mayBeCancelled returns the tags that have a cancellation, and for which the group has something to do. A process that is cancelled doesn't
-// sleep, so that takes as long as the group's backlog is, and not as long as the log.
+// mayBeCancelled returns the tags of workflow instances that have both a cancellation and pending work in the consumer
+// group. A cancelled workflow never sleeps, so it is enough to scan the group's backlog instead of the whole log.
 func (l *nodeLog) mayBeCancelled(ctx context.Context, all *process.Group) (map[string]bool, error) {
 	v := l.Reads.View(0)
 	defer v.Close()
 	records := v.State()
-	cursor, err := group.Cursor(records, l.group) // before the rows, as in Backlog
+	cursor, err := group.Cursor(records, l.group) // read the cursor before the per-key rows, so that a concurrent delivery is not missed
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +89,7 @@ func (l *nodeLog) mayBeCancelled(ctx context.Context, all *process.Group) (map[s
 	if err != nil {
 		return nil, err
 	}
-	if earlier { // they settle a cancellation, and go on
+	if earlier { // workers older than 0.4 acknowledge a cancellation and ignore it, so scan the whole log
 		cursor = 0
 	}
 	return found, search(cursor)

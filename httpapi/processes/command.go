@@ -16,7 +16,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// command returns the handler of POST /v1/processes/{name}/cancel, or of one of its sisters.
+// command returns the handler for a workflow command such as POST /v1/processes/{name}/cancel.
 func (s *Service) command(to string) func(*request.Exchange) error {
 	return request.WithName(func(x *request.Exchange, name string) error {
 		var c api.ProcessCommand
@@ -51,21 +51,21 @@ func (s *Service) command(to string) func(*request.Exchange) error {
 			answer.Done += process.EarlierWarning
 		}
 		if to == api.CommandCancel && s.Machine.ClusterVersion() < event.ClusterVersionCancellations {
-			answer.Done += ". But the cluster's upgrade is not complete, and older nodes let a process go on up to its next wait"
+			answer.Done += ". But the cluster's upgrade is not complete, and older nodes let a process continue until its next wait"
 		}
 		x.SetPosition(s.Applied())
 		return x.AnswerJSON(http.StatusOK, &answer)
 	})
 }
 
-// earlierWorkers reports whether workers from before release 0.4 may still run some processes.
+// earlierWorkers reports whether workers older than release 0.4 may still be running this workflow.
 func (s *Service) earlierWorkers(ctx context.Context, all *process.Group) (bool, error) {
 	v := s.Reads.View(0)
 	defer v.Close()
 	return removal.NeedsOfProcesses(v).EarlierWorkers(ctx, all)
 }
 
-// open returns the processes with a name, and the log as the caller may use it.
+// open returns a handle on the log that enforces the caller's permissions, and the named workflow's definition.
 func (s *Service) open(ctx context.Context, x *request.Exchange, name string) (*nodeLog, *process.Group, error) {
 	g, err := s.groups.Worked(ctx, x, name)
 	if err != nil {
@@ -73,7 +73,7 @@ func (s *Service) open(ctx context.Context, x *request.Exchange, name string) (*
 	}
 	all := s.processesOf(g)
 	if all == nil {
-		return nil, nil, request.Problemf(api.CodeInvalidRequest, "group %s hands out no processes", name)
+		return nil, nil, request.Problemf(api.CodeInvalidRequest, "group %s runs no processes", name)
 	}
 	form, err := s.Converter(ctx, request.ReadOptions{})
 	return &nodeLog{Service: s, x: x, group: g, form: form}, all, err
@@ -84,7 +84,7 @@ func (l *nodeLog) Backlog(ctx context.Context, tag string) (b process.Backlog, e
 	defer v.Close()
 	records := v.State()
 	b.Forgot = l.group.Unsure
-	if b.Done, err = group.Cursor(records, l.group); err != nil { // before the row, which is there when the cursor has passed its events
+	if b.Done, err = group.Cursor(records, l.group); err != nil { // read the cursor first: a key's row exists by the time the cursor has passed its events
 		return b, err
 	}
 	row, err := group.RowOf(records, l.group, group.ID{Key: tag})
@@ -99,7 +99,7 @@ func (l *nodeLog) Backlog(ctx context.Context, tag string) (b process.Backlog, e
 	default:
 		b.Done, b.Delayed, b.Lost = row.Done, row.Pauses(l.LogTime()), row.Lost > 0
 	}
-	if l.group.OnFailure != group.OnFailureHold { // its key goes on without a parked event
+	if l.group.OnFailure != group.OnFailureHold { // parked events do not block their key in this mode, so the row does not list them
 		b.Parked = nil
 		err = group.EachParked(records, l.group, 0, func(p group.Parked) (bool, error) {
 			if p.ID.Key == tag {
@@ -120,7 +120,7 @@ func (l *nodeLog) Backlog(ctx context.Context, tag string) (b process.Backlog, e
 	return b, err
 }
 
-// hasExpired reports whether an event was parked because its last worker didn't answer.
+// hasExpired reports whether an event was parked because its last lease expired.
 func (l *nodeLog) hasExpired(p *group.Parked) (bool, error) {
 	v := l.Reads.View(0)
 	defer v.Close()

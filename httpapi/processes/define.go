@@ -21,7 +21,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// define is PUT /v1/processes/{name}.
+// define handles PUT /v1/processes/{name}.
 func (s *Service) define(x *request.Exchange, name string) error {
 	var d api.ProcessDefinition
 	if err := readForm(x, request.MaxDefinition, &d); err != nil {
@@ -34,27 +34,27 @@ func (s *Service) define(x *request.Exchange, name string) error {
 	if err := s.groups.CheckInForce(ctx); err != nil {
 		return err
 	}
-	for overtaken := true; overtaken; { // by another version of the program
+	for overtaken := true; overtaken; { // retry if another application version changed the group concurrently
 		err := s.defineGroup(ctx, x, name, &d)
 		p, _ := errors.AsType[*request.Problem](err)
 		if overtaken = p != nil && p.Code == api.CodeConditionFailed; err != nil && !overtaken {
 			return s.ChangeError(err)
 		}
 	}
-	// Processes run without their list, so a token needs no right for it.
+	// The projection that lists the workflow's instances is optional, so skip it if the token may not define it.
 	if live, next := s.Machine.Catalog().Find(name); live == nil && next == nil && x.Caller.MayDefine(name) {
 		if _, err := s.projections.DefineFor(ctx, x, name, process.List(name)); err != nil && !isForbidden(err) {
 			return s.ChangeError(err)
 		}
 	}
-	if live, next := s.Machine.Catalog().Find(name); live == nil && next != nil { // so that its rows can be read at once
+	if live, next := s.Machine.Catalog().Find(name); live == nil && next != nil { // wait, so that the list of instances is readable when the response arrives
 		s.projections.AwaitLive(ctx, name, next.ID)
 	}
 	x.SetPosition(s.Applied())
 	return x.AnswerNothing()
 }
 
-// defineGroup defines the group, or adds the types to it that it lacks.
+// defineGroup creates the workflow's consumer group, or adds missing event types to the existing group.
 func (s *Service) defineGroup(ctx context.Context, x *request.Exchange, name string, d *api.ProcessDefinition) error {
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return err
@@ -83,12 +83,12 @@ func (s *Service) defineGroup(ctx context.Context, x *request.Exchange, name str
 	}
 	if !mayChange {
 		p := x.Missing("admin")
-		p.Detail = fmt.Sprintf("group %s doesn't hand out all that the processes hear, and this token can't change it. An admin types:\ncairn process define %[1]s --key %s --begins %s%s",
+		p.Detail = fmt.Sprintf("group %s doesn't deliver all events that the processes subscribe to, and this token can't change it. An admin must run:\ncairn process define %[1]s --key %s --begins %s%s",
 			name, process.Quote(d.Key), process.Quote(d.Begins), flags("--hears", d.Hears))
 		return p
 	}
 	err := s.putGroup(ctx, x, name, next, projection.Match{Types: types, Within: wider})
-	if isForbidden(err) && g != nil && !slices.Equal(wider, within) { // then they hear where they did before
+	if isForbidden(err) && g != nil && !slices.Equal(wider, within) { // widening is not permitted, so keep the previous stream patterns
 		err = s.putGroup(ctx, x, name, next, projection.Match{Types: types, Within: within})
 	}
 	return err
@@ -110,7 +110,7 @@ func isForbidden(err error) bool {
 	return ok && p.Code == api.CodeForbidden
 }
 
-// readableBy returns the streams in which processes hear that a caller with the right define defines; nil = all.
+// readableBy returns the stream patterns that a workflow defined by c may subscribe to, or nil for all streams.
 func readableBy(c *access.Caller) []string {
 	if c.MayReadAll() {
 		return nil
@@ -118,20 +118,21 @@ func readableBy(c *access.Caller) []string {
 	return c.Readable()
 }
 
-// checkGroup returns an error if a group would not wake the processes, or hand out what they don't hear.
+// checkGroup returns an error if the existing group g cannot drive workflow d, because it has a different key or does
+// not filter by event type alone.
 func checkGroup(g *group.Group, d *api.ProcessDefinition) error {
 	switch m := &g.Match; {
 	case g.Key != "tag:"+d.Key:
 		return request.Problemf(api.CodeInvalidRequest, "group %s has the key %s, and the processes have tag:%s: give them another name", g.Name, g.Key, d.Key)
 	case len(m.Types) == 0 || m.Category != "" || m.StreamPrefix != "" || len(m.Streams) > 0 || len(m.Tags) > 0:
-		return request.Problemf(api.CodeInvalidRequest, "group %s has to choose events by their types alone, and has the match %s. If only these processes use it, an admin types:\n"+
+		return request.Problemf(api.CodeInvalidRequest, "group %s must select events by their types alone, but has the match %s. If only these processes use it, an admin can run:\n"+
 			"cairn group put %[1]s --key %[3]s%s --lease %s --attempts %d --on-failure %s",
 			g.Name, g.MatchForm(), process.Quote(g.Key), flags("--type", process.Types(g.Name, d, nil)), g.Lease, g.Attempts, g.OnFailure)
 	}
 	return nil
 }
 
-// checkName returns an error if the streams of the processes would be those of something else.
+// checkName returns an error if the stream category that the workflow would use already contains unrelated events.
 func (s *Service) checkName(ctx context.Context, name string) error {
 	v := s.Reads.View(0)
 	defer v.Close()

@@ -15,16 +15,17 @@ import (
 	"cairn/fsm/group"
 )
 
-// dropsBack is how many positions a node looks back for drops when it starts.
+// dropsBack is how many log positions a starting node scans back for dropped workflow events.
 const dropsBack = 100_000
 
-// dropWatch wakes processes whose parked events a person has dropped. Nothing else would run them again. If the cause is still there, they are parked anew.
-// It also notes when an event is parked because its workers have ended: the group forgets that when a person retries or drops the event.
-// Each node does that, because the same event is appended only once.
+// dropWatch wakes workflows whose parked events an operator has dropped, since nothing else would run them again. If
+// the cause persists, they are parked again. It also records in the log when an event is parked because its leases
+// expired, since the group forgets that once the event is retried or dropped. Every node runs it; deterministic event
+// IDs deduplicate the appends.
 type dropWatch struct {
 	*Service
 	log     string
-	through uint64 // up to where the log was searched
+	through uint64 // last log position scanned
 }
 
 func (w *dropWatch) look(ctx context.Context) error {
@@ -38,7 +39,7 @@ func (w *dropWatch) look(ctx context.Context) error {
 	return err
 }
 
-// wakeAsOperator appends an event that other nodes may append, too.
+// wakeAsOperator appends a workflow wake-up event as the operator. It is deduplicated if other nodes append it too.
 func (s *Service) wakeAsOperator(ctx context.Context, woken event.Event) error {
 	a := event.Append{Events: []event.Event{woken}}
 	if s.RequiresTokens() {
@@ -47,7 +48,7 @@ func (s *Service) wakeAsOperator(ctx context.Context, woken event.Event) error {
 	return s.appendOnce(ctx, &a)
 }
 
-// find returns the events that wake processes after the drops and expired leases that are new, and up to where it has searched.
+// find scans for new drops and expired leases. It returns the wake-up events to append and the last position scanned.
 func (w *dropWatch) find(ctx context.Context) (wakes []event.Event, through uint64, err error) {
 	v := w.Reads.View(0)
 	defer v.Close()
@@ -81,9 +82,10 @@ func (w *dropWatch) find(ctx context.Context) (wakes []event.Event, through uint
 	return wakes, through, nil
 }
 
-// lostAt returns the events that note what an event of a group's stream says about expired leases.
+// lostAt returns an event for each workflow whose lease expiry is recorded in e, an event in the consumer group's
+// system stream.
 func lostAt(records group.Source, of *group.Group, g *process.Group, e *event.Event) (lost []event.Event, err error) {
-	if of.OnFailure != group.OnFailureHold { // each note would be handed out at once, end a worker, and bring another note
+	if of.OnFailure != group.OnFailureHold { // without hold, each notice would be delivered immediately, could crash another worker, and cause another notice
 		return nil, nil
 	}
 	for i, expired := range resultsOf(e, event.ResultExpired) {
@@ -91,14 +93,14 @@ func lostAt(records group.Source, of *group.Group, g *process.Group, e *event.Ev
 		if err != nil {
 			return nil, err
 		}
-		if row != nil { // otherwise the event is settled by now
+		if row != nil { // a missing row means that the event has since been settled
 			lost = append(lost, g.NoteOfLoss(expired.Key, fmt.Sprintf("%d/%d", e.Position, i)))
 		}
 	}
 	return lost, nil
 }
 
-// resultsOf returns the results of one kind that an event of a group's stream has.
+// resultsOf returns the results of the given kind in e, if e is a consumer group's settlement event.
 func resultsOf(e *event.Event, kind string) []event.Result {
 	var settled event.Settled
 	if e.Type != event.TypeSettled || !bytes.Contains(e.Data, []byte(kind)) || json.Unmarshal(e.Data, &settled) != nil {

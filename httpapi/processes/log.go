@@ -20,7 +20,8 @@ import (
 	"cairn/internal/idempotency"
 )
 
-// nodeLog is the [process.Log] of one request. It reads and appends with the rights and the schemas of the caller.
+// nodeLog implements [process.Log] for one request. It reads and appends with the caller's permissions and schema
+// versions.
 type nodeLog struct {
 	*Service
 	x     *request.Exchange
@@ -32,7 +33,7 @@ func (l *nodeLog) Time() (log, clock time.Time) {
 	return time.Unix(0, l.Machine.Time()).UTC(), l.ClusterTime().UTC()
 }
 
-// kept returns an event as the caller's program reads it, with memory of its own.
+// kept returns a deep copy of e, converted to the caller's schema version.
 func (l *nodeLog) kept(e *event.Event) (event.Event, error) {
 	sent, err := l.form.Convert(e)
 	if err != nil {
@@ -43,7 +44,7 @@ func (l *nodeLog) kept(e *event.Event) (event.Event, error) {
 	return own, nil
 }
 
-// query chooses the events of the group that have these tags.
+// query returns a query for the events that have the group's types and all of tags.
 func (l *nodeLog) query(tags ...string) event.Query {
 	return l.form.Widen(event.Query{Items: []event.QueryItem{{Types: l.group.Match.Types, Tags: tags}}})
 }
@@ -118,10 +119,10 @@ func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow, from, through ui
 		return err
 	})
 	isThere := state != nil || l.Machine.Catalog().Newest(row.Projection) != nil
-	if isThere && !l.MayReadProjection(l.x.Caller, row.Projection) { // only now, because its definition may have changed
+	if isThere && !l.MayReadProjection(l.x.Caller, row.Projection) { // check after reading, because the definition may have changed in the meantime
 		return nil, &process.Refusal{Reason: l.x.Beyond("projection "+row.Projection, "projection", row.Projection).Detail}
 	}
-	if errors.As(err, new(*rows.BuildingError)) && through == 0 { // the process sleeps, and is woken when the row is there
+	if errors.As(err, new(*rows.BuildingError)) && through == 0 { // the workflow sleeps and is woken once the row has been built
 		return nil, nil
 	}
 	return state, err
@@ -151,13 +152,13 @@ func (l *nodeLog) Append(ctx context.Context, a *event.Append) (event.Outcome, e
 	return o, err
 }
 
-// final are the refusals that the same events would always get.
+// final lists the problem codes for which retrying the same append cannot succeed.
 var final = []request.Code{
 	api.CodeConditionFailed, api.CodeGuardFailed, api.CodeInvalidRequest, api.CodeInvalidEvent, api.CodeTooLarge, api.CodeForbidden,
 	api.CodeIDReused, api.CodeFoldFailed, api.CodeSchemaUnknown, api.CodeSchemaViolation,
 }
 
-// refusal returns nil if another attempt may succeed.
+// refusal converts a permanent rejection to a *process.Refusal. It returns nil if a retry may succeed.
 func (l *nodeLog) refusal(err error) *process.Refusal {
 	p, ok := errors.AsType[*request.Problem](err)
 	if !ok {
@@ -174,7 +175,7 @@ func (l *nodeLog) SetTimer(ctx context.Context, key string, at time.Time, e even
 	switch {
 	case err == nil && (known.Result == "" || known.First > 0):
 		return time.Unix(0, known.Due).UTC(), nil
-	case err == nil: // it will never fire
+	case err == nil: // the existing timer ended without appending, so create another under a new key
 		return l.SetTimer(ctx, key+"+", at, e)
 	case !request.IsNotFound(err):
 		return at, err
@@ -189,10 +190,10 @@ func (l *nodeLog) SetTimer(ctx context.Context, key string, at time.Time, e even
 func (l *nodeLog) CancelTimer(ctx context.Context, key string) {
 	t, err := work.TimerByID(l.Machine, idempotency.ID(key, 0))
 	woken := func(e event.Event) bool { return e.Stream == l.group.Name && e.ID == key }
-	if err == nil && t.Result == "" && t.Append != nil && slices.ContainsFunc(t.Append.Events, woken) { // no worker may cancel other timers
+	if err == nil && t.Result == "" && t.Append != nil && slices.ContainsFunc(t.Append.Events, woken) { // a worker may cancel only the timer that wakes this workflow
 		err = l.timers.Cancel(ctx, t.Position)
 	}
 	if err != nil {
-		l.Logger.Debug("cancelling the timer of a wait", "group", l.group.Name, "error", err)
+		l.Logger.Debug("could not cancel a workflow's timer", "group", l.group.Name, "error", err)
 	}
 }

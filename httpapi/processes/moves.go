@@ -12,29 +12,30 @@ import (
 	"cairn/fsm/group"
 )
 
-// sweptAtOnce is how many processes of a group a node looks at in one round.
+// sweptAtOnce is the number of workflow instances per consumer group that a node examines in one round.
 const sweptAtOnce = 5_000
 
-// moveWatch wakes processes whose group was moved, was defined anew, or has other types now. It may have forgotten or passed their events.
-// Each node does that, because the same event is appended only once.
+// moveWatch wakes workflows after their consumer group was moved (seek), recreated or given different event types,
+// because the group may have lost or skipped their events. Every node runs it; deterministic event IDs deduplicate the
+// appends.
 type moveWatch struct {
 	*Service
 	log    string
-	sweeps map[string]*sweep // by group
+	sweeps map[string]*sweep // keyed by consumer group name
 }
 
-// sweep is one look at all processes that began before their group changed.
+// sweep is the progress of one scan over the workflow instances that started before their consumer group changed.
 type sweep struct {
-	changed uint64 // position of the change
-	moved   uint64 // position of a move or a new definition that is not dealt with; 0 = only the types have changed
-	through uint64 // the processes that began up to here are dealt with
+	changed uint64 // log position of the change to the group
+	moved   uint64 // position of an unhandled seek or recreation of the group; 0 if only its types changed
+	through uint64 // workflow instances that started up to this position have been handled
 }
 
 func (s *sweep) isDone() bool { return s.through >= s.changed }
 
-// find begins a sweep for each change that is new. It reports whether a group was moved or defined anew.
+// find starts a scan for each consumer group that has changed. It reports whether any group was moved or recreated.
 func (w *moveWatch) find() (moved bool) {
-	old := uint64(0) // changes up to here came long before this node looked for the first time
+	old := uint64(0) // group changes up to this position long predate this node's first scan and are ignored
 	if log, applied := w.Reads.LogID(), w.Applied(); log != w.log {
 		w.log, w.sweeps, old = log, nil, applied-min(applied, dropsBack)
 	}
@@ -60,7 +61,7 @@ func (w *moveWatch) find() (moved bool) {
 	return moved
 }
 
-// look goes on with the sweeps.
+// look advances each unfinished scan by one batch.
 func (w *moveWatch) look(ctx context.Context) (faults error) {
 	for name, s := range w.sweeps {
 		g := w.Machine.Groups().Find(name)
@@ -71,13 +72,13 @@ func (w *moveWatch) look(ctx context.Context) (faults error) {
 	return faults
 }
 
-// passed is a process that has to be woken.
+// passed is a workflow instance that must be woken because its group may have skipped its events.
 type passed struct {
 	tag   string
 	begun uint64
 }
 
-// advance deals with the next processes of a sweep.
+// advance examines the next batch of workflow instances in s and wakes those that need it.
 func (w *moveWatch) advance(ctx context.Context, g *group.Group, all *process.Group, s *sweep) error {
 	found, through, err := w.next(ctx, g, all, s)
 	if err != nil {
@@ -93,7 +94,7 @@ func (w *moveWatch) advance(ctx context.Context, g *group.Group, all *process.Gr
 	return nil
 }
 
-// next returns the next processes to wake, and up to where it has searched.
+// next returns the next workflow instances to wake and the last position scanned.
 func (w *moveWatch) next(ctx context.Context, g *group.Group, all *process.Group, s *sweep) (found []passed, through uint64, err error) {
 	v := w.Reads.View(0)
 	defer v.Close()
@@ -105,7 +106,7 @@ func (w *moveWatch) next(ctx context.Context, g *group.Group, all *process.Group
 	err = v.Each(ctx, fsm.Selection{Filter: all.Beginnings(), After: s.through, Before: s.changed}, func(e *event.Event) (bool, error) {
 		tag, own := all.Owner(e.Stream)
 		wakes, err := needs.Waking(ctx, all, tag, e.Position)
-		if err == nil && wakes && e.Position > s.moved { // the group has forgotten nothing since, so what it has for the process still comes
+		if err == nil && wakes && e.Position > s.moved { // the instance started after the last seek, so any pending delivery will still wake it
 			var row *group.Row
 			row, err = group.RowOf(v.State(), g, group.ID{Key: tag})
 			wakes = row == nil

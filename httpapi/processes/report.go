@@ -17,7 +17,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// readForm reads the body of a request into a struct, whose tags name its members.
+// readForm decodes a JSON request body into the struct that to points to. It rejects unknown fields.
 func readForm(x *request.Exchange, limit int, to any) error {
 	form := reflect.ValueOf(to).Elem()
 	return x.ReadObject(limit, func(member string, d *event.Decoder) error {
@@ -35,7 +35,7 @@ func readForm(x *request.Exchange, limit int, to any) error {
 	})
 }
 
-// report is POST /v1/processes/{name}/report.
+// report handles POST /v1/processes/{name}/report.
 func (s *Service) report(x *request.Exchange, name string) error {
 	p := x.Params()
 	if x.Schemas = p.Schemas(); p.Err != nil {
@@ -60,17 +60,17 @@ func (s *Service) report(x *request.Exchange, name string) error {
 	err = s.Confirmed(ctx, func() error {
 		g = s.Machine.Groups().Find(name)
 		if all = s.processesOf(g); all == nil {
-			return request.Problemf(api.CodeInvalidRequest, "group %s hands out no processes: define them with PUT /v1/processes/%[1]s", name)
+			return request.Problemf(api.CodeInvalidRequest, "group %s runs no processes: define them with PUT /v1/processes/%[1]s", name)
 		}
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	if err := groups.CheckWork(x, name); err != nil { // the group may have been defined while the body came
+	if err := groups.CheckWork(x, name); err != nil { // check again, because the group may have been defined while the body was being read
 		return err
 	}
-	cache, err := s.cacheFor(x.Schemas) // before anything is read, so that it is never newer than what it keeps
+	cache, err := s.cacheFor(x.Schemas) // get the cache before reading, so that data from before an erasure cannot enter a cache created after it
 	if err != nil {
 		return err
 	}
@@ -87,19 +87,20 @@ func (s *Service) report(x *request.Exchange, name string) error {
 }
 
 const (
-	cacheTime = time.Minute // after which all is read again
-	maxCaches = 8           // programs that read other schemas
+	cacheTime = time.Minute // lifetime of the workflow history caches
+	maxCaches = 8           // limit on caches; each distinct set of client schema versions needs one
 )
 
-// caches keep what was read of processes, by the schemas that their programs read.
+// caches holds recently read workflow histories, with one cache per set of client schema versions.
 type caches struct {
 	mu    sync.Mutex
-	state string // of what makes them invalid
+	state string // log ID and versions of the erasure, deletion and schema streams; a change invalidates the caches
 	since time.Time
 	of    map[string]*process.Cache
 }
 
-// cacheFor returns a cache that has nothing from before the last erasure, deletion or schema.
+// cacheFor returns the workflow history cache for schemas. It contains nothing from before the latest erasure, deletion
+// or schema change.
 func (s *Service) cacheFor(schemas request.SchemaNumbers) (*process.Cache, error) {
 	v := s.Reads.View(0)
 	defer v.Close()
@@ -123,7 +124,7 @@ func (s *Service) cacheFor(schemas request.SchemaNumbers) (*process.Cache, error
 	return c.of[key], nil
 }
 
-// dropOld frees the memory of caches, which may have data that was erased since.
+// dropOld discards caches older than cacheTime, so that erased data does not linger in memory.
 func (c *caches) dropOld() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -49,9 +49,9 @@ func TestRoutes_BadInput(t *testing.T) {
 		{"POST fulfil/wake", `{"process":"order:1","reason":"now"}`, 400, "only cancel and end"},
 		{"POST fulfil/wake", `{"process":"order:1"}`, 409, "no worker has reached it yet"},
 		{"POST fulfil/retry", `{"process":"order:1","result":1,"not_done":true}`, 400, "done with a result, or it is not done"},
-		{"POST mailer/end", `{"process":"order:1"}`, 400, "group mailer hands out no processes"},
+		{"POST mailer/end", `{"process":"order:1"}`, 400, "group mailer runs no processes"},
 		{"POST ship/end", `{"process":"order:1"}`, 404, "ship"},
-		{"GET mailer/cancellations", "", 400, "group mailer hands out no processes"},
+		{"GET mailer/cancellations", "", 400, "group mailer runs no processes"},
 		{"GET ship/cancellations", "", 404, "ship"},
 	} {
 		method, path, _ := strings.Cut(c.request, " ")

@@ -19,13 +19,15 @@ import (
 	"cairn/internal/sleep"
 )
 
-// fulfilling is Row of [process.Reader]. No state up to the position checked has fulfilled the condition. That holds after an error, too.
+// fulfilling returns the first state of a read model row between from and through that satisfies row.Where, as
+// [process.Reader] requires. No state up to the returned position checked satisfies the condition, even if err is not
+// nil.
 func (s *Service) fulfilling(ctx context.Context, row *api.ProcessRow, from, through uint64) (found []byte, checked uint64, err error) {
 	condition, err := projection.CompileCondition(row.Where)
 	if err != nil {
 		return nil, 0, &process.Refusal{Reason: err.Error()}
 	}
-	var fault error // of the last state
+	var fault error // error from evaluating the condition on the most recent state
 	err = s.eachState(ctx, row, from, through, func(position uint64, state []byte) bool {
 		holds := false
 		if fault = nil; state != nil {
@@ -47,14 +49,16 @@ func (s *Service) fulfilling(ctx context.Context, row *api.ProcessRow, from, thr
 	return found, checked, err
 }
 
-// checkedRows has how far the watch has read the history of each row that a process waits for. So a report reads only the rest.
+// checkedRows records how far the background watcher has scanned the history of each read model row that a workflow
+// waits for, so that a worker's report scans only the remainder.
 type checkedRows struct {
 	mu      sync.Mutex
 	log     string
-	through map[rowSince]uint64 // under mu
+	through map[rowSince]uint64 // guarded by mu
 }
 
-// skip returns from where the states of a row have to be read, up to a position; 0 is the present.
+// skip returns the position from which the row's history still has to be scanned. through is the end of the scan; 0
+// means the current position.
 func (c *checkedRows) skip(log string, wait rowSince, through uint64) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -78,13 +82,14 @@ func (c *checkedRows) set(log string, waits map[string]*rowWait) {
 	c.log, c.through = log, through
 }
 
-// These limit how many states of a row are read at once.
+// Page size limits for reading a row's history.
 const (
 	pageStates = 1000
 	pageBytes  = 1 << 20
 )
 
-// eachState visits the states that a row had between two positions, until visit returns false. Position 0 is the present, and nil is no row.
+// eachState calls visit with each state of a row between two positions, until visit returns false. Position 0 means the
+// current position. A nil state means that the row did not exist.
 func (s *Service) eachState(ctx context.Context, row *api.ProcessRow, from, through uint64, visit func(position uint64, state []byte) bool) error {
 	applied := s.Applied()
 	first, err := s.Rows.Row(ctx, row.Projection, row.Key, rows.Moment{Position: from}, applied)
@@ -115,35 +120,36 @@ func isNoRow(err error) bool {
 }
 
 const (
-	// rowsEvery is the pause between two looks at the rows that processes wait for.
+	// rowsEvery is the polling interval for the read model rows that workflows wait for.
 	rowsEvery = 500 * time.Millisecond
-	// tidyEvery is after how many of them the waits are dropped that ended for other reasons.
+	// tidyEvery is the number of polling rounds between cleanups of row waits that have already finished.
 	tidyEvery = 120
 )
 
-// rowSince is a row whose states before a position have not fulfilled the condition.
+// rowSince is a condition on a read model row, with the position before which it is known to be false.
 type rowSince struct {
 	row  api.ProcessRow
 	from uint64
 }
 
-// rowWait is a process that sleeps until a row fulfils a condition.
+// rowWait is a workflow that sleeps until a read model row satisfies a condition.
 type rowWait struct {
 	rowSince
-	since   uint64 // position of the Waiting
-	woke    bool   // it stays until it is over, so that its report knows how far the row was read
-	version uint64 // of the Waiting; the wait is over if its stream has another one
-	by      uint64 // who has appended it
+	since   uint64 // position of the workflow's Waiting event
+	woke    bool   // the wake-up was appended; the entry is kept so that the worker's report can reuse the scan position
+	version uint64 // version of the Waiting event; the wait is over once the stream's version differs
+	by      uint64 // number of the token that appended the Waiting event
 	woken   event.Event
 }
 
-// rowWatch finds the processes to wake. Each node does that, because the same event is appended only once.
+// rowWatch wakes workflows whose row conditions have become true. Every node runs it; deterministic event IDs
+// deduplicate the appends.
 type rowWatch struct {
 	*Service
 	log     string
-	through uint64              // up to where the log was searched for waits
-	checked uint64              // as of where their rows were looked at
-	waits   map[string]*rowWait // by the stream of the process
+	through uint64              // last log position scanned for new waits
+	checked uint64              // applied position at which all awaited rows were last checked
+	waits   map[string]*rowWait // keyed by the workflow instance's stream
 	rounds  int
 }
 
@@ -155,17 +161,17 @@ func (s *Service) watch() {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(s.Ending, time.Minute)
-		if moves.find() { // the waits of a group that was deleted were passed over
+		if moves.find() { // rescan all waits, because those of a temporarily deleted group were skipped
 			w.waits = nil
 		}
 		if err := w.look(ctx); err != nil && s.Ending.Err() == nil {
-			s.Logger.Debug("looking at the rows that processes wait for", "error", err)
+			s.Logger.Debug("could not check the rows that workflows wait for", "error", err)
 		}
 		if err := drops.look(ctx); err != nil && s.Ending.Err() == nil {
-			s.Logger.Debug("looking for dropped events of processes", "error", err)
+			s.Logger.Debug("could not check for dropped workflow events", "error", err)
 		}
 		if err := moves.look(ctx); err != nil && s.Ending.Err() == nil {
-			s.Logger.Debug("looking for processes that their group has passed", "error", err)
+			s.Logger.Debug("could not check for workflows skipped by their group", "error", err)
 		}
 		cancel()
 	}
@@ -216,18 +222,19 @@ func (w *rowWatch) look(ctx context.Context) error {
 	return faults
 }
 
-// verdict is what a look at a row has found.
+// verdict is the result of checking a row's history against a wait condition.
 type verdict struct {
 	wakes   bool
-	checked uint64 // no state up to here has fulfilled the condition
+	checked uint64 // no state up to this position satisfies the condition
 	err     error
 }
 
-// judge looks at the states of a row. The node has applied a position.
+// judge checks whether the awaited row has satisfied its condition. applied is the node's applied position before the
+// check.
 func (w *rowWatch) judge(ctx context.Context, wait rowSince, applied uint64) verdict {
 	state, checked, err := w.fulfilling(ctx, &wait.row, wait.from, 0)
 	switch {
-	case state != nil || errors.As(err, new(*process.Refusal)): // the wait tells a person why
+	case state != nil || errors.As(err, new(*process.Refusal)): // also wake on a permanent error, so that the workflow surfaces it to an operator
 		return verdict{wakes: true, checked: checked}
 	case err != nil:
 		return verdict{checked: checked, err: err}
@@ -235,7 +242,7 @@ func (w *rowWatch) judge(ctx context.Context, wait rowSince, applied uint64) ver
 	return verdict{checked: applied}
 }
 
-// find adds the waits that are new.
+// find scans new events for workflows that have started waiting for a row.
 func (w *rowWatch) find(ctx context.Context) error {
 	v := w.Reads.View(0)
 	defer v.Close()
@@ -262,7 +269,8 @@ func (w *rowWatch) sleeps(stream string, version uint64) (bool, error) {
 	return now == version, err
 }
 
-// wake appends the event that wakes a process. It does that in the name of the worker, or of the operator if that token has ended meanwhile.
+// wake appends a workflow's wake-up event on behalf of the worker's token, or as the operator if that token is no
+// longer valid.
 func (w *rowWatch) wake(ctx context.Context, wait *rowWait) error {
 	a := event.Append{Events: []event.Event{wait.woken}}
 	switch worker := w.Reads.Access().Numbered(wait.by); {
@@ -272,17 +280,17 @@ func (w *rowWatch) wake(ctx context.Context, wait *rowWait) error {
 	case w.MayReadProjection(worker, wait.row.Projection), w.isOwnAndGone(worker, wait.row.Projection):
 		a.ByNumber = wait.by
 	default:
-		return nil // the event would tell it something about the row
+		return nil // the worker may not read the projection, and a wake-up would leak information about the row
 	}
 	return w.appendOnce(ctx, &a)
 }
 
-// isOwnAndGone reports whether a caller has the name of a projection that doesn't exist.
+// isOwnAndGone reports whether c may define the named projection and no such projection exists.
 func (w *rowWatch) isOwnAndGone(c *access.Caller, name string) bool {
 	return c.MayDefine(name) && w.Machine.Catalog().Newest(name) == nil
 }
 
-// appendOnce makes an append that other nodes may make, too.
+// appendOnce proposes an append that other nodes may also propose. An already used event ID counts as success.
 func (s *Service) appendOnce(ctx context.Context, a *event.Append) error {
 	o, err := s.Cluster.Propose(ctx, a)
 	if err == nil && !o.OK() && o.Code != event.IDReused {

@@ -1,7 +1,9 @@
-// Package processes answers the workers of processes, and people. Package flow decides; this package gives it the log of the node, with the rights of
-// the caller. It also wakes processes that wait for rows, and those whose events their group has dropped or passed.
+// Package processes implements the HTTP routes for durable workflows (processes), for both workers and operators.
+// Package feature/process contains the workflow logic; this package gives it access to the log with the caller's
+// permissions. It also wakes workflows that wait for read model rows, and those whose events their consumer group has
+// dropped or skipped.
 //
-// New returns its Service, and Routes says what it answers. Any number of goroutines may use it.
+// Package httpapi creates a Service with New and serves its Routes. A Service is safe for concurrent use.
 package processes
 
 import (
@@ -16,7 +18,7 @@ import (
 	"cairn/httpapi/timers"
 )
 
-// Service answers requests about processes.
+// Service handles durable workflow requests.
 type Service struct {
 	*request.Node
 	groups      *groups.Service
@@ -29,17 +31,17 @@ type Service struct {
 	watching sync.WaitGroup
 }
 
-// New returns what answers requests about processes. Close ends its goroutine.
+// New returns a Service and starts the background goroutine that wakes workflows.
 func New(n *request.Node, g *groups.Service, a *appends.Service, t *timers.Service, p *projections.Service) *Service {
 	s := &Service{Node: n, groups: g, appends: a, timers: t, projections: p}
 	s.watching.Go(s.watch)
 	return s
 }
 
-// Close returns when the goroutine has ended. It does that when the node ends.
+// Close waits for the background goroutine, which exits once Node.End has been called.
 func (s *Service) Close() { s.watching.Wait() }
 
-// processesOf returns a group as package process needs it, or nil if it hands out no processes.
+// processesOf returns the workflow that consumer group g drives, or nil if g is nil or an ordinary group.
 func (s *Service) processesOf(g *group.Group) *process.Group {
 	if g == nil {
 		return nil
