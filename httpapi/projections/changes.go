@@ -14,19 +14,19 @@ import (
 )
 
 const (
-	defaultChanges = 1000 // rows of a response
-	// changesPause is the least time between two looks for changes while none are found.
+	defaultChanges = 1000 // default number of changed rows per response
+	// changesPause is the minimum interval between polls for row changes.
 	changesPause = 10 * time.Millisecond
 )
 
-// readRowChanges is GET /v1/projections/{name}/changes.
+// readRowChanges handles GET /v1/projections/{name}/changes.
 func (s *Service) readRowChanges(x *request.Exchange, name string) error {
-	p := x.Params() // a node that is behind could go back
+	p := x.Params() // consistency=local is not accepted, because a lagging node could return older rows
 	read := p.ReadOptions()
 	after := checkpoint(p, "after")
 	wait := p.Duration("wait", 0, request.MaxWait)
 	if wait > 0 && read.At.N > 0 {
-		p.Fault("wait", "there is nothing to wait for up to at_position; leave one of them out")
+		p.Fault("wait", "cannot be combined with at_position; leave one of them out")
 	}
 	q := rows.ChangesQuery{At: read.At.N, Limit: int(p.Number("limit", defaultChanges, 1, request.MaxLimit)), Bytes: request.PageBytes}
 	least, err := x.AwaitOptions(p, read)
@@ -60,7 +60,7 @@ func (s *Service) readRowChanges(x *request.Exchange, name string) error {
 	return s.answerChanges(x, &c)
 }
 
-// checkpoint returns a position up to which a program has all rows. It may be one of any log.
+// checkpoint parses the position up to which the client's copy of the rows is current. It may belong to any log.
 func checkpoint(p *request.Params, name string) request.Position {
 	at, ok := request.ParsePosition(p.Text(name), p.Log)
 	if p.Has(name) && !ok {
@@ -69,8 +69,8 @@ func checkpoint(p *request.Params, name string) request.Position {
 	return at
 }
 
-// knowsRows reports whether the rows as of a position can be continued in this log. Those of an earlier log
-// can't: a restore may have left out payloads that were folded there.
+// knowsRows reports whether a client's rows as of position at can be updated incrementally. Rows from an earlier log
+// cannot, because a restore may have omitted payloads that contributed to them.
 func (s *Service) knowsRows(ctx context.Context, at request.Position) (bool, error) {
 	if at.N > 0 && at.Log != "" && at.Log != s.Reads.LogID() {
 		return false, nil
@@ -82,7 +82,7 @@ func (s *Service) knowsRows(ctx context.Context, at request.Position) (bool, err
 	return true, err
 }
 
-// awaitChanges returns the rows that changed. If there are none, it waits for some.
+// awaitChanges returns the changed rows, long-polling for up to wait if there are none.
 func awaitChanges(x *request.Exchange, ctx context.Context, name string, q rows.ChangesQuery, least uint64, wait time.Duration) (rows.Changes, error) {
 	polling, stop := context.WithTimeout(ctx, wait)
 	defer stop()

@@ -9,7 +9,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// readEffects is GET /v1/events/{position}/changes. It names only projections that the caller may read.
+// readEffects handles GET /v1/events/{position}/changes. It includes only the projections that the caller may read.
 func (s *Service) readEffects(x *request.Exchange) error {
 	p := x.Params()
 	only := p.Text("projection")

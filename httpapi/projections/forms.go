@@ -5,53 +5,59 @@ import (
 	"cairn/httpapi/form"
 )
 
-// The forms that the routes here name. They only describe: see package form.
+// This file declares the OpenAPI schemas of this package's routes. They are only documentation; see package form.
 
-// The same as YAML, with one document.
+// The projection definition as a single YAML document.
 //
 //api:inline
 type TryProjectionYaml string
 
-// The same as YAML, with one document.
+// The projection definition as a single YAML document.
 //
 //api:inline
 type DefineProjectionYaml string
 
-// What the projection's key expression yields.
+// The key of a read model row, as computed by the projection's `key` expression.
 //
 //api:min=1 max=512
 type RowKey string
 
-// Position of the event that defined it: a name for this definition of the projection.
+// Identifies one build of a projection by the position of the event that defined it.
 //
 //api:min=1
 type Generation uint64
 
-// Which events are folded into which rows, and how. Up to 64 KiB. Expressions are CEL, over `event` and `state`.
+// Defines how a projection builds read model rows from events. Up to 64 KiB. Expressions are written in CEL and can use
+// `event` and `state`.
 type Definition struct {
 	Name form.ProjectionName `json:"name,omitzero"`
-	// All that is given must hold; `{}` is every event. Events of '$' streams never match.
+	// Selects the events that satisfy all given filters. `{}` matches every event. System events (`$` streams) never
+	// match.
 	Match struct {
-		Streams      []form.StreamName `json:"streams,omitzero"` // Any of them.
+		Streams      []form.StreamName `json:"streams,omitzero"` // Matches events in any of these streams.
 		StreamPrefix string            `json:"stream_prefix,omitzero"`
-		Category     string            `json:"category,omitzero"` // What stands before the first '-' of the stream's name.
-		Types        []string          `json:"types,omitzero"`    // Any of them.
-		Tags         []string          `json:"tags,omitzero"`     // All of them.
-		// Streams by name or pattern, as in the rights of tokens: `order-*`. Any of them. From cluster version 7 on.
+		Category     string            `json:"category,omitzero"` // The part of a stream name before the first `-`.
+		Types        []string          `json:"types,omitzero"`    // Matches events of any of these types.
+		Tags         []string          `json:"tags,omitzero"`     // Matches events that have all of these tags.
+		// Matches streams by any of these names or patterns, such as `order-*`, with the syntax of token permissions.
+		// Requires cluster version 7.
 		Within []string `json:"within,omitzero"`
 	} `json:"match,omitzero"`
-	// By type, or `*` for all others: yields a list of up to 1,000 parts of the event. `key`, `when`, `ends` and `guards` are
-	// evaluated for each, in order, and read it as `part`. For types without an entry `part` is `event.data`. From cluster version
-	// 4 on.
+	// Maps an event type, or `*` for all others, to an expression that splits the event into a list of up to 1,000
+	// parts. `key`, `when`, `ends` and `guards` are evaluated for each part in order, and can read it as `part`. For
+	// types without an entry, `part` is `event.data`. Requires cluster version 4.
 	Parts map[string]string `json:"parts,omitzero"`
-	Key   string            `json:"key,omitzero"`  // Yields the key of the row, or null: the event is for none. `event.stream` by default.
-	Init  map[string]any    `json:"init,omitzero"` // The state before the first event.
-	// By type, or `*` for all others: yields a JSON Merge Patch (RFC 7396) to the state. `{"*":"event.data"}` by default.
+	Key   string            `json:"key,omitzero"`  // An expression that returns the row key, or null to skip the event. Defaults to `event.stream`.
+	Init  map[string]any    `json:"init,omitzero"` // The initial state of a row, before its first event.
+	// Maps an event type, or `*` for all others, to an expression that returns a JSON Merge Patch (RFC 7396) for the
+	// state. Defaults to `{"*":"event.data"}`.
 	When map[string]string `json:"when,omitzero"`
-	// By type, or `*` for all others: true if the event ends the row. `state` is the row after `when`. An ended row is not listed
-	// any more, and the next event for its key begins another one. From cluster version 4 on.
+	// Maps an event type, or `*` for all others, to a condition under which the event removes the row. `state` is the
+	// row after `when`. A removed row is no longer listed, and the next event for its key starts a new row. Requires
+	// cluster version 4.
 	Ends map[string]DefinitionEndsItem `json:"ends,omitzero"`
-	// By type, or `*` for all: rules that must be true before the event, else its append is refused.
+	// Invariants enforced at append time, by event type or `*` for all types. The append is rejected unless every rule
+	// is true for the state before the event.
 	Guards map[string][]struct {
 		Rule    string `json:"rule"`
 		Message string `json:"message,omitzero"`
@@ -64,7 +70,7 @@ type DefinitionEndsItem struct {
 	Kind2 bool
 }
 
-// The row stopped at this event.
+// The event that could not be applied to the row. The row is not updated past it.
 type Failure struct {
 	Position form.Position `json:"position"`
 	Reason   string        `json:"reason"`
@@ -74,7 +80,7 @@ type Defined struct {
 	api.Defined
 	Name  form.ProjectionName `json:"name"`
 	Trial api.Trial           `json:"trial,omitzero"`
-	// As in the projection.
+	// Warnings about the definition, as in the projection's status.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
@@ -83,25 +89,25 @@ type Projections struct {
 	AsOf        AsOf             `json:"as_of"`
 }
 
-// Position that the answer is as of.
+// The log position that the response reflects.
 type AsOf uint64
 
 type Row struct {
 	Key      RowKey  `json:"key"`
-	State    any     `json:"state"`    // A JSON object, in canonical form.
-	Events   uint64  `json:"events"`   // Events that are folded into it.
-	Position uint64  `json:"position"` // Of the last of them.
+	State    any     `json:"state"`    // The row's state, as a JSON object in canonical form.
+	Events   uint64  `json:"events"`   // Number of events applied to the row.
+	Position uint64  `json:"position"` // Position of the last event applied to the row.
 	Failed   Failure `json:"failed,omitzero"`
 }
 
 type RowState struct {
 	Key        RowKey       `json:"key"`
-	State      any          `json:"state"`    // A JSON object, in canonical form.
-	Events     uint64       `json:"events"`   // Events that are folded into it.
-	Position   uint64       `json:"position"` // Of the last of them.
+	State      any          `json:"state"`    // The row's state, as a JSON object in canonical form.
+	Events     uint64       `json:"events"`   // Number of events applied to the row.
+	Position   uint64       `json:"position"` // Position of the last event applied to the row.
 	Failed     Failure      `json:"failed,omitzero"`
-	Replayed   uint64       `json:"replayed"` // Events that were folded for this answer.
-	Final      bool         `json:"final"`    // No later event can belong to that moment.
+	Replayed   uint64       `json:"replayed"` // Number of events replayed to compute this response.
+	Final      bool         `json:"final"`    // No future event can change the state at the requested point in time.
 	AsOf       AsOf         `json:"as_of"`
 	Generation Generation   `json:"generation"`
 	Origins    ValueOrigins `json:"origins,omitzero"`
@@ -109,34 +115,37 @@ type RowState struct {
 
 type RowPage struct {
 	Rows []Row `json:"rows"`
-	// The `after` of the next page, which is best read with `at_position` = `as_of`. Left out on the last.
+	// The `after` value for the next page. Set `at_position` to `as_of` for a consistent listing. Omitted on the last
+	// page.
 	Next       string     `json:"next,omitzero"`
 	AsOf       AsOf       `json:"as_of"`
 	Generation Generation `json:"generation"`
-	// Streams that were deleted after that moment: the first page says it. Nobody gets their rows any more, so the list lacks these.
+	// Streams that were deleted after the requested point in time, whose rows are therefore missing from the list.
+	// Reported on the first page only.
 	Deleted struct {
-		Streams uint64          `json:"streams" api:"min=1"` // How many, counted up to 1,000.
-		Stream  form.StreamName `json:"stream"`              // The first that was deleted.
+		Streams uint64          `json:"streams" api:"min=1"` // Number of deleted streams, capped at 1,000.
+		Stream  form.StreamName `json:"stream"`              // The first stream that was deleted.
 	} `json:"deleted,omitzero"`
-	// Rows of this page for which `where` failed, for example because a member is missing, with the first of them. They are not
-	// listed.
+	// Rows omitted from this page because `where` could not be evaluated, for example due to a missing field. `key` and
+	// `reason` describe the first one.
 	Failed struct {
-		Rows   uint64 `json:"rows"` // How many.
+		Rows   uint64 `json:"rows"` // Number of rows for which evaluation failed.
 		Key    RowKey `json:"key"`
 		Reason string `json:"reason"`
 	} `json:"failed,omitzero"`
 }
 
 type RowChanges struct {
-	Rows  []Row    `json:"rows,omitzero"`  // Rows that changed, each once. Left out with `compare`.
-	Ended []RowKey `json:"ended,omitzero"` // Keys of rows that no longer exist. You may never have had them. Left out with `compare`.
-	// Compare all rows: `after` was left out, the projection has another definition, payloads were erased, the checkpoint is of
-	// another log, or so much has happened that comparing takes less time.
+	Rows  []Row    `json:"rows,omitzero"`  // The changed rows, each listed once. Omitted if `compare` is set.
+	Ended []RowKey `json:"ended,omitzero"` // Keys of removed rows, possibly including rows that the client never received. Omitted if `compare` is set.
+	// If set, the client must resynchronize all rows. The value gives the reason: `after` was omitted, the definition
+	// changed, payloads were erased, the checkpoint belongs to another log, or so much has changed that a full read is
+	// faster.
 	Compare string `json:"compare,omitzero" api:"enum=beginning|definition|erasure|history|absence"`
-	// More rows have changed. Ask again at once, and use the responses together: only with the last one are the rows as of one
-	// position.
+	// More rows have changed. Request them immediately and apply the responses together, because the rows are
+	// consistent only after the last one.
 	More       bool       `json:"more,omitzero" api:"enum=true"`
-	Checkpoint string     `json:"checkpoint" api:"pattern=^[0-9]+@.+$"` // The `after` of the next request.
+	Checkpoint string     `json:"checkpoint" api:"pattern=^[0-9]+@.+$"` // The `after` value for the next request.
 	AsOf       AsOf       `json:"as_of"`
 	Generation Generation `json:"generation"`
 }
@@ -148,15 +157,15 @@ type RowHistory struct {
 		Type     string          `json:"type"`
 		Stream   form.StreamName `json:"stream"`
 		Time     form.Time       `json:"time"`
-		// Name of the token with which the event was appended, or `operator`. The server says so, never the client. Left out where the
-		// cluster did not ask, and of what it appended itself.
+		// Name of the token that appended the event, or `operator`. Only the server can set it. Omitted if
+		// authentication was off or the cluster appended the event itself.
 		By     string     `json:"by,omitzero"`
-		Before any        `json:"before,omitzero"` // The row before this event. Left out if that is the `state` of the previous entry.
-		State  any        `json:"state,omitzero"`  // The row after this event. Left out if the event ended it.
-		Ended  bool       `json:"ended,omitzero"`  // The event ended the row.
+		Before any        `json:"before,omitzero"` // The row before this event. Omitted if it equals the previous entry's `state`.
+		State  any        `json:"state,omitzero"`  // The row after this event. Omitted if the event removed the row.
+		Ended  bool       `json:"ended,omitzero"`  // The event removed the row.
 		Event  form.Event `json:"event,omitzero"`
 	} `json:"history"`
-	Next       uint64     `json:"next,omitzero" api:"min=1"` // The `after` of the next page. Left out on the last.
+	Next       uint64     `json:"next,omitzero" api:"min=1"` // The `after` value for the next page. Omitted on the last page.
 	AsOf       AsOf       `json:"as_of"`
 	Generation Generation `json:"generation"`
 }
@@ -164,51 +173,52 @@ type RowHistory struct {
 type StreamState struct {
 	Stream   form.StreamName `json:"stream"`
 	State    any             `json:"state"`   // The data of the stream's events, merged (RFC 7396).
-	Version  uint64          `json:"version"` // Of the stream at that moment.
+	Version  uint64          `json:"version"` // The stream's version at the requested point in time.
 	Events   uint64          `json:"events"`
 	Position uint64          `json:"position"`
-	Replayed uint64          `json:"replayed"` // Events that were folded for this answer.
-	Final    bool            `json:"final"`    // No later event can belong to that moment.
+	Replayed uint64          `json:"replayed"` // Number of events replayed to compute this response.
+	Final    bool            `json:"final"`    // No future event can change the state at the requested point in time.
 	AsOf     AsOf            `json:"as_of"`
 	Origins  ValueOrigins    `json:"origins,omitzero"`
 }
 
-// Type of events.
+// The name of an event type.
 //
 //api:min=1 max=256
 type TypeName string
 
-// Number of a type's schema. The first is 1, and each the next.
+// The schema version of an event type. Versions are consecutive and start at 1.
 //
 //api:min=1 max=4294967295
 type SchemaNumber uint64
 
-// A schema of a type, with the way to it from the one before.
+// A schema version of an event type, with the upcast from the previous version.
 type Registration struct {
-	// JSON Schema 2020-12 that the data of events must be valid under, up to 32 KiB. It refers to nothing outside of itself.
-	// Patterns are those of ECMA-262 without lookaround and references to groups.
+	// The JSON Schema (2020-12) for the event data, up to 32 KiB. External references are not allowed. Patterns use
+	// ECMA-262 syntax without lookaround or backreferences.
 	Schema map[string]any `json:"schema"`
-	// Data must be of the `format` that the schema gives to its parts, which only describes it otherwise.
+	// Validate the schema's `format` keywords. Otherwise they are only annotations.
 	AssertFormat bool `json:"assert_format,omitzero"`
-	// CEL expression that makes data of this schema of `data` of the one before. Also `event` can be used, the stored event.
-	// Required but for the first schema, where it is the way from events that are older than it.
+	// A CEL expression that converts `data` from the previous version to this one. It can also read the stored `event`.
+	// Required except for version 1, where it converts events that predate all schemas.
 	Upcast string `json:"upcast,omitzero" api:"max=4096"`
-	// What the type is called from here on. The upcast then leads to the newest schema that this type has, and on from there.
+	// The new name of the event type. The upcast then converts to the current latest schema of the new type, and later
+	// upcasts continue from there.
 	Renamed string `json:"renamed,omitzero" api:"min=1 max=256"`
-	// What the upcast does; at least one where there is an upcast. Each must come out as it says.
+	// Test cases for the upcast, all of which must pass. At least one is required if there is an upcast.
 	Examples []struct {
-		Old    any    `json:"old"`                                  // Data before the upcast, valid under the schema before.
-		New    any    `json:"new"`                                  // Data after it, valid under this schema.
-		Schema uint64 `json:"schema,omitzero" api:"max=4294967295"` // Schema of the old data, if it is one in `from`.
+		Old    any    `json:"old"`                                  // The upcast's input, which must be valid under the previous schema.
+		New    any    `json:"new"`                                  // The upcast's expected output, which must be valid under this schema.
+		Schema uint64 `json:"schema,omitzero" api:"max=4294967295"` // The schema version of `old`, if the example tests an upcast in `from`.
 	} `json:"examples,omitzero" api:"max=64"`
-	// CEL expression that makes data of the schema before (or of the oldest in `from`) of `data` of this one, for programs that
-	// know only an older schema.
+	// A CEL expression that converts `data` from this version to the previous one (or to the oldest in `from`), for
+	// clients that support only an older version.
 	Downcast string `json:"downcast,omitzero" api:"max=4096"`
-	// Schema that programs write and read which name none, until a later schema says otherwise. Where no schema says it, that is
-	// the newest.
+	// The schema version for clients that specify none, until a later registration changes it. If no registration sets
+	// it, such clients use the latest version.
 	Unnamed uint64 `json:"unnamed,omitzero" api:"min=1 max=4294967295"`
-	// CEL expressions that make data of this schema of `data` of older ones, by their numbers, past those between. 0 is from
-	// before the first schema.
+	// Direct upcasts that skip intermediate versions: CEL expressions keyed by the source version. Version 0 means
+	// events that predate all schemas.
 	From map[string]Text4096 `json:"from,omitzero"`
 }
 
@@ -218,56 +228,57 @@ type Text4096 string
 type Registered struct {
 	Type    TypeName     `json:"type"`
 	Number  SchemaNumber `json:"number"`
-	Created bool         `json:"created"`          // False: it was registered before, the same.
-	Pending bool         `json:"pending,omitzero"` // It is not in force yet.
+	Created bool         `json:"created"`          // False if an identical schema was already registered.
+	Pending bool         `json:"pending,omitzero"` // The schema is not active yet.
 }
 
 type Types struct {
 	Types []struct {
 		Type    TypeName       `json:"type"`
-		Newest  uint64         `json:"newest"`                       // The newest schema in force; 0 while the first one is pending.
-		Schemas []SchemaNumber `json:"schemas"`                      // The numbers of its schemas that are in force.
-		Renamed string         `json:"renamed,omitzero"`             // What events of the type are read as.
-		Unnamed uint64         `json:"unnamed,omitzero" api:"min=1"` // The schema of programs that name none, if that is not the newest.
-		// A schema that is registered and not yet in force: the projections that fold the type are being built for it.
+		Newest  uint64         `json:"newest"`                       // The latest active schema version, or 0 while the first one is pending.
+		Schemas []SchemaNumber `json:"schemas"`                      // All active schema versions.
+		Renamed string         `json:"renamed,omitzero"`             // The new type name under which these events are read.
+		Unnamed uint64         `json:"unnamed,omitzero" api:"min=1"` // The schema version for clients that specify none, if it is not the latest.
+		// A schema version that is registered but not yet active, because the projections that use the type are being
+		// rebuilt.
 		Pending uint64 `json:"pending,omitzero" api:"min=1"`
 	} `json:"types"`
 }
 
-// What an event did to a row.
+// The change that an event made to a read model row.
 type Effect struct {
 	Projection form.ProjectionName `json:"projection"`
-	Key        RowKey              `json:"key,omitzero"`    // Left out if the event could not be folded and has no row.
-	Before     any                 `json:"before,omitzero"` // The row's state before the event. Left out if there was no row.
-	After      any                 `json:"after,omitzero"`  // The state after it. Left out if there is no row.
-	Failed     string              `json:"failed,omitzero"` // Why the event could not be folded, and stopped the row.
+	Key        RowKey              `json:"key,omitzero"`    // Omitted if the event failed before its row key was known.
+	Before     any                 `json:"before,omitzero"` // The row's state before the event. Omitted if the row did not exist.
+	After      any                 `json:"after,omitzero"`  // The row's state after the event. Omitted if the row does not exist afterwards.
+	Failed     string              `json:"failed,omitzero"` // Why the event could not be applied, which stopped updates to the row.
 }
 
 type Effects struct {
-	Changes  []Effect              `json:"changes"`                   // By projection, in the order of their names.
-	Building []form.ProjectionName `json:"building,omitzero"`         // Projections that are being built, and can't say yet.
-	Next     uint                  `json:"next,omitzero" api:"min=1"` // The `after` of the next page. Left out on the last.
+	Changes  []Effect              `json:"changes"`                   // The changes, ordered by projection name.
+	Building []form.ProjectionName `json:"building,omitzero"`         // Projections whose changes are unavailable because they are still being built.
+	Next     uint                  `json:"next,omitzero" api:"min=1"` // The `after` value for the next page. Omitted on the last page.
 }
 
-// What a definition makes of events that are there.
+// The result of a dry run of a projection definition against existing events.
 type Attempt struct {
 	api.Attempt
 	Rows []Row `json:"rows"`
 }
 
 type ValueOrigins struct {
-	// The newest first.
+	// The events that set the state's values, newest first.
 	Events []struct {
 		Position form.Position   `json:"position"`
 		Version  form.Version    `json:"version"`
 		Type     string          `json:"type"`
 		Stream   form.StreamName `json:"stream"`
 		Time     form.Time       `json:"time"`
-		By       string          `json:"by,omitzero"` // Name of the token that appended it.
-		Set      []string        `json:"set"`         // JSON pointers (RFC 6901) of values that no later event has set. An array is one value.
+		By       string          `json:"by,omitzero"` // Name of the token that appended the event.
+		Set      []string        `json:"set"`         // JSON pointers (RFC 6901) to the values that this event was the last to set. An array counts as one value.
 	} `json:"events"`
-	LookedAt uint64 `json:"looked_at"` // How many events were looked at.
-	// `true`: values that no event has set are from the definition's `init`. `false`: they may be from deleted events, or from
-	// earlier ones.
+	LookedAt uint64 `json:"looked_at"` // Number of events examined.
+	// If `true`, values not attributed to an event come from the definition's `init`. If `false`, they may come from
+	// deleted or earlier events.
 	Complete bool `json:"complete"`
 }

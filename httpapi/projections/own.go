@@ -13,9 +13,10 @@ import (
 	"cairn/httpapi/request"
 )
 
-// What a caller with the right define may do with projections. Package request says which are the caller's own.
+// This file checks what a caller with the define permission may do with projections. Package request defines which
+// projections a caller owns.
 
-// projectionsShare is how many projections the names of one token may have: a quarter of those of the cluster.
+// projectionsShare is the quota of projections under one token's name patterns, a quarter of the cluster's limit.
 const projectionsShare = 32
 
 // mayRead returns an error if the caller may not read the rows of a projection.
@@ -33,7 +34,7 @@ func mayRead(x *request.Exchange, name string) error {
 
 var mayReadProjection = request.MayUse(mayRead)
 
-// mayListProjections is for those who may read each of them, and for those who may have their own.
+// mayListProjections allows callers who may read all projections or may define their own.
 func mayListProjections(x *request.Exchange) error {
 	return x.Needs("read *", x.Caller.MayReadProjection("*") || x.Caller.DefinesSome())
 }
@@ -50,8 +51,8 @@ func checkReads(x *request.Exchange, d *projection.Definition) error {
 	return nil
 }
 
-// missingToGuard returns the right that the caller lacks for the guards of a definition; "" = none. A projection with guards
-// can refuse any event that it matches.
+// missingToGuard returns the append permission that the caller lacks to define d's guards, or "" if it lacks none. The
+// permission is required because a projection with guards can reject any append that it matches.
 func missingToGuard(x *request.Exchange, d *projection.Definition) string {
 	if !d.Guarding() {
 		return ""
@@ -59,7 +60,8 @@ func missingToGuard(x *request.Exchange, d *projection.Definition) string {
 	return x.Caller.MissingToAppend(d.Match.Reach())
 }
 
-// owns reports whether the caller may change a projection. It is true if there is none.
+// owns reports whether the caller may modify the named projection. If the projection does not exist, permission to
+// define the name is enough.
 func owns(x *request.Exchange, c *projection.Catalog, name string) bool {
 	live, next := c.Find(name)
 	return x.Caller.MayDefine(name) && !slices.ContainsFunc([]*projection.Generation{live, next}, func(g *projection.Generation) bool {
@@ -81,7 +83,8 @@ func (s *Service) checkOwn(ctx context.Context, x *request.Exchange, name string
 	return nil
 }
 
-// checkDefinition returns an error if the caller may not give a projection a definition.
+// checkDefinition returns an error if the projection definition in body exceeds the caller's permissions or quota, or
+// would delay another team's pending schema.
 func (s *Service) checkDefinition(ctx context.Context, x *request.Exchange, name string, body []byte) error {
 	if x.Caller.Rights.Admin {
 		return nil
@@ -107,13 +110,13 @@ func (s *Service) checkDefinition(ctx context.Context, x *request.Exchange, name
 		}
 	}
 	if p := holdsUp(x, c, d); p != nil {
-		return request.Problemf(api.CodeOverloaded, "schema %d of type %s is not in force yet, and would have to wait for this definition. "+
+		return request.Problemf(api.CodeOverloaded, "schema %d of type %s is not active yet, and would have to wait for this definition. "+
 			"Nothing was written: try again, or leave the type out with match.types", p.Number, p.Type)
 	}
 	return nil
 }
 
-// holdsUp returns the pending schema of somebody else that would begin to wait for a definition, or nil.
+// holdsUp returns another team's pending schema whose activation would have to wait for d to be built, or nil.
 func holdsUp(x *request.Exchange, c *projection.Catalog, d *projection.Definition) *projection.Pending {
 	p, _, with := c.Pending()
 	if p == nil || x.Caller.MayDefine(p.Type) || c.Defines(d) || slices.Contains(with, c.Newest(d.Name)) {
@@ -126,7 +129,7 @@ func holdsUp(x *request.Exchange, c *projection.Catalog, d *projection.Definitio
 	return p
 }
 
-// DefineFor is Define if the caller of x may do that.
+// DefineFor checks the permissions and quota of x's caller and then calls Define.
 func (s *Service) DefineFor(ctx context.Context, x *request.Exchange, name string, body []byte) (event.Outcome, error) {
 	done, err := s.definers.Turn(ctx, x, name)
 	if err != nil {
@@ -139,7 +142,7 @@ func (s *Service) DefineFor(ctx context.Context, x *request.Exchange, name strin
 	return s.Define(ctx, name, body)
 }
 
-// checkAttempt returns an error if a definition that is only tried matches streams that the caller may not read.
+// checkAttempt returns an error if the definition in a dry run matches streams that the caller may not read.
 func checkAttempt(x *request.Exchange, body []byte) error {
 	var named struct {
 		Name string `json:"name"`

@@ -14,10 +14,12 @@ import (
 	"cairn/httpapi/request"
 )
 
-// A schema holds for its type in every stream. So a caller with the right define may register one only for a type with one of
-// its names, and only while all events of the type are in streams that it may read and append to.
+// A schema applies to its event type in every stream. A caller with the define permission may therefore register one
+// only if the permission matches the type's name and all events of the type are in streams that the caller may read and
+// append to.
 
-// The schemas that the names of one token may have: an eighth of those of the cluster. They can't be deleted.
+// Quotas for the number and total size of the schemas under one token's name patterns, an eighth of the cluster's
+// limits. Schemas cannot be deleted.
 const (
 	schemasShare     = 512
 	schemaBytesShare = 8 << 20
@@ -34,20 +36,21 @@ func mayRegister(x *request.Exchange) error {
 	return x.NeedsName(typ)
 }
 
-// mayReadSchemas is for everybody but Prometheus.
+// mayReadSchemas allows every caller except tokens that have only the metrics permission.
 func mayReadSchemas(x *request.Exchange) error { return x.Needs("read", !x.Caller.OnlyMetrics()) }
 
-// ownSchema checks a registration by a caller with the right define. nil checks nothing. One goroutine uses it.
+// ownSchema authorizes a schema registration by a non-admin caller with the define permission. A nil *ownSchema allows
+// everything. It is not safe for concurrent use.
 type ownSchema struct {
 	*Service
 	x       *request.Exchange
 	r       *schema.Registration
-	names   []string // of the type, and of those that were renamed to it
-	through uint64   // up to where the events of the type were looked at
+	names   []string // the event type's name, followed by its other names from renames
+	through uint64   // last log position scanned for events of the type
 }
 
-// ownSchemaOf returns what checks a registration, after its first check. It returns nil if nothing has to be checked: the caller
-// is an admin, or the type has a schema with this number already.
+// ownSchemaOf creates the authorizer for a schema registration and runs its initial check. It returns nil if no check
+// is needed because the caller is an admin or the schema version already exists.
 func (s *Service) ownSchemaOf(ctx context.Context, x *request.Exchange, typ string, number uint32, body []byte) (*ownSchema, error) {
 	if x.Caller.Rights.Admin {
 		return nil, nil
@@ -61,7 +64,7 @@ func (s *Service) ownSchemaOf(ctx context.Context, x *request.Exchange, typ stri
 		return nil, err
 	}
 	if r.Renamed != "" {
-		return nil, x.Lacks("admin", "A new name for a type concerns all projections that have rules for it, so an admin registers this schema")
+		return nil, x.Lacks("admin", "A new name for a type affects all projections that have rules for it, so an admin must register this schema")
 	}
 	o := &ownSchema{Service: s, x: x, r: r, names: []string{typ}}
 	for _, name := range types.Types() {
@@ -69,15 +72,15 @@ func (s *Service) ownSchemaOf(ctx context.Context, x *request.Exchange, typ stri
 			continue
 		}
 		if !x.Caller.MayDefine(name) {
-			return nil, x.Lacks("define "+name, "That is another name of type %s, so an admin registers this schema", typ)
+			return nil, x.Lacks("define "+name, "That is another name of type %s, so an admin must register this schema", typ)
 		}
 		o.names = append(o.names, name)
 	}
 	return o, o.check(ctx)
 }
 
-// check returns an error if the schema would take too much, or concern events of others. It reads only what is new since its
-// last call.
+// check returns an error if the schema would exceed the caller's quota or apply to other teams' events. It scans only
+// the events appended since its last call.
 func (o *ownSchema) check(ctx context.Context) error {
 	types := o.Machine.Catalog().Coming()
 	count, bytes := 1, len(o.r.Canonical())
@@ -87,7 +90,7 @@ func (o *ownSchema) check(ctx context.Context) error {
 		}
 	}
 	if count > schemasShare || bytes > schemaBytesShare {
-		return o.x.Lacks("admin", "Its types may have %d schemas with %d MiB together, because more would leave too little for others. Ask an admin",
+		return o.x.Lacks("admin", "Its types have a quota of %d schemas and %d MiB in total. Ask an admin",
 			schemasShare, schemaBytesShare>>20)
 	}
 	return o.checkEvents(ctx)
@@ -105,34 +108,34 @@ func (o *ownSchema) checkEvents(ctx context.Context) error {
 		if c.MayRead(e.Stream) && c.MayAppendType(e.Stream, e.Type) {
 			return true, nil
 		}
-		return false, o.x.Lacks("admin", "A schema holds in every stream, and type %s has events in streams that the token may not both read and append to. "+
+		return false, o.x.Lacks("admin", "A schema applies in every stream, and type %s has events in streams that the token may not both read and append to. "+
 			"Use another type, or ask an admin", o.r.Type)
 	})
 	if err != nil && ctx.Err() != nil {
-		return o.x.Lacks("admin", "Type %s has too many events to look whether all of them are the token's own. Ask an admin", o.r.Type)
+		return o.x.Lacks("admin", "Type %s has too many events to check in time that all are in the token's streams. Ask an admin", o.r.Type)
 	}
 	o.through = v.Position()
 	return err
 }
 
-// sift takes out of faults what concerns projections of others, because it may quote their rows. It returns an error if the
-// schema would harm one of them, or could never go in force. Not even stop_rows allows that.
+// sift removes other teams' projections from faults, because the messages may quote their rows. It returns an error if
+// the schema would break such a projection or could never become active. stop_rows does not override this.
 func (o *ownSchema) sift(ctx context.Context, faults *trial.SchemaFaults) error {
 	if o == nil {
 		return nil
 	}
-	if err := o.check(ctx); err != nil { // the trial may have met newer events
+	if err := o.check(ctx); err != nil { // check again, because the dry run may have read newer events
 		return err
 	}
 	c := o.Machine.Catalog()
-	foreign := o.x.Lacks("admin", "A projection with guards that is not the token's own could not fold the new form. Mend the schema, or ask an admin")
+	foreign := o.x.Lacks("admin", "A projection with guards that is not the token's own could not fold the new schema version. Fix the schema, or ask an admin")
 	for name, stops := range faults.Stops {
 		if !owns(o.x, c, name) || c.Newest(name) == nil {
 			return foreign
 		}
 		if slices.ContainsFunc(stops, func(row rows.FailedRow) bool { return row.Key == "" }) {
-			return o.x.Lacks("admin", "Projection %s would have an event without a key. The schema would wait for it, and all other schemas behind it. "+
-				"Mend the projection or the upcast first", name)
+			return o.x.Lacks("admin", "Projection %s would have an event without a key. That would block this schema and all later ones. Fix the projection or the "+
+				"upcast first", name)
 		}
 	}
 	var own []rows.FailedRow
@@ -141,7 +144,7 @@ func (o *ownSchema) sift(ctx context.Context, faults *trial.SchemaFaults) error 
 		case g == nil:
 		case owns(o.x, c, f.Key):
 			own = append(own, f)
-		case o.x.Caller.MayAppendToSome(g.Definition().Match.Reach()): // otherwise the caller's events never get there
+		case o.x.Caller.MayAppendToSome(g.Definition().Match.Reach()): // the failure matters only if the caller can append events that this projection matches
 			return foreign
 		}
 	}
@@ -149,8 +152,9 @@ func (o *ownSchema) sift(ctx context.Context, faults *trial.SchemaFaults) error 
 	return o.checkUnblocked(c)
 }
 
-// checkUnblocked returns an error if a change of one of the caller's projections can't go live. The schema might have it withdrawn,
-// although it was tried only with that change. No schema waits for a first definition.
+// checkUnblocked returns an error if one of the caller's projections has a pending redefinition that cannot go live.
+// Activating the schema could withdraw that redefinition, and the schema was not tested against the old definition.
+// First definitions are exempt, because schemas never wait for them.
 func (o *ownSchema) checkUnblocked(c *projection.Catalog) error {
 	for _, g := range c.Generations() {
 		live, _ := c.Find(g.Name)
@@ -162,14 +166,14 @@ func (o *ownSchema) checkUnblocked(c *projection.Catalog) error {
 			return err
 		}
 		if blocked != nil {
-			return o.x.Lacks("admin", "The new definition of projection %s can't go live, and the old one may not fold the new form. "+
-				"Mend or delete the projection first", g.Name)
+			return o.x.Lacks("admin", "The new definition of projection %s can't go live, and the old one may not fold the new schema version. Fix or delete the "+
+				"projection first", g.Name)
 		}
 	}
 	return nil
 }
 
-// siftPreview takes out of a preview what the caller may not know.
+// siftPreview removes the details that the caller may not see from a schema dry-run result.
 func (o *ownSchema) siftPreview(t *api.SchemaTrial) {
 	if o == nil {
 		return
@@ -182,7 +186,7 @@ func (o *ownSchema) siftPreview(t *api.SchemaTrial) {
 	refusals := len(t.Refused)
 	t.Refused = slices.DeleteFunc(t.Refused, func(e api.RefusedEvent) bool { return hidden(e.Projection) })
 	for i := range t.Writers {
-		if len(t.Refused) < refusals && t.Writers[i].Reason != "" { // it may be the message of such a guard
+		if len(t.Refused) < refusals && t.Writers[i].Reason != "" { // the reason may be a guard message from a projection that the caller may not read
 			t.Writers[i].Reason = "an admin can see why"
 		}
 	}

@@ -22,7 +22,7 @@ const (
 	pathProjection = "/v1/projections/{name}"
 )
 
-// defineProjection is PUT /v1/projections/{name}.
+// defineProjection handles PUT /v1/projections/{name}.
 func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	p := x.Params()
 	force := p.Flag("force")
@@ -35,7 +35,7 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	}
 	defer body.Release()
 	ctx := x.Within(request.AppendTimeout)
-	if err := s.checkDefinition(ctx, x, name, body.B); err != nil { // before the trial, which quotes events
+	if err := s.checkDefinition(ctx, x, name, body.B); err != nil { // authorize before the dry run, whose errors quote event data
 		return err
 	}
 	tried, err := s.tryDefinition(ctx, x, name, body.B, force)
@@ -66,14 +66,14 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	}{name, o.First, state, tried, warnings})
 }
 
-// defineTries is how often a definition is made again because a schema was registered at the same time.
+// defineTries is the maximum number of attempts to commit a definition that conflicts with concurrent schema
+// registrations.
 const defineTries = 3
 
-// Define returns when the definition is in the log and visible to reads of this node. Body is the
-// definition as it was sent. To define the same again changes nothing and is always safe.
+// Define commits the projection definition in body and waits until reads on this node can see it. It is idempotent.
 func (s *Service) Define(ctx context.Context, name string, body []byte) (event.Outcome, error) {
 	for try := 1; ; try++ {
-		// It is compiled against the newest schemas.
+		// The definition must be compiled against the latest schemas.
 		if err := s.AwaitCurrent(ctx); err != nil {
 			return event.Outcome{}, err
 		}
@@ -88,12 +88,11 @@ func (s *Service) Define(ctx context.Context, name string, body []byte) (event.O
 	}
 }
 
-// LiveWait is how long the response to a definition waits for the projection to be live, so that its
-// rows can be read at once. With a short log that takes a moment. Clients wait three seconds for a
-// response, and tests longer.
+// LiveWait is how long a define request waits for the projection to go live, so that with a short log its rows are
+// readable immediately. It must stay below the clients' three-second timeout. Tests increase it.
 var LiveWait = time.Second
 
-// AwaitLive returns the state of a generation when it is live, or after LiveWait.
+// AwaitLive waits up to LiveWait for the given build (generation) of a projection to go live, and returns its state.
 func (s *Service) AwaitLive(ctx context.Context, name string, generation uint64) string {
 	ctx, cancel := context.WithTimeout(ctx, LiveWait)
 	defer cancel()
@@ -103,12 +102,12 @@ func (s *Service) AwaitLive(ctx context.Context, name string, generation uint64)
 		if live != nil && live.ID == generation {
 			state = api.StateLive
 		}
-		return state == api.StateLive || live == nil && next == nil // it is deleted already
+		return state == api.StateLive || live == nil && next == nil // stop waiting if the projection has been deleted
 	})
 	return state
 }
 
-// deleteProjection is DELETE /v1/projections/{name}.
+// deleteProjection handles DELETE /v1/projections/{name}.
 func (s *Service) deleteProjection(x *request.Exchange, name string) error {
 	ctx := x.Within(request.AppendTimeout)
 	if err := s.checkOwn(ctx, x, name); err != nil {
@@ -132,13 +131,13 @@ func (s *Service) deleteDefinition(ctx context.Context, name string) error {
 	return err
 }
 
-// listProjections is GET /v1/projections.
+// listProjections handles GET /v1/projections.
 func (s *Service) listProjections(x *request.Exchange) error {
 	at, err := x.AwaitRead(x.Params())
 	if err != nil {
 		return err
 	}
-	catalog := s.Machine.Catalog() // one for all, so that a projection that is deleted meanwhile does no harm
+	catalog := s.Machine.Catalog() // use one catalog snapshot, so that a concurrent deletion cannot fail the listing
 	list := []ProjectionStatus{}
 	for _, name := range catalog.Names() {
 		if !request.MayReadIn(catalog, x.Caller, name) {
@@ -156,7 +155,7 @@ func (s *Service) listProjections(x *request.Exchange) error {
 	}{list, at})
 }
 
-// projection is GET /v1/projections/{name}.
+// projection handles GET /v1/projections/{name}.
 func (s *Service) projection(x *request.Exchange, name string) error {
 	p := x.Params()
 	isYAML := wantsYAML(x, p)
@@ -177,8 +176,8 @@ func (s *Service) projection(x *request.Exchange, name string) error {
 	return x.AnswerJSON(http.StatusOK, &status)
 }
 
-// ProjectionStatus is api.Projection as this node sends it: the live generation of a projection, or the
-// first one while that is built.
+// ProjectionStatus is the server-side encoding of api.Projection. It describes the live build (generation) of a
+// projection, or the first build while that is in progress.
 type ProjectionStatus struct {
 	Name       string          `json:"name"`
 	Generation uint64          `json:"generation"`
@@ -188,13 +187,13 @@ type ProjectionStatus struct {
 	Position   uint64          `json:"position"`
 	Head       uint64          `json:"head"`
 	Progress   float64         `json:"progress"`
-	Rows       *api.RowCounts  `json:"rows,omitzero"` // nil = they were not counted
+	Rows       *api.RowCounts  `json:"rows,omitzero"` // counts of failed rows; nil if they were not requested
 	Failures   []api.FailedRow `json:"failures,omitzero"`
 	Engine     int             `json:"engine,omitzero"`
 	Definition jsontext.Value  `json:"definition"`
 
-	Next    *ProjectionStatus  `json:"next,omitzero"`    // the generation that is built to replace this one
-	Blocked *api.BlockingEvent `json:"blocked,omitzero"` // why this generation can't go live
+	Next    *ProjectionStatus  `json:"next,omitzero"`    // the build in progress that will replace this one
+	Blocked *api.BlockingEvent `json:"blocked,omitzero"` // the event that prevents this build from going live
 
 	Withdrawn *api.WithdrawnDefinition `json:"withdrawn,omitzero"` // a later definition that could not go live
 	Warnings  []string                 `json:"warnings,omitempty"`
@@ -217,7 +216,8 @@ func (s *Service) StatusOf(c *projection.Catalog, name string, failures int) (Pr
 	return status, err
 }
 
-// generationStatus names so many failed rows. With 0 it doesn't look for them: that takes time.
+// generationStatus returns the status of one projection build, listing up to failures failed rows. If failures is 0, it
+// skips the slow search for them.
 func (s *Service) generationStatus(g *projection.Generation, failures int) (ProjectionStatus, error) {
 	folded := s.Machine.Folded(g.ID)
 	status := ProjectionStatus{
@@ -231,7 +231,7 @@ func (s *Service) generationStatus(g *projection.Generation, failures int) (Proj
 	if g.Live > 0 {
 		status.State = api.StateLive
 	}
-	if g.Live > 0 && g.Guarding() { // Apply folds it
+	if g.Live > 0 && g.Guarding() { // a live projection with guards is updated synchronously in Apply, so it never lags
 		status.Position, status.Progress = status.Head, 1
 	}
 	if failures == 0 {
@@ -250,7 +250,7 @@ func (s *Service) generationStatus(g *projection.Generation, failures int) (Proj
 	return status, nil
 }
 
-// projectionError adds the projection to an error that something was not found.
+// projectionError adds the projection's name to a not-found error.
 func (s *Service) projectionError(err error, name string) error {
 	return s.NotFound(err, fmt.Sprintf("projection %q: %v", name, err))
 }

@@ -35,7 +35,7 @@ func TestProjection_Define(t *testing.T) {
 	// The outcome may be unknown, or the cluster promises that nothing was written.
 	for _, method := range []string{"PUT", "DELETE"} {
 		ts.Store.Set(func() { ts.Store.Undefined = errors.New("connection lost") })
-		ts.Do(method, path, apitest.Counting, apitest.IsJSON).Check(t, http.StatusGatewayTimeout, `outcome-unknown`, `do it again, that is safe`)
+		ts.Do(method, path, apitest.Counting, apitest.IsJSON).Check(t, http.StatusGatewayTimeout, `outcome-unknown`, `it is safe to retry`)
 		ts.Store.Set(func() { ts.Store.Undefined = cluster.ErrNoLeader })
 		ts.Do(method, path, apitest.Counting, apitest.IsJSON).Check(t, http.StatusServiceUnavailable, `no-leader`)
 	}
@@ -185,13 +185,13 @@ func TestProjection_Malformed(t *testing.T) {
 		{"GET", "/v1/projections/counts/rows/%ff", ``, nil, 400, `key: must be UTF-8`},
 		{"GET", "/v1/projections/counts/rows/a?at_version=0", ``, nil, 400, `at_version: must be`},
 		{"GET", "/v1/projections/counts/rows/a?at_time=yesterday", ``, nil, 400, `at_time: \"yesterday\" is not a time`},
-		{"GET", "/v1/projections/counts/rows/a?at_version=1&at_position=2", ``, nil, 400, `at_position: there is another moment; give one`},
-		{"GET", "/v1/projections/counts/rows/a?at_position=2&at_time=2026-01-01T00:00:00Z", ``, nil, 400, `at_time: there is another moment`},
+		{"GET", "/v1/projections/counts/rows/a?at_version=1&at_position=2", ``, nil, 400, `at_position: conflicts with another point in time; give one`},
+		{"GET", "/v1/projections/counts/rows/a?at_position=2&at_time=2026-01-01T00:00:00Z", ``, nil, 400, `at_time: conflicts with another point in time`},
 		{"GET", "/v1/projections/counts/rows/a?at_position=2@other", ``, nil, 409, `log-changed`},
 		{"GET", "/v1/projections/counts/rows/a/history?at_position=2", ``, nil, 400, `at_position: is not a parameter`},
 		{"GET", "/v1/projections/counts/rows/a/history?after=x", ``, nil, 400, `after: must be a position`},
 		{"GET", "/v1/streams/../state", ``, nil, 400, `stream`},
-		{"GET", "/v1/streams/b/state?at_version=1&at_version=2", ``, nil, 400, `at_version: must be there only once`},
+		{"GET", "/v1/streams/b/state?at_version=1&at_version=2", ``, nil, 400, `at_version: must appear only once`},
 		{"GET", "/v1/projections/none/rows", ``, nil, 404, `projection \"none\": no such projection`},
 	} {
 		a := ts.Do(c.method, c.target, c.body, c.headers...)
@@ -227,7 +227,7 @@ func TestAppend_Guarded(t *testing.T) {
 		}}}, 422, `"detail":"events[2] is not what schema 3 of \"T\" asks for: /amount: must be a number; lacks \"b\"","event":2,"event_type":"T","schema":3,` +
 			`"errors":[{"path":"/amount","message":"must be a number"},{"path":"","message":"lacks \"b\""}]}`},
 		{event.Outcome{Code: event.SchemaChanged}, 503, `"type":"urn:cairn:error:overloaded"`},
-		{event.Outcome{Code: event.NotNow, Reason: "it is early"}, 503, `"type":"urn:cairn:error:overloaded","title":"The server has too much to do","status":503,"detail":"it is early; try again"`},
+		{event.Outcome{Code: event.NotNow, Reason: "it is early"}, 503, `"type":"urn:cairn:error:overloaded","title":"The server is overloaded","status":503,"detail":"it is early; try again"`},
 	} {
 		store := apitest.NewNode()
 		store.Refuses = &c.outcome

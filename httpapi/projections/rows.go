@@ -22,7 +22,7 @@ func pathKey(x *request.Exchange) (string, error) {
 	return key, request.CheckText("key", key, request.MaxRowKey)
 }
 
-// readRow is GET /v1/projections/{name}/rows/{key}.
+// readRow handles GET /v1/projections/{name}/rows/{key}.
 func (s *Service) readRow(x *request.Exchange, name string) error {
 	key, err := pathKey(x)
 	if err != nil {
@@ -68,7 +68,7 @@ func (s *Service) readRow(x *request.Exchange, name string) error {
 	return x.Answer(http.StatusOK, append(body.B, '}'))
 }
 
-// where reads a condition for rows.
+// where compiles the "where" query parameter, a row filter. It returns nil if the parameter is absent.
 func where(p *request.Params) *projection.Condition {
 	if !p.Has("where") {
 		return nil
@@ -80,7 +80,7 @@ func where(p *request.Params) *projection.Condition {
 	return c
 }
 
-// readRows is GET /v1/projections/{name}/rows.
+// readRows handles GET /v1/projections/{name}/rows.
 func (s *Service) readRows(x *request.Exchange, name string) error {
 	p := x.Params()
 	a := stateReadOf(p, "")
@@ -125,7 +125,7 @@ func (s *Service) readRows(x *request.Exchange, name string) error {
 	return x.Answer(http.StatusOK, append(appendAsOf(body.B, page.AsOf, page.Generation), '}'))
 }
 
-// rowHistory is GET /v1/projections/{name}/rows/{key}/history.
+// rowHistory handles GET /v1/projections/{name}/rows/{key}/history.
 func (s *Service) rowHistory(x *request.Exchange, name string) error {
 	key, err := pathKey(x)
 	if err != nil {
@@ -157,8 +157,8 @@ func (s *Service) rowHistory(x *request.Exchange, name string) error {
 	return x.Answer(http.StatusOK, append(appendAsOf(body.B, page.AsOf, page.Generation), '}'))
 }
 
-// addHistory adds the entries of a page, with their events if the client wants some of their data. Then it may end the page
-// earlier.
+// addHistory encodes the entries of a row history page into body. If the client requested a preview, it includes the
+// events and may shorten the page to stay within the size limit.
 func (s *Service) addHistory(x *request.Exchange, body *request.Buffer, page *rows.HistoryPage, q request.ReadOptions) error {
 	form, err := s.Converter(x.Request.Context(), q)
 	if err != nil {
@@ -198,7 +198,7 @@ func (s *Service) addHistory(x *request.Exchange, body *request.Buffer, page *ro
 	return nil
 }
 
-// rowRoom returns at least as many bytes as appendRow appends.
+// rowRoom returns an upper bound on the number of bytes that appendRow writes.
 func rowRoom(r *rows.State) int {
 	n := 6*len(r.Key) + len(r.Row.State) + len(r.Init) + 128
 	if r.Row.Failed != nil {
@@ -207,7 +207,7 @@ func rowRoom(r *rows.State) int {
 	return n
 }
 
-// addRows adds rows to a JSON array, and makes room for what comes after the last one.
+// addRows encodes rows as JSON array elements and reserves space for the fields that follow the array.
 func addRows(h *request.Buffer, rows []rows.State) error {
 	for i := range rows {
 		if err := h.Element(rowRoom(&rows[i])); err != nil {
@@ -240,7 +240,7 @@ func appendAsOf(dst []byte, position, generation uint64) []byte {
 	return strconv.AppendUint(append(dst, `,"generation":`...), generation, 10)
 }
 
-// entryRoom returns at least as many bytes as appendEntry appends.
+// entryRoom returns an upper bound on the number of bytes that appendEntry writes.
 func entryRoom(e *rows.HistoryEntry) int {
 	return 6*(len(e.Type)+len(e.Stream)+len(e.By)) + len(e.State) + len(e.Before) + 192
 }

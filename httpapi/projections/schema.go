@@ -16,13 +16,12 @@ import (
 	"cairn/httpapi/request"
 )
 
-// enforceWait is how long a registration waits for its schema to be in force, and for one before it.
-// Clients wait three seconds for a response.
+// enforceWait is how long a registration waits for its schema, and any earlier pending one, to become active. It must
+// stay below the clients' three-second timeout.
 const enforceWait = time.Second
 
-// register registers a schema of a type. It returns when the schema is in the log and in force on
-// this node; pending means that it has to wait for projections, for longer than the request should.
-// created is false if the same schema was registered before.
+// register commits a schema version and waits briefly for it to become active on this node. pending is true if it is
+// still waiting for projections to be rebuilt. created is false if an identical schema was already registered.
 func (s *Service) register(ctx context.Context, typ string, number uint32, body []byte) (created, pending bool, err error) {
 	r, command, err := s.registration(ctx, typ, number, body)
 	if err != nil {
@@ -34,7 +33,7 @@ func (s *Service) register(ctx context.Context, typ string, number uint32, body 
 	if err != nil || exists {
 		return false, err == nil && !s.schemasInForce(waited), err
 	}
-	s.schemasInForce(waited) // if one is still pending the state machine refuses this one
+	s.schemasInForce(waited) // the state machine rejects a registration while another schema is pending
 	o, err := s.Commit(ctx, command)
 	if err != nil {
 		return false, false, err
@@ -42,7 +41,7 @@ func (s *Service) register(ctx context.Context, typ string, number uint32, body 
 	return o.Code == event.Accepted, !s.schemasInForce(waited), nil
 }
 
-// registration returns a schema as it would be registered now, with the command for it.
+// registration parses and prepares a schema against the current state, and returns the command that would register it.
 func (s *Service) registration(ctx context.Context, typ string, number uint32, body []byte) (*schema.Registration, event.Command, error) {
 	r, err := schema.Parse(typ, number, body)
 	if err == nil {
@@ -58,8 +57,8 @@ func (s *Service) registration(ctx context.Context, typ string, number uint32, b
 	return r, c, err
 }
 
-// checkRegistration returns an error for a schema that can't be registered, and reports whether it exists already.
-// The state machine checks all of this again, but its message is a single sentence. The messages here have details.
+// checkRegistration returns an error if r cannot be registered, and reports whether it already exists. The state
+// machine repeats these checks, but its error messages are less detailed.
 func (s *Service) checkRegistration(r *schema.Registration) (exists bool, err error) {
 	known := s.Machine.Catalog().Coming()
 	if err := known.CheckTotal(r); err != nil {
@@ -74,7 +73,7 @@ func (s *Service) checkRegistration(r *schema.Registration) (exists bool, err er
 	return false, r.CheckFormats()
 }
 
-// schemasInForce waits until no schema is pending, and reports whether that came in time.
+// schemasInForce waits until no schema is pending activation. It returns false if ctx is done first.
 func (s *Service) schemasInForce(ctx context.Context) bool {
 	return s.WaitUntil(ctx, func() bool {
 		pending, _, _ := s.Machine.Catalog().Pending()
@@ -87,7 +86,7 @@ func typesOf(catalog *projection.Catalog) []api.TypeSchemas {
 	registry := catalog.Types()
 	pending, _, _ := catalog.Pending()
 	all := []api.TypeSchemas{}
-	for _, typ := range catalog.Coming().Types() { // one may have nothing but a pending schema
+	for _, typ := range catalog.Coming().Types() { // include types whose only schema is still pending
 		t := api.TypeSchemas{Type: typ, Newest: registry.Newest(typ), Schemas: []uint32{}}
 		for n := uint32(1); n <= t.Newest; n++ {
 			t.Schemas = append(t.Schemas, n)
@@ -104,10 +103,10 @@ func typesOf(catalog *projection.Catalog) []api.TypeSchemas {
 	return all
 }
 
-// maxRegistration is how many bytes a registration has, as it is sent.
+// maxRegistration is the maximum body size of a schema registration, in bytes.
 const maxRegistration = 512 << 10
 
-// pathSchema returns the type and the number in the path.
+// pathSchema returns the event type and schema version from the URL path.
 func pathSchema(x *request.Exchange) (typ string, number uint32, err error) {
 	if typ, err = x.PathText("type"); err != nil {
 		return "", 0, err
@@ -122,7 +121,7 @@ func pathSchema(x *request.Exchange) (typ string, number uint32, err error) {
 	return typ, uint32(n), err
 }
 
-// registerSchema is PUT /v1/types/{type}/schemas/{number}.
+// registerSchema handles PUT /v1/types/{type}/schemas/{number}.
 func (s *Service) registerSchema(x *request.Exchange) error {
 	typ, number, err := pathSchema(x)
 	if err != nil {
@@ -184,7 +183,7 @@ func (s *Service) registerSchema(x *request.Exchange) error {
 	return x.Answer(status, append(out, '}'))
 }
 
-// readSchema is GET /v1/types/{type}/schemas/{number}.
+// readSchema handles GET /v1/types/{type}/schemas/{number}.
 func (s *Service) readSchema(x *request.Exchange) error {
 	typ, number, err := pathSchema(x)
 	if err != nil {
@@ -200,7 +199,7 @@ func (s *Service) readSchema(x *request.Exchange) error {
 	return x.Answer(http.StatusOK, r.Canonical())
 }
 
-// listTypes is GET /v1/types.
+// listTypes handles GET /v1/types.
 func (s *Service) listTypes(x *request.Exchange) error {
 	if _, err := x.AwaitRead(x.Params()); err != nil {
 		return err

@@ -13,11 +13,11 @@ import (
 	"cairn/fsm/projection/schema"
 )
 
-// Definitions and schemas are tried with existing events before they are written to the log, which
-// can't be undone.
+// Projection definitions and schemas are tested against existing events before they are committed, because a commit
+// cannot be undone.
 
-// trySchema refuses a schema that would stop rows of projections with guards, or whose events they can't
-// fold: nothing could be appended then.
+// trySchema dry-runs a schema. Unless stopRows is set, it rejects a schema whose events a projection with guards could
+// not apply, because that projection would then block appends.
 func (s *Service) trySchema(ctx context.Context, own *ownSchema, typ string, number uint32, body []byte, stopRows bool) error {
 	r, c, err := s.registration(ctx, typ, number, body)
 	if err != nil {
@@ -36,7 +36,8 @@ func (s *Service) trySchema(ctx context.Context, own *ownSchema, typ string, num
 	return nil
 }
 
-// refusalOf returns why a schema is refused, and which member of it is to blame.
+// refusalOf returns the field of a schema registration that is at fault and the reason, or empty strings if the dry run
+// passed.
 func refusalOf(faults *trial.SchemaFaults) (path, why string) {
 	if len(faults.Stops) > 0 {
 		var texts []string
@@ -45,17 +46,17 @@ func refusalOf(faults *trial.SchemaFaults) (path, why string) {
 				texts = append(texts, "projection "+name+", "+rowText(api.FailedRow(row)))
 			}
 		}
-		return "upcast", fmt.Sprintf("it would stop rows of projections with guards, which then take no more events: %s. "+
-			"Define the projections so that they fold both forms, or mend the upcast; with stop_rows it is registered all the same", someOf(texts))
+		return "upcast", fmt.Sprintf("it would stop rows of projections with guards, which then accept no more events: %s. Define the projections so that they "+
+			"fold both schema versions, or fix the upcast; with stop_rows it is registered anyway", someOf(texts))
 	}
 	if failed := faults.Examples; len(failed) > 0 {
-		return "examples", fmt.Sprintf("projection %s has guards and can't fold the new form, so it would refuse every such event: %s. "+
-			"Define the projection so that it folds both forms; with stop_rows the schema is registered all the same", failed[0].Key, failed[0].Reason)
+		return "examples", fmt.Sprintf("projection %s has guards and can't fold the new schema version, so it would refuse every such event: %s. Define the "+
+			"projection so that it folds both versions; with stop_rows the schema is registered anyway", failed[0].Key, failed[0].Reason)
 	}
 	return "", ""
 }
 
-// previewSchema returns what a schema would change. It refuses one that can't be registered.
+// previewSchema reports the effect of a schema without registering it. It returns an error if the schema is invalid.
 func (s *Service) previewSchema(ctx context.Context, own *ownSchema, typ string, number uint32, body []byte) (*api.SchemaTrial, error) {
 	r, c, err := s.registration(ctx, typ, number, body)
 	if err != nil {
@@ -103,7 +104,7 @@ func (s *Service) previewSchema(ctx context.Context, own *ownSchema, typ string,
 	return answer, nil
 }
 
-// shownFailures is how many failed rows a response names.
+// shownFailures is the default maximum number of failed rows listed in a response.
 const shownFailures = 10
 
 func failedRows(rows []rows.FailedRow) (list []api.FailedRow) {
@@ -117,7 +118,7 @@ func rowText(f api.FailedRow) string {
 	return fmt.Sprintf("row %q at position %d: %s", f.Key, f.Position, f.Reason)
 }
 
-// someOf joins the first of some texts and says how many more there are.
+// someOf joins the first five texts and adds a count of the rest.
 func someOf(texts []string) string {
 	const most = 5
 	if len(texts) <= most {

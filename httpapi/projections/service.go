@@ -1,7 +1,7 @@
-// Package projections answers requests about projections: their definitions and rows, trials of both, and states of streams. With
-// them come the schemas of types, which decide what rows are made of.
+// Package projections implements the HTTP routes for projections (definitions, read model rows and dry runs) and merged
+// stream state. It also handles event schemas, because they determine the input of projections.
 //
-// New returns its Service, and Routes says what it answers. Any number of goroutines may use it.
+// Package httpapi creates a Service with New and serves its Routes. A Service is safe for concurrent use.
 package projections
 
 import (
@@ -10,14 +10,14 @@ import (
 	"cairn/httpapi/request"
 )
 
-// Service answers requests about projections and schemas.
+// Service handles projection and schema requests.
 type Service struct {
 	*request.Node
-	attempts *semaphore.Weighted // acquired while a definition is tried
+	attempts *semaphore.Weighted // limits concurrent dry runs of projection definitions
 	definers request.Definers
 }
 
-// New returns what answers requests about projections and schemas.
+// New returns a Service for n.
 func New(n *request.Node) *Service {
 	return &Service{Node: n, attempts: semaphore.NewWeighted(maxAttempts)}
 }

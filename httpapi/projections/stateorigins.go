@@ -8,10 +8,10 @@ import (
 	"cairn/httpapi/request"
 )
 
-// origins reads the parameter that asks which events set the values of a state.
+// origins reports whether the client asked which events set each value of the state.
 func origins(p *request.Params) bool { return p.Flag("origins") }
 
-// addOrigins appends the member origins to an answer.
+// addOrigins appends the JSON field "origins" to a response body.
 func addOrigins(body *request.Buffer, o *rows.Origins) error {
 	room := 128
 	for i := range o.Events {
@@ -44,7 +44,7 @@ func addOrigins(body *request.Buffer, o *rows.Origins) error {
 	return nil
 }
 
-// appendEntryHead appends what a history says of an event, as an object without its closing brace.
+// appendEntryHead encodes the event fields of a row history entry as a JSON object without its closing brace.
 func appendEntryHead(dst []byte, e *rows.HistoryEntry) []byte {
 	dst = strconv.AppendUint(append(dst, `{"position":`...), e.Position, 10)
 	dst = strconv.AppendUint(append(dst, `,"version":`...), e.Version, 10)

@@ -9,15 +9,15 @@ import (
 	"cairn/httpapi/request"
 )
 
-// stateRead is a read of a state: as of which moment, and how far the node must have folded the log.
+// stateRead describes a read of a row or stream state: the point in time to read (moment), and the position up to which
+// events must have been processed (least).
 type stateRead struct {
 	request.ReadOptions
 	moment rows.Moment
 	least  uint64
 }
 
-// stateReadOf reads the parameters about the moment and the consistency. at_version is a version of
-// stream.
+// stateReadOf parses the point-in-time and consistency parameters. at_version refers to the given stream.
 func stateReadOf(p *request.Params, stream string) stateRead {
 	a := stateRead{ReadOptions: p.ReadOptions()}
 	a.moment = rows.Moment{Version: p.Number("at_version", 0, 1, request.MaxNumber), Position: a.At.N, Time: p.Moment("at_time")}
@@ -26,16 +26,16 @@ func stateReadOf(p *request.Params, stream string) stateRead {
 	for _, name := range [...]string{"at_version", "at_position", "at_time"} {
 		if p.Has(name) {
 			if given++; given > 1 {
-				p.Fault(name, "there is another moment; give one of at_version, at_position and at_time")
+				p.Fault(name, "conflicts with another point in time; give one of at_version, at_position and at_time")
 			}
 		}
 	}
 	return a
 }
 
-// awaitState is AwaitRead for a state. A state is computed by the current definition, also as of an
-// earlier position, so the node must know that definition. All further work must use the returned
-// context, which has the request's timeout.
+// awaitState performs the read barrier for a state read. Even a past state is computed with the current projection
+// definition, so the barrier is needed with at_position too. The caller must use the returned context, which carries
+// the request's timeout.
 func (s *Service) awaitState(x *request.Exchange, p *request.Params, a *stateRead) (ctx context.Context, err error) {
 	if p.Err != nil {
 		return nil, p.Err
@@ -54,11 +54,11 @@ func (s *Service) awaitState(x *request.Exchange, p *request.Params, a *stateRea
 	if a.moment.Position > 0 {
 		a.least = a.moment.Position
 	}
-	x.SetPosition(a.least) // for the response that there is no such row
+	x.SetPosition(a.least) // set the header now so that a not-found response also has it
 	return ctx, nil
 }
 
-// streamState is GET /v1/streams/{stream}/state.
+// streamState handles GET /v1/streams/{stream}/state.
 func (s *Service) streamState(x *request.Exchange, name string) error {
 	p := x.Params()
 	a, origins := stateReadOf(p, name), origins(p)
@@ -78,7 +78,7 @@ func (s *Service) streamState(x *request.Exchange, name string) error {
 		state, err = s.Rows.StreamState(ctx, name, a.moment, a.least, form.Upcasts)
 	}
 	if err != nil {
-		v := s.Reads.View(state.AsOf) // there may be newer events now
+		v := s.Reads.View(state.AsOf) // explain the error as of the read's position, since newer events may exist by now
 		defer v.Close()
 		return s.StreamError(err, v, name, a.moment)
 	}

@@ -19,11 +19,12 @@ const (
 
 	defaultAttempt = 500 * time.Millisecond
 	maxAttempt     = 10 * time.Second
-	attemptTurn    = 20 * time.Millisecond // then other requests that read much have their turn
-	maxAttempts    = 4                     // at once: each may take 32 MiB for its rows
+	attemptTurn    = 20 * time.Millisecond // time slice after which a dry run yields to other large reads
+	maxAttempts    = 4                     // limit on concurrent dry runs, each of which may use 32 MiB for rows
 )
 
-// tryProjection is POST /v1/projections/try. It folds events by a definition, and stores nothing.
+// tryProjection handles POST /v1/projections/try. It runs a definition against existing events without storing
+// anything.
 func (s *Service) tryProjection(x *request.Exchange) error {
 	p := x.Params()
 	after, prefix := p.Position("after", 0), p.Bounded("prefix", request.MaxRowKey)
@@ -49,7 +50,7 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 	x.SetPosition(at)
 	ctx := x.Within(request.DefaultTimeout)
 	if err := s.attempts.Acquire(ctx, 1); err != nil {
-		return request.Problemf(api.CodeOverloaded, "the node tries as many definitions as it may at once")
+		return request.Problemf(api.CodeOverloaded, "the node has reached its limit of concurrent projection dry runs")
 	}
 	defer s.attempts.Release(1)
 	attempt, err := trial.Begin(s.Machine, body.B, after.N, at)
@@ -59,7 +60,7 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 	if err := s.foldAttempt(x.Request.Context(), attempt, most); err != nil {
 		return err
 	}
-	tried, err := trial.Definition(x.Request.Context(), s.Machine, attempt.Name(), body.B) // with the newest events too, as when it is defined
+	tried, err := trial.Definition(x.Request.Context(), s.Machine, attempt.Name(), body.B) // also run the check that defining would run, which covers the newest events
 	if err != nil {
 		return err
 	}
@@ -74,7 +75,7 @@ func (s *Service) answerAttempt(x *request.Exchange, a *trial.Attempt, refusal, 
 		Trial: trialOf(&a.Result), More: more, Refusal: refusal, Refusals: refusalsOf(&a.Result), Through: a.Through, Complete: a.Complete(),
 	})
 	if err != nil {
-		return fmt.Errorf("encode answer: %w", err)
+		return fmt.Errorf("encode response: %w", err)
 	}
 	body := s.Budget.NewBuffer()
 	defer body.Release()
@@ -85,11 +86,11 @@ func (s *Service) answerAttempt(x *request.Exchange, a *trial.Attempt, refusal, 
 	if err := body.Grow(len(rest) + 8); err != nil {
 		return err
 	}
-	rest[0] = ',' // it continues the object
+	rest[0] = ',' // replace the opening brace to merge these fields into the enclosing object
 	return x.Answer(http.StatusOK, append(append(body.B, ']'), rest...))
 }
 
-// refusalsOf returns the newest events that guards would refuse.
+// refusalsOf returns the newest existing events that the tested definition's guards would have rejected.
 func refusalsOf(t *trial.Result) (list []api.GuardRefusal) {
 	for _, e := range t.Refused[max(0, len(t.Refused)-shownFailures):] {
 		list = append(list, api.GuardRefusal{Stream: e.Stream, Position: e.Position, Reason: e.Reason})
@@ -97,7 +98,7 @@ func refusalsOf(t *trial.Result) (list []api.GuardRefusal) {
 	return list
 }
 
-// foldAttempt folds for about so long, in turns with others that read much.
+// foldAttempt advances a dry run for about the given duration, sharing CPU time with other large reads.
 func (s *Service) foldAttempt(ctx context.Context, a *trial.Attempt, most time.Duration) error {
 	end := time.Now().Add(most)
 	for more := true; more; {
@@ -116,8 +117,8 @@ func (s *Service) foldAttempt(ctx context.Context, a *trial.Attempt, most time.D
 	return nil
 }
 
-// tryDefinition folds existing events by a definition that is not in force yet. Unless forced, it
-// refuses one that fails for all of them, and one whose guards would refuse every append.
+// tryDefinition tests a new projection definition against existing events. Unless force is set, it rejects a definition
+// that fails for all of them or whose guards would reject every append.
 func (s *Service) tryDefinition(ctx context.Context, x *request.Exchange, name string, body []byte, force bool) (*api.Trial, error) {
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return nil, err
@@ -131,21 +132,22 @@ func (s *Service) tryDefinition(ctx context.Context, x *request.Exchange, name s
 	}
 	if t.Lost != nil && !x.Caller.Rights.Admin {
 		return nil, x.Lacks("admin", "The event at position %d has no key, so the guards could never go live, and schemas and deletions of others "+
-			"would wait for them. Give it a key, or null if it is of no row", t.Lost.Position)
+			"would wait for them. Give it a key, or null if it belongs to no row", t.Lost.Position)
 	}
 	return new(trialOf(&t)), nil
 }
 
-// refusalOfDefinition returns why a definition is refused unless it is forced, and which member of it is to blame.
+// refusalOfDefinition returns the field of a definition that is at fault and the reason, or empty strings if the dry
+// run passed.
 func refusalOfDefinition(t *trial.Result) (path, why string) {
 	switch {
 	case t.Failed < t.Tried && t.Lost != nil:
-		return "key", fmt.Sprintf("the event at position %d has no key that could be told, so it may be of any row, "+
-			"and the guards would refuse all that they are asked about: %s. "+
-			"Give it a key, or null if it is of no row", t.Lost.Position, t.Lost.Reason)
+		return "key", fmt.Sprintf("the event at position %d has no key that could be computed, so it may belong to any row, "+
+			"and the guards would refuse every append that they check: %s. "+
+			"Give it a key, or null if it belongs to no row", t.Lost.Position, t.Lost.Reason)
 	case t.Guarding && len(t.Examples) > 0:
 		return "definition", fmt.Sprintf("it has guards and can't fold this example, so it would refuse all such events: %s. "+
-			"With force it is defined all the same", trialOf(t).Examples[0])
+			"With force it is defined anyway", trialOf(t).Examples[0])
 	case t.Failed < t.Tried || t.Tried == 0:
 		return "", ""
 	}
@@ -153,7 +155,7 @@ func refusalOfDefinition(t *trial.Result) (path, why string) {
 	for _, f := range trialOf(t).Failures {
 		texts = append(texts, rowText(f))
 	}
-	return "definition", fmt.Sprintf("it fails for every event that it was tried with, %d of them: %s. With force it is defined all the same",
+	return "definition", fmt.Sprintf("it fails for every event that it was tried with, %d of them: %s. With force it is defined anyway",
 		t.Tried, someOf(texts))
 }
 

@@ -10,10 +10,10 @@ import (
 	"cairn/internal/yamljson"
 )
 
-// Definitions can be sent and read as YAML, as people write them in files.
+// mediaYAML is the media type for projection definitions in YAML, the format of definition files.
 var mediaYAML = []string{"application/yaml"}
 
-// definitionOrder is the order in which one reads the members of a definition.
+// definitionOrder is the order in which a definition's fields are written as YAML.
 var definitionOrder = []string{"name", "match", "parts", "key", "init", "when", "ends", "guards"}
 
 // readDefinition reads a definition as JSON, or as YAML with one document.
@@ -26,7 +26,7 @@ func readDefinition(x *request.Exchange) (*request.Buffer, error) {
 	if err != nil || media == request.MediaJSON[0] {
 		return body, err
 	}
-	documents, err := yamljson.Split(body.B, 6*request.MaxDefinition) // without aliases, no definition becomes longer
+	documents, err := yamljson.Split(body.B, 6*request.MaxDefinition) // limits alias expansion; without aliases, the JSON cannot grow beyond this size
 	if err == nil && len(documents) == 1 {
 		body.B = append(body.B[:0], documents[0]...)
 		return body, nil
@@ -49,7 +49,7 @@ func wantsYAML(x *request.Exchange, p *request.Params) bool {
 	return slices.Contains(x.Request.Header["Accept"], mediaYAML[0])
 }
 
-// answerDefinition answers with the newest definition of a projection as a file for 'cairn projection apply'.
+// answerDefinition responds with the projection's latest definition as YAML, for 'cairn projection apply'.
 func (s *Service) answerDefinition(x *request.Exchange, status *ProjectionStatus) error {
 	if status.Next != nil {
 		status = status.Next
