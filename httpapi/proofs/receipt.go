@@ -11,7 +11,7 @@ import (
 	"cairn/proof"
 )
 
-// readReceipt is GET /v1/receipts/{position}.
+// readReceipt handles GET /v1/receipts/{position}.
 func (s *Service) readReceipt(x *request.Exchange) error {
 	position, err := s.AwaitEvent(x, x.Params(), (*fsm.View).Stored)
 	if err != nil {
@@ -25,8 +25,8 @@ func (s *Service) readReceipt(x *request.Exchange) error {
 	return x.AnswerAs(request.MediaNote, http.StatusOK, receipts[0])
 }
 
-// receipts returns the receipts of events with successive positions, all with one tree head. It
-// waits until this node has applied them.
+// receipts returns a receipt (an inclusion proof with a signed tree head) for each position from first to last. All use
+// the same tree head. It waits until this node has applied the events.
 func (s *Service) receipts(ctx context.Context, first, last uint64) ([][]byte, error) {
 	if err := s.Reads.WaitPosition(ctx, last); err != nil {
 		return nil, err
@@ -59,8 +59,8 @@ func (s *Service) receipts(ctx context.Context, first, last uint64) ([][]byte, e
 	return all, nil
 }
 
-// AppendReceipts adds the receipts of its events to the response to an append. If they can't be made
-// in time they are left out, because the events are in the log anyway.
+// AppendReceipts adds the "receipts" field to an append's JSON response. If the receipts cannot be created in time it
+// omits them, because the append has already committed.
 func (s *Service) AppendReceipts(ctx context.Context, body *request.Buffer, o *event.Outcome) {
 	ctx, cancel := context.WithTimeout(ctx, request.DefaultTimeout)
 	defer cancel()

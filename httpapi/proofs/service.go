@@ -1,18 +1,18 @@
-// Package proofs answers requests for proofs that an event is in the log and that the log has not changed: signed tree heads, tiles
-// and receipts.
+// Package proofs implements the HTTP routes that prove that an event is in the log and that the log is append-only:
+// signed Merkle tree heads, proofs, tiles and receipts.
 //
-// New returns its Service, and Routes says what it answers. Any number of goroutines may use it.
+// Package httpapi creates a Service with New and serves its Routes. A Service is safe for concurrent use.
 package proofs
 
 import "cairn/httpapi/request"
 
-// Service answers requests for proofs.
+// Service handles requests for Merkle proofs.
 type Service struct {
 	*request.Node
 	signer request.Signer
 }
 
-// New returns what answers requests for proofs.
+// New returns a Service that signs tree heads with signer.
 func New(n *request.Node, signer request.Signer) *Service {
 	return &Service{n, signer}
 }

@@ -21,11 +21,10 @@ import (
 )
 
 var (
-	revalidate = []string{"no-cache"} // a cache may keep it, but must ask whether it still holds
+	revalidate = []string{"no-cache"} // Cache-Control value that allows caching but requires revalidation
 )
 
-// treeRead reads the parameters of a read of the hash tree, which are positions with these names,
-// and waits until this node has applied them.
+// treeRead parses the named position parameters of a Merkle tree request and waits until this node has applied them.
 func (s *Service) treeRead(x *request.Exchange, names ...string) (map[string]uint64, error) {
 	p := x.Params()
 	q := p.ReadOptions()
@@ -48,7 +47,7 @@ func (s *Service) treeRead(x *request.Exchange, names ...string) (map[string]uin
 	return positions, nil
 }
 
-// readHead is GET /v1/tree/head.
+// readHead handles GET /v1/tree/head.
 func (s *Service) readHead(x *request.Exchange) error {
 	positions, err := s.treeRead(x, "size")
 	if err != nil {
@@ -57,8 +56,7 @@ func (s *Service) readHead(x *request.Exchange) error {
 	return s.sendHead(x, positions["size"])
 }
 
-// readCheckpoint is GET /v1/tree/checkpoint, the tree head under the path that C2SP tlog-tiles
-// demands.
+// readCheckpoint handles GET /v1/tree/checkpoint, the path at which C2SP tlog-tiles expects the signed tree head.
 func (s *Service) readCheckpoint(x *request.Exchange) error {
 	if _, err := s.treeRead(x); err != nil {
 		return err
@@ -75,14 +73,14 @@ func (s *Service) sendHead(x *request.Exchange, size uint64) error {
 	return x.AnswerAs(request.MediaNote, http.StatusOK, head)
 }
 
-// readKeys is GET /v1/keys.
+// readKeys handles GET /v1/keys.
 func (s *Service) readKeys(x *request.Exchange) error {
 	ctx := x.Within(request.DefaultTimeout)
 	keys, err := s.signer.Keys(ctx)
 	return answerValue(x, keys, err)
 }
 
-// readInclusion is GET /v1/tree/inclusion.
+// readInclusion handles GET /v1/tree/inclusion.
 func (s *Service) readInclusion(x *request.Exchange) error {
 	positions, err := s.treeRead(x, "position", "size")
 	if err != nil {
@@ -103,7 +101,7 @@ func (s *Service) readInclusion(x *request.Exchange) error {
 	return answerValue(x, proofs[0], nil)
 }
 
-// readConsistency is GET /v1/tree/consistency.
+// readConsistency handles GET /v1/tree/consistency.
 func (s *Service) readConsistency(x *request.Exchange) error {
 	positions, err := s.treeRead(x, "from", "to")
 	if err != nil {
@@ -123,8 +121,8 @@ func (s *Service) readConsistency(x *request.Exchange) error {
 	return answerValue(x, api.Consistency{From: from, To: to, Hashes: hashes}, err)
 }
 
-// inclusions returns a proof for each event from first to last that it is one of the first size
-// events. All of them together cost little more than one.
+// inclusions returns an inclusion proof in the tree of the given size for each position from first to last. Consecutive
+// proofs cost little more than a single one.
 func (s *Service) inclusions(ctx context.Context, first, last, size uint64) ([]api.Inclusion, error) {
 	v := s.Reads.View(0)
 	defer v.Close()
@@ -148,7 +146,7 @@ func (s *Service) record(position uint64) (api.Record, error) {
 	return api.Record{Header: r.Header, Salt: r.Salt[:], Payload: append([]byte{}, r.Payload...)}, err
 }
 
-// readRecord is GET /v1/events/{position}/record.
+// readRecord handles GET /v1/events/{position}/record.
 func (s *Service) readRecord(x *request.Exchange) error {
 	position, err := s.AwaitEvent(x, x.Params(), (*fsm.View).Stored)
 	if err != nil {
@@ -158,14 +156,14 @@ func (s *Service) readRecord(x *request.Exchange) error {
 	return answerValue(x, record, err)
 }
 
-// readTile is GET /v1/tree/tile/{level}/{tile}, as in C2SP tlog-tiles. A tile has 256 hashes of a
-// level, or 256 entries: the headers of events, which the tree hashes.
+// readTile handles GET /v1/tree/tile/{level}/{tile}, as specified by C2SP tlog-tiles. A tile contains 256 hashes of one
+// tree level, or 256 entries, which are the event headers that the tree hashes.
 func (s *Service) readTile(x *request.Exchange) error {
 	tile, err := parseTile(mux.Vars(x.Request)["level"], mux.Vars(x.Request)["tile"])
 	if err != nil {
 		return err
 	}
-	// The client may have its tree head from a node that has applied more.
+	// The client's tree head may come from a node that is ahead of this one.
 	if end := (uint64(tile.N)<<8 + uint64(tile.W)) << (8 * max(tile.L, 0)); end > s.Applied() {
 		if _, err := s.AwaitRead(x.Request.Context(), request.ReadOptions{Timeout: request.DefaultTimeout}, nil); err != nil {
 			return err
@@ -175,7 +173,8 @@ func (s *Service) readTile(x *request.Exchange) error {
 	if err != nil {
 		return s.NotFound(err, "the log has no such tile yet")
 	}
-	// A tile never changes while the log is the same. A restored log has others under the same address.
+	// A tile is immutable within one log, but a restored log may have a different tile at the same URL. The ETag is
+	// therefore the log ID.
 	h, tag := x.Header(), strconv.Quote(s.Reads.LogID())
 	h["Etag"], h["Cache-Control"] = []string{tag}, revalidate
 	if slices.Contains(x.Request.Header["If-None-Match"], tag) {
@@ -199,8 +198,8 @@ func (s *Service) tile(t tlog.Tile) (body []byte, err error) {
 	return body, err
 }
 
-// parseTile reads the path of a tile. golang.org/x/mod has another form of it, with the height of
-// the tiles, and with data instead of entries.
+// parseTile parses a C2SP tile path. It translates it to the syntax of golang.org/x/mod, which includes the tile height
+// and uses "data" instead of "entries".
 func parseTile(level, rest string) (tlog.Tile, error) {
 	if level == "entries" {
 		level = "data"
@@ -214,7 +213,7 @@ func parseTile(level, rest string) (tlog.Tile, error) {
 	return tile, nil
 }
 
-// entries returns the headers of the n events after a position, each with its length before it.
+// entries returns the length-prefixed headers of the n events after a position.
 func (s *Service) entries(after uint64, n int) ([]byte, error) {
 	var body []byte
 	for i := range uint64(n) {
@@ -222,7 +221,7 @@ func (s *Service) entries(after uint64, n int) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if len(record.Header) >= 1<<16 { // no event that was accepted has such a header
+		if len(record.Header) >= 1<<16 { // unreachable: append validation keeps headers smaller
 			return nil, errors.New("a header is longer than an entry can be")
 		}
 		body = binary.BigEndian.AppendUint16(body, uint16(len(record.Header)))
@@ -231,8 +230,8 @@ func (s *Service) entries(after uint64, n int) ([]byte, error) {
 	return body, nil
 }
 
-// mayReadTile allows everybody to read tiles with hashes. Those with entries have stream names, also
-// of system streams, and are for administrators.
+// mayReadTile allows any caller to read hash tiles. Entry tiles require admin, because they contain stream names,
+// including those of system streams.
 func mayReadTile(x *request.Exchange) error {
 	if level, err := x.PathText("level"); err != nil || level != "entries" {
 		return err
@@ -240,14 +239,14 @@ func mayReadTile(x *request.Exchange) error {
 	return request.MayAdminister(x)
 }
 
-// answerValue answers with v as JSON, or returns err.
+// answerValue returns err if it is not nil, and otherwise responds with v as JSON.
 func answerValue(x *request.Exchange, v any, err error) error {
 	if err != nil {
 		return err
 	}
 	body, err := json.Marshal(v)
 	if err != nil {
-		return fmt.Errorf("encode the answer: %w", err)
+		return fmt.Errorf("encode response: %w", err)
 	}
 	return x.Answer(http.StatusOK, body)
 }
