@@ -8,8 +8,8 @@ import (
 	"cairn/httpapi/request"
 )
 
-// batch writes the events as CloudEvents in batched mode. The link to the next page is in a header,
-// so that nothing is sent before all events are read.
+// batch writes the events as a CloudEvents batch. It buffers the whole page, because the link to the next page goes in
+// a header.
 func (l *listing) batch(version uint64) error {
 	l.part = math.MaxInt
 	l.out.B = append(l.out.B, '[')

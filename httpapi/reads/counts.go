@@ -17,7 +17,7 @@ const (
 	maxNames     = 1000
 )
 
-// readCounts is GET /v1/counts.
+// readCounts handles GET /v1/counts.
 func (s *Service) readCounts(x *request.Exchange) error {
 	p := x.Params()
 	q, parts := p.ReadOptions(), int(p.Number("parts", defaultParts, 1, maxParts))
@@ -41,7 +41,7 @@ func (s *Service) readCounts(x *request.Exchange) error {
 		return err
 	}, func() error { return nil })
 	if err != nil && x.Request.Context().Err() == nil && ctx.Err() != nil {
-		return ctx.Err() // the client is still there
+		return ctx.Err() // the client is still connected, so report a timeout instead of a disconnect
 	}
 	if err != nil {
 		return err
@@ -63,7 +63,7 @@ func (s *Service) readCounts(x *request.Exchange) error {
 	return x.Answer(http.StatusOK, append(strconv.AppendUint(append(body, `,"events":`...), total, 10), '}'))
 }
 
-// listNames is GET /v1/names. Of categories it lists those that the caller may read.
+// listNames handles GET /v1/names. It lists only the categories that the caller may read.
 func (s *Service) listNames(x *request.Exchange) error {
 	p := x.Params()
 	q := p.ReadOptions()
@@ -73,7 +73,7 @@ func (s *Service) listNames(x *request.Exchange) error {
 	}
 	largest := p.Choice("order", "name", "events") == "events"
 	if largest && (p.Has("after") || p.Has("prefix")) {
-		p.Fault("order", "events has no further pages, and takes no prefix")
+		p.Fault("order", "events cannot be combined with after or prefix")
 	}
 	at, err := x.AwaitRead(p)
 	if err != nil {
@@ -111,8 +111,8 @@ func (s *Service) listNames(x *request.Exchange) error {
 	return x.AnswerJSON(http.StatusOK, &answer)
 }
 
-// mayListNames allows all who may read something to list categories. Types and tags are those of the whole
-// log.
+// mayListNames allows any caller with a read permission to list categories. Listing types or tags requires permission
+// to read all streams, because those lists cover the whole log.
 func mayListNames(x *request.Exchange) error {
 	if x.Request.URL.Query().Get("kind") == "category" {
 		return request.MayReadSomething(x)

@@ -2,20 +2,21 @@ package reads
 
 import "cairn/httpapi/form"
 
-// The forms that the routes here name. Except for ReadLine, they only describe: see package form.
+// This file declares the OpenAPI schemas of this package's routes. Except for ReadLine, they are only documentation;
+// see package form.
 
-// `id: <position>@<log id>` and `data: <event>`; `event: caught_up` when history is done; `event: heartbeat` every 10 s, with the
-// position up to which all was looked at. A refusal, and the reason why nothing more comes, is `event: problem` with the problem
-// document, and `retry: <ms>`: an EventSource gives up at any other status. Go's own HTTP clients get the status, unless they send
-// Cache-Control as an EventSource does.
+// Server-sent events. Each event has `id: <position>@<log id>` and `data: <event>`. `event: caught_up` marks the end of
+// the history. `event: heartbeat` is sent every 10 s with the last position scanned. Errors are sent with status 200 as
+// `event: problem`, with the problem document and `retry: <ms>`, because an EventSource does not reconnect after any
+// other status. Go HTTP clients get the real status, unless they send Cache-Control as an EventSource does.
 //
 //api:inline
 type ReadStreamEventStream string
 
-// `id: <position>@<log id>` and `data: <event>`; `event: caught_up` when history is done; `event: heartbeat` every 10 s, with the
-// position up to which all was looked at. A refusal, and the reason why nothing more comes, is `event: problem` with the problem
-// document, and `retry: <ms>`: an EventSource gives up at any other status. Go's own HTTP clients get the status, unless they send
-// Cache-Control as an EventSource does.
+// Server-sent events. Each event has `id: <position>@<log id>` and `data: <event>`. `event: caught_up` marks the end of
+// the history. `event: heartbeat` is sent every 10 s with the last position scanned. Errors are sent with status 200 as
+// `event: problem`, with the problem document and `retry: <ms>`, because an EventSource does not reconnect after any
+// other status. Go HTTP clients get the real status, unless they send Cache-Control as an EventSource does.
 //
 //api:inline
 type ReadEventsEventStream string
@@ -23,66 +24,68 @@ type ReadEventsEventStream string
 //api:inline
 type QueryJson struct {
 	Query form.Query `json:"query"`
-	After uint64     `json:"after,omitzero"` // Only events behind this position. `"123@<log id>"` says which log it was read in.
+	After uint64     `json:"after,omitzero"` // Return only events after this position. It can specify the log that it was read from: `"123@<log id>"`.
 	Limit uint       `json:"limit,omitzero" api:"min=1 max=10000"`
-	Order string     `json:"order,omitzero" api:"enum=asc|desc"` // As the parameter `order`.
+	Order string     `json:"order,omitzero" api:"enum=asc|desc"` // Same as the `order` query parameter.
 }
 
-// As of GET /v1/events.
+// Server-sent events, in the same format as for `GET /v1/events`.
 //
 //api:inline
 type QueryEventStream string
 
-// Events. `head` is on the last page only: all matches up to it were returned, so that it can be `after` of a query condition.
-// There is none when `to_time`, or a `before` of your own, leaves out newer ones.
+// A page of events. The last page has `head`: all matching events up to that position have been returned, so it can be
+// used as `after` in a query condition. `head` is omitted if `to_time` or a client-supplied `before` excludes newer
+// events.
 type EventPage struct {
 	Events []form.Event `json:"events"`
-	Head   uint64       `json:"head,omitzero"` // The position the reading is as of.
-	// Where the next page is, as of the same position. For POST /v1/query the same body is posted to it.
+	Head   uint64       `json:"head,omitzero"` // The log position that the read reflects.
+	// URL of the next page, which reflects the same log position. For `POST /v1/query`, post the same body to it.
 	Next string `json:"next,omitzero"`
 }
 
-// Events of one stream.
+// A page of events from one stream.
 type StreamEventPage struct {
 	Events  []form.Event `json:"events"`
 	Version form.Version `json:"version"`
-	Next    string       `json:"next,omitzero"` // Where the next page is, as of the same position.
+	Next    string       `json:"next,omitzero"` // URL of the next page, which reflects the same log position.
 }
 
-// Asks for a page of a stream.
+// ReadLine is one line of `POST /v1/reads`, which requests a page of a stream.
 type ReadLine struct {
-	Request *uint64 `json:"request"`      // The answer repeats it.
-	Target  string  `json:"target"`       // Such as `/v1/streams/cart-7/events?from=3`. Without `follow` and `accept`.
-	Log     string  `json:"log,omitzero"` // Instead of the header `Cairn-Log`.
+	Request *uint64 `json:"request"`      // A request ID that the response echoes.
+	Target  string  `json:"target"`       // The URL to read, such as `/v1/streams/cart-7/events?from=3`. `follow` and `accept` are not allowed.
+	Log     string  `json:"log,omitzero"` // Overrides the `Cairn-Log` header for this read.
 }
 
-// The response to a read. A line that is not a read gets a bare problem instead, which is the last line.
+// The response to one read. A malformed request line gets a bare problem document instead, which ends the response.
 //
 //api:oneOf
 type ReadAnswer struct {
 	Kind1 struct {
 		Request uint64 `json:"request"`
-		// That of a GET. 303: send the GET itself, because the page may have more than 256 events or 64 KiB, or 256 reads are unanswered.
+		// The HTTP status of the read. 303 means that the client must send a separate GET, because the page may exceed
+		// 256 events or 64 KiB, or 256 reads are already in flight.
 		Status   int            `json:"status"`
-		Position uint64         `json:"position,omitzero"` // As the header `Cairn-Position`.
-		Log      string         `json:"log,omitzero"`      // As the header `Cairn-Log`.
-		Body     map[string]any `json:"body,omitzero"`     // The page, or the problem. It is the last field.
+		Position uint64         `json:"position,omitzero"` // Same as the `Cairn-Position` header.
+		Log      string         `json:"log,omitzero"`      // Same as the `Cairn-Log` header.
+		Body     map[string]any `json:"body,omitzero"`     // The page or problem document. This is always the last field.
 	}
 	Kind2 form.Problem
 }
 
-// Streams, in the order of their names.
+// A page of streams, ordered by name.
 type StreamPage struct {
 	Streams []struct {
 		Stream  form.StreamName `json:"stream"`
 		Version form.Version    `json:"version"`
 	} `json:"streams"`
-	Next string `json:"next,omitzero"` // Where the next page is, as of the same position.
+	Next string `json:"next,omitzero"` // URL of the next page, which reflects the same log position.
 }
 
-// A line of a follower: an event, or a sign. `caught_up`: all that was committed up to the position was sent. `heartbeat`:
-// everything up to it was looked at. With `problem` it is the last line, and says why nothing more comes: the node may have lost
-// the others.
+// One NDJSON line of a subscription: an event or a control message. `caught_up` means that all committed matching
+// events up to the position have been sent. `heartbeat` gives the last position scanned. A line with `problem` is the
+// last one and explains why, for example that the node has lost contact with the cluster.
 //
 //api:oneOf
 type FollowLine struct {
@@ -100,24 +103,24 @@ type FollowLine struct {
 	}
 }
 
-// In the order of their bytes, or as `order` says. Of categories only those that the caller may read. A page may have fewer than
-// `limit`, or none, and `next`.
+// A page of names, in byte order unless `order` specifies otherwise. Only categories that the caller may read are
+// listed. A page may have `next` even if it is empty or shorter than `limit`.
 type Names struct {
 	Names []struct {
 		Name     string        `json:"name"`
-		Events   uint64        `json:"events" api:"min=1"` // That have it.
-		Position form.Position `json:"position"`           // Of the newest of them.
+		Events   uint64        `json:"events" api:"min=1"` // Number of events with this type, tag or category.
+		Position form.Position `json:"position"`           // Position of the latest such event.
 	} `json:"names"`
-	Next string `json:"next,omitzero"` // Where the next page is, as of the same position.
+	Next string `json:"next,omitzero"` // URL of the next page, which reflects the same log position.
 }
 
-// There are no parts if the log has no events in that time.
+// A histogram of event counts over time. `parts` is empty if the log has no events in the time range.
 type Counts struct {
 	Parts []struct {
-		Time   form.Time `json:"time"`   // When the part begins.
-		After  uint64    `json:"after"`  // Its events come after this position.
-		Events uint64    `json:"events"` // That match.
+		Time   form.Time `json:"time"`   // Start of the interval.
+		After  uint64    `json:"after"`  // The interval's events come after this position.
+		Events uint64    `json:"events"` // Number of matching events in the interval.
 	} `json:"parts"`
-	Until  form.Time `json:"until,omitzero"` // When the last part ends. Left out if there are no parts.
-	Events uint64    `json:"events"`         // In all parts.
+	Until  form.Time `json:"until,omitzero"` // End of the last interval. Omitted if `parts` is empty.
+	Events uint64    `json:"events"`         // Total number of matching events.
 }

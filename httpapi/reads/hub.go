@@ -15,55 +15,55 @@ import (
 )
 
 const (
-	ringEvents = 1024    // most events that the hub keeps
-	ringBytes  = 4 << 20 // most bytes of them
-	// maxBehind is how many positions the hub reads at a time. If more are new, it wakes every
-	// subscriber, and each reads for itself what an index finds for it.
+	ringEvents = 1024    // maximum number of recent events cached for subscribers
+	ringBytes  = 4 << 20 // maximum total size of the cached events
+	// maxBehind is the largest backlog of new events that the hub reads itself. Beyond that it wakes every subscriber,
+	// and each reads its own events through the indexes.
 	maxBehind = 16 << 10
 )
 
-// hub reads the end of the log once for all subscribers. It wakes a subscriber only when there is an
-// event that its filter matches. It keeps the newest events, encoded once, so that subscribers that
-// are up to date need not read the log. It works only while there are subscribers.
+// hub tails the log once on behalf of all subscribers and wakes a subscriber only for events that match its filter. It
+// caches the newest events and their JSON encoding, so caught-up subscribers do not read the log. It is idle while
+// there are no subscribers.
 type hub struct {
 	reads   request.LogReads
-	erased  func() uint64 // position of the newest erasure
+	erased  func() uint64 // returns the position of the latest erasure
 	deleted func() *removed.Deletions
 	delay   time.Duration
 	logger  *slog.Logger
 	metrics *request.Metrics
 
-	// mu guards all below, and the subscriptions. A subscriber may change its own subscription while
-	// it holds mu for reading.
+	// mu guards the fields below and all subscriptions. A subscriber may modify its own subscription while holding only
+	// the read lock.
 	mu       sync.RWMutex
-	ring     []*recent // the newest events without gaps, the last one at seen; may be empty
-	ringSize int       // bytes in ring
-	asOf     uint64    // position of the newest erasure when ring was read; after another one ring must not be used
-	seen     uint64    // every subscriber was woken for its events up to here
+	ring     []*cachedEvent // contiguous cache of the newest events, ending at position seen; may be empty
+	ringSize int            // bytes in ring
+	asOf     uint64         // position of the latest erasure when ring was filled; a newer erasure invalidates ring
+	seen     uint64         // subscribers have been woken for all matching events up to this position
 	byKey    map[wakeKey]map[*subscription]struct{}
-	all      map[*subscription]struct{} // subscriptions without keys
+	all      map[*subscription]struct{} // subscriptions that cannot be indexed in byKey and are checked against every event
 	count    int
 
-	kick    chan struct{} // a subscriber has come
+	kick    chan struct{} // wakes the hub's goroutine when a subscriber registers
 	closing chan struct{}
 	end     sync.Once
 	done    sync.WaitGroup
 }
 
-// recent is an event at the end of the log.
-type recent struct {
+// cachedEvent is a recent event in the hub's cache, with its lazily computed JSON encoding.
+type cachedEvent struct {
 	event event.Event
 	once  sync.Once
 	json  []byte
 }
 
-func (r *recent) encoded() []byte {
+func (r *cachedEvent) encoded() []byte {
 	r.once.Do(func() { r.json = event.AppendJSON(nil, &r.event) })
 	return r.json
 }
 
-// size is about the most memory that r takes: the event and its JSON.
-func (r *recent) size() int { return r.event.JSONSize() + len(r.event.Data) + len(r.event.Meta) }
+// size estimates the maximum memory used by the event and its JSON encoding.
+func (r *cachedEvent) size() int { return r.event.JSONSize() + len(r.event.Data) + len(r.event.Meta) }
 
 func startHub(reads request.LogReads, erased func() uint64, deleted func() *removed.Deletions, delay time.Duration, logger *slog.Logger, m *request.Metrics) *hub {
 	h := &hub{
@@ -75,15 +75,16 @@ func startHub(reads request.LogReads, erased func() uint64, deleted func() *remo
 	return h
 }
 
-// close ends the hub. No subscriber is woken after that.
+// close stops the hub's goroutine and waits for it. No subscriber is woken afterwards.
 func (h *hub) close() {
 	h.end.Do(func() { close(h.closing) })
 	h.done.Wait()
 }
 
-// subscribe registers a subscriber that has handled everything up to after.
-func (h *hub) subscribe(f event.Filter, least, after uint64) *subscription {
-	s := &subscription{filter: f, least: least, keys: keysOf(&f), after: after, wake: make(chan struct{}, 1)}
+// subscribe registers a subscriber that has processed all events up to position after. minVersion is the lowest stream
+// version to deliver.
+func (h *hub) subscribe(f event.Filter, minVersion, after uint64) *subscription {
+	s := &subscription{filter: f, minVersion: minVersion, keys: keysOf(&f), after: after, wake: make(chan struct{}, 1)}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.count == 0 {
@@ -125,10 +126,10 @@ func (h *hub) unsubscribe(s *subscription) {
 	}
 }
 
-// run follows the log until the hub is closed.
+// run tails the log and wakes subscribers until the hub is closed.
 func (h *hub) run() {
 	for {
-		changed := h.reads.Changed() // before applied, so that no change is missed
+		changed := h.reads.Changed() // get the channel before reading the position, so that no change is missed
 		applied := h.applied()
 		seen, idle := h.state()
 		if idle {
@@ -145,13 +146,13 @@ func (h *hub) run() {
 			select {
 			case <-changed:
 				if h.applied() > applied {
-					continue // the first event after a pause is passed on at once
+					continue // deliver the first event after an idle period without delay
 				}
 			case <-h.closing:
 				return
 			}
 		}
-		// Events that are committed during this delay wake subscribers together.
+		// This delay batches the wake-ups for events that commit in quick succession.
 		select {
 		case <-time.After(h.delay):
 		case <-h.closing:
@@ -173,14 +174,15 @@ func (h *hub) state() (seen uint64, idle bool) {
 
 // advance wakes subscribers for events in (seen, applied].
 func (h *hub) advance(seen, applied uint64) {
-	var fresh []*recent
+	var fresh []*cachedEvent
 	var keep int
 	var err error
 	asOf := h.erased()
 	jump := applied-seen > maxBehind
 	if !jump {
 		if fresh, keep, err = h.read(seen, applied); err != nil {
-			// Each subscriber that reads the damaged event reports the error itself.
+			// Fall back to waking all subscribers. Each one that reads the corrupt event reports the error to its
+			// client.
 			h.logger.Warn("subscribers read the newest events for themselves", "after", seen, "error", err)
 			jump = true
 		}
@@ -188,7 +190,7 @@ func (h *hub) advance(seen, applied uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.seen != seen {
-		return // the last subscriber left meanwhile, and another one came
+		return // the hub was reset concurrently: the last subscriber left and a new one registered
 	}
 	h.seen = applied
 	if jump {
@@ -199,7 +201,7 @@ func (h *hub) advance(seen, applied uint64) {
 	if asOf != h.asOf {
 		h.ring, h.ringSize, h.asOf = nil, 0, asOf
 	}
-	h.keepLocked(fresh, keep)
+	h.cacheLocked(fresh, keep)
 	for _, r := range fresh {
 		h.notifyLocked(&r.event)
 	}
@@ -215,15 +217,15 @@ func (h *hub) advance(seen, applied uint64) {
 	}
 }
 
-// read returns the events in (seen, applied]. Those before index keep have no payload: subscribers
-// are woken for them, but they would not fit into the ring.
-func (h *hub) read(seen, applied uint64) (fresh []*recent, keep int, err error) {
-	defer func() { // it must not end the node. Each subscriber that reads the event reports it itself
+// read returns the events in (seen, applied]. Events before index keep do not fit in the cache, so their payloads are
+// dropped and they are used only to wake subscribers.
+func (h *hub) read(seen, applied uint64) (fresh []*cachedEvent, keep int, err error) {
+	defer func() { // a panic must not crash the node; each subscriber that reads the event reports it instead
 		if value := recover(); value != nil {
 			fresh, err = nil, fmt.Errorf("panic: %v", value)
 		}
 	}()
-	v := h.reads.View(applied).WithDeleted() // the ring has no gaps; gather leaves deleted events out
+	v := h.reads.View(applied).WithDeleted() // include deleted events to keep the cache contiguous; gather filters them out
 	defer v.Close()
 	cur, err := v.Select(fsm.Selection{After: seen})
 	if err != nil {
@@ -234,7 +236,7 @@ func (h *hub) read(seen, applied uint64) (fresh []*recent, keep int, err error) 
 	for cur.Next() {
 		e := *cur.Event()
 		e.Data, e.Meta, e.Tags = bytes.Clone(e.Data), bytes.Clone(e.Meta), slices.Clone(e.Tags)
-		fresh = append(fresh, &recent{event: e})
+		fresh = append(fresh, &cachedEvent{event: e})
 		for size += fresh[len(fresh)-1].size(); size > ringBytes && keep < len(fresh)-1; keep++ {
 			size -= fresh[keep].size()
 			fresh[keep].event.Data, fresh[keep].event.Meta = nil, nil
@@ -243,9 +245,9 @@ func (h *hub) read(seen, applied uint64) (fresh []*recent, keep int, err error) 
 	return fresh, keep, cur.Err()
 }
 
-// keepLocked adds fresh[keep:] to the ring and drops the oldest events that are too many.
-func (h *hub) keepLocked(fresh []*recent, keep int) {
-	if keep > 0 { // the ring must not have gaps
+// cacheLocked adds fresh[keep:] to the cache and evicts the oldest events beyond its limits.
+func (h *hub) cacheLocked(fresh []*cachedEvent, keep int) {
+	if keep > 0 { // some new events are not cached, so discard the older ones to avoid a gap
 		h.ring, h.ringSize = nil, 0
 	}
 	h.ring = append(h.ring, fresh[keep:]...)
@@ -260,8 +262,8 @@ func (h *hub) keepLocked(fresh []*recent, keep int) {
 	h.ring = slices.Delete(h.ring, 0, drop)
 }
 
-// notifyLocked wakes the subscribers that have one of the event's keys and want it. A schema concerns
-// all subscribers (schemas.go).
+// notifyLocked wakes the indexed subscribers whose filters match e. A schema event wakes all of them, because it may
+// rename an event type (see schemas.go).
 func (h *hub) notifyLocked(e *event.Event) {
 	if e.Stream == event.StreamTypes {
 		h.wakeKeyedLocked(e.Position)

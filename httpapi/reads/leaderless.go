@@ -12,23 +12,22 @@ import (
 	"cairn/internal/sleep"
 )
 
-// leaderWatch tells all subscribers when this node has had no leader for too long, or has been behind
-// it for too long. Other nodes may then have events that come here late or never, so subscribers are
-// sent to another node.
+// leaderWatch disconnects subscribers when this node has had no leader, or has lagged behind the leader, for too long.
+// Other nodes may then have events that arrive here late or never, so the clients should reconnect elsewhere.
 type leaderWatch struct {
 	cluster     request.Leadership
 	node        string        // id of this node
-	patience    time.Duration // how long is too long
-	subscribers atomic.Int64  // that would be sent away
+	patience    time.Duration // how long the node may be leaderless or lagging before subscribers are disconnected
+	subscribers atomic.Int64  // number of subscribers that did not request consistency=local
 
 	mu    sync.Mutex
-	lost  chan struct{} // under mu; closed while subscribers are sent away
-	away  bool          // under mu; lost is closed
-	cause string        // under mu; why lost was closed last
+	lost  chan struct{} // guarded by mu; closed while subscriptions are being rejected
+	away  bool          // guarded by mu; true while the lost channel is closed
+	cause string        // guarded by mu; why subscribers were last disconnected
 }
 
-// run checks until ctx ends. It asks the leader only while there are subscribers, or to learn that the
-// node has caught up.
+// run monitors leadership and lag until ctx is done. It contacts the leader only while there are subscribers or the
+// node is lagging.
 func (w *leaderWatch) run(ctx context.Context) {
 	for behind := false; ; {
 		if behind || w.subscribers.Load() > 0 {
@@ -53,12 +52,12 @@ func (w *leaderWatch) run(ctx context.Context) {
 	}
 }
 
-// pause is the least time between two checks.
+// pause returns the minimum interval between checks.
 func (w *leaderWatch) pause() time.Duration { return max(w.patience/10, time.Millisecond) }
 
-// staysBehind reports whether this node is a follower that can't apply in time what is committed now.
-// A busy node is not behind, because what is committed later doesn't count. An election says nothing
-// about that, so then the result is was, the one before.
+// staysBehind reports whether this node is a follower that cannot reach the current commit index within w.patience.
+// Later commits do not count, so a busy node that keeps up is not reported. During a leader change the lag cannot be
+// measured, so it returns the previous result, was.
 func (w *leaderWatch) staysBehind(ctx context.Context, was bool) bool {
 	leader, _ := w.cluster.Leader()
 	switch {
@@ -69,7 +68,7 @@ func (w *leaderWatch) staysBehind(ctx context.Context, was bool) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.patience)
 	defer cancel()
-	for w.cluster.ReadIndex(ctx) != nil { // it has a time limit of its own, which may be shorter
+	for w.cluster.ReadIndex(ctx) != nil { // retry, because ReadIndex has its own timeout, which may be shorter
 		if now, _ := w.cluster.Leader(); now != leader {
 			return was
 		}
@@ -80,7 +79,7 @@ func (w *leaderWatch) staysBehind(ctx context.Context, was bool) bool {
 	return false
 }
 
-// sendAway ends the subscriptions, and has new ones refused until admit is called.
+// sendAway disconnects the subscribers and rejects new ones until admit is called.
 func (w *leaderWatch) sendAway(cause string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -98,17 +97,17 @@ func (w *leaderWatch) admit() {
 	}
 }
 
-// gone returns a channel that is closed when subscribers are sent away.
+// gone returns a channel that is closed when subscribers must move to another node.
 func (w *leaderWatch) gone() <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.lost
 }
 
-// problem returns the problem that subscribers get when they are sent away. Its code is the same for
-// both causes, because clients of all releases go to another node after it.
+// problem returns the error sent to disconnected subscribers. It uses the no-leader code for lag too, because clients
+// of every release fail over on that code.
 func (w *leaderWatch) problem() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return request.Problemf(api.CodeNoLeader, "this node %s for %s: others may have events that don't come here; follow at another node, or with consistency=local what this one has", w.cause, w.patience)
+	return request.Problemf(api.CodeNoLeader, "this node %s for %s and may be missing events: subscribe on another node, or use consistency=local to accept stale data", w.cause, w.patience)
 }

@@ -13,28 +13,30 @@ import (
 	"cairn/httpapi/request"
 )
 
-// maxLineEvents is the most events of a page in a line. More hardly fit into chunkBytes, so they are not even read.
+// maxLineEvents is the largest page, in events, that POST /v1/reads returns. Larger pages rarely fit in chunkBytes, so
+// they are redirected without being read.
 const maxLineEvents = 256
 
-// errNoLine says that a page is too long for a line. It would delay the answers behind it.
+// errNoLine indicates that a page is too large for POST /v1/reads, where it would delay the other responses.
 var errNoLine = errors.New("the page is too long for a line")
 
-// lineRead is one read of POST /v1/reads. It is the http.ResponseWriter of that read, and turns the response into a line.
+// lineRead is one read within POST /v1/reads. It acts as the read's http.ResponseWriter and encodes the response as an
+// NDJSON line.
 type lineRead struct {
 	asked   ReadLine
 	header  http.Header
 	line    *request.Buffer
 	hasBody bool
-	hasRoom bool // in lineReads.room
+	hasRoom bool // the read holds a slot in the semaphore lineReads.room
 }
 
-// inLine reports whether x is a read of POST /v1/reads.
+// inLine reports whether x is a read multiplexed within POST /v1/reads.
 func inLine(x *request.Exchange) bool {
 	_, is := x.Writer.(*lineRead)
 	return is
 }
 
-// serve makes the answer to a line.
+// serve executes r as an internal GET request and builds its response line.
 func (l *lineReads) serve(r *lineRead) {
 	asked := &r.asked
 	defer r.end()
@@ -42,11 +44,11 @@ func (l *lineReads) serve(r *lineRead) {
 	if err != nil || !isStreamPage(target) {
 		p := request.Problemf(api.CodeInvalidRequest, "target: must be /v1/streams/STREAM/events, with any of its parameters except follow and accept")
 		r.WriteHeader(p.StatusCode())
-		_, _ = r.Write(p.AppendJSON(nil)) // so little needs no budget
+		_, _ = r.Write(p.AppendJSON(nil)) // cannot fail: a write this small does not use the memory budget
 		return
 	}
 	defer func() {
-		if fault := recover(); fault != nil { // the response was broken off, for example for lack of memory
+		if fault := recover(); fault != nil { // the handler aborted, for example for lack of memory; redirect the client to a plain GET
 			if fault != http.ErrAbortHandler {
 				l.s.Panicked(l.x.Route, fault)
 			}
@@ -65,7 +67,8 @@ func (l *lineReads) serve(r *lineRead) {
 	l.s.api.ServeHTTP(r, get.WithContext(l.ctx))
 }
 
-// isStreamPage reports whether a target has the path request.PathStreamEvents, and can only get a page or a problem.
+// isStreamPage reports whether target is a plain paged read of one stream, rather than a subscription or another
+// format.
 func isStreamPage(target *url.URL) bool {
 	rest, below := strings.CutPrefix(target.EscapedPath(), "/v1/streams/")
 	stream, ends := strings.CutSuffix(rest, "/events")
@@ -78,10 +81,10 @@ func isStreamPage(target *url.URL) bool {
 
 func (r *lineRead) Header() http.Header { return r.header }
 
-// SetWriteDeadline is for http.ResponseController. Write never waits.
+// SetWriteDeadline is a no-op for http.ResponseController, because Write never blocks.
 func (r *lineRead) SetWriteDeadline(time.Time) error { return nil }
 
-// WriteHeader begins the line anew.
+// WriteHeader starts the response line, discarding anything written before.
 func (r *lineRead) WriteHeader(status int) {
 	b := strconv.AppendUint(append(r.line.B[:0], `{"request":`...), *r.asked.Request, 10)
 	b = strconv.AppendInt(append(b, `,"status":`...), int64(status), 10)
@@ -94,7 +97,8 @@ func (r *lineRead) WriteHeader(status int) {
 	r.line.B, r.hasBody = b, false
 }
 
-// Write adds a part of a JSON document. Nodes write those without line ends, except for one at the end.
+// Write appends part of the JSON body to the response line. Handlers emit no newlines except a trailing one, which end
+// removes.
 func (r *lineRead) Write(b []byte) (int, error) {
 	const member = `,"body":`
 	if err := r.line.Grow(len(member) + len(b) + len("}\n")); err != nil {
@@ -108,7 +112,7 @@ func (r *lineRead) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// end ends the line.
+// end closes the response line's JSON object and appends a newline.
 func (r *lineRead) end() {
 	r.line.B = append(bytes.TrimSuffix(r.line.B, []byte("\n")), "}\n"...)
 }

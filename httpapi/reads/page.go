@@ -16,38 +16,38 @@ import (
 )
 
 const (
-	pageReads  = 128 << 20 // and when so many were read for it, of which most were not sent
-	chunkBytes = 64 << 10  // a longer response is sent in parts, and this is the size of the first
+	pageReads  = 128 << 20 // a page also ends after this many payload bytes were read, even if previews send far fewer
+	chunkBytes = 64 << 10  // a larger response is streamed in chunks, the first of which has this size
 )
 
-// listing is a response with many events: a span, and how much of it is sent.
+// listing holds the state of a multi-event response: the range to read and how much has been sent.
 type listing struct {
 	x       *request.Exchange
 	span    span
 	params  *request.Params
 	form    request.Converter
-	search  *textSearch // nil = all events of the span are wanted
-	limit   int         // 0 = no limit
-	maxSize int         // bytes; 0 = no limit
+	search  *textSearch // optional full-text filter
+	limit   int         // maximum number of events; 0 means unlimited
+	maxSize int         // maximum response size in bytes; 0 means unlimited
 
 	out      *request.Buffer
-	part     int   // out is sent when it has that many bytes; 0 = chunkBytes
-	pump     *pump // nil until the first part is sent
+	part     int   // flush threshold for out, in bytes; 0 means chunkBytes
+	pump     *pump // background sender; nil until the first chunk is sent
 	count    int
-	size     int // bytes that were sent before those in out
-	dataRead int // bytes of data that were read
+	size     int // bytes already flushed, excluding those in out
+	dataRead int // payload bytes read from the log
 	full     bool
 	fault    error
 
-	measures bool // parts are only counted in size, and not sent
-	length   int  // that the header announces before parts are sent; 0 = none
+	measures bool // measuring pass: chunks are counted in size but not sent
+	length   int  // Content-Length announced after the measuring pass; 0 if none
 }
 
-// readEvents is GET /v1/events.
+// readEvents handles GET /v1/events.
 func (s *Service) readEvents(x *request.Exchange) error {
 	p := x.Params()
 	if p.Has("row") != p.Has("projection") {
-		p.Fault("row", "and projection belong together")
+		p.Fault("row", "and projection must be given together")
 	} else if name := p.Text("projection"); p.Has("row") {
 		if err := x.Needs("projection "+name, s.MayReadProjection(x.Caller, name)); err != nil {
 			return err
@@ -60,17 +60,17 @@ func (s *Service) readEvents(x *request.Exchange) error {
 	return s.events(x, p, f)
 }
 
-// readStream is GET /v1/streams/{stream}/events.
+// readStream handles GET /v1/streams/{stream}/events.
 func (s *Service) readStream(x *request.Exchange, name string) error {
 	p := x.Params()
 	f := selection{stream: name, from: p.Number("from", 0, 1, request.MaxNumber), filter: filterOf(p)}
 	if event.IsSystem(name) && len(f.filter.Query.Items) > 0 {
-		p.Fault("type", "and tag select no events of the store's own streams: read the stream without them")
+		p.Fault("type", "and tag never match events of system streams: read the stream without them")
 	}
 	if p.Text("order") == "desc" {
 		p.KnowsStream(name, f.from)
 	} else {
-		p.KnowsStream(name, max(f.from, 1)-1) // and asks for later events
+		p.KnowsStream(name, max(f.from, 1)-1) // the client has the versions before "from" and requests the rest
 	}
 	err := s.events(x, p, f)
 	if errors.Is(err, errNoLine) {
@@ -80,24 +80,24 @@ func (s *Service) readStream(x *request.Exchange, name string) error {
 	return err
 }
 
-// selection says which events to read, and where to begin.
+// selection specifies which events to read and where to start.
 type selection struct {
-	stream string // "" = the whole log
-	from   uint64 // version; 0 = the first one, or the last one if the order is descending
+	stream string // empty to read the whole log
+	from   uint64 // starting stream version; 0 means the first, or the last in descending order
 	filter event.Filter
 	after  request.Position
-	limit  uint64 // in the body of a query; 0 = none
+	limit  uint64 // limit from the body of POST /v1/query; 0 if absent
 	search *textSearch
 }
 
-// events answers with a page, with NDJSON, or with a subscription.
+// events responds with a page, an NDJSON stream or a subscription, as the request specifies.
 func (s *Service) events(x *request.Exchange, p *request.Params, from selection) error {
 	as := p.Format(x, request.AsPage, request.AsLines, request.AsSSE, request.AsBatch)
 	q := p.ReadOptions()
 	p.Previews(as)
 	if follows(p, as) {
 		if from.limit > 0 {
-			p.Fault("limit", "has no meaning for a follower")
+			p.Fault("limit", "has no meaning for a subscription")
 		}
 		if p.Err != nil {
 			return p.Err
@@ -124,7 +124,8 @@ func (s *Service) events(x *request.Exchange, p *request.Params, from selection)
 	return s.list(l, q, at, as)
 }
 
-// follows reports whether the request asks to follow events, and reports parameters that have no meaning then.
+// follows reports whether the request is a subscription. If so, it records an error in p for parameters that
+// subscriptions do not support.
 func follows(p *request.Params, as request.Format) bool {
 	if p.Choice("follow", "false", "true") != "true" && as != request.AsSSE {
 		return false
@@ -134,19 +135,19 @@ func follows(p *request.Params, as request.Format) bool {
 	}
 	for _, name := range [...]string{"limit", "order", "at_position", "before", "text", "row"} {
 		if p.Has(name) {
-			p.Fault(name, "has no meaning for a follower")
+			p.Fault(name, "has no meaning for a subscription")
 		}
 	}
 	return true
 }
 
-// bounds reads the parameters that say how much to read, and in which order. limit is that of a query without such
-// a parameter; 0 = none.
+// bounds parses the limit, order and before parameters. limit is the fallback from a query's body, or 0 if there is
+// none.
 func (l *listing) bounds(p *request.Params, as request.Format, limit uint64) {
 	l.span.backward = p.Choice("order", "asc", "desc") == "desc"
 	l.span.before = p.Position("before", 1).N
 	if p.Has("before") && !l.span.backward {
-		p.Fault("before", "is for order=desc; to read as of a position there is at_position")
+		p.Fault("before", "is for order=desc; to read as of a position, use at_position")
 	}
 	if as == request.AsLines {
 		l.limit = int(min(p.Number("limit", limit, 1, request.MaxNumber), 1<<62))
@@ -158,7 +159,7 @@ func (l *listing) bounds(p *request.Params, as request.Format, limit uint64) {
 	}
 }
 
-// list answers with a listing as of position at.
+// list reads the events of l as of position at and writes them in the given format.
 func (s *Service) list(l *listing, q request.ReadOptions, at uint64, as request.Format) error {
 	var err error
 	if l.form, err = s.Converter(l.x.Request.Context(), q); err != nil {
@@ -192,7 +193,7 @@ func (s *Service) list(l *listing, q request.ReadOptions, at uint64, as request.
 	}
 	l.out = s.Budget.NewBuffer()
 	defer func() { l.out.Release() }()
-	l.x.LiftDeadline() // it may take long to read much of the log
+	l.x.LiftDeadline() // a large read may outlast the server's write timeout
 	defer func() { l.x.CountRead(l.count) }()
 	switch as {
 	case request.AsPage:
@@ -211,7 +212,7 @@ func (l *listing) page(version uint64) error {
 			return errNoLine
 		}
 	} else if l.form.Stops || l.x.NeedsLength() {
-		l.part = math.MaxInt // so that nothing is sent before an event that stops the program, or before the length is known
+		l.part = math.MaxInt // buffer the whole page, so that a schema error can set the status and the length is known
 	}
 	l.out.B = append(l.out.B, `{"events":[`...)
 	done, err := l.run(func(a request.SentEvent) {
@@ -247,9 +248,9 @@ func (l *listing) page(version uint64) error {
 	return l.x.Send(request.Newline(l.out.B))
 }
 
-// skipped reports whether newer events that match were left out, so that the position of the page is
-// not the head of what was asked for. They are after to_time, or after a before that the client
-// chose itself. If before is from the URL of a next page, at_position and min_position are the same.
+// skipped reports whether to_time or a client-supplied before may have excluded newer matching events, in which case
+// the response must not report a head. A before that comes from a next-page URL is recognized by at_position being
+// equal to min_position.
 func (l *listing) skipped() bool {
 	p := l.params
 	at, _, named := strings.Cut(p.Text("at_position"), "@")
@@ -260,7 +261,8 @@ func (l *listing) skipped() bool {
 func (l *listing) lines() error {
 	l.x.Stream(request.MediaLines)
 	put := func(a request.SentEvent) { l.out.B = append(event.AppendJSON(l.out.B, a.Event), '\n') }
-	// Lines have no limit, so they can't be kept until their length is known. If it is needed, a long response is read twice.
+	// An NDJSON response is unbounded and cannot be buffered. If the client needs a Content-Length, a large response is
+	// read twice: once to measure it and once to send it.
 	again := *l
 	l.measures = l.x.NeedsLength()
 	if _, err := l.run(put); err != nil {
@@ -283,20 +285,19 @@ func (l *listing) lines() error {
 	return l.x.Send(l.out.B)
 }
 
-// errOtherLength ends a response whose second reading differs from the first.
+// errOtherLength returns the error for a response whose length changed between the measuring pass and the sending pass.
 func errOtherLength() error {
 	return request.Problemf(api.CodeOverloaded, "events were erased or deleted while they were read; read them again")
 }
 
-// run calls put with the events of the span until the span or the listing ends. When enough is in
-// out it is sent, while reading goes on. The last part stays in out. It returns true if the whole
-// span was read.
+// run calls put for each event until the range or the page limit is exhausted. Full chunks of l.out are sent in the
+// background while reading continues, and the last chunk stays in l.out. It returns true if the whole range was read.
 func (l *listing) run(put func(request.SentEvent)) (done bool, err error) {
 	l.part = cmp.Or(l.part, chunkBytes)
 	if l.maxSize == 0 {
 		l.x.TakesLong()
 	}
-	if l.search != nil { // it may take long before it has something to send
+	if l.search != nil { // a search can run for a long time before it sends anything, so watch for token revocation now
 		l.x.EndWithToken()
 	}
 	defer func() {
@@ -314,7 +315,7 @@ func (l *listing) run(put func(request.SentEvent)) (done bool, err error) {
 		}
 		if l.size == 0 && l.search == nil {
 			err = read()
-		} else { // a long response, or much to read for a short one
+		} else { // large responses and text searches share CPU time with other large reads
 			err = l.x.Node.Turns.Run(l.x.Request.Context(), read, func() error { return nil })
 		}
 		if err == nil {
@@ -342,10 +343,10 @@ func (l *listing) run(put func(request.SentEvent)) (done bool, err error) {
 	return done, nil
 }
 
-// isEndless reports whether the response is being sent, and may have the whole log.
+// isEndless reports whether the response has no size limit and has started streaming.
 func (l *listing) isEndless() bool { return l.maxSize == 0 && l.pump != nil }
 
-// awaitLimit waits while the caller is paused, or has not paid for what was sent.
+// awaitLimit blocks while the caller's token is paused or over its rate limit.
 func (l *listing) awaitLimit() error {
 	ctx := l.x.Request.Context()
 	for delay := l.x.Delay(); delay > 0; delay = l.x.Delay() {
@@ -357,10 +358,10 @@ func (l *listing) awaitLimit() error {
 	return nil
 }
 
-// push hands out to the pump and takes an empty buffer.
+// push passes l.out to the background sender and replaces it with an empty buffer.
 func (l *listing) push() (err error) {
 	if inLine(l.x) {
-		l.count = 0 // none is sent
+		l.count = 0 // no events are sent, so none count as read
 		return errNoLine
 	}
 	if l.measures {
@@ -370,7 +371,7 @@ func (l *listing) push() (err error) {
 	if sent := l.size + len(l.out.B); l.length > 0 && sent > l.length {
 		return errOtherLength()
 	} else if sent == l.length {
-		return nil // the response would look whole, so these bytes wait until it is certain that no more follow
+		return nil // these bytes would complete the Content-Length, so hold them until it is certain that no more follow
 	}
 	if l.pump == nil {
 		l.x.EndWithToken()
@@ -404,7 +405,7 @@ func (l *listing) add(e *event.Event, put func(request.SentEvent)) stepAction {
 		return stopBefore
 	}
 	if l.fault = l.out.Grow(room); l.fault != nil {
-		if l.size > 0 && len(l.out.B) > 0 { // send what is there, which makes room
+		if l.size > 0 && len(l.out.B) > 0 { // out of memory budget: flush the buffer to free space, then retry the event
 			l.fault, l.part = nil, len(l.out.B)
 		}
 		return stopBefore
@@ -429,7 +430,7 @@ func (l *listing) next() string {
 	}
 	least := l.span.at
 	if l.skipped() {
-		least = 0 // the next pages have skipped them too
+		least = 0 // mark the URL so that later pages also omit the head; see skipped
 	}
 	return nextURL(l.x, l.params, l.span.at, least, name, strconv.FormatUint(value, 10))
 }

@@ -3,30 +3,27 @@ package reads
 import "cairn/httpapi/request"
 
 const (
-	// partBytes is the size of each part of a long response, except the first.
+	// partBytes is the size of each chunk of a large response, except the first.
 	partBytes = 256 << 10
-	// pumpParts is how many parts of one response exist at most: one that is being filled, one that
-	// is being sent, and one between them, so that neither side waits when the other is slow for a
-	// moment.
+	// pumpParts is the maximum number of chunks per response in memory: one being filled, one being sent, and one
+	// queued to absorb brief stalls on either side.
 	pumpParts = 3
-	// pumpBytes is how many bytes may wait to be sent while the next part is filled. One large
-	// event can make a part larger than this. Then the next part is filled only after the large one
-	// has been sent.
+	// pumpBytes limits the unsent bytes that may be queued while the next chunk is filled. A large event can make one
+	// chunk exceed it, in which case reading waits until that chunk has been sent.
 	pumpBytes = 1 << 20
 )
 
-// pump sends the parts of a long response on a goroutine of its own, so that the next part is read
-// while one is sent. Only the goroutine that serves the request calls its methods. It must not use
-// the exchange until close has returned.
+// pump sends the chunks of a large response from a separate goroutine, so that reading and sending overlap. Only the
+// request's goroutine may call push and close, and it must not write to the Exchange until close returns.
 type pump struct {
 	x     *request.Exchange
-	parts chan *request.Buffer // to be sent, in this order
+	parts chan *request.Buffer // queue of chunks to send
 	sent  chan sent
-	count int // parts in parts, in sent, or being sent
-	bytes int // their capacity
+	count int // chunks that are queued, being sent or not yet reclaimed
+	bytes int // total buffer capacity of the outstanding chunks
 }
 
-// sent is a part that was sent. err says that it, or a part before it, could not be.
+// sent returns a chunk's buffer from the sending goroutine. err is set if sending this or an earlier chunk failed.
 type sent struct {
 	part *request.Buffer
 	err  error
@@ -56,12 +53,12 @@ func (p *pump) send(b []byte) (err error) {
 		}
 	}()
 	err = p.x.Send(b)
-	p.x.LiftDeadline() // the next part may take long to read
+	p.x.LiftDeadline() // reading the next chunk may take a long time
 	return err
 }
 
-// push takes over a part and returns an empty buffer for the next one. It waits while too many
-// parts or bytes are still to be sent. After an error nothing more is sent.
+// push takes ownership of a chunk and returns an empty buffer for the next one. It blocks while too many chunks or
+// bytes are unsent. After an error, nothing more is sent.
 func (p *pump) push(part *request.Buffer) (next *request.Buffer, err error) {
 	p.parts <- part
 	p.count++
@@ -83,11 +80,11 @@ func (p *pump) push(part *request.Buffer) (next *request.Buffer, err error) {
 		next = p.x.Node.Budget.NewBuffer()
 	}
 	next.B = next.B[:0]
-	_ = next.Grow(partBytes + request.FreeBytes) // if there is not enough memory, the next part is smaller
+	_ = next.Grow(partBytes + request.FreeBytes) // best effort: without enough memory, the next chunk is smaller
 	return next, err
 }
 
-// close returns when everything was sent, or the error.
+// close waits until all queued chunks are processed and returns the first send error.
 func (p *pump) close() (err error) {
 	close(p.parts)
 	for s := range p.sent {

@@ -10,7 +10,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// query is POST /v1/query.
+// query handles POST /v1/query.
 func (s *Service) query(x *request.Exchange) error {
 	p := x.Params()
 	if p.ReadOptions(); p.Err != nil {
@@ -23,7 +23,7 @@ func (s *Service) query(x *request.Exchange) error {
 	if err := x.MayQuery(&asked.query, "read *"); err != nil && !worksFor(x, &asked.query) {
 		return err
 	}
-	// The URL of a next page says where to continue. The client sends it with the same body.
+	// The "after" in a next-page URL overrides the body, which the client resends unchanged.
 	after := p.Position("after", 0)
 	if !p.Has("after") {
 		after = request.Position{N: asked.after.N, Log: cmp.Or(asked.after.Log, p.Log)}
@@ -33,7 +33,7 @@ func (s *Service) query(x *request.Exchange) error {
 	return s.events(x, p, selection{filter: event.Filter{Query: asked.query}, after: after, limit: asked.limit})
 }
 
-// mayQuerySomething is for readers and workers. What they may read depends on the query.
+// mayQuerySomething allows callers with any read or work permission. The handler then checks the query itself.
 func mayQuerySomething(x *request.Exchange) error {
 	if len(x.Caller.Rights.Work) > 0 {
 		return nil
@@ -41,8 +41,8 @@ func mayQuerySomething(x *request.Exchange) error {
 	return request.MayReadSomething(x)
 }
 
-// worksFor reports whether the caller is a worker to whom groups hand out all types that a query names. A process that wakes has
-// to find what happened before.
+// worksFor reports whether every event type in q is delivered by a consumer group that the caller may lease from. Such
+// queries are allowed because a resuming workflow must read its earlier events.
 func worksFor(x *request.Exchange, q *event.Query) bool {
 	var types []string
 	for _, g := range x.Node.Machine.Groups().All() {
@@ -56,7 +56,7 @@ func worksFor(x *request.Exchange, q *event.Query) bool {
 	})
 }
 
-// readQuestion reads the body of a query.
+// readQuestion reads and decodes the body of POST /v1/query.
 func readQuestion(x *request.Exchange) (question, error) {
 	body, err := x.ReadJSON(request.MaxBody)
 	if err != nil {
@@ -107,7 +107,7 @@ func decodeQuestion(body []byte) (question, error) {
 	if err != nil {
 		return q, request.RequestError(err)
 	}
-	if len(q.query.Items) == 0 { // an empty query matches all events but the system ones, as in a condition
+	if len(q.query.Items) == 0 { // an empty query matches all non-system events, as it does in an append condition
 		q.query.Items = []event.QueryItem{{}}
 	}
 	return q, nil
@@ -123,7 +123,7 @@ func filterOf(p *request.Params) event.Filter {
 		*text = p.Bounded(event.Attributes[i].Name, event.MaxID)
 	}
 	for _, name := range append([]string{"category"}, attributeParams...) {
-		if p.Has(name) && p.Text(name) == "" { // would select the whole log
+		if p.Has(name) && p.Text(name) == "" { // an empty value would silently select the whole log
 			p.Fault(name, "must not be empty")
 		}
 	}
@@ -133,9 +133,9 @@ func filterOf(p *request.Params) event.Filter {
 	if item := (event.QueryItem{Types: p.Values["type"], Tags: p.Values["tag"]}); len(item.Types)+len(item.Tags) > 0 {
 		f.Query.Items = []event.QueryItem{item}
 		if event.IsSystem(f.Category) || event.IsSystem(f.StreamPrefix) {
-			p.Fault("type", "and tag select no events of the store's own streams: read such a stream without them")
+			p.Fault("type", "and tag never match events of system streams: read such a stream without them")
 		}
-		if n := len(item.Types) + len(item.Tags); n >= event.MaxQueryTerms { // the item itself is a term, too
+		if n := len(item.Types) + len(item.Tags); n >= event.MaxQueryTerms { // the query item itself also counts towards the limit
 			p.Err = cmp.Or(p.Err, error(request.OverLimit("type and tag", n, event.MaxQueryTerms-1, "parameters")))
 		}
 		for _, of := range [...]struct {

@@ -46,7 +46,7 @@ func TestReadStream_ByTypeAndTag(t *testing.T) {
 		}
 	}
 	ts.Get("/v1/streams/none/events?type=T1").Check(t, 404)
-	ts.Get("/v1/streams/$log/events?type=log-created").Check(t, 400, "store's own streams")
+	ts.Get("/v1/streams/$log/events?type=log-created").Check(t, 400, "events of system streams")
 
 	lines := followed(t, ts, "GET", "/v1/streams/a-1/events?follow=true&type=T1&from=3", "")
 	for _, e := range ts.Store.All() {
@@ -91,8 +91,8 @@ func TestQuery_OrderAndFollow(t *testing.T) {
 		t.Errorf("got %d, want %d", got, want)
 	}
 	ts.Post("/v1/query", items+`,"order":"up"}`).Check(t, 400, "order: must be asc or desc")
-	ts.Post("/v1/query?follow=true", body).Check(t, 400, "has no meaning for a follower")
-	ts.Post("/v1/query?follow=true", items+`,"limit":2}`).Check(t, 400, "limit: has no meaning for a follower")
+	ts.Post("/v1/query?follow=true", body).Check(t, 400, "has no meaning for a subscription")
+	ts.Post("/v1/query?follow=true", items+`,"limit":2}`).Check(t, 400, "limit: has no meaning for a subscription")
 }
 
 // followedLines are the lines of a follower.

@@ -13,29 +13,29 @@ import (
 	"cairn/httpapi/request"
 )
 
-// readEvent is GET /v1/events/{position}.
+// readEvent handles GET /v1/events/{position}.
 func (s *Service) readEvent(x *request.Exchange) error {
 	at, err := x.PathPosition()
 	if err != nil {
 		return err
 	}
-	return s.answerEvent(x, at, func(v *fsm.View) (event.Event, error) { return v.Event(at.N) })
+	return s.respondEvent(x, at, func(v *fsm.View) (event.Event, error) { return v.Event(at.N) })
 }
 
-// readVersion is GET /v1/streams/{stream}/events/{version}.
+// readVersion handles GET /v1/streams/{stream}/events/{version}.
 func (s *Service) readVersion(x *request.Exchange, name string) error {
 	n, err := x.PathNumber("version")
 	if err != nil {
 		return err
 	}
 	at := request.Position{N: n, Log: x.Log, Stream: name}
-	return s.answerEvent(x, at, func(v *fsm.View) (event.Event, error) {
+	return s.respondEvent(x, at, func(v *fsm.View) (event.Event, error) {
 		e, err := v.EventAt(name, n)
 		return e, s.StreamError(err, v, name, rows.Moment{Version: n})
 	})
 }
 
-// readID is GET /v1/streams/{stream}/ids/{id}.
+// readID handles GET /v1/streams/{stream}/ids/{id}.
 func (s *Service) readID(x *request.Exchange, name string) error {
 	id, err := x.PathText("id")
 	if err != nil {
@@ -44,14 +44,15 @@ func (s *Service) readID(x *request.Exchange, name string) error {
 	if err := request.CheckText("id", id, event.MaxID); err != nil {
 		return err
 	}
-	return s.answerEvent(x, request.Position{Log: x.Log}, func(v *fsm.View) (event.Event, error) {
+	return s.respondEvent(x, request.Position{Log: x.Log}, func(v *fsm.View) (event.Event, error) {
 		e, err := v.EventByID(name, id)
 		return e, s.NotFound(err, fmt.Sprintf("stream %q has no event with the id %q", name, id))
 	})
 }
 
-// answerEvent answers with a single event. find finds it, and at is where the request says it is.
-func (s *Service) answerEvent(x *request.Exchange, at request.Position, find func(*fsm.View) (event.Event, error)) error {
+// respondEvent responds with the single event that find returns. at is the position or version from the request, which
+// must be valid in this log.
+func (s *Service) respondEvent(x *request.Exchange, at request.Position, find func(*fsm.View) (event.Event, error)) error {
 	p := x.Params()
 	q, as := p.ReadOptions(), p.Format(x, request.AsPage, request.AsCloudEvent)
 	p.Previews(as)
@@ -91,7 +92,7 @@ func (s *Service) answerEvent(x *request.Exchange, at request.Position, find fun
 	return x.Answer(http.StatusOK, body.B)
 }
 
-// headStream is HEAD /v1/streams/{stream}.
+// headStream handles HEAD /v1/streams/{stream}.
 func (s *Service) headStream(x *request.Exchange, name string) error {
 	at, err := x.AwaitRead(x.Params())
 	if err != nil {
@@ -101,10 +102,10 @@ func (s *Service) headStream(x *request.Exchange, name string) error {
 	if err != nil {
 		return err
 	}
-	return answerVersion(x, version)
+	return respondVersion(x, version)
 }
 
-// version returns the version of a stream, or an error if the stream does not exist.
+// version returns a stream's version as of position at, or a not-found problem if the stream does not exist.
 func (s *Service) version(stream string, at uint64) (uint64, error) {
 	v := s.Reads.View(at)
 	defer v.Close()
@@ -115,7 +116,7 @@ func (s *Service) version(stream string, at uint64) (uint64, error) {
 	return version, err
 }
 
-// listStreams is GET /v1/streams.
+// listStreams handles GET /v1/streams.
 func (s *Service) listStreams(x *request.Exchange) error {
 	p := x.Params()
 	prefix, after := p.Name("prefix"), p.Name("after")
@@ -156,8 +157,9 @@ func (s *Service) listStreams(x *request.Exchange) error {
 	return x.Answer(http.StatusOK, append(body.B, '}'))
 }
 
-// answerVersion answers HEAD for a stream that is at a version.
-func answerVersion(x *request.Exchange, version uint64) error {
+// respondVersion responds to a HEAD request with the stream's version as its ETag, honouring If-Match and
+// If-None-Match.
+func respondVersion(x *request.Exchange, version uint64) error {
 	must, err := x.Tags("If-Match")
 	if err != nil {
 		return err

@@ -307,7 +307,7 @@ func TestRead_SaysWhatThereIs(t *testing.T) {
 func TestRead_TypeOfSystemStreams(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(3))
 	for _, query := range []string{"category=$log&type=log-created", "stream_prefix=$&tag=x"} {
-		ts.Get("/v1/events?"+query).Check(t, 400, "store's own streams")
+		ts.Get("/v1/events?"+query).Check(t, 400, "events of system streams")
 	}
 	ts.Get("/v1/events?category=$log").Check(t, 200, "log-created")
 }

@@ -18,18 +18,17 @@ import (
 )
 
 const (
-	// MaxReadLine is the most bytes of a line that asks for a read.
+	// MaxReadLine is the maximum size of a request line of POST /v1/reads, in bytes.
 	MaxReadLine = 4 << 10
-	// maxLineReads is how many reads of one request may be unanswered. Further ones are redirected, so that reads
-	// that wait don't stop the others.
+	// maxLineReads limits the in-flight reads of one POST /v1/reads request. Excess reads are redirected to a plain GET
+	// instead of queued, so that blocked reads do not stall the others.
 	maxLineReads = 256
 )
 
-// readLines is POST /v1/reads: each line of the body asks for a page of a stream, and gets a line with the response.
-// That saves client and node most of the work of a request.
+// readLines handles POST /v1/reads, which multiplexes stream reads to avoid per-request overhead. Each line of the body
+// requests a page of a stream and gets one response line.
 //
-// Each read is served like a GET, beside the others. So it has its own check of the token, read round, limits
-// and metrics, and waits for no other read.
+// The reads run concurrently, each like a separate GET with its own token check, read barrier, limits and metrics.
 func (s *Service) readLines(x *request.Exchange) error {
 	if _, err := x.MediaType(request.MediaLines[0]); err != nil {
 		return err
@@ -38,7 +37,7 @@ func (s *Service) readLines(x *request.Exchange) error {
 		return err
 	}
 	if x.Request.ProtoMajor < 2 {
-		_ = x.Controller.EnableFullDuplex()          // fails only in tests
+		_ = x.Controller.EnableFullDuplex()          // unsupported only by test response writers
 		x.Header()["Connection"] = []string{"close"} // part of the body may stay unread
 	}
 	x.SetPosition(s.Applied())
@@ -52,7 +51,7 @@ func (s *Service) readLines(x *request.Exchange) error {
 	ctx, cancel := context.WithCancel(x.Request.Context())
 	defer cancel()
 	l := &lineReads{s: s, x: x, ctx: ctx, room: make(chan struct{}, maxLineReads), idle: make(chan *lineRead), answers: make(chan *lineRead, maxLineReads)}
-	stopReading := func() { _ = x.Controller.SetReadDeadline(time.Unix(1, 0)) } // only a test's writer has none
+	stopReading := func() { _ = x.Controller.SetReadDeadline(time.Unix(1, 0)) } // fails only for test writers, which do not support deadlines
 	var reader sync.WaitGroup
 	defer reader.Wait()
 	read := make(chan struct{})
@@ -62,7 +61,7 @@ func (s *Service) readLines(x *request.Exchange) error {
 		close(read)
 		close(l.idle)
 		l.workers.Wait()
-		if p != nil { // it has no number, so it must be the last line
+		if p != nil { // this problem has no request ID, so it must be the last line
 			r := &lineRead{line: s.Budget.NewBuffer()}
 			r.line.B = append(p.AppendJSON(r.line.B), '\n')
 			l.answers <- r
@@ -85,19 +84,20 @@ func (s *Service) readLines(x *request.Exchange) error {
 	return err
 }
 
-// lineReads are the reads of one request. One goroutine reads the lines, and that of the request sends the answers.
+// lineReads holds the state of one POST /v1/reads request. One goroutine parses request lines, workers execute them,
+// and the request's goroutine sends the responses.
 type lineReads struct {
 	s       *Service
 	x       *request.Exchange
-	ctx     context.Context // of all reads
-	room    chan struct{}   // has an element for each read whose answer is not sent yet
-	answers chan *lineRead  // closed after the last one
-	idle    chan *lineRead  // to workers without a read
+	ctx     context.Context // parent context of all reads
+	room    chan struct{}   // semaphore with one element per read whose response is not yet sent
+	answers chan *lineRead  // completed reads; closed after the last one
+	idle    chan *lineRead  // passes a read to an idle worker
 	workers sync.WaitGroup
-	started int // workers; owned by the goroutine that reads the lines
+	started int // number of workers started; owned by the goroutine that parses request lines
 }
 
-// readAll starts a read for each line, until the body ends. It returns the problem of a line that is not a read.
+// readAll starts a read for each line of the body. It stops and returns a problem at the first malformed line.
 func (l *lineReads) readAll() *request.Problem {
 	lines := bufio.NewReaderSize(l.x.Request.Body, MaxReadLine)
 	for {
@@ -105,7 +105,7 @@ func (l *lineReads) readAll() *request.Problem {
 		switch {
 		case errors.Is(err, bufio.ErrBufferFull):
 			return request.Problemf(api.CodeTooLarge, "line: is over the limit of %d bytes", MaxReadLine).Number("limit", MaxReadLine)
-		case err != nil && err != io.EOF: // the client has left, or the request was ended
+		case err != nil && err != io.EOF: // the client disconnected or the request was cancelled
 			return nil
 		case len(bytes.TrimSpace(line)) > 0:
 			r := &lineRead{header: http.Header{}}
@@ -120,8 +120,8 @@ func (l *lineReads) readAll() *request.Problem {
 	}
 }
 
-// start gives a read to a worker, or to a new one if none is idle. Workers are kept because a new goroutine has to
-// grow its stack, which costs a tenth of a read.
+// start passes r to an idle worker or starts a new one. Workers are reused because growing a new goroutine's stack
+// costs about a tenth of a read.
 func (l *lineReads) start(r *lineRead) {
 	r.line = l.s.Budget.NewBuffer()
 	select {
@@ -133,7 +133,7 @@ func (l *lineReads) start(r *lineRead) {
 		l.answers <- r
 		return
 	}
-	if l.started == maxLineReads { // one is about to be idle
+	if l.started == maxLineReads { // the pool is full but a slot was free, so a worker is about to become idle
 		l.idle <- r
 		return
 	}
@@ -150,33 +150,33 @@ func (l *lineReads) start(r *lineRead) {
 	}
 }
 
-// sendAll sends the answers as they come, those that are ready in one piece.
+// sendAll writes response lines as they complete, coalescing those that are ready.
 func (l *lineReads) sendAll() error {
 	out := l.s.Budget.NewBuffer()
 	defer out.Release()
-	// A timer is cheaper than a deadline of HTTP/2, which wakes its connection.
+	// A timer is cheaper than an HTTP/2 write deadline, which wakes the connection's goroutine.
 	stalled := request.NewAlarm(func() { _ = l.x.Controller.SetWriteDeadline(time.Unix(1, 0)) })
 	defer stalled.Close()
 	send := func(b []byte) error {
 		stalled.Reset(l.s.StallTimeout)
 		defer stalled.Stop()
-		if _, err := l.x.Writer.Write(b); err != nil { // each read has counted its own bytes
+		if _, err := l.x.Writer.Write(b); err != nil { // bypass usage accounting, because each read has already counted its bytes
 			return request.Gone(err)
 		}
 		return l.x.Flush()
 	}
 	for r := range l.answers {
-		if l.ctx.Err() != nil { // it has cut the read short, so the answer says nothing about the read
+		if l.ctx.Err() != nil { // cancellation may have aborted the read, so its response is meaningless
 			l.release(r)
 			break
 		}
 		var err error
-		if out.Add(r.line.B) != nil { // there is no memory to collect it
+		if out.Add(r.line.B) != nil { // no memory to buffer the line, so send it directly
 			err = send(r.line.B)
 		}
 		l.release(r)
 		if len(l.answers) == 0 && len(l.room) > 0 {
-			runtime.Gosched() // more answers may be nearly ready
+			runtime.Gosched() // yield so that nearly finished reads can join this write
 		}
 		if err == nil && len(out.B) > 0 && (len(l.answers) == 0 || len(out.B) >= request.SendPiece) {
 			err, out.B = send(out.B), out.B[:0]

@@ -14,8 +14,8 @@ func mayReadUnder(x *request.Exchange, prefix string) error {
 	return x.Needs("read "+prefix+"*", x.Caller.MayReadPrefix(prefix))
 }
 
-// mayReadChosen is for events of many streams. The parameters must select only streams that the
-// caller may read. Others are refused, never left out silently.
+// mayReadChosen checks permissions for a read across streams. The filter must select only streams that the caller may
+// read. A wider request is rejected, never silently filtered.
 func mayReadChosen(x *request.Exchange) error {
 	q := x.Request.URL.Query()
 	if category := q.Get("category"); category != "" {
@@ -35,12 +35,13 @@ func mayReadChosen(x *request.Exchange) error {
 	return mayReadUnder(x, prefix)
 }
 
-// mayKnowVersion also allows those who may append: a condition would tell them the version anyway.
+// mayKnowVersion allows callers who may read or append to the stream, because a failed append condition would reveal
+// the version anyway.
 func mayKnowVersion(x *request.Exchange) error {
 	return x.InStream("read", (*access.Caller).MayRead, (*access.Caller).MayAppend)
 }
 
-// chosen makes a filter leave out the system streams, unless an administrator wants them.
+// chosen restricts f to non-system streams, unless the caller is an admin and system is true.
 func chosen(x *request.Exchange, f event.Filter, system bool) event.Filter {
 	if (!system || !x.Caller.Rights.Admin) && len(f.Query.Items) == 0 && f.Category == "" && f.StreamPrefix == "" {
 		f.Query.Items = []event.QueryItem{{}}

@@ -7,11 +7,11 @@ func (s *Service) Routes() []request.Route {
 	return []request.Route{
 		{
 			Method: "GET", Path: request.PathStreamEvents, Handle: request.WithStream(s.readStream), May: request.MayReadHere, Traits: request.TakesParams,
-			ID: "readStream", Summary: "Read or follow one stream",
+			ID: "readStream", Summary: "Read or subscribe to a stream",
 			Params: []request.Param{
-				{Name: "from", Form: "uint64 min=1", Text: "Version to begin with. By default the first, or with order=desc the last. From 2 on it also says that the program has all " +
-					"versions before: if some of them were deleted that it may lack, or the stream was deleted and began anew, the answer is 410 " +
-					"`deleted`."},
+				{Name: "from", Form: "uint64 min=1", Text: "The first version to return. Defaults to the stream's first version, or its last with `order=desc`. A value of 2 or more " +
+					"implies that the client has all earlier versions. If events that it may be missing were deleted, or the stream was deleted " +
+					"and recreated, the response is 410 `deleted`."},
 				request.ParamLimit,
 				request.ParamOrder,
 				request.ParamAtPosition,
@@ -24,29 +24,29 @@ func (s *Service) Routes() []request.Route {
 				request.ParamAccept,
 				request.ParamLastEventId,
 				request.ParamPreview,
-				{Name: "type", Form: "[]string", Text: "Only events of this type; several are ORed."},
-				{Name: "tag", Form: "[]string", Text: "Only events with this tag; several are ANDed."},
+				{Name: "type", Form: "[]string", Text: "Match events of this type. If repeated, any of the types matches."},
+				{Name: "tag", Form: "[]string", Text: "Match events with this tag. If repeated, all tags are required."},
 			},
 			Answers: []request.Given{{Status: 200, Form: "StreamEventPage application/x-ndjson=FollowLine application/cloudevents-batch+json=CloudEvents " +
-				"text/event-stream=ReadStreamEventStream", Text: "Events. A follower of a stream that does not exist yet waits for its beginning; without follow that is 404.", Headers: "Link ETag"}},
+				"text/event-stream=ReadStreamEventStream", Text: "The events. If the stream does not exist, a subscription waits for its first event and a plain read returns 404.", Headers: "Link ETag"}},
 		},
 		{
 			Method: "GET", Path: "/v1/events", Handle: s.readEvents, May: mayReadChosen, Traits: request.TakesParams,
-			ID: "readEvents", Summary: "Read or follow the whole log",
+			ID: "readEvents", Summary: "Read or subscribe to the whole log",
 			Params: []request.Param{
 				request.ParamAfter,
 				request.ParamBefore,
 				request.ParamLimit,
 				request.ParamOrder,
-				{Name: "type", Form: "[]string", Text: "Only events of this type; several are ORed."},
-				{Name: "tag", Form: "[]string", Text: "Only events with this tag; several are ANDed."},
-				{Name: "category", Form: "string min=1", Text: "Only events of streams of this category: what stands before the first `-` of the name."},
-				{Name: "stream_prefix", Form: "string", Text: "Only events of streams whose name begins so."},
-				{Name: "from_time", Form: "time.Time", Text: "Only events from this time on (RFC 3339)."},
-				{Name: "to_time", Form: "time.Time", Text: "Only events before this time."},
-				{Name: "correlation_id", Form: "string min=1", Text: "Only events with this correlation id."},
-				{Name: "causation_id", Form: "string min=1", Text: "Only events with this causation id."},
-				{Name: "compensates", Form: "string min=1", Text: "Only events that compensate the event with this id; ids are unique within their stream."},
+				{Name: "type", Form: "[]string", Text: "Match events of this type. If repeated, any of the types matches."},
+				{Name: "tag", Form: "[]string", Text: "Match events with this tag. If repeated, all tags are required."},
+				{Name: "category", Form: "string min=1", Text: "Match streams in this category, which is the part of the name before the first `-`."},
+				{Name: "stream_prefix", Form: "string", Text: "Match streams whose names have this prefix."},
+				{Name: "from_time", Form: "time.Time", Text: "Match events at or after this time (RFC 3339)."},
+				{Name: "to_time", Form: "time.Time", Text: "Match events before this time."},
+				{Name: "correlation_id", Form: "string min=1", Text: "Match events with this correlation ID."},
+				{Name: "causation_id", Form: "string min=1", Text: "Match events with this causation ID."},
+				{Name: "compensates", Form: "string min=1", Text: "Match events that compensate the event with this ID. IDs are unique only within a stream."},
 				request.ParamAtPosition,
 				request.ParamFollow,
 				request.ParamConsistency,
@@ -56,12 +56,13 @@ func (s *Service) Routes() []request.Route {
 				request.ParamSchemas,
 				request.ParamAccept,
 				request.ParamLastEventId,
-				{Name: "system", Form: "string enum=true|false default=true", Text: "`false`: without the events of `$` streams."},
+				{Name: "system", Form: "string enum=true|false default=true", Text: "If `false`, exclude system events (`$` streams)."},
 				request.ParamPreview,
-				{Name: "text", Form: "string min=2", Text: "Only events with this text in a value of their data or meta, in large or small letters. The node reads all events for that. So a " +
-					"page ends after a second, also without an event: its `next` says how far it is, as `before` or `after`. Not for followers."},
-				{Name: "projection", Form: "string", Text: "With `row`: only events of a row of this projection, whose rows are not streams. So the projection is an index " +
-					"of values in data. Needs the right to read the projection, too. Not for followers."},
+				{Name: "text", Form: "string min=2", Text: "Match events that contain this text in a data or metadata value, ignoring case. The search scans every event, so a page ends " +
+					"after one second even if it is empty. `before` or `after` in its `next` URL shows the progress. Not supported for " +
+					"subscriptions."},
+				{Name: "projection", Form: "string", Text: "With `row`, match the events of one row of this projection, which must not be keyed by stream. This uses the projection as " +
+					"an index on event data. It also requires permission to read the projection. Not supported for subscriptions."},
 				{Name: "row", Form: "string", Text: "Key of the row."},
 			},
 			Answers: []request.Given{{Status: 200, Form: "EventPage application/x-ndjson=FollowLine application/cloudevents-batch+json=CloudEvents " +
@@ -75,81 +76,82 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "GET", Path: "/v1/streams/{stream}/events/{version}", Handle: request.WithStream(s.readVersion), May: request.MayReadHere, Traits: request.TakesParams,
-			ID: "readVersion", Summary: "Read one version of a stream",
+			ID: "readVersion", Summary: "Read the event at a stream version",
 			Params:  []request.Param{request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamRaw, request.ParamSchemas, request.ParamAcceptOne, request.ParamPreview},
 			Answers: []request.Given{{Status: 200, Form: "Event application/cloudevents+json=CloudEvent", Text: "The event."}},
 		},
 		{
 			Method: "GET", Path: "/v1/streams/{stream}/ids/{id}", Handle: request.WithStream(s.readID), May: request.MayReadHere, Traits: request.TakesParams,
-			ID: "readID", Summary: "Read the event of a stream with an id",
+			ID: "readID", Summary: "Read a stream's event by ID",
 			Params:  []request.Param{request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamRaw, request.ParamSchemas, request.ParamAcceptOne, request.ParamPreview},
 			Answers: []request.Given{{Status: 200, Form: "Event application/cloudevents+json=CloudEvent", Text: "The event."}},
 		},
 		{
 			Method: "HEAD", Path: "/v1/streams/{stream}", Handle: request.WithStream(s.headStream), May: mayKnowVersion, Traits: request.TakesParams,
-			ID: "headStream", Summary: "Version of a stream",
+			ID: "headStream", Summary: "Get the version of a stream",
 			Params: request.Reads(),
 			Answers: []request.Given{
-				{Status: 200, Text: "It exists.", Headers: "ETag"},
-				{Status: 304, Text: "It is at a version that `If-None-Match` names.", Headers: "- ETag"},
+				{Status: 200, Text: "The stream exists. `ETag` is its version.", Headers: "ETag"},
+				{Status: 304, Text: "The stream's version matches `If-None-Match`.", Headers: "- ETag"},
 			},
 		},
 		{
 			Method: "POST", Path: "/v1/query", Handle: s.query, May: mayQuerySomething, Traits: request.TakesParams,
-			ID: "query", Summary: "Read what a query of several items matches",
+			ID: "query", Summary: "Query events by types and tags",
 			Params:   []request.Param{request.ParamAfter, request.ParamBefore, request.ParamLimit, request.ParamOrder, request.ParamAtPosition, request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamRaw, request.ParamSchemas, request.ParamAccept, request.ParamPreview, request.ParamFollow, request.ParamLastEventId},
 			Body:     "QueryJson",
-			BodyText: "A query. `after` and `limit` in the URL win over those in the body.",
+			BodyText: "The query. `after` and `limit` in the URL override those in the body.",
 			Answers:  []request.Given{{Status: 200, Form: "EventPage application/x-ndjson=FollowLine application/cloudevents-batch+json=CloudEvents text/event-stream=QueryEventStream", Text: "Events.", Headers: "Link"}},
 		},
 		{
-			Method: "POST", Path: "/v1/reads", Handle: s.readLines, // each line needs its own right
+			Method: "POST", Path: "/v1/reads", Handle: s.readLines, // permissions are checked separately for each line
 			ID: "readLines", Summary: "Read many streams on one connection",
-			More: "For programs that load many streams: a line costs much less than a request. Each line is served like a GET of its `target`, " +
-				"with the same rights and consistency. The node may end the response at any time. Then ask again for what it has not answered.",
+			More: "Multiplexes reads for applications that load many streams, since a line costs much less than a request. Each line is served " +
+				"like a GET of its `target`, with the same permissions and consistency. The node may end the response at any time; the client " +
+				"must then resend the outstanding reads.",
 			Body:     "application/x-ndjson=ReadLine",
-			BodyText: "A line for each read, without end. Read the response while you send. Over HTTP/1.1 the connection closes with the request.",
-			Answers:  []request.Given{{Status: 200, Form: "application/x-ndjson=ReadAnswer", Text: "A line for each read, in any order."}},
+			BodyText: "One line per read, with no limit on their number. Read the response while sending. Over HTTP/1.1 the connection closes after the request.",
+			Answers:  []request.Given{{Status: 200, Form: "application/x-ndjson=ReadAnswer", Text: "One line per read, in any order."}},
 		},
 		{
 			Method: "GET", Path: "/v1/counts", Handle: s.readCounts, May: mayReadChosen, Traits: request.TakesParams,
 			ID: "readCounts", Summary: "Count events over time",
 			Params: request.Reads(
-				request.Param{Name: "parts", Form: "uint min=1 max=1000 default=60", Text: "Into how many parts the time from `from_time` to `to_time` is cut; without these from the first event to the newest."},
-				request.Param{Name: "type", Form: "[]string", Text: "Only events of this type; several are ORed."},
-				request.Param{Name: "tag", Form: "[]string", Text: "Only events with this tag; several are ANDed."},
-				request.Param{Name: "category", Form: "string min=1", Text: "Only events of streams of this category: what stands before the first `-` of the name."},
-				request.Param{Name: "stream_prefix", Form: "string", Text: "Only events of streams whose name begins so."},
-				request.Param{Name: "from_time", Form: "time.Time", Text: "Only events from this time on (RFC 3339)."},
-				request.Param{Name: "to_time", Form: "time.Time", Text: "Only events before this time."},
-				request.Param{Name: "correlation_id", Form: "string min=1", Text: "Only events with this correlation id."},
-				request.Param{Name: "causation_id", Form: "string min=1", Text: "Only events with this causation id."},
-				request.Param{Name: "compensates", Form: "string min=1", Text: "Only events that compensate the event with this id; ids are unique within their stream."},
-				request.Param{Name: "system", Form: "string enum=true|false default=true", Text: "`false`: without the events of `$` streams."},
+				request.Param{Name: "parts", Form: "uint min=1 max=1000 default=60", Text: "Number of intervals between `from_time` and `to_time`, which default to the times of the first and latest event."},
+				request.Param{Name: "type", Form: "[]string", Text: "Match events of this type. If repeated, any of the types matches."},
+				request.Param{Name: "tag", Form: "[]string", Text: "Match events with this tag. If repeated, all tags are required."},
+				request.Param{Name: "category", Form: "string min=1", Text: "Match streams in this category, which is the part of the name before the first `-`."},
+				request.Param{Name: "stream_prefix", Form: "string", Text: "Match streams whose names have this prefix."},
+				request.Param{Name: "from_time", Form: "time.Time", Text: "Match events at or after this time (RFC 3339)."},
+				request.Param{Name: "to_time", Form: "time.Time", Text: "Match events before this time."},
+				request.Param{Name: "correlation_id", Form: "string min=1", Text: "Match events with this correlation ID."},
+				request.Param{Name: "causation_id", Form: "string min=1", Text: "Match events with this causation ID."},
+				request.Param{Name: "compensates", Form: "string min=1", Text: "Match events that compensate the event with this ID. IDs are unique only within a stream."},
+				request.Param{Name: "system", Form: "string enum=true|false default=true", Text: "If `false`, exclude system events (`$` streams)."},
 				request.ParamAtPosition,
 			),
-			Answers: []request.Given{{Status: 200, Form: "Counts", Text: "How many events match in each part of the time."}},
+			Answers: []request.Given{{Status: 200, Form: "Counts", Text: "The number of matching events in each interval."}},
 		},
 		{
 			Method: "GET", Path: "/v1/names", Handle: s.listNames, May: mayListNames, Traits: request.TakesParams,
 			ID: "listNames", Summary: "List types, tags or categories",
 			Params: request.Reads(
-				request.Param{Name: "kind", Form: "string enum=type|tag|category required", Text: "What to list. Types and tags need the right to read the whole log."},
-				request.Param{Name: "prefix", Form: "string", Text: "Only names that begin so."},
-				request.Param{Name: "after", Form: "string", Text: "Only names behind this one."},
-				request.Param{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Most names on the page."},
-				request.Param{Name: "order", Form: "string enum=name|events default=name", Text: "`events`: the names that most events have, the largest first, on one page. Of more than 1,000 names, a rare one may be " +
-					"missing."},
+				request.Param{Name: "kind", Form: "string enum=type|tag|category required", Text: "The kind of name to list. Types and tags require permission to read all streams."},
+				request.Param{Name: "prefix", Form: "string", Text: "Return only names with this prefix."},
+				request.Param{Name: "after", Form: "string", Text: "Return only names that sort after this one."},
+				request.Param{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Maximum number of names per page."},
+				request.Param{Name: "order", Form: "string enum=name|events default=name", Text: "With `events`, return a single page of the most frequent names, in descending order of event count. If there are more than " +
+					"1,000 names, a rare one may be missed."},
 				request.ParamAtPosition,
 			),
-			Answers: []request.Given{{Status: 200, Form: "Names", Text: "Names that events have."}},
+			Answers: []request.Given{{Status: 200, Form: "Names", Text: "The names that occur in events."}},
 		},
 		{
 			Method: "GET", Path: "/v1/streams", Handle: s.listStreams, May: mayReadNames, Traits: request.TakesParams,
 			ID: "listStreams", Summary: "List streams",
 			Params: request.Reads(
-				request.Param{Name: "prefix", Form: "string", Text: "Only names that begin so."},
-				request.Param{Name: "after", Form: "string", Text: "Only names behind this one."},
+				request.Param{Name: "prefix", Form: "string", Text: "Return only names with this prefix."},
+				request.Param{Name: "after", Form: "string", Text: "Return only names that sort after this one."},
 				request.ParamLimit,
 				request.ParamAtPosition,
 			),

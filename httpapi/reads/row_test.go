@@ -63,9 +63,9 @@ func TestRead_Row(t *testing.T) {
 	if got := read("row=none"); len(got) > 0 {
 		t.Errorf("of no row: %v", got)
 	}
-	ts.Get("/v1/events?row=s1").Check(t, http.StatusBadRequest, "belong together")
+	ts.Get("/v1/events?row=s1").Check(t, http.StatusBadRequest, "must be given together")
 	ts.Get("/v1/events?row=s1&projection=none").Check(t, http.StatusNotFound, "no such projection")
-	ts.Get("/v1/events?row=s1&projection=sku&follow=true").Check(t, http.StatusBadRequest, "has no meaning for a follower")
+	ts.Get("/v1/events?row=s1&projection=sku&follow=true").Check(t, http.StatusBadRequest, "has no meaning for a subscription")
 }
 
 // What was erased or deleted is not found by its value any more, and a token needs the projection as well as the streams.
@@ -88,7 +88,7 @@ func TestRead_RowOfWhatIsLeft(t *testing.T) {
 	ts.Post("/v1/erasures", `{"stream":"order-1","reason":"r"}`).Check(t, http.StatusAccepted)
 	found("order-0", "order-2", "order-3")
 	ts.Post("/v1/erasures?dry_run=true", `{"projection":"sku","row":"tea"}`).Check(t, http.StatusOK, `"events":3,`)
-	ts.Post("/v1/erasures", `{"projection":"sku","reason":"r"}`).Check(t, http.StatusBadRequest, "belong together")
+	ts.Post("/v1/erasures", `{"projection":"sku","reason":"r"}`).Check(t, http.StatusBadRequest, "must be given together")
 	ts.Do("DELETE", "/v1/streams/order-2", "").Check(t, http.StatusOK)
 	found("order-0", "order-3")
 

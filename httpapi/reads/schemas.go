@@ -7,11 +7,12 @@ import (
 	"cairn/fsm/access"
 )
 
-// A schema may be registered while subscribers are connected. If it gives a type another name, events
-// with that name belong to subscribers that asked for the old one. So the hub wakes all subscribers
-// then, and each continues behind that schema with another filter.
+// A schema registered during a subscription may rename an event type. Subscribers to the old name must then also
+// receive events with the new name. The hub therefore wakes all subscribers on a schema event, and each continues after
+// that event with an updated filter.
 
-// refreshSchemas takes the schemas of this moment: for the form of events, and for the names of their types.
+// refreshSchemas loads the current schemas for event conversion. If they have changed, it updates the filter to cover
+// renamed types.
 func (f *subscriber) refreshSchemas() (err error) {
 	f.s.Readers.Add(access.Of(f.ctx), f.query, f.options)
 	if f.form, err = f.s.Converter(f.ctx, f.options); err != nil || f.form.Types == f.names {
@@ -27,8 +28,9 @@ func (f *subscriber) refreshSchemas() (err error) {
 	return nil
 }
 
-// checkNext returns the error that the next event would end the subscription with. Programs that don't
-// know the problem in an event stream learn it from the status of the response when they connect again.
+// checkNext returns an error if the subscription's first event cannot be converted to the client's schema version.
+// Checking before the response starts lets clients that ignore in-stream problems see the error as an HTTP status when
+// they reconnect.
 func (f *subscriber) checkNext() error {
 	if err := f.refreshSchemas(); err != nil || !f.form.Stops {
 		return err

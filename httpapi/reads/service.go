@@ -1,15 +1,17 @@
-// Package reads answers reads and subscriptions: events one by one, in pages, as they are committed, and how many there are. All
-// pages of one read are as of the same position, and a subscriber gets each matching event once, in order.
+// Package reads implements the HTTP routes for reading, counting and subscribing to events. All pages of one read
+// reflect the same log position, and a subscriber receives each matching event once, in order.
 //
-// New returns its Service, and Routes says what it answers. Any number of goroutines may use it.
+// Package httpapi creates a Service with New and serves its Routes. A Service is safe for concurrent use.
 //
-// # Where to find what
+// # Layout
 //
-//	read*.go, query.go, counts.go   events one by one, in pages, and how many there are
-//	readline*.go                    many reads in one request
-//	cloudeventbatch.go              a page as CloudEvents
-//	textsearch.go                   events by what their data say
-//	subscri*.go, sse.go             subscribers: the history, then new events
+//	read.go, query.go, counts.go      single events, queries and counts
+//	page.go, span.go, pump.go         paged and streamed reads
+//	readlines.go, line.go             multiplexed reads (POST /v1/reads)
+//	cloudeventbatch.go                pages as CloudEvents
+//	textsearch.go                     full-text search in payloads
+//	subscri*.go, sse.go, schemas.go   catch-up subscriptions
+//	hub.go, share.go, leaderless.go   state shared by all subscribers
 package reads
 
 import (
@@ -20,20 +22,20 @@ import (
 	"cairn/httpapi/request"
 )
 
-// Service answers reads and subscriptions.
+// Service handles reads and subscriptions.
 type Service struct {
 	*request.Node
-	api        http.Handler // serves the reads that come as lines
+	api        http.Handler // executes the individual reads of POST /v1/reads
 	hub        *hub
 	leader     *leaderWatch
 	shared     shared
 	background sync.WaitGroup
 }
 
-const wakeDelay = 2 * time.Millisecond // least time between two wake-ups of subscribers
+const wakeDelay = 2 * time.Millisecond // minimum interval between rounds of subscriber wake-ups
 
-// New returns what answers reads and subscriptions. Subscribers are sent to other nodes when this one has been without a leader,
-// or behind it, for that long. api is the whole server. Close ends the goroutines, after the node has ended.
+// New returns a Service and starts its background goroutines. Subscribers are disconnected once the node has been
+// leaderless or lagging for leaderlessAfter. api is the server's root handler.
 func New(n *request.Node, leaderlessAfter time.Duration, api http.Handler) *Service {
 	s := &Service{
 		Node: n, api: api, leader: &leaderWatch{cluster: n.Cluster, node: n.NodeID, patience: leaderlessAfter, lost: make(chan struct{})},
@@ -43,7 +45,7 @@ func New(n *request.Node, leaderlessAfter time.Duration, api http.Handler) *Serv
 	return s
 }
 
-// Close ends what New began.
+// Close stops the background goroutines and waits for them. Call Node.End first.
 func (s *Service) Close() {
 	s.hub.close()
 	s.background.Wait()

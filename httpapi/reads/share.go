@@ -9,46 +9,46 @@ import (
 )
 
 const (
-	sharedChunks = 64       // most chunks that are kept
-	sharedBytes  = 64 << 10 // most bytes of a chunk that is kept; a larger one is mostly one event
+	sharedChunks = 64       // maximum number of cached catch-up chunks
+	sharedBytes  = 64 << 10 // larger chunks, which are usually a single event, are not cached
 )
 
-// shared keeps what was last sent to subscribers that catch up. Subscribers that are behind them
-// and want the same events get it from here. This helps when many programs start together and read
-// the same history in turns.
+// shared caches the encoded chunks recently sent to subscribers that are catching up, so that others with the same
+// filter can reuse them. This helps when many clients start together and replay the same history.
 type shared struct {
 	mu     sync.Mutex
 	chunks []*chunk // the oldest first
 	wanted map[string]int
 }
 
-// chunk is the result of one step of reading. It never changes.
+// chunk is an encoded batch of events from one read step. It is immutable once cached.
 type chunk struct {
-	of       string     // what is read, and in which form; see subject
-	source   any        // of its converter
-	hidden   hidden     // when it was read
-	from, to spanCursor // where the step began and ended
+	of       string     // cache key for the filter and output format; see subscriber.subject
+	source   any        // identifies the schemas used for conversion (Converter.Source)
+	hidden   hidden     // erasure and deletion state at the time of the read
+	from, to spanCursor // read cursor before and after this chunk
 	last     uint64
 	events   int
 	b        []byte
 }
 
-// hidden tells whether events were erased or deleted between two moments. What was read before must not be sent then.
+// hidden is a version stamp of erasures and deletions. A cached chunk must not be sent if the stamp has changed since
+// it was read.
 type hidden struct{ erasure, deleted uint64 }
 
 func hiddenOf(m *fsm.Machine) hidden { return hidden{m.Erasures().Newest(), m.Deletions().Count()} }
 
-// spanCursor says how far a span was read.
+// spanCursor is the progress of a read, as a log position and a stream version.
 type spanCursor struct{ after, version uint64 }
 
 func (sp *span) cursor() spanCursor { return spanCursor{sp.after, sp.version} }
 
-// subject identifies what f reads, and in which form.
+// subject returns a cache key that identifies the subscriber's filter and output format.
 func (f *subscriber) subject() string {
 	return fmt.Sprintf("%#v %q %d %+v %t %v %d", f.span.filter, f.span.stream, f.from, f.frame, f.options.Raw, f.options.Schemas, f.options.Preview)
 }
 
-// join says that a subscriber reads a subject, until done is called.
+// join registers a subscriber's interest in the cache key subject until done is called.
 func (s *shared) join(subject string) (done func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,7 +66,7 @@ func (s *shared) join(subject string) (done func()) {
 	}
 }
 
-// find returns the chunk that begins at from, as of position at, or nil if there is none.
+// find returns a valid cached chunk that starts at from and ends at or before position at, or nil.
 func (s *shared) find(subject string, source any, now hidden, from spanCursor, at uint64) *chunk {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -78,7 +78,7 @@ func (s *shared) find(subject string, source any, now hidden, from spanCursor, a
 	return nil
 }
 
-// put keeps a chunk, with a copy of its bytes, if others read the same subject.
+// put caches a copy of c if another subscriber has the same filter and format.
 func (s *shared) put(c chunk) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,48 +9,46 @@ import (
 	"cairn/httpapi/request"
 )
 
-// span is the part of a read that is still to come: which events, in which order, as of which
-// position. Each step opens a view of the log and closes it before anything is sent, so that a slow
-// client does not keep a view open.
+// span is the unread remainder of a range of events, with its order and the position that the read reflects. It is read
+// in steps. Each step closes its view of the log before anything is sent, so a slow client cannot keep a view open.
 type span struct {
-	stream  string // if not "", the events of one stream by version, starting at version
+	stream  string // if set, read this stream in version order, starting at version
 	version uint64
 
-	filter event.Filter // if it has a query or there is no stream, the events by position, between the next two
-	after  uint64       // only positions above it
-	before uint64       // only positions below it; 0 = all; if backward
+	filter event.Filter // used if it has a query or stream is empty; events are then read by position
+	after  uint64       // exclusive lower bound on positions
+	before uint64       // exclusive upper bound for backward reads; 0 means none
 
-	row fsm.Subset // only events of this row; nil = all
+	row fsm.Subset // if not nil, restricts the read to the events of one read model row
 
 	backward bool
-	follows  bool   // deletions end no step: followers are not told of them
-	at       uint64 // as of this position
-	window   uint64 // how many positions the next step looks at, at most
+	follows  bool   // the read is a subscription, which skips deleted events instead of failing
+	at       uint64 // the log position that the read reflects
+	window   uint64 // maximum number of positions that the next step scans
 }
 
 const (
-	// defaultWindow keeps a step short even if no index helps. Between two steps the server can
-	// notice that the client has left, or send a heartbeat.
+	// defaultWindow is the initial number of positions scanned per read step. It keeps steps short even without a
+	// usable index, so that the server can detect a disconnect or send a heartbeat between them.
 	defaultWindow = 1 << 14
-	// After a full step that took less than quickStep, the next one looks at widen times as many
-	// positions, up to maxWindow. Such a step had an index that leads to its few events, and reading
-	// more at a time is faster.
+	// If a step scans its whole window in less than quickStep, the window grows by the factor widen, up to maxWindow. A
+	// fast step indicates a selective index, for which larger windows are more efficient.
 	quickStep = 10 * time.Millisecond
 	widen     = 4
 	maxWindow = 1 << 22
 )
 
-// stepAction says what to do after an event was offered.
+// stepAction is returned by a per-event callback to continue or stop a read step.
 type stepAction uint8
 
 const (
-	goOn       stepAction = iota // continue
-	stopAfter                    // the event was taken, but the step ends
-	stopBefore                   // the event was not taken, and the step ends
+	goOn       stepAction = iota // consume the event and continue
+	stopAfter                    // consume the event and stop
+	stopBefore                   // stop without consuming the event
 )
 
-// step calls take with events until take ends the step, or the step's window was read. It returns
-// true when the whole span was read.
+// step calls take for each event until take stops it or one window of positions has been scanned. It returns true once
+// the whole span has been read.
 func (sp *span) step(reads request.LogReads, take func(*event.Event) stepAction) (done bool, err error) {
 	if sp.stream != "" && len(sp.filter.Query.Items) == 0 {
 		return sp.stepStream(reads, take)
@@ -108,7 +106,7 @@ func (sp *span) step(reads request.LogReads, take func(*event.Event) stepAction)
 	return to >= sp.at, nil
 }
 
-// advance says which version of the stream follows after an event was taken.
+// advance moves the span's stream version past the consumed event e.
 func (sp *span) advance(e *event.Event) {
 	if sp.backward {
 		sp.version = e.Version - 1
@@ -117,7 +115,7 @@ func (sp *span) advance(e *event.Event) {
 	}
 }
 
-// left returns how many events a span of a stream has at most. The stream is at version newest.
+// left returns an upper bound on the events remaining in a stream read. newest is the stream's current version.
 func (sp *span) left(newest uint64) uint64 {
 	if sp.backward {
 		return sp.version
@@ -125,7 +123,8 @@ func (sp *span) left(newest uint64) uint64 {
 	return newest - min(newest, sp.version-1)
 }
 
-// choose prepares a span of those events of a stream that match a query. The stream is at version newest.
+// choose prepares a filtered read of one stream by translating the starting version to a log position. newest is the
+// stream's current version.
 func (sp *span) choose(reads request.LogReads, newest uint64) error {
 	if len(sp.filter.Query.Items) == 0 {
 		return nil
@@ -142,7 +141,7 @@ func (sp *span) choose(reads request.LogReads, newest uint64) error {
 		return err
 	}
 	if sp.version < begin && sp.backward {
-		sp.after = sp.at // the rest is deleted
+		sp.after = sp.at // all remaining versions are deleted, so make the range empty
 		return nil
 	}
 	first, err := v.EventAt(sp.stream, max(sp.version, begin))
@@ -154,8 +153,8 @@ func (sp *span) choose(reads request.LogReads, newest uint64) error {
 	return err
 }
 
-// view opens the view of a step. It returns a *fsm.DeletedError if events were deleted that the client may lack, also since the
-// step before.
+// view opens the log view for one step. It returns a *fsm.DeletedError if the client may have missed deleted events,
+// including those deleted since the previous step.
 func (sp *span) view(reads request.LogReads, at uint64) (*fsm.View, error) {
 	v := reads.View(at)
 	if sp.backward || sp.follows {
@@ -168,10 +167,10 @@ func (sp *span) view(reads request.LogReads, at uint64) (*fsm.View, error) {
 	return v, nil
 }
 
-// checkDeleted returns a *fsm.DeletedError if the client goes on from versions that are deleted.
+// checkDeleted returns a *fsm.DeletedError if the client resumes from a stream version that has been deleted.
 func (sp *span) checkDeleted(reads request.LogReads) error {
 	if sp.version <= 1 {
-		return nil // it begins at the beginning
+		return nil // a read from the start of the stream depends on no earlier events
 	}
 	v, err := sp.view(reads, sp.at)
 	if err == nil {
@@ -180,7 +179,7 @@ func (sp *span) checkDeleted(reads request.LogReads) error {
 	return err
 }
 
-// past returns the bounds of the rest of the span, after the event at position was taken.
+// past returns the span's position bounds after consuming the event at position.
 func (sp *span) past(position uint64) (after, before uint64) {
 	if sp.backward {
 		return sp.after, position

@@ -7,19 +7,19 @@ import (
 	"cairn/httpapi/request"
 )
 
-// framer writes the events for a subscriber, as server-sent events or as lines of NDJSON. A line
-// that is not an event is an object with the member caught_up or heartbeat.
+// framer encodes subscription messages as server-sent events or NDJSON. In NDJSON, a control message is an object with
+// the field caught_up or heartbeat.
 type framer struct {
 	sse   bool
 	logID string
 }
 
-// event appends an event.
+// event appends the framed JSON encoding of a to dst.
 func (f framer) event(dst []byte, a request.SentEvent) []byte {
 	return f.end(event.AppendJSON(f.begin(dst, a.Position), a.Event))
 }
 
-// encoded appends an event from its JSON.
+// encoded appends a frame for an event that is already encoded as JSON.
 func (f framer) encoded(dst []byte, position uint64, json []byte) []byte {
 	return f.end(append(f.begin(dst, position), json...))
 }
@@ -31,7 +31,7 @@ func (f framer) begin(dst []byte, position uint64) []byte {
 	return append(f.id(dst, position), "data: "...)
 }
 
-// id appends the id line, from which a client that lost its connection resumes.
+// id appends the server-sent event ID, which a client uses to resume after a disconnect.
 func (f framer) id(dst []byte, position uint64) []byte {
 	dst = strconv.AppendUint(append(dst, "id: "...), position, 10)
 	return append(append(append(dst, '@'), f.logID...), '\n')
@@ -45,7 +45,7 @@ func (f framer) end(dst []byte) []byte {
 	return dst
 }
 
-// caughtUp appends caught_up: all history up to a position was sent.
+// caughtUp appends a caught_up message, which means that all history up to position has been sent.
 func (f framer) caughtUp(dst []byte, position uint64) []byte {
 	if f.sse {
 		dst = append(f.id(append(dst, "event: caught_up\n"...), position), `data: {"position":`...)
@@ -54,8 +54,8 @@ func (f framer) caughtUp(dst []byte, position uint64) []byte {
 	return append(strconv.AppendUint(append(dst, `{"caught_up":{"position":`...), position, 10), "}}\n"...)
 }
 
-// problem appends the reason why no more events come. In NDJSON it is in a heartbeat with a position
-// that the client already has, so that clients that don't know problems read it as a heartbeat.
+// problem appends the error that terminates a subscription. In NDJSON it is attached to a heartbeat for a position that
+// the client already has, so that older clients treat it as a harmless heartbeat.
 func (f framer) problem(dst []byte, p *request.Problem, position uint64) []byte {
 	document := p.AppendJSON(nil)
 	if f.sse {
@@ -65,9 +65,9 @@ func (f framer) problem(dst []byte, p *request.Problem, position uint64) []byte 
 	return append(append(dst, document...), "}\n"...)
 }
 
-// heartbeat appends a heartbeat. An EventSource remembers its position, and calls a handler only for
-// the event type heartbeat. Other clients call one handler for everything, and many parse the data as
-// JSON there. Released Go clients take only an event without data for a heartbeat.
+// heartbeat appends a heartbeat message. An EventSource records its ID and dispatches it only to "heartbeat" listeners.
+// Many other clients parse every message's data as JSON, so the heartbeat carries JSON data. Go clients get no data,
+// because released versions recognize a heartbeat by its absence.
 func (f *subscriber) heartbeat(dst []byte, position uint64) []byte {
 	if !f.frame.sse {
 		return append(strconv.AppendUint(append(dst, `{"heartbeat":{"position":`...), position, 10), "}}\n"...)

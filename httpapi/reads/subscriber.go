@@ -13,8 +13,8 @@ import (
 	"cairn/httpapi/request"
 )
 
-// subscriber sends the events that a filter matches: first the history, then new events as they are
-// committed. It holds a buffer only while it has something to send.
+// subscriber serves one catch-up subscription: it sends the matching history and then new events as they commit. It
+// holds a buffer only while it has something to send.
 type subscriber struct {
 	s       *Service
 	x       *request.Exchange
@@ -23,23 +23,23 @@ type subscriber struct {
 	options request.ReadOptions
 	form    request.Converter
 
-	lost <-chan struct{} // closed when the node has been without a leader, or behind it, for too long; nil = never
+	lost <-chan struct{} // closed when the node has been leaderless or lagging for too long; nil with consistency=local
 
-	seen  request.Position // the client has everything up to here
+	seen  request.Position // the position after which the client asked to resume
 	span  span             // the part of the history that is still to be read
-	query event.Query      // as the client sent it; the filter of span also has other names of its types
-	names *schema.Registry // from which it has them
+	query event.Query      // the client's original query; span.filter extends it with renamed types
+	names *schema.Registry // the schema registry used to resolve renamed types
 	from  uint64           // lowest version of the stream that is sent
 	sub   *subscription
 	beat  *time.Ticker
 
 	out   *request.Buffer // nil while there is nothing to send
-	need  int             // bytes for the next event, if out could not grow by that much
-	sent  int             // events in out
-	batch []*recent       // reused for events from the hub; nil while there is nothing to send
+	need  int             // buffer space that the next event needs, if the memory budget denied it
+	sent  int             // number of events buffered in out
+	batch []*cachedEvent  // reused for events from the hub; nil while there is nothing to send
 }
 
-// follow answers with events until the client leaves.
+// follow serves a subscription until the client disconnects or the server terminates it.
 func (s *Service) follow(x *request.Exchange, q request.ReadOptions, from selection, as request.Format) error {
 	if err := resume(x, &from); err != nil {
 		return err
@@ -102,12 +102,11 @@ func (s *Service) follow(x *request.Exchange, q request.ReadOptions, from select
 	return f.end(f.run())
 }
 
-// end tells the client why no more events come, unless it has left or the node stops. If only the
-// leader is missing, the node is behind, or the token ended, the response ends normally. After other
-// errors it is cut off.
+// end sends the client the reason why the subscription stopped, unless the client has disconnected or the node is
+// shutting down. After leader loss, lag or an invalid token, the response finishes normally. Any other error aborts it.
 func (f *subscriber) end(err error) error {
 	var gone *request.GoneError
-	if dismissed := f.x.EndReason(); dismissed != nil { // it also ends x.Ending, which looks like a stop
+	if dismissed := f.x.EndReason(); dismissed != nil { // prefer the real cause: it also cancels x.Ending, which looks like a shutdown
 		err = dismissed
 	}
 	if errors.Is(err, request.ErrStopped) {
@@ -120,7 +119,7 @@ func (f *subscriber) end(err error) error {
 	defer f.release()
 	f.room(1 << 10)
 	var beyond *schema.BeyondError
-	if errors.As(err, &beyond) { // so that a client that connects again gets its status; see checkNext
+	if errors.As(err, &beyond) { // advance the client to just before the event, so that reconnecting fails with an HTTP status; see checkNext
 		f.out.B = f.heartbeat(f.out.B, beyond.Position-1)
 	}
 	f.out.B = f.frame.problem(f.out.B, p, f.seen.N)
@@ -130,7 +129,7 @@ func (f *subscriber) end(err error) error {
 	return err
 }
 
-// resume continues after the position in the client's Last-Event-ID header.
+// resume sets the subscription's start position from the Last-Event-ID header, if there is one.
 func resume(x *request.Exchange, from *selection) error {
 	values := x.Request.Header["Last-Event-Id"]
 	if len(values) == 0 || values[0] == "" {
@@ -144,21 +143,21 @@ func resume(x *request.Exchange, from *selection) error {
 	return nil
 }
 
-// awaitSubscription waits for what must be known before the first byte is sent: the log, and the
-// least position that the client asked for. A subscriber waits for the rest while it is connected.
+// awaitSubscription waits for what the response header depends on: the log ID and the client's min_position. It also
+// validates the resume position. All other waiting happens after the response has started.
 func (s *Service) awaitSubscription(ctx context.Context, q request.ReadOptions, after, version request.Position) error {
 	born := request.ReadOptions{Local: true, At: request.Position{N: max(1, q.Min.N)}, Timeout: q.Timeout}
 	if _, err := s.AwaitRead(ctx, born, []request.Position{after, q.Min, version}); err != nil {
 		if p, ok := errors.AsType[*request.Problem](err); ok && p.Code == api.CodeLogChanged {
-			p.Detail += ": undo what came of the events that only the old log has, or begin again from the start"
+			p.Detail += ": undo the effects of the events that only the old log has, or begin again from the start"
 		}
 		return err
 	}
 	return s.checkSeen(ctx, q.Local, after)
 }
 
-// checkSeen reports a position that a subscriber has seen but that is beyond the end of the log. If
-// it waited for that position instead, it would miss the events up to there.
+// checkSeen returns an error if the subscriber's resume position is beyond the end of the log. Waiting for that
+// position instead would make the subscriber miss the events before it.
 func (s *Service) checkSeen(ctx context.Context, local bool, after request.Position) error {
 	if local {
 		return nil
@@ -182,11 +181,11 @@ func (f *subscriber) run() error {
 	}
 }
 
-// confirmPause is the pause before the leader is asked again whether the history is complete.
+// confirmPause is the delay before retrying a failed read barrier at the end of catch-up.
 const confirmPause = 100 * time.Millisecond
 
-// catchUp sends the history, and then caught_up. Before that it confirms with the leader that the
-// history is complete: this node may not have applied everything that is committed.
+// catchUp sends the history followed by caught_up. It performs a read barrier before sending caught_up, because this
+// node may not have applied all committed events.
 func (f *subscriber) catchUp() error {
 	read := func() uint64 { return f.span.after }
 	for confirmed := false; ; {
@@ -206,7 +205,7 @@ func (f *subscriber) catchUp() error {
 		if err := f.read(); err != nil {
 			return err
 		}
-		f.span.stream, f.span.after = "", target // from here on by position
+		f.span.stream, f.span.after = "", target // continue by log position instead of stream version
 		if confirmed {
 			return f.sendNotice(f.frame.caughtUp, target)
 		}
@@ -218,8 +217,7 @@ func (f *subscriber) catchUp() error {
 	}
 }
 
-// confirm reports whether everything that this node applies from now on is as recent as the client
-// asks for.
+// confirm performs the read barrier for the requested consistency level and reports whether it succeeded.
 func (f *subscriber) confirm() bool {
 	ctx, cancel := context.WithTimeout(f.ctx, min(f.s.Heartbeat, request.DefaultTimeout))
 	defer cancel()
@@ -229,8 +227,8 @@ func (f *subscriber) confirm() bool {
 	return f.s.Cluster.ReadIndex(ctx) == nil
 }
 
-// wait waits for a change or until a moment, and sends a heartbeat if one is due before. position returns up to where
-// the client has everything.
+// wait blocks until changed or moment fires, or until a heartbeat is due, which it sends. position returns the position
+// up to which the client has received all matching events.
 func (f *subscriber) wait(changed <-chan struct{}, moment <-chan time.Time, position func() uint64) error {
 	select {
 	case <-changed:
@@ -247,8 +245,8 @@ func (f *subscriber) wait(changed <-chan struct{}, moment <-chan time.Time, posi
 	return nil
 }
 
-// awaitLimit waits while the token is paused, or has not paid for what was sent. Heartbeats go on, so that clients of all releases stay
-// connected. position is as in wait.
+// awaitLimit blocks while the token is paused or over its rate limit. It keeps sending heartbeats with position, so
+// that clients of every release stay connected.
 func (f *subscriber) awaitLimit(position func() uint64) error {
 	for delay := f.x.Delay(); delay > 0; delay = f.x.Delay() {
 		f.release()
@@ -259,8 +257,8 @@ func (f *subscriber) awaitLimit(position func() uint64) error {
 	return nil
 }
 
-// read sends the rest of the span. Subscribers with much to read take turns, and what one has read
-// is also sent to those behind it that want the same.
+// read sends the rest of f.span from the log. It shares CPU time with other large reads, and shares encoded chunks with
+// subscribers that have the same filter.
 func (f *subscriber) read() error {
 	defer f.release()
 	if err := f.refreshSchemas(); err != nil {
@@ -333,7 +331,7 @@ func (f *subscriber) next(subject string) (c *chunk, done bool, err error) {
 		return goOn
 	})
 	if err == nil && c.events == 0 {
-		err = beyond // otherwise the next step begins with that event
+		err = beyond // report a schema error only after the preceding events have been sent; the next step hits it again
 	}
 	if err != nil {
 		return nil, false, err
@@ -349,7 +347,7 @@ func (f *subscriber) next(subject string) (c *chunk, done bool, err error) {
 	return c, done, nil
 }
 
-// sendChunk sends a chunk.
+// sendChunk writes c to the client and resets the output buffer.
 func (f *subscriber) sendChunk(c *chunk) error {
 	if err := f.x.SendLines(&request.Buffer{B: c.b}); err != nil {
 		return err
@@ -381,7 +379,7 @@ func (f *subscriber) live() error {
 				break
 			}
 		}
-		clear(got.events) // so that the hub can drop them while this waits for its client
+		clear(got.events) // drop the references, so that a slow client does not pin events evicted from the hub's cache
 		f.batch = got.events
 		if err := f.push(); err != nil || beyond != nil {
 			return cmp.Or(err, beyond)
@@ -402,9 +400,9 @@ func (f *subscriber) live() error {
 	}
 }
 
-// put adds an event to the buffer. It returns false if there is no room, or if the client must not get
-// the event.
-func (f *subscriber) put(r *recent) (ok bool, err error) {
+// put encodes an event into the buffer. It returns false if the buffer is full or the event cannot be converted to the
+// client's schema version.
+func (f *subscriber) put(r *cachedEvent) (ok bool, err error) {
 	a, err := f.form.Convert(&r.event)
 	if err != nil || !f.room(a.JSONSize()) {
 		return false, err
@@ -418,11 +416,11 @@ func (f *subscriber) put(r *recent) (ok bool, err error) {
 	return true, nil
 }
 
-// followChunk is how many bytes a subscriber gathers before it sends them. A larger event is sent
-// alone.
+// followChunk is the maximum number of bytes that a subscriber buffers before sending. A larger event is sent on its
+// own.
 const followChunk = 32 << 10
 
-// room reports whether the buffer has room for that many bytes. If not, push makes room.
+// room tries to reserve size bytes in the buffer. If it returns false, the caller must flush with push and retry.
 func (f *subscriber) room(size int) bool {
 	if f.out == nil {
 		f.out = f.s.Budget.NewBuffer()
@@ -452,7 +450,7 @@ func (f *subscriber) push() error {
 	return f.grow()
 }
 
-// grow waits for the memory that the next event needs. No view of the log is open meanwhile.
+// grow waits for the memory that the next event needs. It is called with no log view open.
 func (f *subscriber) grow() error {
 	if f.need == 0 {
 		return nil
@@ -464,7 +462,7 @@ func (f *subscriber) grow() error {
 	return err
 }
 
-// release gives the buffer back until there is something to send again.
+// release frees the output buffer while the subscriber is idle.
 func (f *subscriber) release() {
 	f.batch = nil
 	if f.out != nil {
@@ -473,7 +471,7 @@ func (f *subscriber) release() {
 	}
 }
 
-// sendNotice sends a caught_up or heartbeat, with the function that appends it.
+// sendNotice sends the caught_up or heartbeat message that sign encodes.
 func (f *subscriber) sendNotice(sign func([]byte, uint64) []byte, position uint64) error {
 	defer f.release()
 	f.room(128)
@@ -481,7 +479,7 @@ func (f *subscriber) sendNotice(sign func([]byte, uint64) []byte, position uint6
 	return f.push()
 }
 
-// stopped returns an error if the client has left or is to connect again.
+// stopped returns an error if the client has disconnected or the server wants it to reconnect.
 func (f *subscriber) stopped() error {
 	if f.ctx.Err() != nil {
 		return request.Gone(f.ctx.Err())

@@ -2,24 +2,23 @@ package reads
 
 import "cairn/event"
 
-// subscription is the hub's record of a subscriber that is up to date. The hub changes it while it
-// holds its lock for writing. The subscriber changes it while it holds that lock for reading, so
-// that the hub can't change it at the same time.
+// subscription is the hub's record of a caught-up subscriber. The hub modifies it under the hub's write lock, and its
+// own subscriber under the read lock, so the two never overlap.
 type subscription struct {
-	filter event.Filter
-	least  uint64        // lowest version that is sent of events of its stream; 0 = all
-	keys   []wakeKey     // see keysOf
-	after  uint64        // events up to here are handled
-	dirty  bool          // there is an event for it at position from or above
-	from   uint64        // if dirty
-	wake   chan struct{} // has a token when it became dirty
+	filter     event.Filter
+	minVersion uint64        // lowest stream version to deliver; 0 means all
+	keys       []wakeKey     // keys under which the hub indexes this subscription; see keysOf
+	after      uint64        // events up to this position have been processed
+	dirty      bool          // a matching event may be pending at or after position from
+	from       uint64        // first position with a pending event; valid only if dirty
+	wake       chan struct{} // signalled when the subscription gets pending events
 }
 
 func (s *subscription) matches(e *event.Event) bool {
-	return e.Position > s.after && e.Version >= s.least && s.filter.Matches(e)
+	return e.Position > s.after && e.Version >= s.minVersion && s.filter.Matches(e)
 }
 
-// wakeKey is a property by which the hub finds the subscribers that may want an event.
+// wakeKey is an event property, such as a stream or tag, by which the hub indexes subscriptions.
 type wakeKey struct {
 	kind keyKind
 	text string
@@ -32,11 +31,11 @@ const (
 	byCategory
 	byType
 	byTag
-	byAttribute // the first of event.Attributes; the others follow
+	byAttribute // byAttribute+i is the kind for event.Attributes[i]
 )
 
-// keysOf returns keys such that every event that f matches has at least one of them, or nil if there
-// are none.
+// keysOf returns index keys such that every event matching f has at least one of them. It returns nil if f cannot be
+// indexed.
 func keysOf(f *event.Filter) []wakeKey {
 	if f.Stream != "" {
 		return []wakeKey{{byStream, f.Stream}}
@@ -74,7 +73,7 @@ func keysOf(f *event.Filter) []wakeKey {
 	return keys
 }
 
-// position returns the position up to which s has everything.
+// position returns the position up to which s has processed all matching events.
 func (h *hub) position(s *subscription) uint64 {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -85,25 +84,24 @@ func (h *hub) position(s *subscription) uint64 {
 	return s.after
 }
 
-// gathered is the result of gather.
+// gathered is a batch of cached events for one subscriber, with an indication of what remains.
 type gathered struct {
-	events        []*recent
+	events        []*cachedEvent
 	state         gatherState
-	from, through uint64 // if behind
+	from, through uint64 // range to read from the log if state is behind
 }
 
 type gatherState uint8
 
 const (
-	upToDate gatherState = iota // there is nothing more
-	more                        // there may be more
-	behind                      // the hub no longer has all events: read [from, through] from the log and call readThrough
+	upToDate gatherState = iota // no more events are pending
+	more                        // more events may be pending; call gather again
+	behind                      // the events are not cached: read [from, through] from the log and call readThrough
 )
 
-// gather appends to into the events for which s was woken, about as many as fit into a chunk. They
-// count as handled, unless putBack is called. The caller works on them without the lock, because an
-// upcast may take long.
-func (h *hub) gather(s *subscription, into []*recent) gathered {
+// gather appends about one chunk of s's pending events from the cache to into. They count as processed unless putBack
+// is called. The caller converts them outside the lock, because upcasting may be slow.
+func (h *hub) gather(s *subscription, into []*cachedEvent) gathered {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	if !s.dirty || s.from > h.seen {
@@ -123,7 +121,7 @@ func (h *hub) gather(s *subscription, into []*recent) gathered {
 			into = append(into, r)
 		}
 		s.after, s.from = r.event.Position, r.event.Position+1
-		if r.event.Stream == event.StreamTypes { // s may need another filter for what follows
+		if r.event.Stream == event.StreamTypes { // a schema event may rename a type, so stop and let s update its filter
 			return gathered{events: into, state: more}
 		}
 	}
@@ -131,14 +129,14 @@ func (h *hub) gather(s *subscription, into []*recent) gathered {
 	return gathered{events: into, state: upToDate}
 }
 
-// putBack says that s has not handled the events at from and above that it gathered.
+// putBack marks the events at position from and later as pending again, after gather returned them.
 func (h *hub) putBack(s *subscription, from uint64) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	s.after, s.from, s.dirty = from-1, from, true
 }
 
-// readThrough says that s has read everything up to after from the log.
+// readThrough records that s has read all events up to position after directly from the log.
 func (h *hub) readThrough(s *subscription, after uint64) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()

@@ -13,21 +13,22 @@ import (
 )
 
 const (
-	// searchTurn is how long a search reads before others that read much have their turn.
+	// searchTurn is the time slice after which a text search yields to other large reads.
 	searchTurn = 20 * time.Millisecond
-	// searchTime is after how long a page of a search ends, also without an event, so that a person sees how far it is.
+	// searchTime is the time after which a page of search results ends, even if it is empty, so that the client can
+	// show progress.
 	searchTime = time.Second
-	minText    = 2 // characters: one would be in nearly every event
+	minText    = 2 // minimum search length in characters; a single character would match nearly every event
 )
 
-// textSearch finds a text in the data and meta of events. It looks at values as they are read,
-// not at escapes or names of members. Large and small letters are the same.
+// textSearch is a case-insensitive substring search in event data and metadata. It matches decoded JSON values, not
+// field names or escape sequences.
 type textSearch struct {
-	text        []byte // in small letters
+	text        []byte // the search text in lower case
 	page, begun time.Time
 }
 
-// searched returns the search that a request asks for, nil if it asks for none.
+// searched parses the "text" query parameter. It returns nil if the parameter is absent.
 func searched(p *request.Params) *textSearch {
 	if !p.Has("text") {
 		return nil
@@ -39,12 +40,12 @@ func searched(p *request.Params) *textSearch {
 	return &textSearch{text: []byte(text), page: time.Now()}
 }
 
-// finds reports whether an event has the text in its data, in its meta or in what was said, or has it as its id.
+// finds reports whether the search text equals e's ID or occurs in its data, metadata or agent conversation messages.
 func (t *textSearch) finds(e *event.Event) bool {
 	if strings.EqualFold(e.ID, string(t.text)) || conversation.Mentions(e, string(t.text)) {
 		return true
 	}
-	if conversation.IsCheckpoint(e) { // each later one would be found, too
+	if conversation.IsCheckpoint(e) { // agent checkpoints repeat earlier messages, so every later checkpoint would match too
 		return false
 	}
 	if t.inValues(e.Meta) {
@@ -56,10 +57,10 @@ func (t *textSearch) finds(e *event.Event) bool {
 	return t.inValues(e.Data)
 }
 
-// inValues reports whether a value in a JSON document has the text.
+// inValues reports whether a string or number in a JSON document contains the search text.
 func (t *textSearch) inValues(document []byte) bool {
 	small := bytes.ToLower(document)
-	// Without escapes, a value that has the text is written like that.
+	// Fast path: without escape sequences, a match must appear literally in the document.
 	if !bytes.Contains(small, t.text) && bytes.IndexByte(small, '\\') < 0 {
 		return false
 	}
@@ -67,7 +68,7 @@ func (t *textSearch) inValues(document []byte) bool {
 	for {
 		token, err := dec.ReadToken()
 		if err != nil {
-			return false // that is the end
+			return false // end of the document
 		}
 		kind, n := dec.StackIndex(dec.StackDepth())
 		isName := kind == '{' && n%2 == 1
@@ -77,8 +78,8 @@ func (t *textSearch) inValues(document []byte) bool {
 	}
 }
 
-// isTired reports whether others should have their turn.
+// isTired reports whether the search has used its time slice and should yield to other reads.
 func (t *textSearch) isTired() bool { return time.Since(t.begun) > searchTurn }
 
-// isOver reports whether the page should end.
+// isOver reports whether the current page has used up searchTime.
 func (t *textSearch) isOver() bool { return time.Since(t.page) > searchTime }

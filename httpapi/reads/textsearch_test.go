@@ -44,7 +44,7 @@ func TestTextSearch(t *testing.T) {
 	found("/v1/events?text=triage", `"position":9,`)
 	found("/v1/events?text=who")
 	ts.Get("/v1/events?text=a").Check(t, 400, "two characters")
-	ts.Get("/v1/events?text=oslo&follow=true").Check(t, 400, "follower")
+	ts.Get("/v1/events?text=oslo&follow=true").Check(t, 400, "subscription")
 
 	orders := ts.Token(t, "orders", event.Rights{Read: []string{"order-*"}})
 	ts.Require()
