@@ -19,7 +19,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// deleteStream is DELETE /v1/streams/{stream}.
+// deleteStream handles DELETE /v1/streams/{stream}.
 func (s *Service) deleteStream(x *request.Exchange, name string) error {
 	p := x.Params()
 	r := deletion{target: removal.DeleteTarget{Stream: name, Before: p.Number("before", 0, 1, request.MaxNumber)}}
@@ -50,7 +50,7 @@ func (s *Service) deleteStream(x *request.Exchange, name string) error {
 		if err != nil {
 			return err
 		}
-		if plan.Processes != nil && !x.Caller.MayRead(name) { // their tags are those of the events
+		if plan.Processes != nil && !x.Caller.MayRead(name) { // workflow instances are identified by event tags, which the caller may not read
 			plan.Processes.First = nil
 		}
 		x.SetPosition(s.Applied())
@@ -64,19 +64,19 @@ func (s *Service) deleteStream(x *request.Exchange, name string) error {
 	return x.AnswerJSON(http.StatusOK, &done)
 }
 
-const maxBy = 1 << 10 // bytes of the name of who wants a deletion
+const maxBy = 1 << 10 // maximum length in bytes of the "by" parameter, which identifies the requester
 
 // deletion is a request to delete a stream, or its first versions.
 type deletion struct {
 	target removal.DeleteTarget
-	at     request.Tags // the versions at which the stream may be; none = any
-	id     string       // of the event that completes it, made of the idempotency key; "" = there is no key
-	by     string       // who wants it, as the request says
-	begun  bool         // the first events are deleted
+	at     request.Tags // expected stream versions from If-Match; empty means any
+	id     string       // ID of the deletion's final event, derived from the idempotency key; empty without a key
+	by     string       // the requester, as supplied by the client
+	begun  bool         // part of the deletion has already committed
 }
 
-// planDeletion finds the committed events that a deletion would delete. version is that of the stream; 0 = all of it is
-// deleted.
+// planDeletion finds the committed events that r would delete. version is the stream's current version, or 0 if the
+// stream is already fully deleted.
 func (s *Service) planDeletion(ctx context.Context, r *deletion) (plan removal.DeletePlan, version uint64, err error) {
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return plan, 0, err
@@ -90,8 +90,8 @@ func (s *Service) planDeletion(ctx context.Context, r *deletion) (plan removal.D
 		}
 		return plan, 0, err
 	}
-	// The version is read after the plan was made. So if an event comes in between, the deletion is refused, and
-	// doesn't take more than r allows.
+	// Read the version after planning. A concurrent append then fails the If-Match check, instead of being deleted
+	// without the client's consent.
 	v := s.Reads.View(0)
 	defer v.Close()
 	if version, err = v.Version(r.target.Stream); err != nil {
@@ -102,7 +102,7 @@ func (s *Service) planDeletion(ctx context.Context, r *deletion) (plan removal.D
 		if err != nil {
 			return plan, 0, err
 		}
-		if r.begun || earlier { // it can't be refused any more, so what came since stays
+		if r.begun || earlier { // a partly committed deletion must finish, so limit it to the expected version and keep newer events
 			r.target.Before, r.at = cmp.Or(r.target.Before, r.at.Below(version)+1), request.Tags{}
 			return s.planDeletion(ctx, r)
 		}
@@ -119,7 +119,7 @@ func (s *Service) planDeletion(ctx context.Context, r *deletion) (plan removal.D
 	return plan, version, nil
 }
 
-// tryDeletion says what a deletion would do.
+// tryDeletion performs a dry run of a deletion.
 func (s *Service) tryDeletion(ctx context.Context, r *deletion) (api.DeletionPlan, error) {
 	p, version, err := s.planDeletion(ctx, r)
 	if err == nil {
@@ -143,16 +143,17 @@ func (s *Service) tryDeletion(ctx context.Context, r *deletion) (api.DeletionPla
 	}, err
 }
 
-// deletionTries is how often a deletion is planned while others append to the stream.
+// deletionTries is the maximum number of attempts for a deletion that conflicts with concurrent appends.
 const deletionTries = 20
 
-// delete returns when the deletion is in the log, and this node shows the events to nobody. It can be done again after any
-// error. With the same key, that deletes nothing of a stream that has begun anew.
+// delete commits a deletion and waits until this node hides the events. It can be retried after any error. A retry with
+// the same idempotency key does not delete events appended since the first deletion.
 func (s *Service) delete(ctx context.Context, r *deletion) (api.Deletion, error) {
 	done := api.Deletion{Stream: r.target.Stream}
 	for tries := 1; ; tries++ {
 		plan, _, err := s.planDeletion(ctx, r)
-		// After the plan: if an earlier attempt is committed in between, Apply refuses the plan.
+		// Check for a duplicate after planning. If an earlier attempt commits later than this check, Apply rejects the
+		// stale plan.
 		if repeated, lost := s.isDeletion(r.id); repeated || lost != nil {
 			plan, err = removal.DeletePlan{}, lost
 		}
@@ -167,7 +168,7 @@ func (s *Service) delete(ctx context.Context, r *deletion) (api.Deletion, error)
 		}
 		before := done.Events
 		err = s.commitDeletion(ctx, &plan, r, &done)
-		if done.Events > before || err != nil && !errors.As(err, new(*fsm.RefusedError)) { // the next attempt may find nothing to delete
+		if done.Events > before || err != nil && !errors.As(err, new(*fsm.RefusedError)) { // wake workflows now, because a retry may find nothing left to delete
 			s.wake(ctx, needing)
 		}
 		if refused, ok := errors.AsType[*fsm.RefusedError](err); ok && refused.Transient && tries < deletionTries {
@@ -184,7 +185,7 @@ func (s *Service) delete(ctx context.Context, r *deletion) (api.Deletion, error)
 	}
 }
 
-// firstID returns the id of the event that begins a deletion, if it takes several. "" = there is no key.
+// firstID returns the ID of the first event of a multi-part deletion, or "" if there is no idempotency key.
 func (r *deletion) firstID() string {
 	if r.id == "" {
 		return ""
@@ -192,7 +193,7 @@ func (r *deletion) firstID() string {
 	return r.id + "-first"
 }
 
-// isDeletion reports whether the log has the event with this id that begins or completes a deletion.
+// isDeletion reports whether the $deletions stream contains an event with the given ID.
 func (s *Service) isDeletion(id string) (bool, error) {
 	if id == "" {
 		return false, nil
@@ -203,7 +204,8 @@ func (s *Service) isDeletion(id string) (bool, error) {
 	return known, err
 }
 
-// commitDeletion carries out a plan, and counts the deleted events. The first event and the last one get their ids.
+// commitDeletion commits the plan's commands and counts the deleted events in done. With an idempotency key, the first
+// and last commands get deterministic event IDs.
 func (s *Service) commitDeletion(ctx context.Context, plan *removal.DeletePlan, r *deletion, done *api.Deletion) error {
 	commands, err := plan.Commands(event.History{Log: s.Reads.LogID(), Ancestors: s.Reads.Ancestors()}, r.by, "")
 	if err != nil {

@@ -143,7 +143,7 @@ func TestToken_DeleteNeedsVersion(t *testing.T) {
 	for version, want := range map[uint32]int{event.ClusterVersionDeletions - 1: 400, event.ClusterVersionDeletions: 201} {
 		ts := apitest.Serve(t, apitest.NewNodeAt(version))
 		a := ts.Post("/v1/tokens", `{"name":"cleaner","delete":["thread-*"]}`, ts.Operator())
-		if a.Status != want || want == 400 && !strings.Contains(a.Body, "rights to delete streams need cluster version 5, and this cluster has version 4") {
+		if a.Status != want || want == 400 && !strings.Contains(a.Body, "permissions to delete streams need cluster version 5, and this cluster has version 4") {
 			t.Errorf("cluster version %d: %d %s", version, a.Status, a.Body)
 		}
 	}

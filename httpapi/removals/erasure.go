@@ -23,13 +23,13 @@ import (
 	"cairn/httpapi/request"
 )
 
-// maxErasure is the most bytes of a request to erase, enough for half a million positions.
+// maxErasure is the maximum body size of an erasure request, enough for about half a million positions.
 const maxErasure = 4 << 20
 
-// maxErased is the most streams of such a request, and the most tags.
+// maxErased is the maximum number of streams, and of tags, in one erasure request.
 const maxErased = 100
 
-// erase is POST /v1/erasures.
+// erase handles POST /v1/erasures.
 func (s *Service) erase(x *request.Exchange) error {
 	p := x.Params()
 	dry := p.Flag("dry_run")
@@ -43,7 +43,7 @@ func (s *Service) erase(x *request.Exchange) error {
 	defer body.Release()
 	r, last, err := decodeErasure(body.B, x.Log)
 	if err == nil && r.Reason == "" && !dry {
-		err = &event.InvalidError{Field: "reason", Reason: "is missing: say why; the reason stays in the log permanently"}
+		err = &event.InvalidError{Field: "reason", Reason: "is missing: give a reason; it stays in the log permanently"}
 	}
 	if err != nil {
 		return request.RequestError(err)
@@ -51,7 +51,7 @@ func (s *Service) erase(x *request.Exchange) error {
 	id := event.NewID()
 	if key, err := s.IdempotencyKey(x.Request.Header); err != nil {
 		return err
-	} else if key != "" { // the log keeps the id, and a key may say anything
+	} else if key != "" { // hash the key, because the ID is stored permanently and the key may contain personal data
 		id = uuid.NewSHA1(uuid.NameSpaceOID, []byte(key)).String()
 	}
 	ctx := x.Within(request.RemovalTimeout)
@@ -59,7 +59,7 @@ func (s *Service) erase(x *request.Exchange) error {
 		return err
 	}
 	if dry {
-		x.SetPosition(s.Applied()) // before the events are searched, which may miss later ones
+		x.SetPosition(s.Applied()) // read the position first, because the plan may not reflect later events
 		plan, err := s.tryErasure(ctx, r)
 		if err != nil {
 			return erasureError(err)
@@ -79,8 +79,7 @@ func (s *Service) erase(x *request.Exchange) error {
 	return x.AnswerJSON(status, e)
 }
 
-// erasureError returns the problem of a request to erase that is not valid. Other errors stay as
-// they are.
+// erasureError converts a validation error to an invalid-request problem and returns other errors unchanged.
 func erasureError(err error) error {
 	if p := request.InvalidProblem(err); p != nil {
 		return request.RequestError(err)
@@ -88,8 +87,8 @@ func erasureError(err error) error {
 	return err
 }
 
-// decodeErasure also returns the last position of each log that the positions name. Those that name
-// none are of log.
+// decodeErasure decodes and validates an erasure request. last holds the highest requested position per log ID.
+// Positions without a log ID default to log.
 func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []request.Position, err error) {
 	err = event.DecodeObject(body, func(name string, d *event.Decoder) error {
 		switch name {
@@ -101,7 +100,7 @@ func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []reques
 			return appendjson.EachElement("positions", raw, func(raw []byte) error {
 				at, ok := request.ParsePosition(strings.Trim(event.Digits(string(raw)), `"`), log)
 				if isText := raw[0] == '"'; !ok || at.N == 0 || isText != bytes.Contains(raw, []byte{'@'}) {
-					return &event.InvalidError{Field: "positions", Reason: "must be whole numbers from 1, or texts such as \"7@<log id>\""}
+					return &event.InvalidError{Field: "positions", Reason: "must be whole numbers from 1, or strings such as \"7@<log id>\""}
 				}
 				r.Positions = append(r.Positions, at.N)
 				if i := slices.IndexFunc(last, func(p request.Position) bool { return p.Log == at.Log }); i >= 0 {
@@ -133,7 +132,7 @@ func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []reques
 		return event.ErrUnknownMember
 	})
 	if err == nil && (r.Projection == "") != (r.Row == "") {
-		err = &event.InvalidError{Field: "row", Reason: "and projection belong together"}
+		err = &event.InvalidError{Field: "row", Reason: "and projection must be given together"}
 	}
 	if err == nil && len(r.Positions)+len(r.Streams)+len(r.Tags) == 0 && r.Stream+r.Tag+r.Row == "" {
 		err = &event.InvalidError{Field: "body", Reason: "must have positions, a stream, a tag or a row"}
@@ -150,7 +149,7 @@ func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []reques
 	return r, last, err
 }
 
-// readErasure is GET /v1/erasures/{id}.
+// readErasure handles GET /v1/erasures/{id}.
 func (s *Service) readErasure(x *request.Exchange) error {
 	id, err := x.PathText("id")
 	if err != nil {
@@ -162,7 +161,7 @@ func (s *Service) readErasure(x *request.Exchange) error {
 		return p.Err
 	}
 	ctx := x.Within(request.DefaultTimeout)
-	x.SetPosition(s.Applied()) // before it is looked at
+	x.SetPosition(s.Applied()) // read the position first, because the status may not reflect later events
 	e, err := s.erasure(ctx, id, self)
 	if err != nil {
 		return s.NotFound(err, "there is no erasure "+request.Clip(id))
@@ -170,7 +169,7 @@ func (s *Service) readErasure(x *request.Exchange) error {
 	return x.AnswerJSON(http.StatusOK, e)
 }
 
-// listErasures is GET /v1/erasures.
+// listErasures handles GET /v1/erasures.
 func (s *Service) listErasures(x *request.Exchange) error {
 	p := x.Params()
 	of := p.Position("position", 1)
@@ -186,7 +185,8 @@ func (s *Service) listErasures(x *request.Exchange) error {
 	}{append([]api.Erasure{}, all...)})
 }
 
-// erasing returns what selects the first erasure of the event at a position; 0 = it selects all erasures.
+// erasing returns a predicate that selects the first erasure of the event at position, or all erasures if position is
+// 0.
 func (s *Service) erasing(position uint64) func(removed.ErasedPart) bool {
 	marks, found := s.Machine.Erasures(), false
 	return func(part removed.ErasedPart) bool {
@@ -219,7 +219,7 @@ func targetOf(r *api.ErasureRequest) removal.EraseTarget {
 	}
 }
 
-// askedFor returns the names that are asked for by a member for one and a member for several.
+// askedFor merges a singular request field, such as "tag", with its plural counterpart.
 func askedFor(one string, more []string) []string {
 	if one == "" {
 		return more
@@ -227,7 +227,7 @@ func askedFor(one string, more []string) []string {
 	return append([]string{one}, more...)
 }
 
-// tryErasure says what an erasure would affect.
+// tryErasure performs a dry run of an erasure.
 func (s *Service) tryErasure(ctx context.Context, r api.ErasureRequest) (api.ErasurePlan, error) {
 	p, err := s.planErasure(ctx, r)
 	if err != nil {
@@ -262,15 +262,15 @@ func (s *Service) tryErasure(ctx context.Context, r api.ErasureRequest) (api.Era
 	return plan, err
 }
 
-// erasePayloads returns when the erasure is in the log for good and this node shows the payloads to
-// nobody; done is false if there was nothing left to erase. It can be done again after any error.
+// erasePayloads commits an erasure and waits until this node hides the payloads. done is false if nothing was left to
+// erase. It can be retried after any error.
 func (s *Service) erasePayloads(ctx context.Context, r api.ErasureRequest, id string) (e api.Erasure, done bool, err error) {
 	p, err := s.planErasure(ctx, r)
 	if err != nil {
 		return api.Erasure{}, false, err
 	}
 	if len(p.Positions) == 0 {
-		if e, err = s.erasure(ctx, id, true); err != nil { // otherwise it was an earlier attempt, after which the row is gone
+		if e, err = s.erasure(ctx, id, true); err != nil { // not a retry of an erasure with this ID, so report the one that already covers the events
 			e, err = s.erasureAt(p.Last)
 		}
 		if err == nil {
@@ -282,12 +282,13 @@ func (s *Service) erasePayloads(ctx context.Context, r api.ErasureRequest, id st
 	if err != nil {
 		return api.Erasure{}, false, err
 	}
-	defer s.wake(ctx, needing) // also after an error: a part may be erased, which the next attempt doesn't find any more
+	defer s.wake(ctx, needing) // even after an error, because a retry would not find the events that were already erased
 	at, err := s.eraseAll(ctx, &r, &p, id)
 	if err != nil {
 		return api.Erasure{}, false, err
 	}
-	// While the events were looked for, others may have been appended, such as by an agent that repeats what it knows.
+	// Matching events may have been appended during planning, for example by an agent that repeats earlier data. Erase
+	// those too.
 	meanwhile, err := s.Planner.PlanErasure(ctx, p.Meanwhile(at))
 	if err == nil && len(meanwhile.Positions) > 0 {
 		_, err = s.eraseAll(ctx, &r, &meanwhile, id)
@@ -301,13 +302,15 @@ func (s *Service) erasePayloads(ctx context.Context, r api.ErasureRequest, id st
 	return e, true, err
 }
 
-// addLeft says in an erasure what it has left. The erasure is done, so an error only means that this is not known.
+// addLeft records in e the related data that the erasure did not remove. The erasure has already committed, so an error
+// only marks the list as incomplete.
 func (s *Service) addLeft(ctx context.Context, e *api.Erasure, p *removal.ErasePlan) {
 	left, err := s.Planner.FindLeft(ctx, p)
 	e.Mixed, e.Related, e.Tagged, e.MoreLeft = left.Mixed, left.Related, left.Tagged, left.More || err != nil
 }
 
-// addLeftAgain is addLeft for a repeated request. A row finds none of its events any more, so they are taken from the erasure's last part.
+// addLeftAgain is like addLeft for a repeated request. An erased row no longer leads to its events, so they are taken
+// from the erasure's last event instead.
 func (s *Service) addLeftAgain(ctx context.Context, e *api.Erasure, p *removal.ErasePlan) {
 	if p.Erased > 0 {
 		s.addLeft(ctx, e, p)
@@ -321,7 +324,7 @@ func (s *Service) addLeftAgain(ctx context.Context, e *api.Erasure, p *removal.E
 	s.addLeft(ctx, e, &earlier)
 }
 
-// eraseAll erases what was planned, and returns the position of the last event that says so.
+// eraseAll commits the planned erasure as one or more system events and returns the position of the last one.
 func (s *Service) eraseAll(ctx context.Context, r *api.ErasureRequest, p *removal.ErasePlan, id string) (at uint64, err error) {
 	for _, positions := range p.Parts() {
 		body := event.PayloadsErased{
@@ -343,7 +346,7 @@ func (s *Service) eraseAll(ctx context.Context, r *api.ErasureRequest, p *remova
 	return at, nil
 }
 
-// erasureAt returns the erasure that has an event at this position.
+// erasureAt returns the erasure recorded by the system event at position.
 func (s *Service) erasureAt(position uint64) (api.Erasure, error) {
 	for part := range s.Machine.Erasures().Parts(position - 1) {
 		if part.Position == position {
@@ -357,8 +360,7 @@ func (s *Service) erasureAt(position uint64) (api.Erasure, error) {
 	return api.Erasure{}, request.ErrNoEvent
 }
 
-// erasures returns the erasures with at least one event that wanted selects. Their nodes are left
-// out.
+// erasures returns the erasures that have a part for which wanted returns true, without per-node progress.
 func (s *Service) erasures(wanted func(removed.ErasedPart) bool) ([]api.Erasure, error) {
 	v := s.Reads.View(0)
 	defer v.Close()
@@ -388,8 +390,8 @@ func (s *Service) erasures(wanted func(removed.ErasedPart) bool) ([]api.Erasure,
 	return all, nil
 }
 
-// erasure returns an erasure and its progress on all nodes, or only on this one if self is true.
-// Then it may be older than the committed state.
+// erasure returns an erasure with its progress on all nodes. If self is true, it reports only on this node and skips
+// the read barrier, so the result may be stale.
 func (s *Service) erasure(ctx context.Context, id string, self bool) (api.Erasure, error) {
 	if !self {
 		if err := s.AwaitCurrent(ctx); err != nil {
@@ -415,12 +417,13 @@ func (s *Service) erasure(ctx context.Context, id string, self bool) (api.Erasur
 	return e, err
 }
 
-// goneFrom reports whether an archive and those of earlier logs have none of the payloads. nil = there is no archive.
+// goneFrom reports whether the erased payloads are gone from the archive and from the archives of earlier logs. It
+// returns true if a is nil, meaning that there is no archive.
 func goneFrom(a *api.ErasureArchive) bool {
 	return a == nil || a.Gone && !slices.ContainsFunc(a.EarlierLogs(), func(e api.ErasureEarlier) bool { return !e.Gone })
 }
 
-// statement returns the text about an erasure that this node signs.
+// statement returns the attestation text that this node signs for an erasure.
 func statement(log string, e *api.Erasure, now time.Time) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "cairn erasure of log %s\nerasure %s\ndecided %s, position %d\nevents %d\n", log, e.ID, e.Time.Format(time.RFC3339), e.Position, e.Events)
@@ -457,7 +460,7 @@ func statement(log string, e *api.Erasure, now time.Time) string {
 	return b.String()
 }
 
-// archiveState says how far an erasure is in an archive.
+// archiveState describes an erasure's progress in an archive, for the signed statement.
 func archiveState(gone bool, kept time.Time, reason string) string {
 	switch {
 	case gone:

@@ -19,10 +19,11 @@ import (
 
 const pathExpiry = "/v1/expiry/{category}"
 
-// countingTime is how long a request may count the streams that are due, and look for what holds space.
+// countingTime limits how long a request spends counting expired streams, and how long it searches for projections that
+// prevent disk space from being reclaimed.
 const countingTime = 3 * time.Second
 
-// setExpiry is PUT /v1/expiry/{category}.
+// setExpiry handles PUT /v1/expiry/{category}.
 func (s *Service) setExpiry(x *request.Exchange) error {
 	category, err := pathCategory(x)
 	if err != nil {
@@ -58,7 +59,7 @@ func (s *Service) setExpiry(x *request.Exchange) error {
 		if _, err := s.Commit(ctx, c); err != nil {
 			return s.ChangeError(err)
 		}
-		rule, _ = s.Machine.Expiry().Rule(category) // none if somebody has ended it already
+		rule, _ = s.Machine.Expiry().Rule(category) // zero if another request has already removed the rule
 		rule.Category, rule.After = category, cmp.Or(rule.After, after)
 	}
 	x.SetPosition(s.Applied())
@@ -69,7 +70,7 @@ func (s *Service) setExpiry(x *request.Exchange) error {
 	return x.AnswerJSON(http.StatusOK, &answer)
 }
 
-// endExpiry is DELETE /v1/expiry/{category}.
+// endExpiry handles DELETE /v1/expiry/{category}.
 func (s *Service) endExpiry(x *request.Exchange) error {
 	category, err := pathCategory(x)
 	if err != nil {
@@ -80,18 +81,18 @@ func (s *Service) endExpiry(x *request.Exchange) error {
 		return err
 	}
 	if _, ok := s.Machine.Expiry().Rule(category); !ok {
-		return request.Problemf(api.CodeNotFound, "category %q has no rule that ends its streams", category)
+		return request.Problemf(api.CodeNotFound, "category %q has no expiry rule", category)
 	}
 	return s.AnswerChange(ctx, x, event.StreamDeletions, event.TypeExpiryEnded, event.ExpiryEnded{Category: category})
 }
 
-// listExpiry is GET /v1/expiry.
+// listExpiry handles GET /v1/expiry.
 func (s *Service) listExpiry(x *request.Exchange) error {
 	if _, err := x.AwaitRead(x.Params()); err != nil {
 		return err
 	}
 	ctx := x.Within(request.ClusterTimeout)
-	x.SetPosition(s.Applied()) // before the streams are counted, which may miss later ones
+	x.SetPosition(s.Applied()) // read the position first, because the counts may not reflect later events
 	expiry := s.Machine.Expiry()
 	rules := expiry.Rules()
 	answer := api.Expiry{Rules: make([]api.ExpiryRule, len(rules)), Held: expiry.StoppedByRestore()}
@@ -108,12 +109,13 @@ func (s *Service) listExpiry(x *request.Exchange) error {
 	return x.AnswerJSON(http.StatusOK, &answer)
 }
 
-// expiryRule says what a rule does now.
+// expiryRule returns the API representation of rule, with the number of streams that are due for deletion. Counting
+// stops after patience.
 func (s *Service) expiryRule(ctx context.Context, rule removed.ExpiryRule, patience time.Duration) (api.ExpiryRule, error) {
 	search := removal.ExpirySearch{Machine: s.Machine, Rule: rule}
 	now := cmp.Or(s.Now(), s.LogTime())
 	if rule.Set > 0 {
-		now = s.Machine.Expiry().SteadyTimeNow(now) // by which the leader goes
+		now = s.Machine.Expiry().SteadyTimeNow(now) // use the same clock as the leader does when it expires streams
 	}
 	found, err := search.CountExpiring(ctx, now, patience)
 	answer := api.ExpiryRule{
@@ -129,7 +131,8 @@ func (s *Service) expiryRule(ctx context.Context, rule removed.ExpiryRule, patie
 	return answer, err
 }
 
-// heldSpace returns which projections hold payloads of deleted events. If that takes long, it returns those that it has found.
+// heldSpace returns the projections that prevent payloads of deleted events from being reclaimed. It returns a partial
+// result after countingTime.
 func (s *Service) heldSpace(ctx context.Context) ([]api.ExpirySpace, error) {
 	hurried, cancel := context.WithTimeout(ctx, countingTime)
 	defer cancel()
@@ -144,7 +147,7 @@ func (s *Service) heldSpace(ctx context.Context) ([]api.ExpirySpace, error) {
 	return all, nil
 }
 
-// pathCategory returns the category in the path, if streams can have it.
+// pathCategory returns the validated stream category from the URL path.
 func pathCategory(x *request.Exchange) (string, error) {
 	category, err := x.PathText("category")
 	if err == nil {

@@ -34,7 +34,7 @@ func TestExpiry(t *testing.T) {
 	ts.Get("/v1/expiry").Check(t, 200, `"after":"30d"`, `"streams":2`)
 	ts.Get("/v1/streams/$deletions/events").Check(t, 200, `"type":"expiry-set"`, `{"category":"session","after":"30d"}`)
 	ts.Do("DELETE", "/v1/expiry/session", "").Check(t, 204)
-	ts.Do("DELETE", "/v1/expiry/session", "").Check(t, 404, "has no rule")
+	ts.Do("DELETE", "/v1/expiry/session", "").Check(t, 404, "has no expiry rule")
 	ts.Get("/v1/expiry").Check(t, 200, `"rules":[]`)
 }
 

@@ -2,7 +2,7 @@ package removals
 
 import "cairn/client/api"
 
-// The forms that the routes here name. They only describe: see package form.
+// This file declares the OpenAPI schemas of this package's routes. They are only documentation; see package form.
 
 //api:inline
 type ListErasuresJson struct {

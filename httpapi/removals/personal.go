@@ -5,16 +5,15 @@ import (
 	"slices"
 )
 
-// personal finds what often identifies a person: e-mail addresses, telephone numbers, account
-// numbers (IBAN), and two or more capitalised words. An erasure removes payloads, but not the names
-// of streams and tags.
+// personal matches text that often identifies a person: email addresses, phone numbers, IBANs, and two or more
+// capitalised words. It is used for warnings, because erasure removes payloads but not stream names or tags.
 var personal = regexp.MustCompile(
 	`[\w.+-]+@[\w-]+\.[\w.-]+` +
 		`|(^|[^\w])\+\d[\d ()./-]{6,}\d` +
 		`|(^|[^\w])[A-Z]{2}\d{2}[A-Z0-9]{11,30}($|[^\w])` +
 		`|\p{Lu}\p{Ll}+[ ._-]+(\p{Lu}\p{Ll}*[ ._-]+)*\p{Lu}\p{Ll}+`)
 
-// maxPersonal is how many such names are shown.
+// maxPersonal is the maximum number of potentially identifying names to report.
 const maxPersonal = 20
 
 // identifying returns the names that may identify a person.

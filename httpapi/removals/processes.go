@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// namedProcesses is how many processes a dry run names.
+	// namedProcesses is the maximum number of affected workflows that a dry run lists.
 	namedProcesses = 20
-	// wokenAtOnce is how many processes one append wakes.
+	// wokenAtOnce is the maximum number of workflow wake-up events in one append.
 	wokenAtOnce = 1_000
 )
 
-// named returns the processes as a dry run has them, nil = there is none.
+// named converts the workflows affected by a removal for a dry-run response. It returns nil if there are none.
 func named(all []removal.NeedingProcess) *api.NeedingProcesses {
 	if len(all) == 0 {
 		return nil
@@ -33,8 +33,9 @@ func named(all []removal.NeedingProcess) *api.NeedingProcesses {
 	return needing
 }
 
-// wake wakes the processes whose events were just removed. Those that can't go on without them are then parked, where people see
-// them. Otherwise they would sleep on, and perhaps for ever. The removal is done, so a failure is only logged.
+// wake wakes the workflows whose events were just removed. A workflow that cannot continue without them is then parked,
+// which makes it visible to operators; otherwise it might sleep forever. Failures are only logged, because the removal
+// has already committed.
 func (s *Service) wake(ctx context.Context, all []removal.NeedingProcess) {
 	var events []event.Event
 	for _, p := range all {
@@ -42,7 +43,7 @@ func (s *Service) wake(ctx context.Context, all []removal.NeedingProcess) {
 			events = append(events, event.Event{Stream: p.Name, Type: p.Name + "." + process.TypeWoken, Data: []byte("null"), Tags: []string{p.Tag}})
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), request.RemovalTimeout) // the caller may have gone
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), request.RemovalTimeout) // continue even if the client has disconnected
 	defer cancel()
 	for part := range slices.Chunk(events, wokenAtOnce) {
 		o, err := s.Cluster.Propose(ctx, &event.Append{Events: part, ByNumber: access.Of(ctx).Number})

@@ -7,69 +7,69 @@ func (s *Service) Routes() []request.Route {
 	return []request.Route{
 		{
 			Method: "DELETE", Path: "/v1/streams/{stream}", Handle: request.WithStream(s.deleteStream), May: mayDeleteHere, Traits: request.Writes | request.TakesParams,
-			ID: "deleteStream", Summary: "Delete a stream, or its first versions",
-			More: "From then on no node returns the events. The stream is as if it were new, but its versions go on, and ids of its events stay " +
-				"used. Rows of the stream end with it; totals keep what they have counted. To delete it again changes nothing. It needs the " +
-				"right `delete`, and cluster version 5.",
+			ID: "deleteStream", Summary: "Delete or truncate a stream",
+			More: "After the deletion no node returns the events. The stream behaves like a new one, except that version numbers continue and " +
+				"its event IDs remain used. Read model rows keyed by the stream are deleted with it; totals keep what they have counted. " +
+				"Repeating the deletion has no effect. Requires the `delete` permission and cluster version 5.",
 			Params: []request.Param{
-				{Name: "before", Form: "uint64 min=1", Text: "Only versions before this one, which stays. Left out: the whole stream."},
-				{Name: "by", Form: "string max=1024", Text: "Who wants it. It stands in the log for good, in `$deletions`."},
-				{Name: "dry_run", Form: "Flag", Text: "`true`: say what it would do, and delete nothing."},
-				{Name: "If-Match", Form: "string", Text: "`\"7\"`: only if the stream is at version 7, as a dry run said. Else 412."},
-				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "Makes a retry safe: if the same key has deleted this already, events that the stream has got since stay."},
+				{Name: "before", Form: "uint64 min=1", Text: "Delete only the versions below this one. If omitted, the whole stream is deleted."},
+				{Name: "by", Form: "string max=1024", Text: "Identifies the requester. It is stored permanently in the `$deletions` stream."},
+				{Name: "dry_run", Form: "Flag", Text: "If `true`, report the effect without deleting anything."},
+				{Name: "If-Match", Form: "string", Text: "The expected stream version, such as `\"7\"`, typically from a dry run. A mismatch returns 412."},
+				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "Makes retries safe: if a request with this key already performed the deletion, events appended since then are kept."},
 			},
-			Answers: []request.Given{{Status: 200, Form: "DeletionPlan|Deletion", Text: "The events are deleted; or what a dry run says."}},
+			Answers: []request.Given{{Status: 200, Form: "DeletionPlan|Deletion", Text: "The completed deletion, or the result of a dry run."}},
 		},
 		{
 			Method: "POST", Path: "/v1/erasures", Handle: s.erase, May: request.MayAdminister, Traits: request.Writes | request.TakesParams,
-			ID: "erase", Summary: "Erase the payloads of events",
-			More: "Data and meta are shown to nobody from then on, and removed from all files of all nodes after that. Positions, types, ids, " +
-				"tags and every proof stay. It needs cluster version 3.",
+			ID: "erase", Summary: "Erase event payloads (GDPR erasure)",
+			More: "Data and metadata are hidden from all readers immediately, and then removed from the files on every node. Positions, types, " +
+				"IDs, tags and proofs remain. Requires cluster version 3.",
 			Params: []request.Param{
-				{Name: "dry_run", Form: "Flag", Text: "`true`: say what it would hit, and erase nothing."},
-				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "Makes a retry safe that names a row, which is gone after the first attempt."},
+				{Name: "dry_run", Form: "Flag", Text: "If `true`, report the affected events without erasing anything."},
+				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "Makes it safe to retry an erasure by row. The row no longer exists after the first attempt."},
 			},
 			Body: "ErasureRequest",
 			Answers: []request.Given{
-				{Status: 202, Form: "Erasure", Text: "They are erased for all readers. `nodes` has the one that was asked.", Headers: "Location"},
-				{Status: 200, Form: "ErasurePlan|Erasure", Text: "What a dry run says; or an earlier erasure, after which there was nothing left to erase."},
+				{Status: 202, Form: "Erasure", Text: "The payloads are hidden from all readers. `nodes` contains only the responding node.", Headers: "Location"},
+				{Status: 200, Form: "ErasurePlan|Erasure", Text: "The result of a dry run, or an earlier erasure that left nothing to erase."},
 			},
 		},
 		{
 			Method: "GET", Path: "/v1/erasures", Handle: s.listErasures, May: request.MayAdminister, Traits: request.TakesParams,
 			ID: "listErasures", Summary: "List all erasures",
-			Params:  request.Reads(request.Param{Name: "position", Form: "Place", Text: "Only the first erasure of the event at this position."}),
-			Answers: []request.Given{{Status: 200, Form: "ListErasuresJson", Text: "The oldest first, without `nodes`."}},
+			Params:  request.Reads(request.Param{Name: "position", Form: "Place", Text: "Return only the first erasure of the event at this position."}),
+			Answers: []request.Given{{Status: 200, Form: "ListErasuresJson", Text: "The erasures, oldest first, without `nodes`."}},
 		},
 		{
 			Method: "GET", Path: "/v1/erasures/{id}", Handle: s.readErasure, May: request.MayAdminister, Traits: request.TakesParams | request.ForNodes,
-			ID: "readErasure", Summary: "Tell how far an erasure is on each node",
+			ID: "readErasure", Summary: "Get the progress of an erasure on each node",
 			Params: []request.Param{
-				{Name: "id", Form: "/string", Text: "Id of the erasure."},
-				{Name: "nodes", Form: "string enum=all|self default=all", Text: "`self`: only the node that is asked."},
+				{Name: "id", Form: "/string", Text: "ID of the erasure."},
+				{Name: "nodes", Form: "string enum=all|self default=all", Text: "With `self`, report only on the responding node."},
 			},
 			Answers: []request.Given{{Status: 200, Form: "Erasure", Text: "The erasure."}},
 		},
 		{
 			Method: "PUT", Path: pathExpiry, Handle: s.setExpiry, May: request.MayAdminister, Traits: request.Writes | request.TakesParams,
-			ID: "setExpiry", Summary: "End the streams of a category some time after their last event",
-			More: "Each stream is deleted for good, as with `DELETE /v1/streams/{stream}`, that long after its last event. It waits for groups " +
-				"that have yet to settle its events, and for timers that will append to it. It needs the right to administer, and cluster " +
-				"version 5.",
-			Params:  []request.Param{{Name: "dry_run", Form: "Flag", Text: "`true`: say how many streams would end at once, and change nothing."}},
+			ID: "setExpiry", Summary: "Set the expiry (retention) rule of a category",
+			More: "Each stream in the category is permanently deleted, as by `DELETE /v1/streams/{stream}`, once the given time has passed " +
+				"since its last event. Deletion waits for consumer groups that have not finished with the stream's events, and for scheduled " +
+				"appends to it. Requires the `admin` permission and cluster version 5.",
+			Params:  []request.Param{{Name: "dry_run", Form: "Flag", Text: "If `true`, report how many streams would expire immediately, without changing anything."}},
 			Body:    "ExpirySetting",
-			Answers: []request.Given{{Status: 200, Form: "ExpiryRule", Text: "The rule is in force; or what a dry run says."}},
+			Answers: []request.Given{{Status: 200, Form: "ExpiryRule", Text: "The active rule, or the result of a dry run."}},
 		},
 		{
 			Method: "DELETE", Path: pathExpiry, Handle: s.endExpiry, May: request.MayAdminister, Traits: request.Writes,
-			ID: "endExpiry", Summary: "End a rule",
-			More:    "Streams that it has deleted stay deleted.",
-			Answers: []request.Given{{Status: 204, Text: "The streams of the category stay."}},
+			ID: "endExpiry", Summary: "Remove an expiry rule",
+			More:    "Streams that have already expired are not restored.",
+			Answers: []request.Given{{Status: 204, Text: "Streams in the category no longer expire."}},
 		},
 		{
 			Method: "GET", Path: "/v1/expiry", Handle: s.listExpiry, May: request.MayAdminister, Traits: request.TakesParams,
-			ID: "listExpiry", Summary: "The rules that end streams, and what holds space",
-			More:    "The answering node counts the streams that are due. It needs the right to administer.",
+			ID: "listExpiry", Summary: "List expiry rules and projections that retain deleted data",
+			More:    "The responding node counts the streams that are due for deletion. Requires the `admin` permission.",
 			Params:  request.Reads(),
 			Answers: []request.Given{{Status: 200, Form: "Expiry", Text: "The rules."}},
 		},

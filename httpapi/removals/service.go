@@ -1,6 +1,6 @@
-// Package removals answers requests that take data away: erasures, deletions of streams, and the time after which streams expire.
+// Package removals implements the HTTP routes that remove data: payload erasure, stream deletion and stream expiry.
 //
-// New returns its Service, and Routes says what it answers. Any number of goroutines may use it.
+// Package httpapi creates a Service with New and serves its Routes. A Service is safe for concurrent use.
 package removals
 
 import (
@@ -12,20 +12,20 @@ import (
 
 // Eraser removes erased payloads from the files of all nodes.
 type Eraser interface {
-	// Progress returns how far this node is with the erasures up to a position.
+	// Progress returns this node's progress on the erasures up to position.
 	Progress(position uint64) api.ErasureNode
-	// Others returns how far the other nodes are with an erasure.
+	// Others returns the other nodes' progress on the erasure with the given ID.
 	Others(ctx context.Context, id string) []api.ErasureNode
 }
 
-// Service answers requests that remove data.
+// Service handles erasure, deletion and expiry requests.
 type Service struct {
 	*request.Node
 	signer request.Signer
 	eraser Eraser
 }
 
-// New returns what answers requests that remove data.
+// New returns a Service for n.
 func New(n *request.Node, signer request.Signer, eraser Eraser) *Service {
 	return &Service{n, signer, eraser}
 }
