@@ -12,12 +12,12 @@ import (
 	"cairn/fsm/access"
 )
 
-// leaderlessTokens is how long a node without a leader accepts the tokens that it knows. After that
-// they may have been revoked.
+// leaderlessTokens is how long a node keeps accepting known tokens after it loses contact with the leader. The time is
+// limited because such a node does not learn of revocations.
 const leaderlessTokens = time.Minute
 
-// authorize finds out who the caller is, and whether the caller may do this. Another node may do
-// everything that its routes offer.
+// authorize authenticates the caller and checks its permission for route m. Requests from other nodes are always
+// allowed.
 func (x *Exchange) authorize(m *Route) error {
 	if x.fromNode {
 		x.setCaller(access.Node)
@@ -35,7 +35,7 @@ func (x *Exchange) authorize(m *Route) error {
 	}
 	token, err := Bearer(x.Request.Header["Authorization"])
 	if err != nil && !x.Node.RequiresTokens() {
-		return unauthenticated("tokens are for administrators, also while the cluster asks nobody who calls: use one with the right admin, or the cluster's secret")
+		return unauthenticated("managing tokens requires an administrator even while authentication is off: use a token with the admin permission, or the cluster's secret")
 	}
 	if err != nil {
 		return err
@@ -54,7 +54,7 @@ func (x *Exchange) authorize(m *Route) error {
 	return m.May(x)
 }
 
-// setCaller sets the caller, also in the request's context.
+// setCaller stores the caller in x and in the request's context.
 func (x *Exchange) setCaller(c *access.Caller) {
 	x.Caller = c
 	x.Request = x.Request.WithContext(access.With(x.Request.Context(), c))
@@ -63,13 +63,12 @@ func (x *Exchange) setCaller(c *access.Caller) {
 // RequiresTokens reports whether callers need a token.
 func (n *Node) RequiresTokens() bool { return n.Machine.AsksCallers(n.Auth) }
 
-// callerByToken returns the owner of a token, as of what this node has applied. The error is an
-// *access.Error.
+// callerByToken authenticates token against this node's applied state. An invalid token yields an *access.Error.
 func (n *Node) callerByToken(token string) (*access.Caller, error) {
 	var o *access.Operator
 	now := n.ClusterTime()
 	if access.IsOperator(token) {
-		now = time.Now() // it was probably signed on this machine
+		now = time.Now() // use the local clock, because an operator token was probably signed on this machine
 		var err error
 		if o, err = n.Operator(); err != nil {
 			return nil, err
@@ -78,14 +77,14 @@ func (n *Node) callerByToken(token string) (*access.Caller, error) {
 	return n.Reads.Access().Caller(token, o, now)
 }
 
-// Bearer returns the token in a header (RFC 6750).
+// Bearer extracts the bearer token from the values of an Authorization header (RFC 6750).
 func Bearer(values []string) (string, error) {
 	if len(values) == 0 {
-		return "", unauthenticated("this cluster asks who calls; send a token as Authorization: Bearer TOKEN")
+		return "", unauthenticated("this cluster requires authentication; send a token as Authorization: Bearer TOKEN")
 	}
 	scheme, token, _ := strings.Cut(values[0], " ")
 	if len(values) > 1 || !strings.EqualFold(scheme, "Bearer") {
-		return "", unauthenticated("Authorization: must be there once, as Bearer TOKEN")
+		return "", unauthenticated("Authorization: must appear once, as Bearer TOKEN")
 	}
 	return strings.TrimSpace(token), nil
 }
@@ -94,20 +93,20 @@ func unauthenticated(reason string) *Problem {
 	return Problemf(api.CodeUnauthenticated, "%s", reason)
 }
 
-// CallerOf returns the owner of a token. A token that this node does not know may be newer than
-// what it has applied. The number in the token is the position at which it was created.
+// CallerOf authenticates a token or JWT. A token embeds the log position at which it was created. If this node has not
+// applied that position yet, CallerOf waits briefly for it instead of rejecting the token.
 func (n *Node) CallerOf(ctx context.Context, token string) (*access.Caller, error) {
 	if signin.IsJWT(token) {
 		return n.callerByJWT(ctx, token)
 	}
-	applied := n.Applied() // before, because the token may be applied meanwhile
+	applied := n.Applied() // read before the lookup, because the token's creation may be applied concurrently
 	c, err := n.callerByToken(token)
 	if number, _, ok := access.Split(token); err != nil && ok && number > applied {
 		if n.CheckEndSoon(ctx, number) == nil && number > n.Applied() {
 			if why := n.Cluster.Ready(); why != nil && n.Applied() == 0 {
 				return nil, Problemf(api.CodeNoLeader, "this node knows no tokens yet: it %v", why)
 			}
-			return nil, Problemf(api.CodeNoLeader, "this node is still behind, and can't tell yet whether the token holds")
+			return nil, Problemf(api.CodeNoLeader, "this node is still behind and cannot validate the token yet")
 		}
 		c, err = n.callerByToken(token)
 	}
@@ -117,17 +116,17 @@ func (n *Node) CallerOf(ctx context.Context, token string) (*access.Caller, erro
 	return c, nil
 }
 
-// checkLeaderless returns an error if this node can't know any more whether a token is still valid.
-// An operator's token can be checked without the log.
+// checkLeaderless returns an error if this node has been without a leader too long to know whether c's token was
+// revoked. Operator tokens are exempt because validating them does not depend on the log.
 func (n *Node) checkLeaderless(c *access.Caller) error {
 	if c.Number == event.ByOperator || n.Cluster.Leaderless() < leaderlessTokens {
 		return nil
 	}
-	return Problemf(api.CodeNoLeader, "this node has had no leader for %s, and can't tell whether the token still holds", leaderlessTokens)
+	return Problemf(api.CodeNoLeader, "this node has had no leader for %s and cannot check whether the token is still valid", leaderlessTokens)
 }
 
-// CallerChanged returns the problem of a request that Apply has refused for its caller, if the same token may get through
-// when it is sent again. Otherwise it returns nil.
+// CallerChanged is called after the state machine has rejected a command's caller. It returns a retryable problem if a
+// new request could authenticate successfully, and nil otherwise.
 func CallerChanged(c *access.Caller) *Problem {
 	switch {
 	case c.Unasked:
@@ -138,14 +137,14 @@ func CallerChanged(c *access.Caller) *Problem {
 	return nil
 }
 
-// tokenNowRequired is the problem of a request that was accepted without a look at its token, and that can't be finished
-// because the cluster asks for tokens now. Clients send the request again, and then the token counts.
+// tokenNowRequired returns the retryable problem for a request whose token was ignored because authentication was off,
+// and that cannot complete because authentication is now on. The token is checked when the client retries.
 func tokenNowRequired() *Problem {
-	return Problemf(api.CodeOverloaded, "the cluster began to ask for tokens while the request was served; nothing was written, send it again")
+	return Problemf(api.CodeOverloaded, "the cluster enabled authentication during the request; nothing was written, send it again")
 }
 
-// checkStillValid returns an error if the token of a caller ended after the request was accepted, or if the
-// cluster asks for tokens now and the caller has none.
+// checkStillValid returns an error if c's token has expired or been revoked since the request was accepted, or if the
+// cluster now requires authentication and c is unauthenticated.
 func (n *Node) checkStillValid(c *access.Caller) error {
 	switch {
 	case c.Number == 0 && !n.RequiresTokens():
@@ -153,17 +152,17 @@ func (n *Node) checkStillValid(c *access.Caller) error {
 	case c.Unasked:
 		return tokenNowRequired()
 	case c.Number == 0:
-		return unauthenticated("this cluster asks who calls from now on")
+		return unauthenticated("this cluster now requires authentication")
 	case n.Reads.Access().IsValid(c.Number) && !c.Expired(n.ClusterTime()):
 		return n.checkLeaderless(c)
 	case n.Reads.Access().IsValid(c.User):
 		return signInEnded()
 	}
-	return unauthenticated("the token does not hold any more")
+	return unauthenticated("the token is no longer valid")
 }
 
-// MayQuery returns an error if the caller may not read all that a query can match. A query that names no streams
-// needs the right unnamed.
+// MayQuery returns an error unless the caller may read every stream that q can match. If q is not restricted to
+// particular streams, the error reports unnamed as the missing permission.
 func (x *Exchange) MayQuery(q *event.Query, unnamed string) error {
 	right := x.Caller.MissingQuery(q)
 	if right == "" {
@@ -186,7 +185,7 @@ func (x *Exchange) MayReadEvent(e *event.Event) error {
 	return Problemf(api.CodeForbidden, "token %q may not read the stream of this event", x.Caller.Name).Text("right", "read")
 }
 
-// EndReason returns why the server ended a request, or nil if it did not.
+// EndReason returns the problem for which the server cancelled the request, or nil if it did not.
 func (x *Exchange) EndReason() *Problem {
 	var p *Problem
 	errors.As(context.Cause(x.Request.Context()), &p)

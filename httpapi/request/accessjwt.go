@@ -10,12 +10,13 @@ import (
 	"cairn/fsm/access"
 )
 
-// signInEnded ends a request of a user who may have a newer JWT, or other roles. Clients send the request again.
+// signInEnded returns the problem for a request whose JWT or role became invalid while it ran. It is retryable, because
+// the user may have a newer JWT or other roles.
 func signInEnded() *Problem {
-	return Problemf(api.CodeOverloaded, "the JWT expired, or one of its roles ended, while the request was served; send it again")
+	return Problemf(api.CodeOverloaded, "the JWT expired, or one of its roles became invalid, during the request; send it again")
 }
 
-// callerByJWT returns who has signed in with a provider.
+// callerByJWT authenticates a user by a JWT from an OpenID Connect provider.
 func (n *Node) callerByJWT(ctx context.Context, jwt string) (*access.Caller, error) {
 	c, err := n.signIn().Caller(ctx, jwt)
 	switch {
@@ -24,11 +25,11 @@ func (n *Node) callerByJWT(ctx context.Context, jwt string) (*access.Caller, err
 	case errors.As(err, new(*access.Error)):
 		return nil, unauthenticated(err.Error())
 	}
-	// Nothing of the request itself was done, whatever became of an event for the user.
-	return nil, Problemf(api.CodeNoLeader, "this node can't tell now whether the JWT holds: %v", err)
+	// The request has not been executed, so it is safe to retry even if the event that registers the user was written.
+	return nil, Problemf(api.CodeNoLeader, "this node cannot validate the JWT right now: %v", err)
 }
 
-// signIn returns what checks JWTs. Most clusters never need it.
+// signIn returns the JWT validator. It is created on first use because most clusters never need it.
 func (n *Node) signIn() *signin.Checker {
 	n.watched.once.Do(func() {
 		n.watched.jwts = signin.NewChecker(signin.Options{
@@ -38,7 +39,7 @@ func (n *Node) signIn() *signin.Checker {
 	return n.watched.jwts
 }
 
-// accessLog is the stream '$access', as package signin needs it.
+// accessLog gives package signin read and append access to the $access system stream.
 type accessLog struct{ *Node }
 
 func (l accessLog) Access() *access.Registry { return l.Reads.Access() }

@@ -10,29 +10,30 @@ import (
 	"cairn/feature/signin"
 )
 
-// watched has the long requests whose callers may lose their rights meanwhile: because a token
-// ends, or because the cluster begins to ask for tokens.
+// watched tracks long-running requests so that they can be terminated when their token becomes invalid or the cluster
+// enables authentication.
 //
-// A caller who sent a token before the cluster asked for one loses nothing. The request ends as it does when the node
-// stops, after which every client connects again. Then the token counts. What does not end so, such as a download, is
-// cut off. The same goes for a user whose JWT has expired or whose role has ended: the next request may have other ones.
+// Two kinds of callers may succeed after reconnecting: one that sent a token while authentication was off, and a user
+// whose JWT or role is no longer valid. Their requests are first asked to finish, as at shutdown, which makes clients
+// reconnect and authenticate again. A request that does not finish, such as a download, is cancelled after a grace
+// period.
 type watched struct {
 	mu   sync.Mutex
-	ends map[*Exchange]func(error) // under mu; the error is nil when the request has ended by itself
-	came chan struct{}             // has an element if there is one again
+	ends map[*Exchange]func(error) // cancel function of each request, called with nil on normal completion; guarded by mu
+	came chan struct{}             // signalled when the set of watched requests becomes non-empty
 
-	once sync.Once       // makes jwts
-	jwts *signin.Checker // watches the keys of providers
+	once sync.Once       // initializes jwts
+	jwts *signin.Checker // validates JWTs and tracks the providers' signing keys
 }
 
-// watchEvery is how often they are checked.
+// watchEvery is how often the tokens of long-running requests are revalidated.
 const watchEvery = time.Second
 
-// graceChecks is how many checks a request may outlast after it was to end by itself.
+// graceChecks is the number of token checks that a request survives between being asked to finish and being cancelled.
 const graceChecks = 10
 
-// EndWithToken makes the server end x when its caller no longer has the right to it. Then the
-// context of x is done, with the problem as its cause.
+// EndWithToken registers x for periodic token checks. If the caller's credentials become invalid, the request's context
+// is cancelled with a *Problem as its cause.
 func (x *Exchange) EndWithToken() {
 	if x.isWatched {
 		return
@@ -45,7 +46,7 @@ func (x *Exchange) EndWithToken() {
 		x.Ending, end = ending, func(err error) {
 			defer askAgain()
 			p, _ := errors.AsType[*Problem](err)
-			mayGoOn := p != nil && p.Code == api.CodeOverloaded // with another request
+			mayGoOn := p != nil && p.Code == api.CodeOverloaded // the client can continue with a new request
 			if looks++; !mayGoOn || looks > graceChecks {
 				cut(err)
 			}
@@ -62,7 +63,7 @@ func (x *Exchange) EndWithToken() {
 	}
 }
 
-// ended removes x, which has ended.
+// ended unregisters the finished request x from periodic token checks.
 func (x *Exchange) ended() {
 	if !x.isWatched {
 		return
@@ -74,10 +75,10 @@ func (x *Exchange) ended() {
 	delete(g.ends, x)
 }
 
-// watch checks the watched requests until the server stops.
+// watch periodically revalidates the tokens of long-running requests until the server stops.
 func (n *Node) watch() {
 	for {
-		next := n.watched.came // while there are none, the node rests
+		next := n.watched.came // sleep without a timer while no requests are watched
 		var due <-chan time.Time
 		if n.CheckCallers() {
 			next, due = nil, time.After(watchEvery)
@@ -91,7 +92,8 @@ func (n *Node) watch() {
 	}
 }
 
-// CheckCallers ends the long requests whose callers have lost their rights. It reports whether there were any.
+// CheckCallers terminates the long-running requests whose credentials are no longer valid. It reports whether any
+// requests are being watched.
 func (n *Node) CheckCallers() bool {
 	g := &n.watched
 	g.mu.Lock()

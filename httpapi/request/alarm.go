@@ -5,15 +5,16 @@ import (
 	"time"
 )
 
-// Alarm is a timer for a function that uses a request's connection. That must not happen after the handler has returned: with
-// HTTP/2 it would end the node. Stop alone doesn't wait for a function that is about to run.
+// Alarm is a timer whose callback may use a request's connection. Using the connection after the handler has returned
+// would crash the process under HTTP/2. Timer.Stop does not wait for a callback that has already started, so Alarm adds
+// Close, which does.
 type Alarm struct {
 	*time.Timer
-	mu     sync.Mutex // held while the function runs
-	closed bool       // under mu
+	mu     sync.Mutex // held while the callback runs
+	closed bool       // guarded by mu
 }
 
-// NewAlarm returns an alarm that is stopped. The handler must close it.
+// NewAlarm returns a stopped Alarm that calls ring when it fires. The handler must call Close before returning.
 func NewAlarm(ring func()) *Alarm {
 	a := new(Alarm)
 	a.Timer = time.AfterFunc(time.Hour, func() {
@@ -27,7 +28,7 @@ func NewAlarm(ring func()) *Alarm {
 	return a
 }
 
-// Close returns when the function does not run, and never will.
+// Close waits for a running callback to finish and prevents further calls.
 func (a *Alarm) Close() {
 	a.Stop()
 	a.mu.Lock()

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// MaxBody is the most bytes of an append or query. It is more than event.MaxAppendBytes, which
-	// counts the content without base64 and escapes.
+	// MaxBody is the maximum body size of an append or query, in bytes. It exceeds event.MaxAppendBytes, which excludes
+	// the overhead of base64 and JSON escapes.
 	MaxBody = 3 << 20
 	// FreeBytes is the size that a buffer may have without counting against the budget. The limits
 	// on requests and streams bound how many buffers there are.
@@ -31,26 +31,25 @@ type Budget struct{ Sem *semaphore.Weighted }
 
 func newBudget(bytes int64) *Budget { return &Budget{semaphore.NewWeighted(bytes)} }
 
-// Buffer is a buffer that is reused. What its capacity has above FreeBytes counts against the budget
-// until it is released.
+// Buffer is a pooled byte buffer. Its capacity above FreeBytes counts against the memory budget until it is released.
 type Buffer struct {
 	B        []byte
 	budget   *Budget
 	reserved int64
-	small    []byte // what B was before it first grew; nil = it has not
+	small    []byte // the initial backing array of B, kept for reuse; nil until B grows
 }
 
 var bufferPool = sync.Pool{New: func() any { return &Buffer{B: make([]byte, 0, FreeBytes)} }}
 
-// NewBuffer returns an empty buffer. It does not count against the budget until it grows, so that a
-// request that waits takes nothing from the others.
+// NewBuffer returns an empty buffer. It does not count against the budget until it grows, so idle requests use none of
+// the budget.
 func (b *Budget) NewBuffer() *Buffer {
 	h := bufferPool.Get().(*Buffer)
 	h.budget = b
 	return h
 }
 
-// Grow makes room for n more bytes. It returns a problem if the budget has not enough left.
+// Grow makes room for n more bytes. It returns an overloaded problem if the memory budget is exhausted.
 func (h *Buffer) Grow(n int) error {
 	if cap(h.B)-len(h.B) >= n {
 		return nil
@@ -58,11 +57,11 @@ func (h *Buffer) Grow(n int) error {
 	return h.enlarge(n, h.budget.Sem.TryAcquire)
 }
 
-// budgetPause is the pause between two attempts of GrowWithin. It does not wait in the semaphore,
-// because then other requests would not get memory that is free.
+// budgetPause is the interval at which GrowWithin polls the memory budget. Blocking on the FIFO semaphore instead would
+// keep smaller requests from acquiring free memory.
 const budgetPause = 20 * time.Millisecond
 
-// GrowWithin is Grow, but waits for the budget until ctx is done.
+// GrowWithin is like Grow, but waits for memory to become available until ctx is done.
 func (h *Buffer) GrowWithin(ctx context.Context, n int) error {
 	if cap(h.B)-len(h.B) >= n {
 		return nil
@@ -77,7 +76,7 @@ func (h *Buffer) GrowWithin(ctx context.Context, n int) error {
 	})
 }
 
-// Add appends b. It returns the error of Grow.
+// Add appends b. It fails if the memory budget is exhausted.
 func (h *Buffer) Add(b []byte) error {
 	if err := h.Grow(len(b)); err != nil {
 		return err
@@ -86,7 +85,7 @@ func (h *Buffer) Add(b []byte) error {
 	return nil
 }
 
-// Element makes room for another element of a JSON array, with the comma before it.
+// Element reserves n bytes for the next element of a JSON array and appends a comma unless it is the first element.
 func (h *Buffer) Element(n int) error {
 	if err := h.Grow(n + 1); err != nil {
 		return err
@@ -101,7 +100,7 @@ func (h *Buffer) enlarge(n int, acquire func(more int64) bool) error {
 	size := max(2*cap(h.B), len(h.B)+n)
 	more := int64(size-FreeBytes) - h.reserved
 	if !acquire(more) {
-		return Problemf(api.CodeOverloaded, "the node holds as many bytes of requests and answers as it may")
+		return Problemf(api.CodeOverloaded, "the node has reached its memory limit for requests and responses")
 	}
 	h.reserved += more
 	old := h.B
@@ -112,10 +111,10 @@ func (h *Buffer) enlarge(n int, acquire func(more int64) bool) error {
 	return nil
 }
 
-// grownPools keep memory of 2, 4, 8 and 16 times FreeBytes, which is what most pages need.
+// grownPools hold slices of 2, 4, 8 and 16 times FreeBytes. These sizes cover most response pages.
 var grownPools [4]sync.Pool
 
-// poolOf returns the pool for memory of exactly that size, or nil.
+// poolOf returns the pool for slices of exactly the given capacity, or nil if there is none.
 func poolOf(size int) *sync.Pool {
 	for i := range grownPools {
 		if size == FreeBytes<<(i+1) {
@@ -125,7 +124,7 @@ func poolOf(size int) *sync.Pool {
 	return nil
 }
 
-// takeMemory returns an empty slice with that capacity.
+// takeMemory returns an empty slice of the given capacity, from a pool if possible.
 func takeMemory(size int) []byte {
 	if pool := poolOf(size); pool != nil {
 		if b, ok := pool.Get().(*[]byte); ok {
@@ -135,7 +134,7 @@ func takeMemory(size int) []byte {
 	return make([]byte, 0, size)
 }
 
-// Release gives the memory back. h must not be used after that.
+// Release returns the memory to the budget and the pools. h must not be used afterwards.
 func (h *Buffer) Release() {
 	if h.reserved > 0 {
 		h.budget.Sem.Release(h.reserved)
@@ -163,7 +162,7 @@ func (x *Exchange) ReadBody(limit int) (*Buffer, error) {
 		return buf, nil
 	}
 	begun := time.Now()
-	_ = x.Controller.SetReadDeadline(begun.Add(x.Node.BodyTimeout)) // fails only in tests
+	_ = x.Controller.SetReadDeadline(begun.Add(x.Node.BodyTimeout)) // unsupported only by test response writers
 	err := x.fill(buf, limit)
 	x.times.note(receiving, begun)
 	x.CountReceived(len(buf.B))
@@ -190,9 +189,9 @@ func (x *Exchange) ReadBody(limit int) (*Buffer, error) {
 func checkEncoding(body []byte) error {
 	switch {
 	case bytes.HasPrefix(body, []byte("\ufeff")):
-		return Problemf(api.CodeInvalidRequest, "body: begins with a byte order mark, which JSON is sent without (RFC 8259): save the file without it")
+		return Problemf(api.CodeInvalidRequest, "body: begins with a byte order mark, which JSON does not allow (RFC 8259): save the file without it")
 	case bytes.HasPrefix(body, []byte{0xff, 0xfe}), bytes.HasPrefix(body, []byte{0xfe, 0xff}):
-		return Problemf(api.CodeInvalidRequest, "body: is UTF-16, and JSON is sent in UTF-8 (RFC 8259): save the file so")
+		return Problemf(api.CodeInvalidRequest, "body: is UTF-16, but JSON must be UTF-8 (RFC 8259): save the file as UTF-8")
 	}
 	return nil
 }
@@ -221,10 +220,9 @@ func (x *Exchange) fill(buf *Buffer, limit int) error {
 	}
 }
 
-// discardBody reads the rest of a body that is refused, for as long as a body may take, and returns its
-// length. Many clients read the response only after they have sent everything, and would not get it
-// if the connection were closed before. A client that sends Expect waits for permission, and need
-// not send the body.
+// discardBody drains the rest of a rejected body, for at most BodyTimeout, and returns the number of bytes read. Many
+// clients read the response only after sending the whole body, and would miss it if the connection closed earlier.
+// Nothing is read from a client that sent Expect, because it waits before sending the body.
 func (x *Exchange) discardBody() int {
 	if x.Request.Header.Get("Expect") != "" {
 		return 0
@@ -236,13 +234,13 @@ func (x *Exchange) discardBody() int {
 	return int(n)
 }
 
-// brokenBody returns the problem of a body that could not be read to its end.
+// brokenBody converts an error from reading the body to a problem and marks the connection for closing.
 func (x *Exchange) brokenBody(err error) error {
 	x.Header()["Connection"] = []string{"close"}
 	if IsTimeout(err) {
 		return Problemf(api.CodeTimeout, "the body did not arrive within %s", x.Node.BodyTimeout)
 	}
-	return Problemf(api.CodeInvalidRequest, "body: ended before its end: %v", err)
+	return Problemf(api.CodeInvalidRequest, "body: is truncated: %v", err)
 }
 
 func tooLong(limit int) error {

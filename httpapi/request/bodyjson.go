@@ -2,7 +2,7 @@ package request
 
 import "cairn/event"
 
-// ReadJSON is ReadBody for a body that must be JSON.
+// ReadJSON is like ReadBody, but requires the Content-Type application/json.
 func (x *Exchange) ReadJSON(limit int) (*Buffer, error) {
 	if _, err := x.MediaType(MediaJSON[0]); err != nil {
 		return nil, err
@@ -10,8 +10,9 @@ func (x *Exchange) ReadJSON(limit int) (*Buffer, error) {
 	return x.ReadBody(limit)
 }
 
-// ReadObject reads a body of at most that many bytes that is an object, or missing. It needs a Content-Type
-// even then, because a web page may send a request without one to any server.
+// ReadObject reads a JSON object body, limited to most bytes, and calls member for each field. The body may be empty.
+// The Content-Type is required even then, because browsers send cross-origin requests without one with no CORS
+// preflight.
 func (x *Exchange) ReadObject(most int, member func(name string, d *event.Decoder) error) error {
 	body, err := x.ReadJSON(most)
 	if err != nil {
@@ -27,7 +28,7 @@ func (x *Exchange) ReadObject(most int, member func(name string, d *event.Decode
 	return nil
 }
 
-// ReadMember reads the body of a change with this member alone, which may be missing.
+// ReadMember reads a JSON object body whose only allowed field is name. The field and the body are optional.
 func (x *Exchange) ReadMember(name string, read func(*event.Decoder) error) error {
 	return x.ReadObject(FreeBytes, func(given string, d *event.Decoder) error {
 		if given != name {
@@ -37,7 +38,7 @@ func (x *Exchange) ReadMember(name string, read func(*event.Decoder) error) erro
 	})
 }
 
-// ReadEmpty reads the body of a change that has no members. It may be missing.
+// ReadEmpty reads a body that must be empty or an empty JSON object.
 func (x *Exchange) ReadEmpty() error {
 	return x.ReadObject(FreeBytes, func(string, *event.Decoder) error { return event.ErrUnknownMember })
 }

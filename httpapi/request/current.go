@@ -7,8 +7,8 @@ import (
 	"cairn/fsm/access"
 )
 
-// AwaitCurrent returns when this node has applied all that was acknowledged before the call. Then it checks
-// the caller of ctx again, because the node may have been behind when it accepted the token.
+// AwaitCurrent is a linearizable read barrier: it waits until this node has applied every write acknowledged before the
+// call. It then revalidates the caller in ctx, because the token may have been checked against stale state.
 func (n *Node) AwaitCurrent(ctx context.Context) error {
 	defer timesOf(ctx).note(confirming, time.Now())
 	if err := n.Cluster.ReadIndex(ctx); err != nil {
@@ -17,8 +17,8 @@ func (n *Node) AwaitCurrent(ctx context.Context) error {
 	return n.checkStillValid(access.Of(ctx))
 }
 
-// Confirmed makes a check of this node's own state, which may be outdated. If the check fails, it is made
-// again when the node is current, and that result counts. So only a refusal costs a round trip.
+// Confirmed runs check against local state, which may be stale. If check fails, Confirmed waits for a read barrier and
+// returns the result of a second run. Only a failing check therefore costs a round trip to the leader.
 func (n *Node) Confirmed(ctx context.Context, check func() error) error {
 	if check() == nil {
 		return nil

@@ -1,39 +1,43 @@
-// Package request has what all requests of the HTTP API have in common: the path, parameters and body, the right of the
-// caller, the position that a response is as of, and problems as clients get them. Package httpapi serves requests, and the
-// packages beside this one answer them.
+// Package request contains the code shared by all HTTP handlers: routing, parameter and body parsing, authorization,
+// read consistency and problem documents. Package httpapi runs the server, and its other subpackages implement the
+// handlers.
 //
-// An Exchange is one request with its response; only the goroutine that serves the request may use it. A Node is what all
-// requests share. Any number of goroutines may use it.
+// An Exchange is one request and its response, and is owned by the goroutine that serves the request. A Node holds the
+// state shared by all requests and is safe for concurrent use.
 //
-// # Answers from a node's own state
+// # Responding from local state
 //
-// What a node has applied may be outdated, also if it believes that it leads. So it gives no final answer from that alone, and a
-// refusal is as true as an acknowledgement. Each look at the state is one of these:
+// A node's applied state may be stale, even if the node believes that it is the leader. A rejection must be as reliable
+// as an acknowledgement, so a handler never bases a final response on local state alone. Every read of local state
+// falls into one of these cases:
 //
-//   - It comes after AwaitRead or AwaitCurrent. These also check the caller's token again.
-//   - It is inside Confirmed, which asks the cluster only before a refusal. Apply decides about what passes.
-//   - Apply decides, in the order of the log: versions, guards, retries, leases, and the token of a write.
-//   - No later event can undo the answer: a log that this one does not continue, a revoked token, the rights of a token to
-//     streams, deleted versions, and an event with a later schema than the program knows.
-//   - It may be outdated on purpose: consistency=local, at_position, a subscription before caught_up, the node's own files
-//     and status, the token on such requests, and the limit of a token. A timer is accepted by the schemas that the node knows, and
-//     a process goes on from a log that has its delivery.
+//   - It follows AwaitRead or AwaitCurrent, which also revalidate the caller's token.
+//   - It runs inside Confirmed, which contacts the leader only before rejecting. Apply validates the requests that
+//     pass.
+//   - Apply makes the final decision in log order. This covers versions, guards, retries, leases and the token of a
+//     write.
+//   - No later event can change the result. This covers a log that is not an ancestor of this one, a revoked token, a
+//     token's stream permissions, deleted versions, and an event whose schema version is newer than the client
+//     supports.
+//   - Staleness is intended. This covers consistency=local, at_position, a subscription before caught_up, the node's
+//     own files and status, the token of such requests, and rate limits. Also, a scheduled append is validated against
+//     the locally known schemas, and a workflow resumes from any log prefix that contains its delivery.
 //
-// Package cluster does the same for the checks of an append before it is proposed.
+// Package cluster follows the same rule when it checks an append before proposing it.
 //
-// # Where to find what
+// # Layout
 //
-//	node.go, metrics.go                          what requests need of the node, and what they share
-//	route.go, routeparams.go, router.go          a route with its description, and how a request finds it
-//	exchange*.go, forwarded.go, eventsource.go   one request from its beginning to its end
-//	params.go, body*.go, etag.go, limit.go       what it asks for
-//	idempotencykey.go                            the key by which a retry is recognised
-//	position.go, readconsistency.go              positions of other logs, and how recent a response is
-//	current.go                                   a node makes sure that it is not behind
-//	access*.go, rules.go                         who calls, and requests that end with their token
-//	usage.go                                     what a token uses, and its limit
-//	slow.go                                      lines of the log: slow requests, and acts of administrators
-//	problem*.go, panic.go                        errors as clients get them, with their codes
-//	schema*.go                                   events in the form that the program knows
-//	readturns.go                                 long reads take turns
+//	node.go, metrics.go                          dependencies and shared state
+//	route.go, routeparams.go, router.go          route definitions and routing
+//	exchange*.go, forwarded.go, eventsource.go   the life cycle of a request
+//	params.go, body*.go, etag.go, limit.go       request parsing and limits
+//	idempotencykey.go                            idempotency keys
+//	position.go, readconsistency.go              positions from other logs, and read consistency
+//	current.go                                   read barriers
+//	access*.go, rules.go, own.go                 authentication, authorization and revocation
+//	usage.go                                     per-token usage and rate limits
+//	slow.go                                      slow request log and audit log
+//	problem*.go, panic.go                        problem documents and error codes
+//	schema*.go                                   conversion of events to the client's schema versions
+//	readturns.go                                 fair scheduling of large reads
 package request

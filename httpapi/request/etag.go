@@ -8,18 +8,17 @@ import (
 	"cairn/client/api"
 )
 
-// ETag is the entity tag of a stream: its version.
+// ETag formats a stream version as an HTTP entity tag.
 func ETag(version uint64) string { return `"` + strconv.FormatUint(version, 10) + `"` }
 
 // Tags is the value of If-Match or If-None-Match.
 type Tags struct {
-	Any      bool // *
+	Any      bool // the header is the wildcard *
 	Versions []uint64
 }
 
-// Tags reads a header of entity tags: *, or versions in quotes. A proxy that compresses responses
-// makes the server's tags weak, or adds the name of the compression to them. They still mean the
-// same version.
+// Tags parses the named entity tag header, which holds * or quoted stream versions. It ignores the W/ prefix and
+// encoding suffixes such as -gzip, which compressing proxies add.
 func (x *Exchange) Tags(name string) (t Tags, err error) {
 	text := strings.Join(x.Request.Header[name], ",")
 	if strings.TrimSpace(text) == "*" {
@@ -48,7 +47,7 @@ func (x *Exchange) Tags(name string) (t Tags, err error) {
 
 func (t *Tags) Match(version uint64) bool { return t.Any || slices.Contains(t.Versions, version) }
 
-// Below returns the largest of the versions that is lower than another, or 0.
+// Below returns the largest of t.Versions that is less than version, or 0 if there is none.
 func (t *Tags) Below(version uint64) (largest uint64) {
 	for _, v := range t.Versions {
 		if v < version {

@@ -5,16 +5,15 @@ import (
 	"strings"
 )
 
-// isEventSource reports whether the request comes from an EventSource of a browser. By the
-// standard, an EventSource never reconnects after a status other than 200, and does not tell its
-// program the reason. Go clients that ask for server-sent events do see the status, unless they
-// also send Cache-Control as an EventSource does.
+// isEventSource reports whether the request appears to come from a browser's EventSource. An EventSource never
+// reconnects after a status other than 200 and hides the status from the application. Go clients can see the status, so
+// they are excluded unless they also send Cache-Control as an EventSource does.
 func (x *Exchange) isEventSource() bool {
 	return x.Request.Method == http.MethodGet && strings.HasSuffix(x.Request.URL.Path, "/events") &&
 		x.Accepted(x.Request.URL.Query(), AsPage, AsLines, AsSSE, AsBatch) == AsSSE && !x.IsGoClient()
 }
 
-// IsGoClient reports whether a subscriber is a program in Go.
+// IsGoClient reports whether the request has Go's default User-Agent and no Cache-Control header.
 func (x *Exchange) IsGoClient() bool {
 	return strings.HasPrefix(x.Request.UserAgent(), "Go-http-client/") && x.Request.Header.Get("Cache-Control") == ""
 }

@@ -20,7 +20,7 @@ import (
 	"cairn/fsm/projection"
 )
 
-// Values of headers. Nothing may change them in place.
+// Header values shared by all responses. They must not be modified.
 var (
 	MediaJSON       = []string{"application/json"}
 	MediaLines      = []string{"application/x-ndjson"}
@@ -31,7 +31,7 @@ var (
 	MediaNote       = []string{"text/plain; charset=utf-8"}
 	MediaBytes      = []string{"application/octet-stream"}
 	retryAfter      = []string{"1"}
-	retrySpace      = []string{"10"} // somebody has to free some first
+	retrySpace      = []string{"10"} // Retry-After for a full disk; longer because an operator must free space first
 	takesBearer     = []string{`Bearer realm="cairn"`}
 	noStore         = []string{"no-store"}
 	noSniff         = []string{"nosniff"}
@@ -45,23 +45,23 @@ type Exchange struct {
 	Writer      http.ResponseWriter
 	Request     *http.Request
 	Controller  *http.ResponseController
-	Route       string   // template of the path, for metrics
-	takes       []string // names of the parameters that the URL may have
-	inPath      string   // variable of PathStreamEvents, as it was sent
-	Log         string   // the log that the request names for its positions and versions; "" = none
-	Status      int      // 0 until the header was sent
+	Route       string   // path template, used as a metric label
+	takes       []string // query parameters that the route accepts
+	inPath      string   // still percent-encoded stream name, if the router matched PathStreamEvents
+	Log         string   // log ID from the Cairn-Log request header; empty if absent
+	Status      int      // HTTP status; 0 until the response header is written
 	Caller      *access.Caller
-	fromNode    bool            // another node has sent it, which may do everything
-	write       bool            // the route changes something
-	isWatched   bool            // the request ends when the token of its caller does
-	Ending      context.Context // done when a long request is to end soon, because the client can go on with another one
-	long        bool            // counted among the streams
+	fromNode    bool            // the request comes from another node and skips permission checks
+	write       bool            // the route modifies state
+	isWatched   bool            // the request is terminated if its token becomes invalid
+	Ending      context.Context // cancelled to ask a long-running request to finish so that the client reconnects
+	long        bool            // counts against MaxStreams instead of the request limit
 	WithReceipt bool            // the response to an append includes receipts
-	Schemas     SchemaNumbers   // of the events of an append that name none
-	paced       bool            // each piece of the response has a deadline, and the whole response none
-	cancels     []func()        // called at the end, for example those of the contexts that Within has made
-	endWaiting  func()          // makes Ending done, when the caller is paused; nil = it goes on then
-	takesLong   bool            // it is not slow, however long it takes
+	Schemas     SchemaNumbers   // default schema versions for appended events that specify none
+	paced       bool            // write deadlines apply per chunk instead of to the whole response
+	cancels     []func()        // cleanup functions that End calls
+	endWaiting  func()          // cancels Ending when the token is paused; nil if pausing does not stop this request
+	takesLong   bool            // exempt from the slow request log
 	begun       time.Time
 	times       times
 	meter
@@ -69,7 +69,7 @@ type Exchange struct {
 
 func (x *Exchange) Header() http.Header { return x.Writer.Header() }
 
-// Unwrap is for http.ResponseController.
+// Unwrap returns the underlying writer for http.ResponseController.
 func (x *Exchange) Unwrap() http.ResponseWriter { return x.Writer }
 
 func (x *Exchange) WriteHeader(status int) {
@@ -93,28 +93,29 @@ func (x *Exchange) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// Within returns the context of the request with a time limit. It ends with the response.
+// Within returns the request's context with a timeout. End cancels it, so the caller does not have to.
 func (x *Exchange) Within(limit time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(context.WithValue(x.Request.Context(), timesKey{}, &x.times), limit)
 	x.cancels = append(x.cancels, cancel)
 	return ctx
 }
 
-// Stream announces a response that is sent piece by piece, as lines or server-sent events. Proxies
-// must not buffer it.
+// Stream sets the headers of a streaming response (NDJSON or server-sent events), including one that disables proxy
+// buffering.
 func (x *Exchange) Stream(media []string) {
 	x.Header()["Content-Type"] = media
 	x.Header()["X-Accel-Buffering"] = unbuffered
 }
 
-// NeedsLength reports whether only its Content-Length tells a whole response from a cut one. That is so over HTTP/1.0, which
-// nginx speaks by default: it has no chunks, so the end of the connection is the end of the response.
+// NeedsLength reports whether the client needs a Content-Length to detect a truncated response. This is the case with
+// HTTP/1.0, which has no chunked encoding and which nginx uses by default as a proxy.
 func (x *Exchange) NeedsLength() bool { return !x.Request.ProtoAtLeast(1, 1) }
 
-// SetLength announces how many bytes the response has. If fewer are sent, the client sees that it was cut.
+// SetLength sets the Content-Length header, which lets the client detect a truncated response.
 func (x *Exchange) SetLength(bytes int) { x.Header()["Content-Length"] = []string{strconv.Itoa(bytes)} }
 
-// SetPosition says in the header which position of which log the response is as of.
+// SetPosition sets the Cairn-Position and Cairn-Log headers to the log position that the response reflects and the
+// log's ID.
 func (x *Exchange) SetPosition(position uint64) {
 	h := x.Header()
 	h["Cairn-Position"] = []string{strconv.FormatUint(position, 10)}
@@ -126,13 +127,13 @@ func (x *Exchange) SetPosition(position uint64) {
 // Answer sends a complete JSON response.
 func (x *Exchange) Answer(status int, body []byte) error { return x.AnswerAs(MediaJSON, status, body) }
 
-// AnswerNothing says that the request was done, and that there is nothing to return.
+// AnswerNothing responds with 204 No Content.
 func (x *Exchange) AnswerNothing() error {
 	x.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
-// AnswerAs sends a complete response of a media type.
+// AnswerAs sends a complete response with the given media type.
 func (x *Exchange) AnswerAs(media []string, status int, body []byte) error {
 	body = Newline(body)
 	x.Header()["Content-Type"] = media
@@ -150,24 +151,24 @@ func Newline(body []byte) []byte {
 	return append(body, '\n')
 }
 
-// SendPiece is how much is written under one deadline. A client that takes longer than
-// Options.StallTimeout to read this much is considered dead.
+// SendPiece is the number of bytes written under one write deadline. A client that takes longer than
+// Options.StallTimeout to read that many is considered dead.
 const SendPiece = 64 << 10
 
-// Send writes b as fast as the client reads it. A short response is under the deadline that the
-// server sets for every request.
+// Send writes b in chunks, renewing the write deadline for each. A short, non-streaming response uses the server's
+// default write deadline instead.
 func (x *Exchange) Send(b []byte) error {
 	for len(b) > 0 {
 		piece := b[:min(len(b), SendPiece)]
 		if len(b) > FreeBytes || x.paced {
-			_ = x.Controller.SetWriteDeadline(time.Now().Add(x.Node.StallTimeout)) // only a test's writer has none
+			_ = x.Controller.SetWriteDeadline(time.Now().Add(x.Node.StallTimeout)) // fails only for test writers, which do not support deadlines
 		}
 		begun := time.Now()
 		_, err := x.Write(piece)
 		waited := x.times.note(sending, begun)
 		if err != nil {
 			if waited >= x.Node.StallTimeout {
-				x.Node.Logger.Info("client cut off: it did not read", "route", x.Route, "client", x.Request.RemoteAddr, "waited", waited.Round(time.Second).String())
+				x.Node.Logger.Info("disconnected a client that stopped reading", "route", x.Route, "client", x.Request.RemoteAddr, "waited", waited.Round(time.Second).String())
 			}
 			return Gone(err)
 		}
@@ -176,7 +177,7 @@ func (x *Exchange) Send(b []byte) error {
 	return nil
 }
 
-// Flush sends what is buffered. The deadline of the last send is still in force; LiftDeadline lifts
+// Flush sends buffered data to the client. The write deadline of the last Send stays active until LiftDeadline clears
 // it.
 func (x *Exchange) Flush() error {
 	if err := x.Controller.Flush(); err != nil {
@@ -185,7 +186,7 @@ func (x *Exchange) Flush() error {
 	return nil
 }
 
-// SendLines sends the content of out at once.
+// SendLines sends and flushes the contents of out, and then empties it.
 func (x *Exchange) SendLines(out *Buffer) error {
 	if len(out.B) == 0 {
 		return nil
@@ -198,24 +199,24 @@ func (x *Exchange) SendLines(out *Buffer) error {
 	return x.Flush()
 }
 
-// LiftDeadline lifts the deadline for writing until the next send. Over HTTP/2 it would end the
-// stream even while nothing is being written.
+// LiftDeadline clears the write deadline until the next Send. With HTTP/2, an expired deadline resets the stream even
+// if no write is in progress.
 func (x *Exchange) LiftDeadline() {
 	x.paced = true
 	_ = x.Controller.SetWriteDeadline(time.Time{})
 }
 
-// GoneError says that a client no longer reads its response.
+// GoneError indicates that the client has disconnected or stopped reading the response.
 type GoneError struct{ cause error }
 
-// Gone returns the error of a client that has left.
+// Gone wraps cause in a *GoneError to indicate that the client has disconnected.
 func Gone(cause error) error { return &GoneError{cause} }
 
 func (e *GoneError) Error() string { return "client is gone: " + e.cause.Error() }
 func (e *GoneError) Unwrap() error { return e.cause }
 
-// Fail ends the exchange with an error. If part of the response was sent already, it breaks the
-// connection: otherwise the client would take that part for the complete response. See also NeedsLength.
+// Fail responds with the problem document for err. If the response has already started, Fail aborts it so that the
+// client cannot mistake the partial response for a complete one. See also NeedsLength.
 func (x *Exchange) Fail(err error) {
 	if errors.As(err, new(*GoneError)) || x.Request.Context().Err() != nil && x.Status != 0 {
 		panic(http.ErrAbortHandler)
@@ -228,7 +229,7 @@ func (x *Exchange) Fail(err error) {
 	x.problem(p)
 }
 
-// PathText returns a decoded variable of the path.
+// PathText returns the named path variable, percent-decoded.
 func (x *Exchange) PathText(name string) (string, error) {
 	text := x.inPath
 	if text == "" {
@@ -236,12 +237,12 @@ func (x *Exchange) PathText(name string) (string, error) {
 	}
 	text, err := url.PathUnescape(text)
 	if err != nil {
-		return "", Problemf(api.CodeInvalidRequest, "%s: is not percent-encoded as it should be", name)
+		return "", Problemf(api.CodeInvalidRequest, "%s: is not correctly percent-encoded", name)
 	}
 	return text, nil
 }
 
-// PathStream returns the name of the stream in the path, if a stream can have such a name.
+// PathStream returns the validated stream name from the URL path.
 func (x *Exchange) PathStream() (string, error) {
 	name, err := x.PathText("stream")
 	if err != nil {
@@ -253,7 +254,7 @@ func (x *Exchange) PathStream() (string, error) {
 	return name, nil
 }
 
-// PathNumber returns a variable of the path that is a number from 1.
+// PathNumber parses the named path variable as a positive integer.
 func (x *Exchange) PathNumber(name string) (uint64, error) {
 	n, ok := parseNumber(mux.Vars(x.Request)[name])
 	if !ok || n == 0 {
@@ -262,7 +263,8 @@ func (x *Exchange) PathNumber(name string) (uint64, error) {
 	return n, nil
 }
 
-// RequestError is the problem of a request that breaks a rule outside its body.
+// RequestError converts a validation error to a problem that blames the request rather than an event: invalid-request,
+// or too-large for a size limit.
 func RequestError(err error) *Problem {
 	p := InvalidProblem(err)
 	if p == nil {
@@ -274,14 +276,14 @@ func RequestError(err error) *Problem {
 	return p
 }
 
-// IsTimeout reports whether a deadline of the connection passed.
+// IsTimeout reports whether err was caused by an expired connection deadline.
 func IsTimeout(err error) bool { return errors.Is(err, os.ErrDeadlineExceeded) }
 
-// AnswerJSON answers with v as JSON.
+// AnswerJSON responds with v encoded as JSON.
 func (x *Exchange) AnswerJSON(status int, v any) error {
 	body, err := json.Marshal(v)
 	if err != nil {
-		return fmt.Errorf("encode answer: %w", err)
+		return fmt.Errorf("encode response: %w", err)
 	}
 	return x.Answer(status, body)
 }
@@ -298,5 +300,5 @@ func (x *Exchange) PathName() (string, error) {
 	return name, nil
 }
 
-// ErrStopped ends a response because the node stops, or because the client can go on with another request.
+// ErrStopped terminates a streaming response when the node is shutting down or the client should reconnect.
 var ErrStopped = errors.New("stopped")

@@ -8,8 +8,8 @@ import (
 	"cairn/client/api"
 )
 
-// Begin returns the exchange of a request that a client or another node has sent, and how many requests are being served now.
-// End has to be called when it was answered.
+// Begin creates the Exchange for a request from a client or another node. It also returns the number of non-streaming
+// requests in flight. The caller must call End after responding.
 func (n *Node) Begin(w http.ResponseWriter, r *http.Request, fromNode bool) (x *Exchange, inFlight int64) {
 	x = &Exchange{
 		Node: n, Writer: w, Request: r, Controller: http.NewResponseController(w), Route: "other", fromNode: fromNode, paced: fromNode, Ending: n.Ending, begun: time.Now(),
@@ -19,13 +19,13 @@ func (n *Node) Begin(w http.ResponseWriter, r *http.Request, fromNode bool) (x *
 	h["Cache-Control"] = noStore
 	h["X-Content-Type-Options"] = noSniff
 	if name := r.Header["Cairn-Request"]; len(name) == 1 && len(name[0]) <= MaxRequest {
-		h["Cairn-Request"] = name // so that a client notices the response to another request
+		h["Cairn-Request"] = name // echo the request ID so that the client can detect a mismatched response
 	}
 	n.Metrics.inFlight.Inc()
 	return x, n.Requests.Add(1)
 }
 
-// End gives back what the request took, and counts it.
+// End releases the request's resources and records its metrics.
 func (x *Exchange) End() {
 	for _, cancel := range x.cancels {
 		cancel()
@@ -37,7 +37,8 @@ func (x *Exchange) End() {
 	x.noteIfSlow(took)
 }
 
-// BecomeStream is BecomeConnection for a request that waits for something. Ending is also done when the caller is paused.
+// BecomeStream is like BecomeConnection, but also cancels x.Ending when the caller's token is paused. It is meant for
+// requests that block, such as long polls.
 func (x *Exchange) BecomeStream() error {
 	if x.account != nil && x.Caller.Number != 0 && !x.isWatched {
 		x.Ending, x.endWaiting = context.WithCancel(x.Ending)
@@ -46,11 +47,12 @@ func (x *Exchange) BecomeStream() error {
 	return x.BecomeConnection()
 }
 
-// BecomeConnection counts x among the streams from now on, instead of among the requests. Its handler has to mind the caller's limit.
+// BecomeConnection marks x as long-running, so that it counts against MaxStreams instead of the request limit. From
+// then on the handler must enforce the caller's rate limit itself.
 func (x *Exchange) BecomeConnection() error {
 	if x.Node.Streams.Add(1) > int64(x.Node.MaxStreams) {
 		x.Node.Streams.Add(-1)
-		return Problemf(api.CodeOverloaded, "the node serves as many followers and append streams as it may at once")
+		return Problemf(api.CodeOverloaded, "the node has reached its limit of concurrent subscriptions and streaming requests")
 	}
 	x.releaseSlot()
 	x.long = true
@@ -58,7 +60,7 @@ func (x *Exchange) BecomeConnection() error {
 	return nil
 }
 
-// releaseSlot makes room for another request or stream.
+// releaseSlot removes x from the count of in-flight requests or streaming requests.
 func (x *Exchange) releaseSlot() {
 	if x.long {
 		x.Node.Streams.Add(-1)

@@ -2,8 +2,8 @@ package request
 
 import "strings"
 
-// Prefixed returns a path of this server as its client sees it. A proxy that serves the API below a
-// path of its own says so in X-Forwarded-Prefix. If there are several, the outermost comes first.
+// Prefixed prepends the X-Forwarded-Prefix set by reverse proxies to path, giving the path that the client must use.
+// With several proxies, the outermost prefix comes first. An invalid prefix is ignored.
 func (x *Exchange) Prefixed(path string) string {
 	prefix := ""
 	for part := range strings.SplitSeq(strings.Join(x.Request.Header["X-Forwarded-Prefix"], ","), ",") {
@@ -15,7 +15,7 @@ func (x *Exchange) Prefixed(path string) string {
 	return prefix + path
 }
 
-// NextAfter returns the URL of this request with another parameter after. All others stay.
+// NextAfter returns the URL of the next page: the request's URL with the "after" parameter replaced.
 func (x *Exchange) NextAfter(after string) string {
 	q := x.Request.URL.Query()
 	q.Set("after", after)

@@ -9,22 +9,24 @@ import (
 	"cairn/internal/idempotency"
 )
 
-// MaxIdempotencyKey leaves room in event.MaxID for a slash and a number.
+// MaxIdempotencyKey is the maximum key length in bytes. It ensures that the derived event IDs, <key>/<index>, fit in
+// event.MaxID.
 const MaxIdempotencyKey = 240
 
-// IdempotencyKey returns the client's key, or "" if there is none.
+// IdempotencyKey returns the validated Idempotency-Key header, or "" if there is none.
 func (n *Node) IdempotencyKey(h http.Header) (string, error) {
 	values := h["Idempotency-Key"]
 	if len(values) == 0 {
 		return "", nil
 	}
 	if len(values) > 1 {
-		return "", Problemf(api.CodeInvalidRequest, "Idempotency-Key: must be there only once")
+		return "", Problemf(api.CodeInvalidRequest, "Idempotency-Key: must appear only once")
 	}
 	return n.CheckedKey("Idempotency-Key", values[0])
 }
 
-// CheckedKey returns the key in the header or member with this name, without the quotes of the header.
+// CheckedKey validates an idempotency key and, if the cluster version allows, removes its surrounding quotes. name is
+// the header or field to cite in errors.
 func (n *Node) CheckedKey(name, key string) (string, error) {
 	if n.Machine.ClusterVersion() >= event.ClusterVersionQuotedKeys {
 		key = idempotency.Unquote(key)

@@ -7,24 +7,24 @@ import (
 	"cairn/event"
 )
 
-// Bounds that several resources have.
+// Limits shared by several routes.
 const (
 	MaxNumber     = ^uint64(0)
-	DefaultLimit  = 100      // things of a page
-	MaxLimit      = 10_000   // events of a page
-	MaxRows       = 1000     // rows, groups or the like of a page
-	PageBytes     = 4 << 20  // a page ends when it has more bytes
-	maxPreview    = 64 << 10 // bytes
-	MaxDefinition = 64 << 10 // bytes of the definition of a projection or group
-	MaxRowKey     = 512      // bytes
-	MaxRequest    = 64       // bytes of the name of a line, as JSON, and of the name of a request in its header
+	DefaultLimit  = 100      // default number of items per page
+	MaxLimit      = 10_000   // maximum number of events per page
+	MaxRows       = 1000     // maximum number of rows, groups or similar items per page
+	PageBytes     = 4 << 20  // a page ends once it exceeds this size
+	maxPreview    = 64 << 10 // maximum value of the preview parameter, in bytes
+	MaxDefinition = 64 << 10 // maximum size of a projection or group definition, in bytes
+	MaxRowKey     = 512      // maximum length of a read model row key, in bytes
+	MaxRequest    = 64       // maximum bytes of a request ID, in the Cairn-Request header or as JSON in an NDJSON line
 
-	DefaultTimeout = 5 * time.Second   // for a read
-	MaxTimeout     = 60 * time.Second  // that a client can ask for
-	MaxWait        = time.Minute       // for something to come
-	AppendTimeout  = 10 * time.Second  // for deciding one append
-	RemovalTimeout = 100 * time.Second // for an erasure or a deletion, which may be of very many events; http.Server.WriteTimeout is longer
-	ClusterTimeout = 30 * time.Second  // for a change of the cluster
+	DefaultTimeout = 5 * time.Second   // default timeout of a read
+	MaxTimeout     = 60 * time.Second  // longest timeout that a client can request
+	MaxWait        = time.Minute       // longest wait of a long poll
+	AppendTimeout  = 10 * time.Second  // timeout for committing and applying one append
+	RemovalTimeout = 100 * time.Second // timeout of an erasure or deletion, which may cover many events; below http.Server.WriteTimeout
+	ClusterTimeout = 30 * time.Second  // timeout of cluster operations such as membership changes
 )
 
 // CheckDepth returns an error if JSON is nested too deeply.
@@ -35,7 +35,7 @@ func CheckDepth(body []byte) error {
 	return nil
 }
 
-// OverLimit returns the problem of something that is too large, with both numbers as members.
+// OverLimit returns a too-large problem with the fields "limit" and "actual".
 func OverLimit(what string, actual, limit int, unit string) *Problem {
 	if unit != "" {
 		unit = " " + unit

@@ -11,15 +11,15 @@ import (
 // Metrics are the Prometheus metrics of this package.
 type Metrics struct {
 	requests    *prometheus.CounterVec   // by route, method and status
-	seconds     *prometheus.HistogramVec // by route; without subscriptions and NDJSON appends
+	seconds     *prometheus.HistogramVec // request latency by route, excluding subscriptions and NDJSON appends
 	Appends     *prometheus.CounterVec   // by outcome
-	refusals    *prometheus.CounterVec   // requests with a problem, by code
+	refusals    *prometheus.CounterVec   // error responses by problem code
 	appendWait  prometheus.Observer
 	readWait    prometheus.Observer
 	slow        prometheus.Counter
 	Backup      prometheus.Gauge
-	Events      prometheus.Counter // appended, without duplicates
-	Read        prometheus.Counter // sent to readers and subscribers
+	Events      prometheus.Counter // events appended, excluding duplicates
+	Read        prometheus.Counter // events sent to readers and subscribers
 	inFlight    prometheus.Gauge
 	Streams     prometheus.Gauge
 	Subscribers prometheus.Gauge
@@ -29,38 +29,38 @@ type Metrics struct {
 
 func NewMetrics(reg *prometheus.Registry) *Metrics {
 	waits := prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "cairn_http_wait_seconds", Help: "Time until the cluster has decided an append or confirmed a read of this node, by kind; also on shared connections.",
+		Name: "cairn_http_wait_seconds", Help: "Time spent waiting for the cluster to commit an append or confirm a linearizable read, by kind. Includes multiplexed connections.",
 		Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10},
 	}, []string{"kind"})
 	m := &Metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "cairn_http_requests_total", Help: "Requests that were answered, by route and status.",
+			Name: "cairn_http_requests_total", Help: "Completed requests, by route, method and status.",
 		}, []string{"route", "method", "status"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "cairn_http_request_seconds", Help: "Time from a request's header to the end of its answer, by route; without subscriptions and append streams.",
+			Name: "cairn_http_request_seconds", Help: "Time from receiving a request's headers to the end of its response, by route. Excludes subscriptions and NDJSON appends.",
 			Buckets: []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 60},
 		}, []string{"route"}),
 		Appends: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "cairn_http_appends_total", Help: "Appends that this node answered, by outcome: accepted, duplicate or the code of the problem.",
+			Name: "cairn_http_appends_total", Help: "Appends handled by this node, by outcome: accepted, duplicate or a problem code.",
 		}, []string{"outcome"}),
 		refusals: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "cairn_http_refusals_total", Help: "Requests of all kinds that were answered with a problem, by its code; without probes.",
+			Name: "cairn_http_refusals_total", Help: "Requests that received an error response, by problem code. Excludes probes.",
 		}, []string{"code"}),
 		appendWait: waits.WithLabelValues("append"),
 		readWait:   waits.WithLabelValues("read"),
-		slow:       prometheus.NewCounter(prometheus.CounterOpts{Name: "cairn_http_slow_requests_total", Help: "Requests that took longer than -slow-after, also those that the log leaves out."}),
+		slow:       prometheus.NewCounter(prometheus.CounterOpts{Name: "cairn_http_slow_requests_total", Help: "Requests that took longer than -slow-after, including those that were not logged."}),
 		Backup: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "cairn_backup_timestamp_seconds", Help: "Newest time up to which everything is in a backup or the archive, as far as this node knows, in seconds since 1970; 0 = none since its start.",
+			Name: "cairn_backup_timestamp_seconds", Help: "Unix time up to which this node knows all events to be in a backup or the archive; 0 if it has seen none since it started.",
 		}),
 		Events:      prometheus.NewCounter(prometheus.CounterOpts{Name: "cairn_http_appended_events_total", Help: "Events accepted through this node."}),
 		Read:        prometheus.NewCounter(prometheus.CounterOpts{Name: "cairn_http_read_events_total", Help: "Events sent to readers and subscribers."}),
-		inFlight:    prometheus.NewGauge(prometheus.GaugeOpts{Name: "cairn_http_requests_in_flight", Help: "Requests being served, without subscriptions and append streams."}),
-		Streams:     prometheus.NewGauge(prometheus.GaugeOpts{Name: "cairn_http_append_streams", Help: "NDJSON appends under way."}),
-		Subscribers: prometheus.NewGauge(prometheus.GaugeOpts{Name: "cairn_http_followers", Help: "Subscribers that are connected."}),
-		WakeUps:     prometheus.NewCounter(prometheus.CounterOpts{Name: "cairn_http_follower_wakeups_total", Help: "Times that a subscriber was woken for an event it asked for."}),
+		inFlight:    prometheus.NewGauge(prometheus.GaugeOpts{Name: "cairn_http_requests_in_flight", Help: "Requests in flight, excluding subscriptions and NDJSON appends."}),
+		Streams:     prometheus.NewGauge(prometheus.GaugeOpts{Name: "cairn_http_append_streams", Help: "NDJSON append requests in flight."}),
+		Subscribers: prometheus.NewGauge(prometheus.GaugeOpts{Name: "cairn_http_followers", Help: "Connected subscribers."}),
+		WakeUps:     prometheus.NewCounter(prometheus.CounterOpts{Name: "cairn_http_follower_wakeups_total", Help: "Times that a subscriber was woken for a matching event."}),
 		Conns:       prometheus.NewGauge(prometheus.GaugeOpts{Name: "cairn_http_connections", Help: "Open connections."}),
 	}
-	// All outcomes exist from the beginning, so that monitoring sees the first one as an increase.
+	// Initialize every series to zero so that monitoring sees the first occurrence as an increase.
 	m.Appends.WithLabelValues("accepted")
 	m.Appends.WithLabelValues("duplicate")
 	for code := range Problems {
@@ -75,11 +75,11 @@ func NewMetrics(reg *prometheus.Registry) *Metrics {
 
 var knownMethods = []string{"GET", "POST", "HEAD", "DELETE", "PUT", "PATCH", "OPTIONS"}
 
-// done counts a request that has ended.
+// done records the metrics of a finished request.
 func (m *Metrics) done(x *Exchange, took time.Duration) {
 	status := x.Status
 	if status == 0 {
-		status = 499 // the client left before there was a response
+		status = 499 // the client disconnected before a response was sent
 	}
 	method := x.Request.Method
 	if !slices.Contains(knownMethods, method) {

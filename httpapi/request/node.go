@@ -24,18 +24,18 @@ import (
 	"cairn/fsm/access"
 )
 
-// The server reads from the node's state machine. Everything else is done by the parts below, which are
-// interfaces so that tests can delay them and make them fail.
+// Handlers read directly from the node's state machine. Their other dependencies are the interfaces below, so that
+// tests can inject delays and failures.
 
-// Cluster decides appends and administers the cluster. It is a *cluster.Node, whose comments say
-// what is guaranteed when a method returns.
+// Cluster replicates appends and administers the cluster. It is implemented by *cluster.Node, which documents the
+// guarantees of each method.
 type Cluster interface {
 	Proposer
 	Leadership
 	Members
 }
 
-// Proposer proposes appends and the store's own commands, and returns what was decided.
+// Proposer proposes appends and system commands through Raft and returns their outcomes.
 type Proposer interface {
 	Propose(ctx context.Context, a *event.Append) (event.Outcome, error)
 	ProposeAll(ctx context.Context, appends []*event.Append, link event.CommandKind) ([]event.Outcome, error)
@@ -43,7 +43,7 @@ type Proposer interface {
 	Chains() bool
 }
 
-// Leadership tells how recent this node's data is.
+// Leadership provides the read barrier and reports the current leader and this node's readiness.
 type Leadership interface {
 	ReadIndex(ctx context.Context) error
 	Ready() error
@@ -53,7 +53,7 @@ type Leadership interface {
 	Leaderless() time.Duration
 }
 
-// Members are the nodes of the cluster.
+// Members reports the cluster's status and performs administrative operations such as membership changes.
 type Members interface {
 	Status(ctx context.Context) cluster.Status
 	Transfer(ctx context.Context, to string) error
@@ -63,19 +63,19 @@ type Members interface {
 	Snapshot(ctx context.Context) error
 }
 
-// Signer signs for this node.
+// Signer signs Merkle tree heads and statements with this node's key.
 type Signer interface {
-	// Head returns the signed head of the tree over the first size events; 0 = all that were
-	// applied when it was called, or more. No node ever signs two roots for one size. A node whose
-	// tree is not the one that it has signed returns a *proof.ChangedError.
+	// Head returns the signed head of the Merkle tree over the first size events. A size of 0 covers at least all
+	// events applied before the call. A node never signs two different roots for one size: if its tree contradicts an
+	// earlier signature, Head returns a *proof.ChangedError.
 	Head(ctx context.Context, size uint64) ([]byte, error)
-	// Keys returns the keys with which nodes have signed heads.
+	// Keys returns the public keys of the nodes that have signed tree heads.
 	Keys(ctx context.Context) (api.Keys, error)
-	// Attest returns a text with this node's signature.
+	// Attest returns text together with this node's signature of it.
 	Attest(text string) (string, error)
 }
 
-// LogReads is how the server reads the log and learns of new events; it is *fsm.Machine, but in tests.
+// LogReads lets the server read the event log and wait for new events. Outside tests it is a *fsm.Machine.
 type LogReads interface {
 	View(at uint64) *fsm.View
 	Applied() (index, position uint64)
@@ -87,34 +87,34 @@ type LogReads interface {
 	Loaded() bool
 }
 
-// Options are those of what requests need. The first group is required.
+// Options configures a Node. The first group of fields is required.
 type Options struct {
-	NodeID  string       // sent as Cairn-Node
-	Machine *fsm.Machine // everything is read from it
+	NodeID  string       // sent in the Cairn-Node response header
+	Machine *fsm.Machine // the state machine that serves all reads
 	Cluster Cluster
-	// Operator returns the holder of the cluster's secret, which can check an operator's token.
+	// Operator returns the verifier for operator tokens, which are signed with the cluster secret.
 	Operator func() (*access.Operator, error)
 	Logger   *slog.Logger
 
-	Auth bool // ask callers for tokens, also before the cluster does
-	// OnCorrupt is called once, with the first error that means damaged data. The node is expected to
-	// stop serving.
+	Auth bool // require tokens on this node even before authentication is enabled cluster-wide
+	// OnCorrupt is called once, with the first error that indicates data corruption. The node is expected to stop
+	// serving.
 	OnCorrupt  func(error)
 	Registerer *prometheus.Registry // nil = metrics are not registered
 
 	BodyTimeout  time.Duration // limit for a body, or one line of NDJSON, to arrive; 0 = 30 s
-	StallTimeout time.Duration // limit for a client to read a piece of its response; 0 = 30 s
+	StallTimeout time.Duration // limit for a client to read one chunk of a response; 0 = 30 s
 	Heartbeat    time.Duration // how often an idle subscriber gets a heartbeat; 0 = DefaultHeartbeat
-	SlowAfter    time.Duration // a request that takes so long is logged; 0 = DefaultSlowAfter
+	SlowAfter    time.Duration // threshold for the slow request log; 0 = DefaultSlowAfter
 
-	MaxStreams   int   // subscriptions, NDJSON appends and files at once; further ones are refused; 0 = 12,288
-	MaxHeldBytes int64 // memory for requests and responses; 0 = 256 MiB
+	MaxStreams   int   // limit on concurrent subscriptions, NDJSON appends and downloads; 0 = 12,288
+	MaxHeldBytes int64 // memory budget for request and response buffers; 0 = 256 MiB
 
-	// Now is this node's clock in nanoseconds, by which timers fire; nil = that of the machine. LogTime is the
-	// time that an event would get now, by which leases of groups end; nil = Now.
+	// Now is the clock for scheduled appends and defaults to the system clock. LogTime returns the timestamp that a new
+	// event would get, is the clock for consumer group leases, and defaults to Now. Both return Unix nanoseconds.
 	Now, LogTime func() int64
 
-	Reads LogReads // nil = Machine
+	Reads LogReads // defaults to Machine
 }
 
 func (o *Options) Validate() error {
@@ -153,15 +153,15 @@ func (o *Options) setDefaults() {
 	}
 }
 
-// DefaultHeartbeat is how often a subscriber gets a heartbeat while there is no event for it, unless
-// Options.Heartbeat says otherwise. A heartbeat shows that the connection works. Its position says
-// up to where there was no further event, so that the client can resume from there.
+// DefaultHeartbeat is the default interval between heartbeats to an idle subscriber. A heartbeat shows that the
+// connection is alive. It carries the position up to which no further events matched, so the client can resume from
+// there.
 const DefaultHeartbeat = 10 * time.Second
 
-// Node is the node as all requests see it, and what they share. Any number of goroutines may use it.
+// Node holds the dependencies and state shared by all requests. It is safe for concurrent use.
 type Node struct {
 	Options
-	id []string // value of Cairn-Node
+	id []string // value of the Cairn-Node response header
 
 	Rows    *rows.Reader
 	Planner *removal.Planner
@@ -170,24 +170,24 @@ type Node struct {
 	Budget  *Budget
 	Turns   *Turns
 	Readers Readers
-	Upcasts func() Upcasts // see NewestUpcasts
+	Upcasts func() Upcasts // returns the default schema conversions; NewestUpcasts outside tests
 
-	Requests  atomic.Int64  // being served, without streams
-	Streams   atomic.Int64  // subscriptions, NDJSON appends and files
-	Decisions atomic.Uint64 // changes that somebody has asked for
+	Requests  atomic.Int64  // non-streaming requests in flight
+	Streams   atomic.Int64  // subscriptions, NDJSON appends and downloads in flight
+	Decisions atomic.Uint64 // counts administrative changes requested through this node, to invalidate caches
 
 	Started atomic.Bool // the node has applied everything that was committed before it started
 	corrupt sync.Once
 	slow    slowLog
 
-	// Ending is done when the server is to end. Then requests that wait, or go on for long, end soon.
+	// Ending is cancelled when shutdown begins. Blocked and long-running requests then finish promptly.
 	Ending     context.Context
 	end        func()
 	watched    watched
 	background sync.WaitGroup
 }
 
-// NewNode returns what requests need. Close ends its goroutine.
+// NewNode returns a Node and starts its background goroutine, which Close stops.
 func NewNode(o Options) *Node {
 	o.setDefaults()
 	n := &Node{
@@ -208,10 +208,10 @@ func NewNode(o Options) *Node {
 // ClusterTime returns the cluster's time.
 func (n *Node) ClusterTime() time.Time { return time.Unix(0, n.Now()) }
 
-// End has requests end soon that wait, or go on for long.
+// End cancels n.Ending, which asks blocked and long-running requests to finish.
 func (n *Node) End() { n.end() }
 
-// Close ends what NewNode began.
+// Close stops the Node's background goroutines and waits for them.
 func (n *Node) Close() {
 	n.end()
 	n.background.Wait()
@@ -223,11 +223,11 @@ func (n *Node) Applied() uint64 {
 	return position
 }
 
-// WaitUntil checks a condition after each change of what this node has applied, until it is true. It reports whether
-// that came in time.
+// WaitUntil blocks until the function is returns true, re-evaluating it whenever the applied state changes. It returns
+// false if ctx is done first.
 func (n *Node) WaitUntil(ctx context.Context, is func() bool) bool {
 	for {
-		changed := n.Reads.Changed() // before the check, so that no change is missed
+		changed := n.Reads.Changed() // get the channel before checking, so that no change is missed
 		if is() {
 			return true
 		}
@@ -239,18 +239,18 @@ func (n *Node) WaitUntil(ctx context.Context, is func() bool) bool {
 	}
 }
 
-// Change writes an event to a '$' stream. It returns when the event is in the log and this node has
-// applied it. The caller is that of ctx. A *fsm.RefusedError means that nothing was written.
+// Change appends a system event to a '$' stream on behalf of the caller in ctx, and waits until this node has applied
+// it. A *fsm.RefusedError means that nothing was written.
 func (n *Node) Change(ctx context.Context, stream, typ string, body any) (event.Outcome, error) {
 	c, err := event.SystemCommand(stream, typ, body)
 	if err != nil {
 		return event.Outcome{}, err
 	}
-	defer n.Decisions.Add(1) // also if nobody knows what came of it
+	defer n.Decisions.Add(1) // count the change even if its outcome is unknown
 	return n.Commit(ctx, c)
 }
 
-// AnswerChange makes a change, and answers that it is done.
+// AnswerChange appends a system event with Change and responds with 204 No Content.
 func (n *Node) AnswerChange(ctx context.Context, x *Exchange, stream, typ string, body any) error {
 	if _, err := n.Change(ctx, stream, typ, body); err != nil {
 		return n.ChangeError(err)
@@ -259,7 +259,7 @@ func (n *Node) AnswerChange(ctx context.Context, x *Exchange, stream, typ string
 	return x.AnswerNothing()
 }
 
-// Commit is change for a command that is made already.
+// Commit proposes the system command c on behalf of the caller in ctx, and waits until this node has applied it.
 func (n *Node) Commit(ctx context.Context, c event.Command) (event.Outcome, error) {
 	defer timesOf(ctx).note(deciding, time.Now())
 	c.Append.ByNumber = access.Of(ctx).Number
@@ -276,19 +276,19 @@ func (n *Node) Commit(ctx context.Context, c event.Command) (event.Outcome, erro
 		return o, err
 	}
 	if err := n.Reads.WaitPosition(ctx, o.Last); err != nil {
-		// It is in the log, so the response may not say that nothing was written.
+		// The command has committed, so the error must not claim that nothing was written.
 		return o, &cluster.UnknownError{Cause: fmt.Errorf("wait for position %d: %w", o.Last, err)}
 	}
 	return o, nil
 }
 
-// ChangeError returns the problem of a change of the cluster that failed. The outcome is unknown,
-// unless the error is one that guarantees that nothing was changed. To repeat the change does no harm.
+// ChangeError converts the error of an idempotent administrative change for the client. Unless err guarantees that
+// nothing changed, the result is an outcome-unknown problem that advises a retry.
 func (n *Node) ChangeError(err error) error {
-	return n.ChangeErrorWith(err, "do it again, that is safe")
+	return n.ChangeErrorWith(err, "it is safe to retry")
 }
 
-// ChangeErrorWith is ChangeError with what to do then.
+// ChangeErrorWith is like ChangeError, but gives the client custom advice if the outcome is unknown.
 func (n *Node) ChangeErrorWith(err error, advice string) error {
 	if errors.As(err, new(*Problem)) || InvalidProblem(err) != nil || NodeProblem(err) != nil {
 		return err

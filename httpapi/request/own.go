@@ -20,16 +20,17 @@ import (
 	"cairn/internal/pattern"
 )
 
-// A projection or a group is a caller's own if the right define has its name, and the caller's other rights cover all that it
-// reaches. It doesn't matter who has defined it. So it stays when its author is revoked, and one that an admin makes wider is
-// nobody's own from then on.
+// A caller owns a projection or consumer group if its define permission matches the name and its other permissions
+// cover every stream that the definition can match. Ownership does not depend on who created the definition. A
+// definition therefore survives the revocation of its author's token, and a caller loses ownership if an admin widens
+// the definition beyond the caller's permissions.
 
-// MayReadProjection reports whether a caller may read the rows of a projection: by a right, or because it is the caller's own.
+// MayReadProjection reports whether c may read a projection's rows, either by explicit permission or as its owner.
 func (n *Node) MayReadProjection(c *access.Caller, name string) bool {
 	return MayReadIn(n.Machine.Catalog(), c, name)
 }
 
-// MayReadIn is MayReadProjection as of a catalog.
+// MayReadIn reports whether c may read the named projection as it is defined in catalog.
 func MayReadIn(catalog *projection.Catalog, c *access.Caller, name string) bool {
 	if c.MayReadProjection(name) {
 		return true
@@ -41,46 +42,51 @@ func MayReadIn(catalog *projection.Catalog, c *access.Caller, name string) bool 
 	return c.MayDefine(name) && (live != nil || next != nil) && !isBeyond(live) && !isBeyond(next)
 }
 
-// MayWork reports whether a caller may take events of a group and settle them: by a right, or because it is the caller's own.
+// MayWork reports whether c may lease and acknowledge a consumer group's events, either by explicit permission or as
+// its owner.
 func (n *Node) MayWork(c *access.Caller, name string) bool {
 	return c.MayWork(name) || OwnsGroup(c, n.Machine.Groups().Find(name))
 }
 
-// OwnsGroup reports whether a group is the caller's own. It is false for nil.
+// OwnsGroup reports whether c owns g: c may define its name, and c's permissions cover the streams of its current and
+// earlier definitions. It returns false if g is nil.
 func OwnsGroup(c *access.Caller, g *group.Group) bool {
 	return g != nil && c.MayDefine(g.Name) && c.MissingToRead(g.Earlier) == "" && MissingForGroup(c, g.Name, g.Definition) == ""
 }
 
-// MissingForGroup returns the right that a caller lacks for what a group reaches; "" = none.
+// MissingForGroup returns a permission that c lacks for the streams covered by group definition d, or "" if it lacks
+// none.
 func MissingForGroup(c *access.Caller, name string, d *group.Definition) string {
 	if process.GroupOf(name, d.Key, d.Match.Types) == nil {
 		return c.MissingToRead(d.Match.Reach())
 	}
-	// Processes hear their types wherever within says, and nodes append to their streams for them.
+	// A workflow receives events from every stream in Match.Within, and the server appends to the workflow's streams on
+	// its behalf. The caller needs permission for both.
 	heard := projection.Match{Within: d.Match.Within}
 	return cmp.Or(MissingForProcesses(c, name), c.MissingToRead(heard.Reach()))
 }
 
-// MissingForProcesses returns the right that a caller lacks for the streams of processes; "" = none.
+// MissingForProcesses returns the read or append permission that c lacks for the named workflow's streams, or "" if it
+// has both.
 func MissingForProcesses(c *access.Caller, name string) string {
 	streams := []string{name + "-*"}
 	return cmp.Or(c.MissingToRead(streams), c.MissingToAppend(streams))
 }
 
-// Lacks returns the problem of a caller who lacks a right, with sentences that say why it is needed and what else can be done.
+// Lacks returns a forbidden problem for a missing permission, followed by a formatted explanation.
 func (x *Exchange) Lacks(right, format string, args ...any) *Problem {
 	p := x.Missing(right)
 	p.Detail += ". " + fmt.Sprintf(format, args...)
 	return p
 }
 
-// Beyond returns the problem of a caller who has the name of something that reaches further than the caller's rights. It doesn't
-// say how far, because the caller may not read the definition.
+// Beyond returns a forbidden problem for a caller who may define name, but whose permissions do not cover the streams
+// of the existing definition. The problem does not list those streams, because the caller may not read the definition.
 func (x *Exchange) Beyond(right, kind, name string) *Problem {
 	return x.Lacks(right, "The %s %s has one of its names, but reaches streams beyond its rights. Choose another name, or ask an admin", kind, name)
 }
 
-// Unreadable returns the problem of a match that selects streams which the caller may not read.
+// Unreadable returns a forbidden problem for a definition that matches streams which the caller may not read.
 func (x *Exchange) Unreadable(right string) *Problem {
 	readable := x.Caller.Readable()
 	if len(readable) == 0 {
@@ -90,18 +96,19 @@ func (x *Exchange) Unreadable(right string) *Problem {
 		strings.Join(readable, `", "`))
 }
 
-// NeedsName returns an error unless the caller is an admin, or has a name by the right define.
+// NeedsName returns an error unless the caller is an admin or its define permission matches name.
 func (x *Exchange) NeedsName(name string) error {
 	switch {
 	case x.Caller.MayDefine(name):
 		return nil
 	case x.Caller.DefinesSome():
-		return x.Lacks("define "+name, "Its names are: %s", strings.Join(x.Caller.Rights.Define, " "))
+		return x.Lacks("define "+name, "It may define these names: %s", strings.Join(x.Caller.Rights.Define, " "))
 	}
 	return x.Missing("admin")
 }
 
-// MayDefineHere checks for the right to the name in the path. What the definition reaches, the handler has to check.
+// MayDefineHere checks that the caller may define the name in the URL path. The handler must still check the streams
+// that the definition covers.
 func MayDefineHere(x *Exchange) error {
 	if !x.Caller.DefinesSome() {
 		return MayAdminister(x)
@@ -113,8 +120,8 @@ func MayDefineHere(x *Exchange) error {
 	return x.NeedsName(name)
 }
 
-// teamNames returns the patterns of the names that have one share with a name. They are those of the caller's token, or those of the
-// oldest of its roles that has the name.
+// teamNames returns the name patterns that share a quota with name. They are the define patterns of the caller's oldest
+// role that matches name or, without such a role, of the caller's token.
 func (x *Exchange) teamNames(name string) []string {
 	for _, number := range x.Caller.Roles {
 		if role := x.Node.Reads.Access().Numbered(number); role != nil && pattern.AnyCovers(role.Rights.Define, name) {
@@ -124,29 +131,29 @@ func (x *Exchange) teamNames(name string) []string {
 	return x.Caller.Rights.Define
 }
 
-// SharingWith returns those of some names that have one share with a name.
+// SharingWith returns the elements of names that count against the same team quota as name.
 func (x *Exchange) SharingWith(name string, names []string) []string {
 	team := x.teamNames(name)
 	return slices.DeleteFunc(slices.Clone(names), func(other string) bool { return !pattern.AnyCovers(team, other) })
 }
 
-// CheckShare returns an error if a new name would exceed its share of something of which the cluster has a limited number.
-// names are those that exist.
+// CheckShare returns an error if creating name would exceed the team's quota (share) of a limited resource, such as
+// projections. names lists the existing resources of that kind.
 func (x *Exchange) CheckShare(kinds, name string, names []string, share int) error {
 	own := x.SharingWith(name, names)
 	if len(own) < share {
 		return nil
 	}
-	return x.Lacks("admin", "There are %d %s under its names, and more would leave too few for others. Delete one first, or ask an admin", len(own), kinds)
+	return x.Lacks("admin", "There are %d %s under the names that it may define, which exhausts its quota. Delete one first, or ask an admin", len(own), kinds)
 }
 
-// Definers lets one request at a time define something under the same names, so that many at once can't exceed a share. Any
-// number of goroutines may use it.
+// Definers serializes definition requests that share a quota, so that concurrent requests to this node cannot exceed
+// it. It is safe for concurrent use.
 type Definers struct {
-	turns sync.Map // *semaphore.Weighted, by the patterns of the names
+	turns sync.Map // maps a team's joined name patterns to its *semaphore.Weighted
 }
 
-// Turn waits until it is the turn of x to define a name, and returns the function that ends it. Admins never wait.
+// Turn locks the quota that name counts against and returns the unlock function. Admins do not take the lock.
 func (d *Definers) Turn(ctx context.Context, x *Exchange, name string) (done func(), err error) {
 	if !x.Caller.DefinesSome() {
 		return func() {}, nil
@@ -154,14 +161,14 @@ func (d *Definers) Turn(ctx context.Context, x *Exchange, name string) (done fun
 	stored, _ := d.turns.LoadOrStore(strings.Join(x.teamNames(name), "\x00"), semaphore.NewWeighted(1))
 	turn := stored.(*semaphore.Weighted)
 	if turn.Acquire(ctx, 1) != nil {
-		return nil, Problemf(api.CodeOverloaded, "other requests define something under the same names; nothing was written")
+		return nil, Problemf(api.CodeOverloaded, "timed out waiting for other definition requests that share this quota; nothing was written")
 	}
 	return func() { turn.Release(1) }, nil
 }
 
-// Rechecked returns a handler that checks again whether the caller may see the response, just before it is sent. A definition may
-// have changed while the request waited, or the node may have been behind when it accepted the request. The handler must send
-// its response in one piece.
+// Rechecked wraps handle so that the permission check may runs again just before the response is sent. The definition
+// may have changed while the request waited, or the first check may have seen stale state. handle must not stream its
+// response.
 func Rechecked(may func(x *Exchange, name string) error, handle func(x *Exchange, name string) error) func(*Exchange) error {
 	return WithName(func(x *Exchange, name string) error {
 		if !x.Caller.DefinesSome() {
@@ -176,7 +183,7 @@ func Rechecked(may func(x *Exchange, name string) error, handle func(x *Exchange
 			x.Header().Del("Content-Length")
 			return w.refusal
 		}
-		if err != nil && x.Status == 0 { // it may quote data, too
+		if err != nil && x.Status == 0 { // an error message may also quote protected data
 			if refusal := w.check(); hasCode(refusal, api.CodeForbidden) {
 				return refusal
 			}
@@ -185,7 +192,7 @@ func Rechecked(may func(x *Exchange, name string) error, handle func(x *Exchange
 	})
 }
 
-// checkedWriter sends nothing if a check fails when the response begins.
+// checkedWriter runs a permission check in WriteHeader and suppresses the response if the check fails.
 type checkedWriter struct {
 	http.ResponseWriter
 	check   func() error
@@ -210,7 +217,8 @@ func hasCode(err error, code Code) bool {
 	return ok && p.Code == code
 }
 
-// MayUse returns the check of a route. What doesn't exist is no reason to refuse, so the handler has to call may again.
+// MayUse adapts may for use as Route.May. It lets requests for nonexistent resources through, so the handler must call
+// may again.
 func MayUse(may func(x *Exchange, name string) error) func(*Exchange) error {
 	return WithName(func(x *Exchange, name string) error {
 		check := func() error {

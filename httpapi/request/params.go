@@ -16,21 +16,21 @@ import (
 	"cairn/event"
 )
 
-// Params reads the query parameters of a request one by one. It keeps the first error in err. After
-// an error, the values it returns must not be used.
+// Params parses a request's query parameters and records the first error in Err. If Err is set, the returned values
+// must not be used.
 type Params struct {
 	Values    url.Values
-	Log       string     // of positions without a log id
-	Positions []Position // that were read
+	Log       string     // default log ID for positions that specify none
+	Positions []Position // all positions parsed so far
 	Err       error
 
-	times *times // of the request
+	times *times // the request's phase timings
 }
 
 // repeatable are the parameters that may occur more than once.
 var repeatable = []string{"type", "tag", "schema", "append"}
 
-// Params parses the query. A parameter that the route's description lacks is an error.
+// Params parses the query string. A parameter that the route does not declare is an error.
 func (x *Exchange) Params() *Params {
 	p := &Params{Log: x.Log, times: &x.times}
 	if x.Request.URL.RawQuery == "" {
@@ -50,7 +50,7 @@ func (x *Exchange) Params() *Params {
 		case !slices.Contains(x.takes, name):
 			p.Fault(name, "is not a parameter of this route")
 		case len(values[name]) > 1 && !slices.Contains(repeatable, name):
-			p.Fault(name, "must be there only once")
+			p.Fault(name, "must appear only once")
 		}
 	}
 	return p
@@ -64,7 +64,8 @@ func (p *Params) Fault(name, reason string) {
 
 func (p *Params) Has(name string) bool { return p.Values.Has(name) }
 
-// Add sets a parameter that was in the body, unless the URL has it: that of a next page has.
+// Add sets a parameter from the request body. A value in the URL takes precedence, because next-page URLs override the
+// body.
 func (p *Params) Add(name, value string) {
 	if value == "" || p.Has(name) {
 		return
@@ -77,14 +78,14 @@ func (p *Params) Add(name, value string) {
 
 func (p *Params) Text(name string) string { return p.Values.Get(name) }
 
-// Bounded returns a text that may have that many bytes, such as the id of an event, or the key of a row.
+// Bounded returns a string parameter, and records an error if it exceeds most bytes or is not UTF-8.
 func (p *Params) Bounded(name string, most int) string {
 	v := p.Text(name)
 	p.Err = cmp.Or(p.Err, CheckText(name, v, most))
 	return v
 }
 
-// CheckText reports a text that is too long or not UTF-8.
+// CheckText returns an error if text exceeds most bytes or is not UTF-8.
 func CheckText(name, text string, most int) error {
 	if !utf8.ValidString(text) {
 		return Problemf(api.CodeInvalidRequest, "%s: must be UTF-8", name)
@@ -95,7 +96,8 @@ func CheckText(name, text string, most int) error {
 	return nil
 }
 
-// Number returns a whole number from least to most, or otherwise if the parameter is missing.
+// Number returns an integer parameter in the range [least, most]. If the parameter is absent, it returns the default
+// value, otherwise.
 func (p *Params) Number(name string, otherwise, least, most uint64) uint64 {
 	if !p.Has(name) {
 		return otherwise
@@ -111,7 +113,7 @@ func (p *Params) Number(name string, otherwise, least, most uint64) uint64 {
 	return n
 }
 
-// OutOfRange returns the problem of a number that is not from least to most; 0 = it is none.
+// OutOfRange returns the problem for a value n outside [least, most]. Pass 0 for n if the value was not a number.
 func OutOfRange(name string, n, least, most uint64) error {
 	if most == MaxNumber {
 		return Problemf(api.CodeInvalidRequest, "%s: must be a whole number, %d or more", name, least)
@@ -123,7 +125,7 @@ func OutOfRange(name string, n, least, most uint64) error {
 	return p
 }
 
-// Choice returns one of the options. The first one is the default.
+// Choice returns a parameter that must equal one of options. The first option is the default.
 func (p *Params) Choice(name string, options ...string) string {
 	if !p.Has(name) {
 		return options[0]
@@ -135,17 +137,17 @@ func (p *Params) Choice(name string, options ...string) string {
 	return options[0]
 }
 
-// Flag returns a parameter that is true or false, false if it is missing.
+// Flag returns a boolean parameter, which defaults to false.
 func (p *Params) Flag(name string) bool { return p.Choice(name, "false", "true") == "true" }
 
-// Moment returns a time in nanoseconds, or 0 if the parameter is missing.
+// Moment returns a timestamp parameter in Unix nanoseconds, or 0 if it is absent.
 func (p *Params) Moment(name string) int64 {
 	if !p.Has(name) {
 		return 0
 	}
 	text := p.Text(name)
 	if zone := len(text) - len("+01:00"); zone > len("2026-01-31T09:30") && text[zone] == ' ' {
-		text = text[:zone] + "+" + text[zone+1:] // a + that is not percent-encoded means a space in a URL
+		text = text[:zone] + "+" + text[zone+1:] // restore the + of the zone offset, which URL decoding turned into a space
 	}
 	t, err := event.ParseTime(text)
 	if err != nil {
@@ -186,7 +188,7 @@ const (
 	AsCloudEvent               // a CloudEvent, structured
 )
 
-// Previews reports a parameter preview that has no meaning for a format.
+// Previews records an error if the preview parameter is combined with a CloudEvents format.
 func (p *Params) Previews(as Format) {
 	if p.Has("preview") && (as == AsBatch || as == AsCloudEvent) {
 		p.Fault("preview", "has no meaning for CloudEvents")
@@ -197,11 +199,12 @@ var formats = map[string]Format{
 	MediaJSON[0]: AsPage, MediaLines[0]: AsLines, MediaSSE[0]: AsSSE, MediaBatch[0]: AsBatch, MediaCloudEvent[0]: AsCloudEvent,
 }
 
-// Format is accepted, but reports an accept parameter with a type that is not offered.
+// Format negotiates the response format like Exchange.Accepted, and records an error if the accept parameter names a
+// format that is not offered.
 func (p *Params) Format(x *Exchange, offered ...Format) Format {
 	as := x.Accepted(p.Values, offered...)
 	if named, known := formats[acceptText(p.Values)]; p.Has("accept") && (!known || named != as) {
-		p.Fault("accept", "must be a media type that this route answers with")
+		p.Fault("accept", "must be a media type that this route can return")
 	}
 	return as
 }
@@ -209,9 +212,9 @@ func (p *Params) Format(x *Exchange, offered ...Format) Format {
 // acceptText returns the parameter accept. A + that was not percent-encoded arrives as a space.
 func acceptText(values url.Values) string { return strings.ReplaceAll(values.Get("accept"), " ", "+") }
 
-// Accepted returns the offered format that the client accepts and prefers, or plain JSON. Of formats
-// that it likes equally, the first one counts, and one that it names counts before */*. Clients that
-// can't set headers use the parameter accept.
+// Accepted returns the offered format that the client prefers, or plain JSON by default. Among equal q-values the first
+// one listed wins, and an explicit type wins over */*. The accept query parameter overrides the Accept header, for
+// clients that cannot set headers.
 func (x *Exchange) Accepted(query url.Values, offered ...Format) Format {
 	headers := x.Request.Header["Accept"]
 	if text := acceptText(query); text != "" {
@@ -243,10 +246,10 @@ func (x *Exchange) Accepted(query url.Values, offered ...Format) Format {
 	return best
 }
 
-// Name returns a stream name, or the beginning of one.
+// Name returns a parameter that must be a valid stream name or stream name prefix.
 func (p *Params) Name(name string) string {
 	v := p.Text(name)
-	if v != "" && v != "." && v != ".." { // both are allowed as the beginning of a name
+	if v != "" && v != "." && v != ".." { // "." and ".." are valid as prefixes, though not as stream names
 		if err := event.CheckStreamName(v); err != nil {
 			p.Err = cmp.Or(p.Err, NamedError(name, err))
 		}
@@ -254,7 +257,7 @@ func (p *Params) Name(name string) string {
 	return v
 }
 
-// NamedError puts the name of the parameter into an error about its text.
+// NamedError converts a validation error to a problem that cites the named parameter.
 func NamedError(name string, err error) error {
 	var invalid *event.InvalidError
 	var large *event.TooLargeError

@@ -12,20 +12,20 @@ import (
 	"cairn/event"
 )
 
-// Position is a position in a log, or a version of a stream in it.
+// Position is a log position or stream version sent by a client, with the ID of the log that it refers to.
 type Position struct {
 	N      uint64
-	Log    string // id of the log; "" = the client does not name one
-	Stream string // if not "", n is a version of this stream
+	Log    string // log ID; empty if the client specified none
+	Stream string // if set, N is a version of this stream instead of a log position
 }
 
-// anyLog are the routes that accept a request whichever log it names. Their responses say which log
-// this is, or describe the state of the node.
+// anyLog lists the routes that ignore the Cairn-Log request header, because they report the current log ID or describe
+// the node.
 var anyLog = []string{"/v1/cluster", "/healthz", "/readyz", "/metrics", "/v1/openapi.json"}
 
-// readLogHeader reads the Cairn-Log header. It names the log of all positions in the request that name none
-// themselves. If this log is not a continuation of that one, the client knows another history, and
-// every request is refused.
+// readLogHeader parses the Cairn-Log header, the default log ID for all positions in the request. It rejects the
+// request unless the ID is that of this log or of an ancestor, because the client would otherwise be relying on a
+// different history.
 func (x *Exchange) readLogHeader() error {
 	values := x.Request.Header["Cairn-Log"]
 	if len(values) == 0 || slices.Contains(anyLog, x.Route) {
@@ -41,9 +41,9 @@ func (x *Exchange) readLogHeader() error {
 	return x.Node.CheckPositions(ctx, Position{Log: x.Log})
 }
 
-// CheckPositions returns an error for the first position that means something else in this log, or
-// nothing, so that no request waits for it. If this log continues another one, positions of the other
-// log are valid up to the last common position.
+// CheckPositions returns an error for the first position that belongs to another log and is not valid in this one, so
+// that no request waits for it. A position from an ancestor log (such as the source of a restore) is valid up to the
+// last position that both logs share.
 func (n *Node) CheckPositions(ctx context.Context, positions ...Position) error {
 	for _, p := range positions {
 		if p.Log == "" || p.Log == n.Reads.LogID() {
@@ -59,7 +59,7 @@ func (n *Node) CheckPositions(ctx context.Context, positions ...Position) error 
 		ancestors := n.Reads.Ancestors()
 		i := slices.IndexFunc(ancestors, func(a event.Ancestor) bool { return a.Log == p.Log })
 		if i < 0 {
-			return Problemf(api.CodeLogChanged, "%s is of log %s; this is log %s, which does not continue that one", p, Clip(p.Log), id).Text("log", id)
+			return Problemf(api.CodeLogChanged, "%s belongs to log %s; this is log %s, which does not continue that one", p, Clip(p.Log), id).Text("log", id)
 		}
 		common := ancestors[i].Position
 		here, err := n.isUpTo(p, common)
@@ -67,14 +67,14 @@ func (n *Node) CheckPositions(ctx context.Context, positions ...Position) error 
 			return err
 		}
 		if !here {
-			return Problemf(api.CodeLogChanged, "%s is of log %s; this is log %s, which has only its events up to position %d", p, Clip(p.Log), id, common).
+			return Problemf(api.CodeLogChanged, "%s belongs to log %s; this is log %s, which shares its events only up to position %d", p, Clip(p.Log), id, common).
 				Text("log", id).Number("common_position", common)
 		}
 	}
 	return nil
 }
 
-// isUpTo reports whether a log position is at or before a position.
+// isUpTo reports whether p, a log position or stream version, refers to an event at or before position.
 func (n *Node) isUpTo(p Position, position uint64) (bool, error) {
 	if p.Stream == "" || p.N == 0 {
 		return p.N <= position, nil
@@ -95,8 +95,8 @@ func (p Position) String() string {
 	return "position " + strconv.FormatUint(p.N, 10)
 }
 
-// CheckEnd returns an error if a position is beyond the end of the log: its client knows events that
-// the cluster does not have. If it returns nil, this node has applied the position.
+// CheckEnd returns an error if position is beyond the end of the committed log, which means that the client has seen
+// events that the cluster does not have. If it returns nil, this node has applied position.
 func (n *Node) CheckEnd(ctx context.Context, position uint64) error {
 	if position <= n.Applied() {
 		return nil
@@ -110,16 +110,15 @@ func (n *Node) CheckEnd(ctx context.Context, position uint64) error {
 	return nil
 }
 
-// endWait is how long a request waits to learn whether a position exists, if it can go on without
-// knowing. A node may be far behind.
+// endWait limits how long CheckEndSoon waits to learn whether a position exists, since the node may be far behind.
 const endWait = time.Second
 
-// CheckEndSoon is CheckEnd, but returns nil if the answer takes too long.
+// CheckEndSoon is a best-effort CheckEnd: it returns nil if the end of the log cannot be confirmed quickly.
 func (n *Node) CheckEndSoon(ctx context.Context, position uint64) error {
 	if position <= n.Applied() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, min(endWait, n.Heartbeat)) // a subscriber gets heartbeats meanwhile
+	ctx, cancel := context.WithTimeout(ctx, min(endWait, n.Heartbeat)) // do not delay a subscriber's next heartbeat
 	defer cancel()
 	var beyond *Problem
 	if errors.As(n.CheckEnd(ctx, position), &beyond) {
@@ -128,9 +127,8 @@ func (n *Node) CheckEndSoon(ctx context.Context, position uint64) error {
 	return nil
 }
 
-// Position returns a position, written as `<number>` or `<number>@<log id>`. Without an id it is one of
-// the log that at_position names, as in the URL of a next page, or of the one that the request
-// names.
+// Position parses a parameter of the form `<number>` or `<number>@<log id>`. The log ID defaults to the one in
+// at_position (which next-page URLs carry), and then to the Cairn-Log header.
 func (p *Params) Position(name string, least uint64) Position {
 	if !p.Has(name) {
 		return Position{}
@@ -144,12 +142,12 @@ func (p *Params) Position(name string, least uint64) Position {
 	return at
 }
 
-// KnowsStream notes that the client knows a stream up to a version.
+// KnowsStream records that the client has seen stream up to version, so that CheckPositions validates that version too.
 func (p *Params) KnowsStream(stream string, version uint64) {
 	p.Positions = append(p.Positions, Position{N: version, Log: p.Log, Stream: stream})
 }
 
-// ParsePosition reads a position. It is of the log named log if it does not name another one.
+// ParsePosition parses `<number>` or `<number>@<log id>`. The log ID defaults to log.
 func ParsePosition(s, log string) (Position, bool) {
 	number, named, marked := strings.Cut(s, "@")
 	n, ok := parseNumber(number)
@@ -162,7 +160,8 @@ func ParsePosition(s, log string) (Position, bool) {
 	return Position{N: n, Log: log}, true
 }
 
-// PathPosition returns the position in the path, or that of the event whose id is there, if a server created the id.
+// PathPosition returns the position in the URL path. The path may instead contain a server-generated event ID, which is
+// resolved to its position.
 func (x *Exchange) PathPosition() (Position, error) {
 	text, err := x.PathText("position")
 	if err != nil {
@@ -175,7 +174,7 @@ func (x *Exchange) PathPosition() (Position, error) {
 				n, err = x.Node.positionOf(text)
 			}
 		}
-		return Position{N: n}, x.Node.NotFound(err, "no event has this id, or a client chose it: then it is found in its stream")
+		return Position{N: n}, x.Node.NotFound(err, "no event has this id, or a client chose it; look up a client-supplied id in its stream")
 	}
 	at, ok := ParsePosition(text, x.Log)
 	if !ok || at.N == 0 {
@@ -184,7 +183,7 @@ func (x *Exchange) PathPosition() (Position, error) {
 	return at, nil
 }
 
-// positionOf returns the position of the event with an id that a server created, as far as this node knows.
+// positionOf looks up the position of a server-generated event ID in local state.
 func (n *Node) positionOf(id string) (uint64, error) {
 	v := n.Reads.View(0)
 	defer v.Close()

@@ -16,46 +16,46 @@ import (
 	"cairn/fsm/projection/schema"
 )
 
-// Code names a kind of problem. Clients decide by it.
+// Code is the machine-readable error code of a Problem. Clients branch on it.
 type Code string
 
-// Problems has the status and the title of every code.
+// Problems maps each error code to its HTTP status and title.
 var Problems = map[Code]struct {
-	status int // 0 = that of the code
+	status int // default HTTP status
 	title  string
 }{
-	api.CodeInvalidRequest:   {http.StatusBadRequest, "The request is not one the server understands"},
-	api.CodeInvalidEvent:     {http.StatusBadRequest, "An event breaks a rule of form"},
-	api.CodeUnauthenticated:  {http.StatusUnauthorized, "The caller has not said who he is"},
-	api.CodeForbidden:        {http.StatusForbidden, "The caller may not do this"},
-	api.CodeNotFound:         {http.StatusNotFound, "There is no such thing"},
-	api.CodeDeleted:          {http.StatusGone, "Events were deleted that the reader goes on from"},
-	api.CodeMethodNotAllowed: {http.StatusMethodNotAllowed, "The route does not take this method"},
-	api.CodeConditionFailed:  {http.StatusConflict, "A condition of the append does not hold"}, // 412 when it came in a header
-	api.CodeIDReused:         {http.StatusConflict, "An event with this id was appended before, in another append"},
-	api.CodeGuardFailed:      {http.StatusConflict, "A guard of a projection refuses the append"},
-	api.CodeAlreadySettled:   {http.StatusConflict, "An event that a group handed out is settled already"},
-	api.CodeLeaseLost:        {http.StatusConflict, "An event that a group handed out is not this worker's any more"},
-	api.CodeSchemaConflict:   {http.StatusConflict, "The type has another schema of this number, or none of the number before"},
-	api.CodeSchemaUnknown:    {http.StatusConflict, "The program does not know the schema of an event, or names one that does not exist"},
-	api.CodeClusterConflict:  {http.StatusConflict, "The cluster can't be changed like this as it is now"},
+	api.CodeInvalidRequest:   {http.StatusBadRequest, "The request is invalid"},
+	api.CodeInvalidEvent:     {http.StatusBadRequest, "An event is invalid"},
+	api.CodeUnauthenticated:  {http.StatusUnauthorized, "The caller is not authenticated"},
+	api.CodeForbidden:        {http.StatusForbidden, "Permission denied"},
+	api.CodeNotFound:         {http.StatusNotFound, "The resource was not found"},
+	api.CodeDeleted:          {http.StatusGone, "The read resumes from events that were deleted"},
+	api.CodeMethodNotAllowed: {http.StatusMethodNotAllowed, "The route does not support this method"},
+	api.CodeConditionFailed:  {http.StatusConflict, "An append condition failed"}, // 412 if the condition came from a header
+	api.CodeIDReused:         {http.StatusConflict, "The event ID was already used by a different append"},
+	api.CodeGuardFailed:      {http.StatusConflict, "A projection guard rejected the append"},
+	api.CodeAlreadySettled:   {http.StatusConflict, "The delivered event is already settled"},
+	api.CodeLeaseLost:        {http.StatusConflict, "The worker no longer holds the lease on the event"},
+	api.CodeSchemaConflict:   {http.StatusConflict, "The schema version already exists with different content, or skips a version"},
+	api.CodeSchemaUnknown:    {http.StatusConflict, "The schema version does not exist, or the client does not support it"},
+	api.CodeClusterConflict:  {http.StatusConflict, "The cluster's current state does not allow this change"},
 	api.CodeLogChanged:       {http.StatusConflict, "The position belongs to another log"},
 	api.CodeBeyondEnd:        {http.StatusConflict, "The position is beyond the end of the log"},
-	api.CodeTooLarge:         {http.StatusRequestEntityTooLarge, "A limit of size or count is exceeded"},
-	api.CodeMediaType:        {http.StatusUnsupportedMediaType, "The content is not of a type the route takes"},
-	api.CodeSchemaViolation:  {http.StatusUnprocessableEntity, "The data of an event is not what the schema of its type asks for"},
-	api.CodeFoldFailed:       {http.StatusUnprocessableEntity, "A projection with guards can't fold an event"},
-	api.CodeBadDefinition:    {http.StatusUnprocessableEntity, "The definition of a projection or schema can't be used"},
-	api.CodeOverloaded:       {http.StatusServiceUnavailable, "The server has too much to do"},
-	api.CodeRateLimited:      {http.StatusTooManyRequests, "The token is over its rate, or is paused"},
-	api.CodeDiskFull:         {http.StatusInsufficientStorage, "Too few disks of the cluster have room"},
+	api.CodeTooLarge:         {http.StatusRequestEntityTooLarge, "A size or count limit was exceeded"},
+	api.CodeMediaType:        {http.StatusUnsupportedMediaType, "The route does not support this media type"},
+	api.CodeSchemaViolation:  {http.StatusUnprocessableEntity, "The event data violates its schema"},
+	api.CodeFoldFailed:       {http.StatusUnprocessableEntity, "A projection with guards failed to apply an event"},
+	api.CodeBadDefinition:    {http.StatusUnprocessableEntity, "The projection or schema definition is invalid"},
+	api.CodeOverloaded:       {http.StatusServiceUnavailable, "The server is overloaded"},
+	api.CodeRateLimited:      {http.StatusTooManyRequests, "The token exceeded its rate limit or is paused"},
+	api.CodeDiskFull:         {http.StatusInsufficientStorage, "Too few nodes have free disk space"},
 	api.CodeNoLeader:         {http.StatusServiceUnavailable, "The cluster has no leader at the moment"},
-	api.CodeTimeout:          {http.StatusServiceUnavailable, "The time for the request was up"},
+	api.CodeTimeout:          {http.StatusServiceUnavailable, "The request timed out"},
 	api.CodeBuilding:         {http.StatusServiceUnavailable, "The projection is being built"},
 	api.CodeNotAttempted:     {http.StatusFailedDependency, "The line was not attempted"},
 	api.CodeOutcomeUnknown:   {http.StatusGatewayTimeout, "The change may or may not have happened"},
-	api.CodeCorrupt:          {http.StatusInternalServerError, "Data on this node is damaged"},
-	api.CodeInternal:         {http.StatusInternalServerError, "The server failed"},
+	api.CodeCorrupt:          {http.StatusInternalServerError, "Data on this node is corrupt"},
+	api.CodeInternal:         {http.StatusInternalServerError, "Internal server error"},
 }
 
 // IsRetryable reports whether the same append may be accepted if it is sent again.
@@ -67,13 +67,13 @@ func (c Code) IsRetryable() bool {
 	return false
 }
 
-// Problem is a response that says what went wrong (RFC 9457). Handlers return it as an error.
+// Problem is an error response (an RFC 9457 problem document). Handlers return it as an error.
 type Problem struct {
 	Code   Code
-	Status int       // 0 = that of the table
-	Detail string    // for people
-	Extra  []byte    // more members, each as `,"name":value`
-	header [2]string // name and value of a header; "" = none
+	Status int       // HTTP status; 0 means the default for Code
+	Detail string    // human-readable explanation
+	Extra  []byte    // additional JSON fields, each encoded as `,"name":value`
+	header [2]string // name and value of an optional response header
 }
 
 func Problemf(code Code, format string, args ...any) *Problem {
@@ -102,7 +102,7 @@ func (p *Problem) Number(name string, value uint64) *Problem {
 	return p
 }
 
-// IDs adds the member "ids". Positions that are not known are left out.
+// IDs adds the JSON field "ids" to the problem. Unknown positions are omitted.
 func (p *Problem) IDs(ids []event.IDAt) *Problem {
 	p.Extra = append(p.Extra, `,"ids":[`...)
 	for i, id := range ids {
@@ -134,11 +134,12 @@ func (p *Problem) AppendJSON(dst []byte) []byte {
 
 // AppendText appends s as a JSON string. Bytes that are not UTF-8 are replaced.
 func AppendText(dst []byte, s string) []byte {
-	quoted, _ := jsontext.AppendQuote(dst, s) // the error only says that something was replaced
+	quoted, _ := jsontext.AppendQuote(dst, s) // the error only reports that invalid UTF-8 was replaced
 	return quoted
 }
 
-// ProblemOf returns the problem for any error.
+// ProblemOf converts err to a problem document. It logs unexpected errors and calls OnCorrupt for the first corruption
+// error.
 func (n *Node) ProblemOf(err error) *Problem {
 	var p *Problem
 	if errors.As(err, &p) {
@@ -154,14 +155,14 @@ func (n *Node) ProblemOf(err error) *Problem {
 		return p
 	}
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
-		return Problemf(api.CodeTimeout, "the node could not answer in time")
+		return Problemf(api.CodeTimeout, "the node could not respond in time")
 	}
 	n.Logger.Error("request failed", "error", err)
-	return Problemf(api.CodeInternal, "the log of the node says what happened")
+	return Problemf(api.CodeInternal, "see the node's log for details")
 }
 
-// InvalidProblem returns the problem for an event, append or query that breaks a rule, or nil
-// if err is not one.
+// InvalidProblem converts a validation error for an event, append or query to a problem. It returns nil for other
+// errors.
 func InvalidProblem(err error) *Problem {
 	var invalid *event.InvalidError
 	var large *event.TooLargeError
@@ -179,7 +180,7 @@ func InvalidProblem(err error) *Problem {
 	return nil
 }
 
-// problem answers with p.
+// problem sends p as the response and counts it in the metrics.
 func (x *Exchange) problem(p *Problem) {
 	if !slices.Contains(Probes, x.Route) {
 		x.Node.Metrics.refusals.WithLabelValues(string(p.Code)).Inc()
@@ -207,10 +208,10 @@ func (x *Exchange) problem(p *Problem) {
 	}
 	h["Content-Length"] = []string{strconv.Itoa(len(body))}
 	x.WriteHeader(status)
-	_, _ = x.Write(body) // an error means that the client has left
+	_, _ = x.Write(body) // an error means that the client has disconnected
 }
 
-// badDefinition returns the problem of a definition or schema, with the place of the error.
+// badDefinition returns the problem for an invalid projection definition or schema, including the error's location.
 func badDefinition(e *schema.Error) *Problem {
 	p := Problemf(api.CodeBadDefinition, "%v", e).Text("message", e.Message)
 	if e.Path != "" {
@@ -222,7 +223,7 @@ func badDefinition(e *schema.Error) *Problem {
 	return p
 }
 
-// Clip shortens a text of the client for a message.
+// Clip truncates client-supplied text for use in a message.
 func Clip(s string) string {
 	if len(s) > 64 {
 		return s[:64] + "…"

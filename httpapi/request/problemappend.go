@@ -8,8 +8,8 @@ import (
 	"cairn/event"
 )
 
-// guardProblem returns the problem of an append with that many events that a projection with guards
-// refused: a guard does not hold, or the projection failed to fold an event.
+// guardProblem returns the problem for an append that a projection rejected, because a guard (invariant) was violated
+// or, if failed is true, because the projection could not apply an event. events is the number of events in the append.
 func guardProblem(g *event.GuardFailure, failed bool, events int) *Problem {
 	if failed {
 		p := Problemf(api.CodeFoldFailed, "projection %q can't fold %s into row %q: %s", g.Projection, eventLabel(g.Event, events), Clip(g.Key), g.Message)
@@ -24,8 +24,8 @@ func guardProblem(g *event.GuardFailure, failed bool, events int) *Problem {
 	return p.Text("guard", g.Rule).Text("message", why).Number("state_position", g.StatePosition)
 }
 
-// violationProblem returns the problem of an append with that many events, one of which violates its
-// schema. The type of the event is in event_type, because the member type is that of the problem.
+// violationProblem returns the problem for an event that violates its schema. events is the number of events in the
+// append. The event's type is reported as "event_type", because "type" holds the problem type.
 func violationProblem(v *event.Violation, events int) *Problem {
 	p := Problemf(api.CodeSchemaViolation, "%s is not what schema %d of %q asks for%s", eventLabel(v.Event, events), v.Schema, v.Type, violations(v.Errors))
 	p.Number("event", uint64(v.Event)).Text("event_type", v.Type).Number("schema", uint64(v.Schema))
@@ -41,7 +41,7 @@ func violationProblem(v *event.Violation, events int) *Problem {
 	return p
 }
 
-// violations joins the errors of some data in a sentence.
+// violations formats the first few schema validation errors as a message suffix.
 func violations(errors []event.ViolationError) string {
 	const named = 3
 	text, before := "", ": "
@@ -50,7 +50,7 @@ func violations(errors []event.ViolationError) string {
 			return text + fmt.Sprintf("; and %d more", len(errors)-named)
 		}
 		text += before
-		if e.Path != "" { // otherwise the error is about all of the data
+		if e.Path != "" { // an empty path means that the error applies to the whole payload
 			text += e.Path + ": "
 		}
 		text += e.Message
@@ -59,7 +59,7 @@ func violations(errors []event.ViolationError) string {
 	return text
 }
 
-// eventLabel names event i of an append.
+// eventLabel returns the name that error messages use for the event at index i of an append.
 func eventLabel(i, of int) string {
 	if i == 0 && of == 1 {
 		return "the event"
@@ -67,8 +67,8 @@ func eventLabel(i, of int) string {
 	return "events[" + strconv.Itoa(i) + "]"
 }
 
-// OutcomeProblem returns the problem of a refused append. events is the number of its events, and
-// refused the status if a condition did not hold.
+// OutcomeProblem returns the problem for a rejected append. events is the number of events in the append, and refused
+// is the HTTP status to use for a failed append condition.
 func OutcomeProblem(o *event.Outcome, events, refused int) *Problem {
 	switch o.Code {
 	case event.GuardFailed, event.FoldFailed:
@@ -78,9 +78,9 @@ func OutcomeProblem(o *event.Outcome, events, refused int) *Problem {
 	case event.NotAttempted:
 		return Problemf(api.CodeNotAttempted, "an earlier line failed")
 	case event.CallerUnknown:
-		return unauthenticated("the token was revoked, or there was none and the cluster asks for one now")
+		return unauthenticated("the token was revoked, or none was sent and the cluster now requires one")
 	case event.SchemaChanged:
-		return Problemf(api.CodeOverloaded, "schemas changed while it was decided; nothing was written")
+		return Problemf(api.CodeOverloaded, "schemas changed while the append was in flight; nothing was written")
 	case event.ConditionFailed:
 		c := o.Conflict
 		p := Problemf(api.CodeConditionFailed, "%s", c.String()).Number("condition", uint64(c.Condition))
@@ -92,7 +92,7 @@ func OutcomeProblem(o *event.Outcome, events, refused int) *Problem {
 			return p
 		}
 		p.Text("stream", c.Stream)
-		if c.Kind != event.StreamExists { // only StreamExists is met by any version
+		if c.Kind != event.StreamExists { // StreamExists has no expected version to report
 			p.Number("expected", c.Expected)
 		}
 		return p.Number("actual", c.Actual)

@@ -22,11 +22,11 @@ import (
 
 var (
 	ErrNoErasure = errors.New("no such erasure")
-	ErrNoEvent   = errors.New("there is nothing to erase: no event has that tag, or is of that stream or row")
+	ErrNoEvent   = errors.New("there is nothing to erase: no event matches that tag, stream or row")
 )
 
-// NodeProblem returns the problem of an error of the node, or nil if it is not known. All known errors are listed
-// here. After any other error the outcome of an append is unknown, and a read fails with a server error.
+// NodeProblem maps every known error from the lower layers to a problem. It returns nil for any other error, in which
+// case an append's outcome is unknown and a read fails with an internal error.
 func NodeProblem(err error) *Problem {
 	var damaged *eventlog.CorruptError
 	var state *index.CorruptError
@@ -34,7 +34,7 @@ func NodeProblem(err error) *Problem {
 	var refused *fsm.RefusedError
 	var full *cluster.DiskFullError
 	var building *rows.BuildingError
-	var definition *schema.Error // of a projection or a schema
+	var definition *schema.Error // an invalid projection definition or schema
 	var number *schema.NumberError
 	var beyond *schema.BeyondError
 	var missing *schema.MissingError
@@ -42,9 +42,9 @@ func NodeProblem(err error) *Problem {
 	is := func(code Code) *Problem { return Problemf(code, "%v", err) }
 	switch {
 	case errors.As(err, new(*cluster.UnknownError)):
-		return nil // whatever caused it: the append may have happened
+		return nil // regardless of the wrapped cause, the append may have committed
 	case errors.Is(err, syscall.EIO):
-		return nil // the scrubber fetches from another node what this disk can't read
+		return nil // not reported as corruption: the scrubber refetches unreadable data from another node
 	case errors.As(err, &damaged) && damaged.File != "":
 		return Problemf(api.CodeCorrupt, "%s", damaged.Reason).Text("file", damaged.File).Number("offset", uint64(max(damaged.Offset, 0)))
 	case errors.As(err, &damaged):
@@ -110,7 +110,7 @@ func NodeProblem(err error) *Problem {
 	return nil
 }
 
-// IsNotFound reports whether an error of the node says that something was not found.
+// IsNotFound reports whether NodeProblem maps err to not-found.
 func IsNotFound(err error) bool {
 	p := NodeProblem(err)
 	return p != nil && p.Code == api.CodeNotFound
@@ -120,13 +120,12 @@ func isAny(err error, targets ...error) bool {
 	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
-// RowError adds the projection and the row to an error that something was not found.
+// RowError adds the projection name and row key to a not-found error.
 func (n *Node) RowError(err error, name, key string) error {
 	return n.NotFound(err, fmt.Sprintf("projection %q, row %q: %v", name, key, err))
 }
 
-// NotFound replaces an error that says something was not found by one with the text what. It returns
-// other errors unchanged.
+// NotFound converts a not-found error to a problem with the message what. It returns other errors unchanged.
 func (n *Node) NotFound(err error, what string) error {
 	if errors.As(err, new(*Problem)) {
 		return err
@@ -140,7 +139,8 @@ func (n *Node) NotFound(err error, what string) error {
 	return err
 }
 
-// StreamError adds to a "not found" error what exists of the stream.
+// StreamError converts a not-found error to a problem that explains which versions of the stream exist. It returns
+// other errors unchanged.
 func (n *Node) StreamError(err error, v *fsm.View, stream string, at rows.Moment) error {
 	if !IsNotFound(err) {
 		return err
@@ -171,13 +171,13 @@ func (n *Node) StreamError(err error, v *fsm.View, stream string, at rows.Moment
 	return Problemf(api.CodeNotFound, "stream %q did not exist yet: its first event is at position %d, of %s", stream, first.Position, event.FormatTime(first.Time))
 }
 
-// deletedProblem is the problem of a program that can't go on reading a stream.
+// deletedProblem returns the problem for a client that tries to resume reading a stream from events that were deleted.
 func deletedProblem(e *fsm.DeletedError) *Problem {
-	now := "it has no event since"
+	now := "it has had no events since"
 	if e.First > 0 {
 		now = fmt.Sprintf("it begins with version %d now", e.First)
 	}
-	p := Problemf(api.CodeDeleted, "events of stream %q were deleted, and %s. What was made of them is out of date: "+
-		"begin anew, and read the stream without a version or position", e.Stream, now)
+	p := Problemf(api.CodeDeleted, "events of stream %q were deleted, and %s. State derived from them is stale: discard it, and read the stream without a "+
+		"version or position", e.Stream, now)
 	return p.Text("stream", e.Stream).Number("first_version", e.First)
 }

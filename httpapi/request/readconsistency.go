@@ -14,18 +14,18 @@ import (
 	"cairn/internal/sleep"
 )
 
-// ReadOptions is what the parameters of every read ask for.
+// ReadOptions holds the query parameters common to all reads.
 type ReadOptions struct {
 	Local   bool
-	Min     Position      // wait until this is applied
-	At      Position      // read as of this position; 0 = of the last applied one
-	After   Position      // only what comes after it
-	Raw     bool          // events as they are stored, not upcast to their newest schema
-	Schemas SchemaNumbers // that the program was written for
-	Preview int           // of longer data only so many bytes are sent; 0 = all
+	Min     Position      // wait until this position is applied
+	At      Position      // read as of this position; 0 means the last applied position
+	After   Position      // return only events after this position
+	Raw     bool          // return events as stored, without upcasting
+	Schemas SchemaNumbers // the schema versions that the client expects
+	Preview int           // truncate event data to this many bytes; 0 disables truncation
 	Timeout time.Duration
 
-	times *times // of the request; nil = they are not noted
+	times *times // the request's phase timings; nil if they are not recorded
 }
 
 func (p *Params) ReadOptions() ReadOptions {
@@ -41,8 +41,8 @@ func (p *Params) ReadOptions() ReadOptions {
 	}
 }
 
-// AwaitRead waits until this node may answer q, and returns the position that the response is as of.
-// named are the positions that the request names.
+// AwaitRead waits until this node meets the consistency requirements of q, and returns the position to read at. named
+// lists the positions in the request, which must be valid in this log.
 func (n *Node) AwaitRead(ctx context.Context, q ReadOptions, named []Position) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, q.Timeout)
 	defer cancel()
@@ -57,7 +57,7 @@ func (n *Node) AwaitRead(ctx context.Context, q ReadOptions, named []Position) (
 				why = "it knows no leader"
 			}
 			if errors.Is(err, cluster.ErrOwnDiskFull) {
-				why = "its disk is full, so it may lack the newest events. Free some space there, ask another node, or read what it has with consistency=local"
+				why = "its disk is full, so it may lack the newest events. Free some space there, use another node, or accept stale data with consistency=local"
 			}
 			return 0, Problemf(api.CodeTimeout, "the node could not answer within %s: %s", q.Timeout, why)
 		}
@@ -72,7 +72,8 @@ func (n *Node) AwaitRead(ctx context.Context, q ReadOptions, named []Position) (
 	return n.Applied(), nil
 }
 
-// AwaitOptions is AwaitRead with the positions in the parameters, and more. It returns a fault in the parameters.
+// AwaitOptions returns p.Err if it is set. Otherwise it calls Node.AwaitRead with q, validating the positions in p and
+// in more.
 func (x *Exchange) AwaitOptions(p *Params, q ReadOptions, more ...Position) (uint64, error) {
 	if p.Err != nil {
 		return 0, p.Err
@@ -80,8 +81,8 @@ func (x *Exchange) AwaitOptions(p *Params, q ReadOptions, more ...Position) (uin
 	return x.Node.AwaitRead(x.Request.Context(), q, append(p.Positions, more...))
 }
 
-// AwaitRead waits until this node may answer, and returns the position that the response is as of. It is also in
-// the response header.
+// AwaitRead waits until this node meets the consistency requirements in p. It returns the position to read at and sets
+// it in the Cairn-Position header.
 func (x *Exchange) AwaitRead(p *Params, more ...Position) (uint64, error) {
 	at, err := x.AwaitOptions(p, p.ReadOptions(), more...)
 	if err == nil {
@@ -90,9 +91,9 @@ func (x *Exchange) AwaitRead(p *Params, more ...Position) (uint64, error) {
 	return at, err
 }
 
-// confirm waits for what q asks for. The state as of a position never changes, so a read as of a
-// position waits only until that position is applied. The cluster must confirm that the position
-// exists, unless it is at most min, for which the read waits anyway.
+// confirm waits until the applied state is recent enough for q. The state at a fixed position is immutable, so a read
+// with q.At waits only for that position to be applied. The leader must confirm that the position exists, unless it is
+// at most q.Min, which the read waits for anyway.
 func (n *Node) confirm(ctx context.Context, q ReadOptions) error {
 	begun := time.Now()
 	err := n.awaitRecent(ctx, q)
@@ -106,7 +107,7 @@ func (n *Node) confirm(ctx context.Context, q ReadOptions) error {
 	return err
 }
 
-// awaitRecent is confirm without the wait for a position.
+// awaitRecent checks that q's positions exist and performs the read barrier if q needs one. It does not wait for q.Min.
 func (n *Node) awaitRecent(ctx context.Context, q ReadOptions) error {
 	if known := max(q.At.N, q.After.N); !q.Local && known > q.Min.N {
 		if err := n.CheckEnd(ctx, known); err != nil {
@@ -122,9 +123,8 @@ func (n *Node) awaitRecent(ctx context.Context, q ReadOptions) error {
 	return n.Cluster.ReadIndex(ctx)
 }
 
-// AwaitStart waits until the node has applied what was committed when it started. Otherwise local
-// reads after a restart could return older data than before. A node without a leader may never get
-// there, and answers with what it has.
+// AwaitStart waits until the node has applied everything that was committed when it started, so that local reads do not
+// go back in time after a restart. A node without a leader may never catch up, so it serves the state it has.
 func (n *Node) AwaitStart(ctx context.Context) error {
 	for !n.Started.Load() {
 		err := n.Cluster.Ready()
@@ -142,8 +142,8 @@ func (n *Node) AwaitStart(ctx context.Context) error {
 	return nil
 }
 
-// AwaitEvent waits until this node has applied the position in the path, and returns it. The caller
-// must have the right to read its event. read is (*fsm.View).Event, or Stored for what stays of deleted events.
+// AwaitEvent performs the read barrier for the event in the URL path, checks that the caller may read the event, and
+// returns its position. read is (*fsm.View).Event, or (*fsm.View).Stored to include deleted events.
 func (n *Node) AwaitEvent(x *Exchange, p *Params, read func(*fsm.View, uint64) (event.Event, error)) (uint64, error) {
 	at, err := x.PathPosition()
 	if err != nil {

@@ -9,39 +9,37 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// Turns limits how many requests that read much of the log do so at the same time. They take turns
-// in the order in which they ask. So all of them advance equally, and thousands of them use no more
-// processors than a few. Appends, and requests that read little, never wait here. While there are
-// appends, there is a pause after each turn if other requests wait, so that appends get the
-// processors.
+// Turns limits the concurrency of large reads. Each reader processes one chunk per turn, and turns are granted in FIFO
+// order, so all readers progress equally and thousands use no more CPU than a few. Appends and small reads bypass it.
+// While appends are arriving and readers are queued, Turns pauses between turns to leave CPU time for the appends.
 type Turns struct {
 	Sem     *semaphore.Weighted
 	applied func() uint64 // the last applied position
 	Waiting atomic.Int64
 
-	mu      sync.Mutex    // guards all below
-	seen    uint64        // applied at the end of the last turn
-	changed time.Time     // when applied was last seen to have grown
-	spent   time.Duration // by turns since the last pause
+	mu      sync.Mutex    // guards the fields below
+	seen    uint64        // applied position at the end of the last read turn
+	changed time.Time     // when the applied position was last seen to advance
+	spent   time.Duration // total duration of read turns since the last pause
 }
 
 const (
-	// sendingTurn is how long a slow client may delay the next turn.
+	// sendingTurn is how long sending to a slow client may delay the next queued reader.
 	sendingTurn = 2 * time.Millisecond
-	// After turns that took pauseAfter together comes a pause, pauseFactor times as long.
+	// Once large reads have run for a total of pauseAfter, they pause for pauseFactor times the time they ran.
 	pauseAfter  = time.Millisecond
 	pauseFactor = 2
-	// appendsLast is how long after an append more of them are expected.
+	// appendsLast is how long after the latest append large reads keep yielding CPU time.
 	appendsLast = 100 * time.Millisecond
 )
 
-// newTurns returns turns of which this many may run at the same time.
+// newTurns returns a Turns that allows atOnce concurrent reads.
 func newTurns(atOnce int, applied func() uint64) *Turns {
 	return &Turns{Sem: semaphore.NewWeighted(int64(atOnce)), applied: applied}
 }
 
-// Run waits for its turn, then calls read, and then send. If send takes long, the next turn begins
-// before it returns.
+// Run acquires a read slot and calls read and then send. If send blocks for longer than sendingTurn, the slot is
+// released early.
 func (t *Turns) Run(ctx context.Context, read, send func() error) error {
 	t.Waiting.Add(1)
 	err := t.Sem.Acquire(ctx, 1)
@@ -50,7 +48,7 @@ func (t *Turns) Run(ctx context.Context, read, send func() error) error {
 		return Gone(err)
 	}
 	begun, over := time.Now(), func() { t.Sem.Release(1) }
-	defer func() { over() }() // also if read or send panics: the request ends then, and others go on
+	defer func() { over() }() // release the slot even if read or send panics, so that other readers continue
 	if err := read(); err != nil {
 		return err
 	}
@@ -63,7 +61,7 @@ func (t *Turns) Run(ctx context.Context, read, send func() error) error {
 	return send()
 }
 
-// end ends a turn that took that long.
+// end releases a read slot that was held for took, after a pause if appends need the CPU.
 func (t *Turns) end(took time.Duration) {
 	if pause := t.pause(time.Now(), took); pause > 0 {
 		time.AfterFunc(pause, func() { t.Sem.Release(1) })
@@ -72,7 +70,7 @@ func (t *Turns) end(took time.Duration) {
 	t.Sem.Release(1)
 }
 
-// pause returns how long to leave the processors to appends after a turn.
+// pause returns how long to delay the next large read in order to leave CPU time for appends.
 func (t *Turns) pause(now time.Time, took time.Duration) (pause time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -2,49 +2,51 @@ package request
 
 import "strings"
 
-// Route is what a method does with a path. The second group describes it in the document at /v1/openapi.json. What follows from
-// the rest is added there: problems, the header Cairn-Log, and in answers those with the position, the log, the node and the
-// leader. Forms are Go types of package api, of package form or of the file forms.go beside the route, or texts and numbers
-// with rules.
+// Route defines the handler for one method and path. The second group of fields documents the route in
+// /v1/openapi.json. The generator adds the error response, the Cairn-Log request header, and the position, log, node
+// and leader response headers.
+//
+// A form is a schema written as a Go type: a type from package api, package form or the forms.go next to the route, or
+// a basic type followed by the rules that package openapi defines.
 type Route struct {
 	Method, Path string
 	Handle       func(*Exchange) error
-	May          func(*Exchange) error // returns an error if the caller lacks the right; nil = none is needed
+	May          func(*Exchange) error // permission check; nil if the route requires no permission
 	Traits       traits
 
 	ID, Summary, More string
-	Params            []Param // a request with another one is refused
-	Body              string  // its form: "Group", or "Event text/event-stream=EventStream" for several media types
+	Params            []Param // requests with undeclared query parameters are rejected
+	Body              string  // request body schema: "Group", or "Event text/event-stream=EventStream" for several media types
 	BodyText          string
 	Answers           []Given
-	NoLog             bool // the header Cairn-Log is not described
+	NoLog             bool // omit the Cairn-Log request header from the route's documentation
 }
 
-// traits are what is special about a route.
+// traits is a set of flags that control how a route is served.
 type traits uint8
 
 const (
-	Writes      traits = 1 << iota // the response names the leader
-	TakesParams                    // it reads query parameters; other methods refuse a request with some
-	NoToken                        // nobody needs a token
-	AlwaysToken                    // a token is needed although the cluster requires none: anybody could create one for themselves
-	ForNodes                       // other nodes may ask for it, too
-	AlsoName                       // the end of the path may also be a name, which other methods take
-	EndsWork                       // it ends work that was handed out, so that no limit refuses it: the work would be done twice
+	Writes      traits = 1 << iota // the route modifies state, and its response has a Cairn-Leader header
+	TakesParams                    // the handler validates the query string; otherwise the router rejects undeclared parameters
+	NoToken                        // the route never requires a token
+	AlwaysToken                    // requires a token even while authentication is off, or anyone could create tokens
+	ForNodes                       // the route is also served to other nodes on the peer port
+	AlsoName                       // the last path segment is also a valid resource name, so other methods fall through to later routes
+	EndsWork                       // acknowledges leased events; exempt from rate limiting, since a rejection would cause redelivery
 )
 
-// Given is an answer that a method gives, besides problems.
+// Given documents one non-error response of a route for OpenAPI.
 type Given struct {
 	Status  int
-	Form    string // as in Route.Body; "" = there is no body
+	Form    string // response body schema, in the syntax of Route.Body; empty if there is no body
 	Text    string
-	Headers string // besides the usual ones; after a "-" only these
+	Headers string // additional response headers; a leading "-" omits the standard ones
 }
 
-// Param is a parameter of routes.
+// Param documents a path, query or header parameter.
 type Param struct {
 	Name string
-	Form string // its type in Go, with rules: "uint min=1 max=1000 default=100". A "/" before it: it is in the path
+	Form string // Go type and constraints, such as "uint min=1 max=1000 default=100"; a leading "/" marks a path parameter
 	Text string
 }
 
@@ -54,12 +56,12 @@ func (p *Param) InPath() bool { return strings.HasPrefix(p.Form, "/") }
 // InHeader reports whether the parameter is a header.
 func (p *Param) InHeader() bool { return strings.Contains(p.Name, "-") || p.Name == "Range" }
 
-// Reads returns the parameters of a method that reads. Those of every read come last.
+// Reads returns own followed by the consistency parameters that every read route accepts.
 func Reads(own ...Param) []Param {
 	return append(own, ParamConsistency, ParamMinPosition, ParamTimeout)
 }
 
-// queryNames returns the names of the parameters that the URL may have.
+// queryNames returns the names of the route's query parameters.
 func (r *Route) queryNames() (names []string) {
 	for i := range r.Params {
 		if p := &r.Params[i]; !p.InPath() && !p.InHeader() {

@@ -13,7 +13,7 @@ import (
 
 const PathStreamEvents = "/v1/streams/{stream}/events"
 
-// WithName is the handler of a route with the name of a projection or group.
+// WithName returns a handler that passes the validated projection or group name from the URL path to handle.
 func WithName(handle func(x *Exchange, name string) error) func(*Exchange) error {
 	return func(x *Exchange) error {
 		name, err := x.PathName()
@@ -24,7 +24,7 @@ func WithName(handle func(x *Exchange, name string) error) func(*Exchange) error
 	}
 }
 
-// WithStream is the handler of a route with the name of a stream.
+// WithStream returns a handler that passes the validated stream name from the URL path to handle.
 func WithStream(handle func(x *Exchange, stream string) error) func(*Exchange) error {
 	return func(x *Exchange) error {
 		name, err := x.PathStream()
@@ -39,11 +39,11 @@ func WithStream(handle func(x *Exchange, stream string) error) func(*Exchange) e
 // consider a busy node dead.
 var Probes = []string{"/healthz", "/readyz", "/metrics"}
 
-// Router finds the route of a request.
+// Router dispatches requests to their routes.
 type Router struct {
 	*mux.Router
-	plain  map[string]http.Handler // by the paths without variables, which need no search
-	events http.Handler            // of PathStreamEvents, which is asked for most
+	plain  map[string]http.Handler // fast path for routes without path variables, keyed by path
+	events http.Handler            // fast path for PathStreamEvents, the most frequently used route
 }
 
 func (r *Router) ServeHTTP(w http.ResponseWriter, request *http.Request) {
@@ -62,8 +62,8 @@ func (r *Router) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	r.Router.ServeHTTP(w, request)
 }
 
-// NewRouter returns a router that never redirects. It matches the path as it was sent, so that a
-// name may contain a percent-encoded slash. Paths with names are tried in the order of the routes.
+// NewRouter returns a router that never redirects. It matches the encoded path, so a name may contain a percent-encoded
+// slash. Paths with variables are tried in the order of routes.
 func NewRouter(routes []Route) *Router {
 	router := &Router{Router: mux.NewRouter().UseEncodedPath().SkipClean(true), plain: map[string]http.Handler{}}
 	methods := map[string][]Route{}
@@ -75,7 +75,7 @@ func NewRouter(routes []Route) *Router {
 		if methods[path] == nil {
 			continue
 		}
-		handler, pattern := handlerOf(methods[path]), strings.Replace(path, "{tile}", "{tile:.+}", 1) // a tile has slashes
+		handler, pattern := handlerOf(methods[path]), strings.Replace(path, "{tile}", "{tile:.+}", 1) // the index of a Merkle tree tile contains slashes
 		delete(methods, path)
 		switch {
 		case routes[i].Traits&AlsoName != 0:
@@ -90,12 +90,12 @@ func NewRouter(routes []Route) *Router {
 	}
 	router.NotFoundHandler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		x := w.(*Exchange)
-		x.Fail(Problemf(api.CodeNotFound, "there is no route %s; GET /v1/openapi.json describes all", x.Request.URL.EscapedPath()))
+		x.Fail(Problemf(api.CodeNotFound, "there is no route %s; GET /v1/openapi.json describes all routes", x.Request.URL.EscapedPath()))
 	})
 	return router
 }
 
-// handlerOf answers the requests of one path.
+// handlerOf returns a handler that dispatches by method among routes, which all have the same path.
 func handlerOf(routes []Route) http.Handler {
 	var names []string
 	for i := range routes {
@@ -123,14 +123,14 @@ func handlerOf(routes []Route) http.Handler {
 				return
 			}
 		}
-		p := Problemf(api.CodeMethodNotAllowed, "%s takes %s", x.Route, allow)
+		p := Problemf(api.CodeMethodNotAllowed, "%s supports only %s", x.Route, allow)
 		p.header = [2]string{"Allow", allow}
 		x.Fail(p)
 	})
 }
 
-// run calls the handler if the caller has the right to do this. A panic ends only this request. It
-// is answered with a problem, unless a response has already begun.
+// run authorizes and rate-limits the request, and then calls the handler. A panic fails only this request: run responds
+// with a problem, or aborts the response if it has already started.
 func (x *Exchange) run(m *Route) {
 	x.write = m.Traits&Writes != 0
 	defer func() {
@@ -146,7 +146,7 @@ func (x *Exchange) run(m *Route) {
 		}
 	}()
 	err := x.authorize(m)
-	if limited := x.admit(m); limited != nil { // also without the right, because a program may repeat that as fast as anything
+	if limited := x.admit(m); limited != nil { // rate-limit forbidden requests too, because a client may retry them in a tight loop
 		err = limited
 	}
 	if err == nil {
@@ -161,7 +161,7 @@ func (x *Exchange) run(m *Route) {
 	if err != nil {
 		x.Fail(err)
 	}
-	if x.paced { // so that the rest of the response can be sent
+	if x.paced { // renew the write deadline so that net/http can finish the response
 		_ = x.Controller.SetWriteDeadline(time.Now().Add(x.Node.StallTimeout))
 	}
 }

@@ -8,12 +8,12 @@ import (
 	"cairn/fsm/access"
 )
 
-// Missing returns the problem of a caller who lacks a right.
+// Missing returns a forbidden problem that names the permission (right) which the caller lacks.
 func (x *Exchange) Missing(right string) *Problem {
 	return Problemf(api.CodeForbidden, "token %q lacks a right: %s", x.Caller.Name, right).Text("right", right)
 }
 
-// Needs returns the problem of a caller who lacks a right, or nil if the caller has it.
+// Needs returns nil if has is true, and otherwise a forbidden problem that names the missing permission.
 func (x *Exchange) Needs(right string, has bool) error {
 	if has {
 		return nil
@@ -23,8 +23,8 @@ func (x *Exchange) Needs(right string, has bool) error {
 
 func MayAdminister(x *Exchange) error { return x.Needs("admin", x.Caller.Rights.Admin) }
 
-// InStream checks for a right to the stream in the path. The response does not reveal whether the
-// stream exists.
+// InStream checks that at least one of the predicates in may permits access to the stream in the URL path. The error
+// does not reveal whether the stream exists.
 func (x *Exchange) InStream(verb string, may ...func(*access.Caller, string) bool) error {
 	name, err := x.PathStream()
 	if err != nil {
@@ -44,8 +44,8 @@ func MayAppendSomewhere(x *Exchange) error {
 	return x.Needs("append", x.Caller.Rights.Admin || len(x.Caller.Rights.Append) > 0)
 }
 
-// MayAppendEvent returns an error if the caller may not append an event of this type to its stream. If a schema gave
-// the type another name, the right to either name counts.
+// MayAppendEvent returns an error unless the caller may append e's type to e's stream. If a schema renamed the type,
+// permission for any of its names is sufficient.
 func (x *Exchange) MayAppendEvent(e *event.Event) error {
 	if x.Caller.MayAppendType(e.Stream, e.Type) {
 		return nil

@@ -12,27 +12,27 @@ import (
 )
 
 const (
-	recently    = 24 * time.Hour // for how long a reader counts
-	maxReaders  = 10_000         // that are remembered; then all are forgotten
-	maxNoted    = 16             // types of a filter that are noted; a filter with more counts as one for all types
+	recently    = 24 * time.Hour // how long a client is reported as a reader after its last read
+	maxReaders  = 10_000         // the table of readers is cleared when it exceeds this size
+	maxNoted    = 16             // a filter with more event types than this is recorded as reading all types
 	shownReader = 20
 )
 
-// Readers remembers who read events of which types from this node, so that the trial of a schema can name
-// them. Goroutines share it.
+// Readers records which callers have read which event types from this node, so that a dry run of a schema change can
+// list the affected clients. It is safe for concurrent use.
 type Readers struct {
 	mu   sync.Mutex
-	last map[reader]time.Time // under mu
+	last map[reader]time.Time // time of each reader's latest read; guarded by mu
 }
 
 type reader struct {
 	by     string // name of the caller
-	typ    string // "" = events of all types
-	schema uint32 // that the program was written for; 0 = it named none
+	typ    string // event type; empty means all types
+	schema uint32 // schema version that the client requested; 0 if it specified none
 }
 
-// Add notes a read with a query. Programs that read events as they are stored, such as backups and
-// cairn schema check, don't count: a schema does not change the events that they have read.
+// Add records that a caller read with query q. Raw reads, such as backups and cairn schema check, are ignored because
+// schema changes do not affect them.
 func (r *Readers) Add(by *access.Caller, q event.Query, asked ReadOptions) {
 	if asked.Raw {
 		return
@@ -60,12 +60,12 @@ func (r *Readers) Add(by *access.Caller, q event.Query, asked ReadOptions) {
 	}
 	for typ, number := range named {
 		if all {
-			r.last[reader{by.Name, typ, number}] = now // of has to leave out the one for all types
+			r.last[reader{by.Name, typ, number}] = now // the identical timestamp lets Readers.Of skip this read's all-types entry
 		}
 	}
 }
 
-// Of returns who read events of a type lately, the last ones first.
+// Of returns the callers that recently read events of type typ, most recent first.
 func (r *Readers) Of(typ string) []api.SchemaReader {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -79,7 +79,7 @@ func (r *Readers) Of(typ string) []api.SchemaReader {
 	for key, last := range r.last {
 		same := func(number uint32) bool { return r.last[reader{key.by, typ, number}].Equal(last) }
 		if key.typ == "" && slices.ContainsFunc(numbers, same) {
-			continue // the same read, by a program that names a schema of the type
+			continue // the same read also has a more specific entry with a schema version
 		}
 		if (key.typ == typ || key.typ == "") && time.Since(last) < recently {
 			list = append(list, api.SchemaReader{By: key.by, Schema: key.schema, AllTypes: key.typ == "", Last: last.UTC()})

@@ -14,21 +14,21 @@ import (
 	"cairn/fsm/projection/schema"
 )
 
-// Upcasts brings events to the form in which a program reads them: a *schema.Registry to the newest
-// schemas of their types, a *schema.Reader to those that the program knows. It never changes, and any
-// number of goroutines use it.
+// Upcasts converts stored events to the schema versions that a client reads. A *schema.Registry converts to the latest
+// versions, and a *schema.Reader to the versions that the client supports. Implementations are immutable and safe for
+// concurrent use.
 type Upcasts interface {
-	// NeedsUpcast reports whether events of a type that were stored with that schema are read in
-	// another form. It is asked for every event that is read.
+	// NeedsUpcast reports whether events stored with the given type and schema version need conversion. It is called
+	// for every event read.
 	NeedsUpcast(typ string, schema uint32) bool
-	// Upcast converts e, a copy of what is stored: it sets Type, Schema and Data. to is 0. After an
-	// error, whose text is for people, e is as it was. After a *schema.BeyondError the program must not
-	// get the event.
+	// Upcast converts e, a copy of the stored event, by setting Type, Schema and Data. This package always passes 0 for
+	// to. On error, e is unchanged and the message is human-readable. After a *schema.BeyondError the event must not be
+	// sent to the client.
 	Upcast(e *event.Event, to uint32) error
 }
 
-// NewestUpcasts returns the upcasts for programs that name no schema, or nil while all events are read as
-// they are stored.
+// NewestUpcasts returns the conversions for clients that specify no schema versions, or nil if no event needs
+// conversion.
 func (n *Node) NewestUpcasts() Upcasts {
 	registry := n.Machine.Catalog().Types()
 	switch unaware := registry.Unaware(); {
@@ -40,10 +40,10 @@ func (n *Node) NewestUpcasts() Upcasts {
 	return nil
 }
 
-// SchemaNumbers are the schemas that a program was written for, by type. It says so with the parameter schema.
+// SchemaNumbers maps event types to the schema versions that a client declared in the "schema" query parameter.
 type SchemaNumbers map[string]uint32
 
-// Schemas reads the parameter schema.
+// Schemas parses the repeatable "schema" query parameter, whose values have the form Type:version.
 func (p *Params) Schemas() SchemaNumbers {
 	if !p.Has("schema") {
 		return nil
@@ -54,7 +54,7 @@ func (p *Params) Schemas() SchemaNumbers {
 		number, err := strconv.ParseUint(text[at+1:], 10, 32)
 		switch typ := text[:max(at, 0)]; {
 		case typ == "" || err != nil || number == 0:
-			p.Fault("schema", "must be a type and the number of its schema, such as OrderPlaced:1")
+			p.Fault("schema", "must be a type and its schema version, such as OrderPlaced:1")
 		case all[typ] != 0 && all[typ] != uint32(number):
 			p.Fault("schema", fmt.Sprintf("names two schemas of type %q", typ))
 		default:
@@ -62,12 +62,12 @@ func (p *Params) Schemas() SchemaNumbers {
 		}
 	}
 	if p.Text("raw") == "true" {
-		p.Fault("schema", "has no meaning for events as they are stored")
+		p.Fault("schema", "cannot be combined with raw=true")
 	}
 	return all
 }
 
-// String returns the same text for the same schemas.
+// String returns a canonical encoding: equal maps yield equal strings.
 func (n SchemaNumbers) String() string {
 	var b strings.Builder
 	for _, typ := range slices.Sorted(maps.Keys(n)) {
@@ -76,7 +76,7 @@ func (n SchemaNumbers) String() string {
 	return b.String()
 }
 
-// Stamp gives the events of an append that name no schema the one that their program was written for.
+// Stamp sets the client's declared schema version on each event that specifies none.
 func (n SchemaNumbers) Stamp(events []event.Event) {
 	for i := range events {
 		if e := &events[i]; e.Schema == 0 {
@@ -85,40 +85,40 @@ func (n SchemaNumbers) Stamp(events []event.Event) {
 	}
 }
 
-// SchemaReader returns the upcasts for a program that names schemas. Before it says that one does not exist,
-// this node applies everything that is committed.
+// SchemaReader returns the conversions for a client that specifies schema versions. It performs a read barrier before
+// reporting that a version does not exist.
 func (n *Node) SchemaReader(ctx context.Context, numbers SchemaNumbers) (reader *schema.Reader, err error) {
 	err = n.Confirmed(ctx, func() (err error) {
 		catalog := n.Machine.Catalog()
 		reader, err = catalog.Types().Reader(numbers)
 		var missing *schema.MissingError
 		if pending, _, _ := catalog.Pending(); errors.As(err, &missing) && pending != nil && pending.Type == missing.Type && pending.Number == missing.Schema {
-			return Problemf(api.CodeOverloaded, "schema %d of type %q is not in force yet: projections are being built for it", missing.Schema, missing.Type)
+			return Problemf(api.CodeOverloaded, "schema %d of type %q is not active yet: projections are being built for it", missing.Schema, missing.Type)
 		}
 		return err
 	})
 	return reader, err
 }
 
-// SentEvent is an event as it is sent.
+// SentEvent is an event after schema conversion and truncation, ready to be sent to a client.
 type SentEvent struct {
 	*event.Event
-	Upcast bool // its data differs from what is stored
-	short  bool // of its data or meta only a part is sent
+	Upcast bool // the event was converted to another schema version or type name
+	short  bool // the data or metadata was truncated for a preview
 }
 
-// Converter converts events to the form that the request asks for. Its zero value leaves them as they
-// are stored. Only one goroutine may use it.
+// Converter applies the schema conversion and truncation that a request asks for. The zero value leaves events
+// unchanged. It is not safe for concurrent use.
 type Converter struct {
 	Upcasts Upcasts          // nil = events are sent as they are stored
-	Types   *schema.Registry // nil = only stored types are chosen
-	Stops   bool             // an event may have a later schema than the program knows
-	Source  any              // equal while the same request gets the same forms
-	preview int              // of longer data only so many bytes are sent; 0 = all
+	Types   *schema.Registry // resolves renamed event types in queries; if nil, only stored type names match
+	Stops   bool             // conversion can stop the read at an event that is too new for the client
+	Source  any              // identifies the schemas in use; equal values convert the same request identically
+	preview int              // truncate event data to this many bytes; 0 disables truncation
 	copy    event.Event
 }
 
-// Converter returns the converter for a request. It uses the schemas of this moment.
+// Converter returns a Converter for q, based on the currently registered schemas.
 func (n *Node) Converter(ctx context.Context, q ReadOptions) (Converter, error) {
 	if q.Raw {
 		return Converter{preview: q.Preview}, nil
@@ -136,7 +136,7 @@ func (n *Node) Converter(ctx context.Context, q ReadOptions) (Converter, error) 
 	return f, nil
 }
 
-// Widen returns a query that also chooses the events that the program reads under other names.
+// Widen extends q to match events that are stored under other names of a renamed event type.
 func (f *Converter) Widen(q event.Query) event.Query {
 	if f.Types == nil {
 		return q
@@ -144,8 +144,8 @@ func (f *Converter) Widen(q event.Query) event.Query {
 	return f.Types.Widen(q)
 }
 
-// Convert returns e as it is sent. The result is valid until the next call, and as long as e. The error says
-// that the program must not get e, nor anything after it.
+// Convert prepares e for sending. The result aliases e and is valid until the next call. After an error, neither e nor
+// any later event may be sent to the client.
 func (f *Converter) Convert(e *event.Event) (SentEvent, error) {
 	a, err := f.upcast(e)
 	if f.preview == 0 || err != nil || max(len(a.Data), len(a.Meta)) <= f.preview {
@@ -156,7 +156,7 @@ func (f *Converter) Convert(e *event.Event) (SentEvent, error) {
 	return SentEvent{Event: &f.copy, Upcast: a.Upcast, short: true}, nil
 }
 
-// upcast returns e by the schema that the request asks for.
+// upcast converts e to the requested schema version.
 func (f *Converter) upcast(e *event.Event) (SentEvent, error) {
 	if f.Upcasts == nil || e.Erased && !f.Stops || !f.Upcasts.NeedsUpcast(e.Type, e.Schema) {
 		return SentEvent{Event: e}, nil

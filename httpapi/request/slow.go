@@ -12,18 +12,18 @@ import (
 	"cairn/feature/usage"
 )
 
-// DefaultSlowAfter is Options.SlowAfter, if it is 0.
+// DefaultSlowAfter is the default threshold for the slow request log (Options.SlowAfter).
 const DefaultSlowAfter = 500 * time.Millisecond
 
-// phase is something that a request spends time on.
+// phase is a stage of a request that is timed separately for the slow request log.
 type phase int
 
 const (
-	asked      phase = iota // waiting that the caller has asked for, or that its limit imposes; it makes no request slow
-	receiving               // the body
-	confirming              // until the leader has confirmed a read, and this node has applied what was committed then
-	deciding                // until the cluster has decided a change
-	sending                 // until the client has taken the response
+	asked      phase = iota // waits requested by the client or imposed by its rate limit; not counted as slowness
+	receiving               // reading the request body
+	confirming              // waiting for the linearizable read barrier
+	deciding                // waiting for a write to be committed and applied
+	sending                 // writing the response to the client
 	phases
 )
 
@@ -43,29 +43,29 @@ func (t *times) of(p phase) time.Duration { return time.Duration(t[p].Load()) }
 
 type timesKey struct{}
 
-// timesOf returns the times of the request from whose method Within a context comes, or nil.
+// timesOf returns the request timings that Exchange.Within stored in ctx, or nil.
 func timesOf(ctx context.Context) *times {
 	t, _ := ctx.Value(timesKey{}).(*times)
 	return t
 }
 
-// slowLog limits the lines about slow requests: a slow node has thousands of them.
+// slowLog rate-limits the slow request log, because an overloaded node has thousands of slow requests.
 type slowLog struct {
 	lines   *rate.Limiter
-	leftOut atomic.Int64 // since the last line
+	leftOut atomic.Int64 // slow requests suppressed since the last log line
 }
 
-// After slowBurst lines, one is written every slowEvery.
+// The slow request log allows a burst of slowBurst lines, and then one line per slowEvery.
 const (
 	slowBurst = 10
 	slowEvery = 10 * time.Second
 )
 
-// TakesLong says that the caller has asked for something that takes long, so that the request is not logged as slow.
+// TakesLong exempts the request from the slow request log because it is expected to take a long time.
 func (x *Exchange) TakesLong() { x.takesLong = true }
 
-// NoteDecided notes that the cluster has decided appends of the request, which were proposed at a time. Any goroutine of the request
-// may call it. Lines are logged if they were slow, because their request has no end.
+// NoteDecided records the latency of a batch of appends that was proposed at the given time. For a streaming request,
+// which may never finish, it logs a slow batch immediately. Any goroutine of the request may call it.
 func (x *Exchange) NoteDecided(proposed time.Time, appends int) {
 	took := x.times.note(deciding, proposed)
 	x.Node.Metrics.appendWait.Observe(took.Seconds())
@@ -88,8 +88,8 @@ func (x *Exchange) noteIfSlow(took time.Duration) {
 		"working", shown(working), "sending", shown(t.of(sending)))
 }
 
-// logSlow counts a slow request, and logs it unless there are too many. The line has the route and not the path, whose names may be
-// personal data that an erasure could not reach here.
+// logSlow counts a slow request and logs it, subject to a rate limit. It logs the route template instead of the path,
+// because the path may contain personal data that erasure cannot remove from log files.
 func (x *Exchange) logSlow(took time.Duration, details ...any) {
 	n := x.Node
 	n.Metrics.slow.Inc()
@@ -106,16 +106,16 @@ func (x *Exchange) logSlow(took time.Duration, details ...any) {
 
 func shown(d time.Duration) string { return d.Round(time.Millisecond).String() }
 
-// tokenName returns what the log calls the caller.
+// tokenName returns the caller's name for log messages.
 func (x *Exchange) tokenName() string {
-	if x.Caller == nil { // the request has not found a route
+	if x.Caller == nil { // the request matched no route
 		return usage.NoToken
 	}
 	return cmp.Or(x.Caller.Name, usage.NoToken)
 }
 
-// LogAct logs what an administrator asks for, with the name of the token. It is for acts that may write no event, which would have
-// the name. Call it before the act, which may end this node.
+// LogAct writes an audit log line with the administrator's token name. Use it for operations that may not record their
+// caller in an event. Call it before the operation, which may stop this node.
 func (x *Exchange) LogAct(act string, details ...any) {
 	if x.fromNode {
 		return
@@ -123,6 +123,6 @@ func (x *Exchange) LogAct(act string, details ...any) {
 	line := slog.NewRecord(time.Now(), slog.LevelInfo, "request of an administrator", 0)
 	line.Add("act", act, "token", x.tokenName(), "client", x.Request.RemoteAddr)
 	line.Add(details...)
-	// The handler writes it whatever the level of the log is. A log that fails is no reason to refuse the act.
+	// Calling the handler directly bypasses the log level. A logging failure must not block the operation.
 	_ = x.Node.Logger.Handler().Handle(x.Request.Context(), line)
 }

@@ -11,15 +11,16 @@ import (
 	"cairn/feature/usage"
 )
 
-// meter is what an exchange knows of the usage of its token. Any goroutine of the request may use the methods in this file, except
-// admit and BecomeSubscription.
+// meter tracks a request's usage for per-token accounting and rate limiting. Any goroutine of the request may call the
+// methods in this file, except admit and BecomeSubscription.
 type meter struct {
-	account *usage.Account             // nil = the request is counted for nobody, and has no limit
-	bytes   atomic.Int64               // received and sent
-	bill    atomic.Pointer[usage.Bill] // the last one for them
+	account *usage.Account             // nil if the request is neither counted nor rate-limited
+	bytes   atomic.Int64               // total bytes received and sent
+	bill    atomic.Pointer[usage.Bill] // the latest rate limit charge, which Delay waits for
 }
 
-// admit counts a request for its caller. It returns a problem if the caller is paused or over its rate.
+// admit counts the request against the caller's rate limit. It returns a problem if the token is paused or over its
+// limit.
 func (x *Exchange) admit(m *Route) error {
 	if x.fromNode || m.Traits&NoToken != 0 {
 		return nil
@@ -37,12 +38,13 @@ func (x *Exchange) admit(m *Route) error {
 	if length := x.Request.ContentLength; length > 0 && length <= MaxBody {
 		x.discardBody()
 	} else if length != 0 && x.Request.ProtoMajor < 2 {
-		x.Header()["Connection"] = []string{"close"} // or net/http would wait for the end of the body
+		x.Header()["Connection"] = []string{"close"} // otherwise net/http would wait for the rest of the body
 	}
 	return x.refuse(v)
 }
 
-// AdmitEvents charges the caller for the events of an append besides the first. It may wait, or return a problem.
+// AdmitEvents charges the caller's rate limit for every event of an append after the first. It may block, or return a
+// rate-limited problem.
 func (x *Exchange) AdmitEvents(events int) error {
 	if x.account == nil || events < 2 {
 		return nil
@@ -55,16 +57,17 @@ func (x *Exchange) AdmitEvents(events int) error {
 	return nil
 }
 
-// AdmitLine counts a line with an append as a request, and charges the caller for its events.
+// AdmitLine counts one NDJSON append line as a request and charges its events to the caller's rate limit.
 func (x *Exchange) AdmitLine(events int, t usage.Terms) usage.Verdict {
 	x.count(usage.Requests, 1)
 	return x.account.Take(max(events, 1), t)
 }
 
-// HoldLine holds the refusal of a line back, if the caller has got many.
+// HoldLine delays the rate-limit rejection of an NDJSON line if the caller has had many rejections.
 func (x *Exchange) HoldLine(ctx context.Context) { x.Rest(ctx, x.account.Hold()) }
 
-// refuse returns the problem of a request that its limit refuses. That takes a while if the caller has got many.
+// refuse returns a rate-limited problem. It first waits if the caller has had many rejections, to slow down retry
+// loops.
 func (x *Exchange) refuse(v usage.Verdict) error {
 	hold, done := x.account.HoldRequest()
 	defer done()
@@ -73,9 +76,9 @@ func (x *Exchange) refuse(v usage.Verdict) error {
 	return x.LimitProblem(v)
 }
 
-// LimitProblem returns the problem of a caller whom its limit refuses.
+// LimitProblem returns the 429 problem, with Retry-After, for a caller that is paused or over its rate limit.
 func (x *Exchange) LimitProblem(v usage.Verdict) *Problem {
-	p := Problemf(api.CodeRateLimited, "token %q is over its rate of %d a second", x.Caller.Name, v.Limit.Rate)
+	p := Problemf(api.CodeRateLimited, "token %q is over its rate limit of %d per second", x.Caller.Name, v.Limit.Rate)
 	switch {
 	case v.Limit.Paused && x.Caller.User != 0:
 		p = Problemf(api.CodeRateLimited, "user %q, or one of its roles, is paused until an administrator resumes it", x.Caller.Name)
@@ -87,7 +90,7 @@ func (x *Exchange) LimitProblem(v usage.Verdict) *Problem {
 	return p.Number("retry_after", seconds)
 }
 
-// Rest waits because of the caller's limit. It returns early if ctx is done or the request is to end.
+// Rest sleeps for d to enforce the caller's rate limit. It returns early if ctx is done or the node is shutting down.
 func (x *Exchange) Rest(ctx context.Context, d time.Duration) {
 	if d <= 0 {
 		return
@@ -102,7 +105,7 @@ func (x *Exchange) Rest(ctx context.Context, d time.Duration) {
 	}
 }
 
-// Charge charges the caller for a number of requests, which are not refused.
+// Charge deducts cost requests from the caller's rate limit without rejecting anything.
 func (x *Exchange) Charge(cost int) {
 	if x.account == nil || cost <= 0 {
 		return
@@ -112,7 +115,8 @@ func (x *Exchange) Charge(cost int) {
 	}
 }
 
-// Delay returns how long a response without an end has to wait before it calls Delay again; 0 = it may send more.
+// Delay returns how long a streaming response must wait for the rate limit before calling Delay again. Zero means that
+// it may send now.
 func (x *Exchange) Delay() time.Duration {
 	if x.account == nil {
 		return 0
@@ -120,7 +124,7 @@ func (x *Exchange) Delay() time.Duration {
 	return x.account.Delay(x.bill.Load())
 }
 
-// EndIfPaused has a request that waits for something end soon, if its caller is paused.
+// EndIfPaused asks a blocked request to finish if its token has been paused.
 func (x *Exchange) EndIfPaused() {
 	if x.endWaiting != nil && x.account.Limit().Paused {
 		x.endWaiting()
@@ -133,7 +137,7 @@ func (x *Exchange) count(kind usage.Kind, n int) {
 	}
 }
 
-// countBytes counts bytes of the request or its response, and charges the caller for them.
+// countBytes records n request or response bytes and charges them to the caller's rate limit.
 func (x *Exchange) countBytes(kind usage.Kind, n int) {
 	x.count(kind, n)
 	after := x.bytes.Add(int64(n))
@@ -155,7 +159,7 @@ func (x *Exchange) CountRead(events int) {
 	x.count(usage.Read, events)
 }
 
-// CountProblem counts a request or a line that got a problem.
+// CountProblem records a failed request or NDJSON line in the token's usage.
 func (x *Exchange) CountProblem(p *Problem) {
 	if p.Code == api.CodeRateLimited {
 		x.count(usage.Limited, 1)
@@ -164,7 +168,7 @@ func (x *Exchange) CountProblem(p *Problem) {
 	x.count(usage.Refused, 1)
 }
 
-// BecomeSubscription is BecomeConnection for a subscription.
+// BecomeSubscription marks the request as long-running and counts it among the token's open subscriptions.
 func (x *Exchange) BecomeSubscription() error {
 	err := x.BecomeConnection()
 	if err == nil && x.account != nil {
