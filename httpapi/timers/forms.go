@@ -1,6 +1,6 @@
 package timers
 
-// The forms that the routes here name. They only describe: see package form.
+// This file declares the OpenAPI schemas of this package's routes. They are only documentation; see package form.
 
 //api:inline
 type TimerEvents map[string]any

@@ -1,7 +1,7 @@
-// Package timers answers requests about appends that wait for their time. Package appends checks such an append, and then calls
-// Set.
+// Package timers implements the HTTP routes for scheduled appends (timers). To create one, package appends validates
+// the append and calls Service.Set.
 //
-// New returns its Service, and Routes says what it answers. Any number of goroutines may use it.
+// Package httpapi creates a Service with New and serves its Routes. A Service is safe for concurrent use.
 package timers
 
 import (
@@ -9,13 +9,13 @@ import (
 	"cairn/httpapi/request"
 )
 
-// Service answers requests about timers.
+// Service handles requests for scheduled appends.
 type Service struct {
 	*request.Node
-	groups *groups.Service // timers are in force when groups are
+	groups *groups.Service // timers are available under the same conditions as consumer groups
 }
 
-// New returns what answers requests about timers.
+// New returns a Service for n.
 func New(n *request.Node, groups *groups.Service) *Service {
 	return &Service{n, groups}
 }

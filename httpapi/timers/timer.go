@@ -22,19 +22,19 @@ import (
 )
 
 const (
-	// maxTimers is the longest page of timers.
+	// maxTimers is the maximum number of timers per page.
 	maxTimers = 1_000
-	// maxWaiting is how far ahead a timer can be.
+	// maxWaiting is how far in the future an append can be scheduled.
 	maxWaiting = 100 * 365 * 24 * time.Hour
 )
 
-// Moment is when an append is to be decided: "at" or "in". Only one of them is set.
+// Moment is the requested time of a scheduled append, either absolute ("at") or relative ("in"). Only one field is set.
 type Moment struct {
 	At time.Time
 	In time.Duration
 }
 
-// Read reads the member "at" or "in" of an append.
+// Read parses the JSON field "at" or "in" of an append into m.
 func (m *Moment) Read(name string, raw []byte) error {
 	text, err := jsontext.AppendUnquote(nil, raw)
 	if raw[0] != '"' || err != nil {
@@ -53,7 +53,7 @@ func (m *Moment) Read(name string, raw []byte) error {
 	return nil
 }
 
-// Due returns the moment as a time that is not past.
+// Due resolves m to an absolute time no earlier than now.
 func (m *Moment) Due(now time.Time) (time.Time, error) {
 	at := m.At
 	if at.IsZero() {
@@ -68,8 +68,8 @@ func (m *Moment) Due(now time.Time) (time.Time, error) {
 	return at, nil
 }
 
-// Set has an append wait until at, which is when.Due. The append is complete, and the caller in ctx may make it. A second call with
-// the same idempotency key finds the timer of the first one; "" = there is no key.
+// Set schedules a for the time at, which is the result of when.Due. The append must already be validated and
+// authorized. key is an optional idempotency key: a second call with the same key returns the first call's timer.
 func (s *Service) Set(ctx context.Context, a *event.Append, when *Moment, at time.Time, key string) (api.TimerSet, error) {
 	if err := s.groups.CheckInForce(ctx); err != nil {
 		return api.TimerSet{}, err
@@ -94,7 +94,7 @@ func (s *Service) Set(ctx context.Context, a *event.Append, when *Moment, at tim
 	}
 	o, err := s.Commit(ctx, c)
 	if err != nil && key == "" {
-		return api.TimerSet{}, s.ChangeErrorWith(err, "look whether the timer is there before you set it again; with an Idempotency-Key you may do so at once")
+		return api.TimerSet{}, s.ChangeErrorWith(err, "check whether the timer exists before you set it again; an Idempotency-Key makes retries safe")
 	}
 	if err != nil {
 		return api.TimerSet{}, s.ChangeError(err)
@@ -118,12 +118,12 @@ func (s *Service) Set(ctx context.Context, a *event.Append, when *Moment, at tim
 	return api.TimerSet{Timer: t.ID, At: time.Unix(0, t.Due).UTC()}, nil
 }
 
-// RepeatTime is how long after it was set a timer may be set again in the same way, also if it has fired meanwhile: the response was
-// lost, or the program that handles an event began anew.
+// RepeatTime is how long after a relative timer was set an identical request still counts as a retry, even if the timer
+// has fired. Such retries follow a lost response or a restarted event handler.
 const RepeatTime = 24 * time.Hour
 
-// form returns the moment as JSON. A timer with a key keeps it as the meta of its first event, because its due time doesn't say
-// what was asked for.
+// form encodes m as JSON. A timer with an idempotency key stores this in the metadata of its first event, because the
+// due time alone does not show what the client requested.
 func (m *Moment) form() []byte {
 	if m.At.IsZero() {
 		return fmt.Appendf(nil, `{"in":%q}`, m.In)
@@ -131,8 +131,9 @@ func (m *Moment) form() []byte {
 	return fmt.Appendf(nil, `{"at":%q}`, m.At.UTC().Format(time.RFC3339Nano))
 }
 
-// meant reports whether a request with the key of a known timer has what it asks for: the timer waits, or it has fired and was for
-// the same time. A repeated "in" is the same wish if it comes soon, and later a wish for another timer. set is the event that set the timer.
+// meant reports whether a request for m that reuses the idempotency key of timer t is a retry. It is if t is still
+// pending, or has fired and was set for the same time. A relative time counts as the same only within RepeatTime. set
+// is the event that created t.
 func (m *Moment) meant(t *work.Timer, set *event.Event, now int64) bool {
 	switch {
 	case t.Result == "":
@@ -146,20 +147,21 @@ func (m *Moment) meant(t *work.Timer, set *event.Event, now int64) bool {
 	case len(set.Meta) > 0 && (!m.At.IsZero() || m.In > 0):
 		return m.At.Equal(time.Unix(0, t.Due))
 	}
-	// An earlier release has set it, and has not noted what was asked for. Or a program computes "in" from a deadline that has passed.
+	// Either an earlier release created the timer without recording the requested time, or the client computed "in"
+	// from a deadline that has passed. Compare with the due time instead.
 	if m.At.IsZero() {
 		return (time.Duration(t.Due-set.Time) - m.In).Abs() < time.Minute
 	}
 	return m.At.UnixNano() <= t.Due
 }
 
-// sameWaiting reports whether an event that waits may be the one that was sent again. After its type got another
-// schema, that can't be told.
+// sameWaiting reports whether sent could be a retry of the scheduled event waits. Events with different schema versions
+// cannot be compared and are assumed to match.
 func sameWaiting(waits, sent event.Event) bool {
 	return waits.Schema != sent.Schema || event.SameContent(&waits, &sent)
 }
 
-// listTimers is GET /v1/timers.
+// listTimers handles GET /v1/timers.
 func (s *Service) listTimers(x *request.Exchange) error {
 	p := x.Params()
 	limit := int(p.Number("limit", 100, 1, maxTimers))
@@ -172,7 +174,7 @@ func (s *Service) listTimers(x *request.Exchange) error {
 			position, err = strconv.ParseUint(number, 10, 64)
 		}
 		if err != nil {
-			p.Fault("after", "must be as the response before has it in next")
+			p.Fault("after", "must be the cursor from the next URL of the previous page")
 		}
 	}
 	if p.Err != nil {
@@ -197,13 +199,12 @@ func (s *Service) listTimers(x *request.Exchange) error {
 	return x.AnswerJSON(http.StatusOK, &answer)
 }
 
-// mayReadTimer reports whether a caller may read the events of a timer: because it has set the timer, or may
-// read their streams.
+// mayReadTimer reports whether c may see t's events, which requires that c created t or may read all of their streams.
 func mayReadTimer(t *work.Timer, c *access.Caller) bool {
 	return t.ByNumber == c.Number || !slices.ContainsFunc(t.Append.Events, func(e event.Event) bool { return !c.MayRead(e.Stream) })
 }
 
-// timerOf returns a timer as a caller sees it.
+// timerOf converts t to its API representation, omitting the events if c may not read them.
 func timerOf(t *work.Timer, c *access.Caller) api.Timer {
 	a := api.Timer{
 		ID: t.ID, At: time.Unix(0, t.Due).UTC(), Set: time.Unix(0, t.Set).UTC(), State: api.TimerWaiting, Position: t.First, Reason: t.Reason, By: t.By,
@@ -244,7 +245,7 @@ func (s *Service) timerNamed(ctx context.Context, x *request.Exchange) (work.Tim
 	return t, nil
 }
 
-// readTimer is GET /v1/timers/{id}.
+// readTimer handles GET /v1/timers/{id}.
 func (s *Service) readTimer(x *request.Exchange) error {
 	t, err := s.timerNamed(x.Request.Context(), x)
 	if err != nil {
@@ -255,7 +256,7 @@ func (s *Service) readTimer(x *request.Exchange) error {
 	return x.AnswerJSON(http.StatusOK, &a)
 }
 
-// cancelTimer is DELETE /v1/timers/{id}.
+// cancelTimer handles DELETE /v1/timers/{id}.
 func (s *Service) cancelTimer(x *request.Exchange) error {
 	ctx := x.Within(request.AppendTimeout)
 	t, err := s.timerNamed(ctx, x)
@@ -283,8 +284,8 @@ func (s *Service) cancelTimer(x *request.Exchange) error {
 	return x.AnswerJSON(http.StatusOK, &a)
 }
 
-// endWait makes the append of a timer now if a process sleeps until it comes. The process would sleep for ever otherwise. This comes before the
-// timer is cancelled, so that a failure in between does no harm.
+// endWait performs the scheduled append a immediately if a workflow is waiting for it, since the workflow would
+// otherwise sleep forever. It runs before the timer is cancelled, so a failure between the two steps is harmless.
 func (s *Service) endWait(ctx context.Context, x *request.Exchange, a event.Append) error {
 	if ends, err := removal.EndsWait(ctx, s.Machine, &a); err != nil || !ends {
 		return err
@@ -294,13 +295,13 @@ func (s *Service) endWait(ctx context.Context, x *request.Exchange, a event.Appe
 	switch {
 	case err != nil:
 		return s.ChangeError(err)
-	case o.OK() || o.Code == event.IDReused: // or somebody else has woken it
+	case o.OK() || o.Code == event.IDReused: // IDReused means that another append has already woken the workflow
 		return nil
 	}
 	return request.OutcomeProblem(&o, len(a.Events), http.StatusConflict)
 }
 
-// Cancel ends the timer that was set at a position, unless it has ended already. It checks no rights.
+// Cancel cancels the timer created at position, if it is still pending. It does not check permissions.
 func (s *Service) Cancel(ctx context.Context, position uint64) error {
 	c, err := work.EndTimerCommand(position, event.TimerCancelled, "")
 	if err != nil {

@@ -74,6 +74,6 @@ func TestSetTimer_Unknown(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.Set(func() { ts.Store.Undefined = errors.New("connection lost") })
 	const timer = `{"in":"1h","events":[{"stream":"order-1","type":"TimedOut","data":{}}]}`
-	ts.Post("/v1/append", timer).Check(t, 504, `outcome-unknown`, `look whether the timer is there before you set it again`)
-	ts.Post("/v1/append", timer, "Idempotency-Key: k").Check(t, 504, `outcome-unknown`, `do it again, that is safe`)
+	ts.Post("/v1/append", timer).Check(t, 504, `outcome-unknown`, `check whether the timer exists before you set it again`)
+	ts.Post("/v1/append", timer, "Idempotency-Key: k").Check(t, 504, `outcome-unknown`, `it is safe to retry`)
 }
