@@ -7,7 +7,7 @@ import (
 	"cairn/httpapi/form"
 )
 
-// The forms that the routes here name. They only describe: see package form.
+// This file declares the OpenAPI schemas of this package's routes. They are only documentation; see package form.
 
 //api:inline
 type ListTokensJson struct {
@@ -16,32 +16,35 @@ type ListTokensJson struct {
 
 type NewToken struct {
 	Name string `json:"name" api:"min=1 max=128"`
-	// Streams that may be read. A `*` at the end stands for any text, and `order-*` is the stream `order` too. `*` leaves out the
-	// store's own streams, which are named in full.
+	// Streams that the token may read. A trailing `*` matches any text, and `order-*` also matches the stream `order`.
+	// `*` excludes system streams, which must be listed by their full names.
 	Read []Text512 `json:"read,omitzero" api:"max=64"`
-	// Streams that may be appended to, with conditions on their versions. `order-*:OrderPlaced` allows only events of this type,
-	// which needs cluster version 5.
+	// Streams that the token may append to, including with expected versions. `order-*:OrderPlaced` allows only that
+	// event type and requires cluster version 5.
 	Append []Text512 `json:"append,omitzero" api:"max=64"`
-	// Projections that may be read, whole; `*` is all. Who may read `*` may read all.
+	// Projections whose rows the token may read; `*` matches all. A token that may read the streams `*` may read every
+	// projection.
 	Projections []Text512 `json:"projections,omitzero" api:"max=64"`
-	// Groups whose events may be taken and settled, by name; `*` is all. Answers need the right to append, too. Needs cluster
-	// version 4.
+	// Consumer groups whose events the token may lease and acknowledge; `*` matches all. Appending with an
+	// acknowledgement also requires `append`. Requires cluster version 4.
 	Work []Text512 `json:"work,omitzero" api:"max=64"`
-	// Streams that may be deleted. No other right but `admin` includes it. Needs cluster version 5.
+	// Streams that the token may delete. Only `admin` implies this permission. Requires cluster version 5.
 	Delete []Text512 `json:"delete,omitzero" api:"max=64"`
-	// Appends may have queries as conditions. Whoever may not read `*` learns only that one failed.
+	// Allows query (DCB) conditions on appends. A token that may not read `*` learns only that the condition failed.
 	Condition bool `json:"condition,omitzero"`
-	Backup    bool `json:"backup,omitzero"` // The whole log may be copied, with the store's own streams. Needs cluster version 4.
-	Admin     bool `json:"admin,omitzero"`  // Everything may be done.
-	// Names under which projections, groups, processes and schemas may be defined, such as `billing-*`. Needs cluster version 7.
+	Backup    bool `json:"backup,omitzero"` // Allows copying the whole log, including system streams. Requires cluster version 4.
+	Admin     bool `json:"admin,omitzero"`  // Grants every permission.
+	// Names of the projections, consumer groups, workflows and schemas that the token may define, such as `billing-*`.
+	// Requires cluster version 7.
 	Define  []Text512 `json:"define,omitzero" api:"max=64"`
-	Metrics bool      `json:"metrics,omitzero"` // The metrics may be read. Needs cluster version 7.
-	// Requests per second that each node takes; 0 is no limit. Each further event of an append counts as a request. Needs cluster
-	// version 7.
+	Metrics bool      `json:"metrics,omitzero"` // Allows reading the metrics. Requires cluster version 7.
+	// Rate limit in requests per second per node; 0 means unlimited. Each event of an append after the first counts as
+	// another request. Requires cluster version 7.
 	Rate     uint32 `json:"rate,omitzero"`
-	Paused   bool   `json:"paused,omitzero"`   // No request is taken until the token is resumed. Needs cluster version 7.
-	Provider string `json:"provider,omitzero"` // The token has no secret, and is for users of this provider. Needs cluster version 7.
-	// What a user's JWT must have, all of it, such as `groups=billing`. Dots lead into objects. A list must contain the value.
+	Paused   bool   `json:"paused,omitzero"`   // Requests are rejected until the token is resumed. Requires cluster version 7.
+	Provider string `json:"provider,omitzero"` // Makes the token a role, without a secret, for users of this OpenID Connect provider. Requires cluster version 7.
+	// Claims that a user's JWT must all match, such as `groups=billing`. Dots select nested fields. A list claim must
+	// contain the value.
 	Claims  []Text512 `json:"claims,omitzero" api:"max=64"`
 	Expires form.Time `json:"expires,omitzero"`
 }
@@ -52,40 +55,43 @@ type Text512 string
 type CreatedToken struct {
 	Name   string        `json:"name" api:"min=1 max=128"`
 	Number form.Position `json:"number"`
-	// Streams that may be read. A `*` at the end stands for any text, and `order-*` is the stream `order` too. `*` leaves out the
-	// store's own streams, which are named in full.
+	// Streams that the token may read. A trailing `*` matches any text, and `order-*` also matches the stream `order`.
+	// `*` excludes system streams, which must be listed by their full names.
 	Read []Text512 `json:"read,omitzero" api:"max=64"`
-	// Streams that may be appended to, with conditions on their versions. `order-*:OrderPlaced` allows only events of this type,
-	// which needs cluster version 5.
+	// Streams that the token may append to, including with expected versions. `order-*:OrderPlaced` allows only that
+	// event type and requires cluster version 5.
 	Append []Text512 `json:"append,omitzero" api:"max=64"`
-	// Projections that may be read, whole; `*` is all. Who may read `*` may read all.
+	// Projections whose rows the token may read; `*` matches all. A token that may read the streams `*` may read every
+	// projection.
 	Projections []Text512 `json:"projections,omitzero" api:"max=64"`
-	// Groups whose events may be taken and settled, by name; `*` is all. Answers need the right to append, too. Needs cluster
-	// version 4.
+	// Consumer groups whose events the token may lease and acknowledge; `*` matches all. Appending with an
+	// acknowledgement also requires `append`. Requires cluster version 4.
 	Work []Text512 `json:"work,omitzero" api:"max=64"`
-	// Streams that may be deleted. No other right but `admin` includes it. Needs cluster version 5.
+	// Streams that the token may delete. Only `admin` implies this permission. Requires cluster version 5.
 	Delete []Text512 `json:"delete,omitzero" api:"max=64"`
-	// Appends may have queries as conditions. Whoever may not read `*` learns only that one failed.
+	// Allows query (DCB) conditions on appends. A token that may not read `*` learns only that the condition failed.
 	Condition bool `json:"condition,omitzero"`
-	Backup    bool `json:"backup,omitzero"` // The whole log may be copied, with the store's own streams. Needs cluster version 4.
-	Admin     bool `json:"admin,omitzero"`  // Everything may be done.
-	// Names under which projections, groups, processes and schemas may be defined, such as `billing-*`. Needs cluster version 7.
+	Backup    bool `json:"backup,omitzero"` // Allows copying the whole log, including system streams. Requires cluster version 4.
+	Admin     bool `json:"admin,omitzero"`  // Grants every permission.
+	// Names of the projections, consumer groups, workflows and schemas that the token may define, such as `billing-*`.
+	// Requires cluster version 7.
 	Define  []Text512 `json:"define,omitzero" api:"max=64"`
-	Metrics bool      `json:"metrics,omitzero"` // The metrics may be read. Needs cluster version 7.
-	// Requests per second that each node takes; 0 is no limit. Each further event of an append counts as a request. Needs cluster
-	// version 7.
+	Metrics bool      `json:"metrics,omitzero"` // Allows reading the metrics. Requires cluster version 7.
+	// Rate limit in requests per second per node; 0 means unlimited. Each event of an append after the first counts as
+	// another request. Requires cluster version 7.
 	Rate     uint32 `json:"rate,omitzero"`
-	Paused   bool   `json:"paused,omitzero"`   // No request is taken until the token is resumed. Needs cluster version 7.
-	Provider string `json:"provider,omitzero"` // The token has no secret, and is for users of this provider. Needs cluster version 7.
-	// What a user's JWT must have, all of it, such as `groups=billing`. Dots lead into objects. A list must contain the value.
+	Paused   bool   `json:"paused,omitzero"`   // Requests are rejected until the token is resumed. Requires cluster version 7.
+	Provider string `json:"provider,omitzero"` // Makes the token a role, without a secret, for users of this OpenID Connect provider. Requires cluster version 7.
+	// Claims that a user's JWT must all match, such as `groups=billing`. Dots select nested fields. A list claim must
+	// contain the value.
 	Claims  []Text512 `json:"claims,omitzero" api:"max=64"`
 	Created time.Time `json:"created,omitzero"`
 	Expires time.Time `json:"expires,omitzero"`
-	MadeBy  string    `json:"made_by,omitzero"` // Name of the token that made it, or `operator`.
-	Token   string    `json:"token,omitzero"`   // The token, this once. Only a role has none.
+	MadeBy  string    `json:"made_by,omitzero"` // Name of the token that created this one, or `operator`.
+	Token   string    `json:"token,omitzero"`   // The secret token, which is returned only once. Omitted for a role.
 }
 
-// Without a token there is only `required`.
+// The caller's identity. If the request has no token, only `required` is set.
 type Identity struct {
 	api.Identity
 	Name string `json:"name,omitzero"`

@@ -8,7 +8,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// limitToken is POST /v1/tokens/{name}/limit.
+// limitToken handles POST /v1/tokens/{name}/limit.
 func (s *Service) limitToken(x *request.Exchange) error {
 	body, err := x.ReadJSON(maxToken)
 	if err != nil {
@@ -24,7 +24,7 @@ func (s *Service) limitToken(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
-	// A leader of an older release would not know the event.
+	// Check the version here, because a leader running an older release would not recognize this event type.
 	if err := s.needVersion("limits of tokens", event.ClusterVersionTeams); err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// listProviders is GET /v1/providers.
+// listProviders handles GET /v1/providers.
 func (s *Service) listProviders(x *request.Exchange) error {
 	if _, err := x.AwaitRead(x.Params()); err != nil {
 		return err
@@ -22,7 +22,7 @@ func (s *Service) listProviders(x *request.Exchange) error {
 	return x.AnswerJSON(http.StatusOK, &list)
 }
 
-// setProvider is POST /v1/providers.
+// setProvider handles POST /v1/providers.
 func (s *Service) setProvider(x *request.Exchange) error {
 	var set event.ProviderSet
 	err := readFields(x, map[string]any{
@@ -45,7 +45,7 @@ func (s *Service) setProvider(x *request.Exchange) error {
 	return s.AnswerChange(ctx, x, event.StreamAccess, event.TypeProviderSet, set)
 }
 
-// readFields reads a body whose fields are texts, or lists of texts.
+// readFields decodes a JSON object body into fields, whose values are *string or *[]string.
 func readFields(x *request.Exchange, fields map[string]any) error {
 	body, err := x.ReadJSON(maxToken)
 	if err != nil {
@@ -67,7 +67,7 @@ func readFields(x *request.Exchange, fields map[string]any) error {
 	return nil
 }
 
-// removeProvider is DELETE /v1/providers/{name}.
+// removeProvider handles DELETE /v1/providers/{name}.
 func (s *Service) removeProvider(x *request.Exchange) error {
 	name, err := x.PathText("name")
 	if err != nil {
@@ -83,7 +83,7 @@ func (s *Service) removeProvider(x *request.Exchange) error {
 	return s.AnswerChange(ctx, x, event.StreamAccess, event.TypeProviderRemoved, event.ProviderRemoved{Name: name})
 }
 
-// admitUser is POST /v1/tokens/{name}/admit.
+// admitUser handles POST /v1/tokens/{name}/admit.
 func (s *Service) admitUser(x *request.Exchange) error {
 	name, err := x.PathText("name")
 	if err != nil {
@@ -102,7 +102,7 @@ func (s *Service) admitUser(x *request.Exchange) error {
 	return s.AnswerChange(ctx, x, event.StreamAccess, event.TypeUserAdded, user)
 }
 
-// howToSignIn is GET /v1/sign-in.
+// howToSignIn handles GET /v1/sign-in.
 func (s *Service) howToSignIn(x *request.Exchange) error {
 	list := api.SignIn{Providers: []api.SignInProvider{}}
 	for _, p := range s.Reads.Access().Providers() {
@@ -113,7 +113,7 @@ func (s *Service) howToSignIn(x *request.Exchange) error {
 	return x.AnswerJSON(http.StatusOK, &list)
 }
 
-// signIn is POST /v1/sign-in.
+// signIn handles POST /v1/sign-in.
 func (s *Service) signIn(x *request.Exchange) error {
 	var r api.SignInRequest
 	err := readFields(x, map[string]any{
@@ -127,9 +127,9 @@ func (s *Service) signIn(x *request.Exchange) error {
 	case (r.Code == "") == (r.Refresh == ""):
 		return request.Problemf(api.CodeInvalidRequest, "body: must have either code or refresh_token")
 	case p == nil || p.ClientID == "":
-		return request.Problemf(api.CodeNotFound, "there is no provider %q for people", request.Clip(r.Provider))
+		return request.Problemf(api.CodeNotFound, "there is no provider %q for interactive sign-in", request.Clip(r.Provider))
 	case !s.signIns.Allow():
-		return request.Problemf(api.CodeOverloaded, "too many people sign in at this node at once; try again")
+		return request.Problemf(api.CodeOverloaded, "too many sign-in requests on this node; try again")
 	}
 	var session api.Session
 	if flow := signin.Flow(signin.ForPeople(p)); r.Code != "" {

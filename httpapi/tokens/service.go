@@ -1,6 +1,7 @@
-// Package tokens answers requests about tokens: who made them, and what they allow. Providers of OpenID Connect belong to that.
+// Package tokens implements the HTTP routes for access tokens, their permissions and rate limits, and OpenID Connect
+// sign-in.
 //
-// New returns its Service, and Routes says what it answers. Any number of goroutines may use it.
+// Package httpapi creates a Service with New and serves its Routes. A Service is safe for concurrent use.
 package tokens
 
 import (
@@ -9,11 +10,11 @@ import (
 	"cairn/httpapi/request"
 )
 
-// Service answers requests about tokens.
+// Service handles token and sign-in requests.
 type Service struct {
 	*request.Node
-	signIns *rate.Limiter // of the requests that are passed on to providers, because anybody may send them
+	signIns *rate.Limiter // limits the sign-in requests forwarded to providers, because they are unauthenticated
 }
 
-// New returns what answers requests about tokens.
+// New returns a Service for n.
 func New(n *request.Node) *Service { return &Service{n, rate.NewLimiter(20, 100)} }

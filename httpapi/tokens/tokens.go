@@ -15,7 +15,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// maxToken is the most bytes of a request for a token.
+// maxToken is the maximum body size of a token or provider request, in bytes.
 const maxToken = 128 << 10
 
 func (s *Service) tokenOf(c *access.Caller) api.Token {
@@ -33,7 +33,7 @@ func (s *Service) tokenOf(c *access.Caller) api.Token {
 	return t
 }
 
-// createToken is POST /v1/tokens.
+// createToken handles POST /v1/tokens.
 func (s *Service) createToken(x *request.Exchange) error {
 	body, err := x.ReadJSON(maxToken)
 	if err != nil {
@@ -55,21 +55,22 @@ func (s *Service) createToken(x *request.Exchange) error {
 	return x.AnswerJSON(http.StatusCreated, &t)
 }
 
-// checkVersion refuses rights and limits that older nodes, which may still run, would not know.
+// checkVersion rejects permissions and limits that the cluster version does not support, because older nodes may still
+// be running.
 func (s *Service) checkVersion(t *api.Token) error {
 	r := &t.Rights
 	what, needs := "", uint32(0)
 	if r.Backup || len(r.Work) > 0 {
-		what, needs = "the rights backup and work", event.ClusterVersionBackup
+		what, needs = "the backup and work permissions", event.ClusterVersionBackup
 	}
 	if access.NamesTypes(r) {
-		what, needs = "rights that name a type, such as 'order-*:OrderPlaced',", event.ClusterVersionTypeRights
+		what, needs = "permissions that name a type, such as 'order-*:OrderPlaced',", event.ClusterVersionTypeRights
 	}
 	if len(r.Delete) > 0 {
-		what, needs = "rights to delete streams", event.ClusterVersionDeletions
+		what, needs = "permissions to delete streams", event.ClusterVersionDeletions
 	}
 	if len(r.Define) > 0 || r.Metrics {
-		what, needs = "the rights define and metrics", event.ClusterVersionTeams
+		what, needs = "the define and metrics permissions", event.ClusterVersionTeams
 	}
 	if t.Limit != (event.Limit{}) {
 		what, needs = "limits of tokens", event.ClusterVersionTeams
@@ -80,14 +81,14 @@ func (s *Service) checkVersion(t *api.Token) error {
 	return s.needVersion(what, needs)
 }
 
-// needVersion returns an error if the cluster's version is too old for something.
+// needVersion returns an error if the cluster version is below needs. what names the feature in the message.
 func (s *Service) needVersion(what string, needs uint32) error {
 	version := s.Machine.ClusterVersion()
 	if version >= needs {
 		return nil
 	}
 	return &fsm.RefusedError{Reason: fmt.Sprintf("%s need cluster version %d, and this cluster has version %d. "+
-		"The version rises an hour after all nodes were upgraded, or at once with 'cairn cluster upgrade'", what, needs, version)}
+		"The version increases an hour after all nodes are upgraded, or immediately with 'cairn cluster upgrade'", what, needs, version)}
 }
 
 // makeToken creates a token, and returns it with its number and secret once it is committed.
@@ -167,7 +168,7 @@ func decodeToken(body []byte, now time.Time) (api.Token, error) {
 	return t, err
 }
 
-// listTokens is GET /v1/tokens.
+// listTokens handles GET /v1/tokens.
 func (s *Service) listTokens(x *request.Exchange) error {
 	if _, err := x.AwaitRead(x.Params()); err != nil {
 		return err
@@ -181,7 +182,7 @@ func (s *Service) listTokens(x *request.Exchange) error {
 	}{list})
 }
 
-// named returns the token that the path names, as of now.
+// named looks up the token named in the URL path after a read barrier.
 func (s *Service) named(ctx context.Context, x *request.Exchange) (*access.Caller, error) {
 	name, err := x.PathText("name")
 	if err != nil {
@@ -197,7 +198,7 @@ func (s *Service) named(ctx context.Context, x *request.Exchange) (*access.Calle
 	return c, nil
 }
 
-// revokeToken is DELETE /v1/tokens/{name}.
+// revokeToken handles DELETE /v1/tokens/{name}.
 func (s *Service) revokeToken(x *request.Exchange) error {
 	params := x.Params()
 	lists := params.Flag("made")
@@ -223,8 +224,8 @@ func (s *Service) revokeToken(x *request.Exchange) error {
 	return x.AnswerJSON(http.StatusOK, &left)
 }
 
-// whoAmI is GET /v1/whoami. While the cluster does not ask for tokens, it says what the caller's
-// token will allow.
+// whoAmI handles GET /v1/whoami. It validates a supplied token even while authentication is off, so that clients can
+// check their permissions in advance.
 func (s *Service) whoAmI(x *request.Exchange) error {
 	who := api.Identity{Required: s.RequiresTokens()}
 	if x.Caller.Number == 0 && len(x.Request.Header["Authorization"]) > 0 {
