@@ -7,14 +7,15 @@ import (
 	"strings"
 )
 
-// The forms in which the modules of page/ import and export. A module with another one would not run: the tests see it.
+// These patterns match the only import and export syntax that the bundler supports. A module in page/ that uses other
+// syntax fails to run, which the tests detect.
 var (
 	importing = regexp.MustCompile(`(?m)^import (\{[^}]*\}) from "\./(\w+)\.js";$`)
 	exporting = regexp.MustCompile(`(?m)^export ((?:async )?(?:function|class|const) (\w+))`)
 )
 
-// join makes one script of a module and all that it imports, as browsers need about 5 ms for each file. Each module
-// becomes a function that returns what it exports, and runs once, after those that it imports.
+// join bundles a JavaScript module and its transitive imports into one script, because each file costs a browser about
+// 5 ms. Each module becomes a function that returns its exports and runs once, after its imports.
 func join(module string) []byte {
 	var script bytes.Buffer
 	joined := map[string]bool{}

@@ -1,6 +1,6 @@
-// Package ui is the page with which people look at a cluster in a browser: /ui/. Its files are part of the
-// program. The page asks for nothing but itself and the public API, so it may be given to anybody: what it shows needs
-// a token. Its source is in page/. Browsers get its modules as one script, and its styles as one file: see join.
+// Package ui serves the web UI at /ui/ from files embedded in the binary. The files need no authentication, because the
+// UI loads all data through the public API, which checks tokens. The source is in page/, and is bundled into one script
+// (see join) and one style sheet.
 package ui
 
 import (
@@ -20,31 +20,32 @@ import (
 //go:embed page
 var embedded embed.FS
 
-// Root is where the page is served.
+// Root is the URL path of the web UI.
 const Root = "/ui/"
 
-// types has the media types by extension. Those of package mime depend on the machine.
+// types maps file extensions to media types. Package mime is not used because its table depends on the host.
 var types = map[string]string{
 	".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8", ".svg": "image/svg+xml",
 }
 
-// policy lets the page run only its own scripts, ask only its own node, and never turn text into markup.
+// policy is the Content-Security-Policy. It restricts scripts and requests to the same origin and forbids turning
+// strings into HTML.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// page has the files by name. index.html names the others below a directory that is called like their hash. So browsers
-// keep them for good, and never mix those of two releases.
+// page holds the bundled UI files by name. index.html refers to the other files through a directory named after their
+// content hash, so browsers can cache them indefinitely and never mix files from two releases.
 type page struct {
 	files map[string][]byte
 	build string
 }
 
-// Handler returns the handler of /, which leads to the page, and of /ui and everything below.
+// Handler returns the handler for /ui and all paths below it. It also redirects / to the UI.
 func Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { built().ServeHTTP(w, r) })
 }
 
-// built returns the page. It is built when somebody first looks at it: most starts of a node don't need it.
+// built returns the bundled UI. Bundling happens on first use, because a typical node never serves the UI.
 var built = sync.OnceValue(func() page {
 	p := page{files: map[string][]byte{
 		"index.html": source("index.html"),
@@ -62,7 +63,7 @@ var built = sync.OnceValue(func() page {
 	return p
 })
 
-// styles returns some style sheets as one, in this order.
+// styles concatenates the named style sheets.
 func styles(names ...string) (all []byte) {
 	for _, name := range names {
 		all = append(all, source(name+".css")...)
@@ -70,11 +71,11 @@ func styles(names ...string) (all []byte) {
 	return all
 }
 
-// source returns a file of page/.
+// source returns the contents of an embedded file in page/.
 func source(name string) []byte {
 	content, err := embedded.ReadFile("page/" + name)
 	if err != nil {
-		panic(err) // the files are in the program
+		panic(err) // the files are embedded, so a missing one is a bug
 	}
 	return content
 }
@@ -83,11 +84,11 @@ func (p page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		h.Set("Allow", "GET, HEAD")
-		http.Error(w, "the page is only read", http.StatusMethodNotAllowed)
+		http.Error(w, "the web UI supports only GET and HEAD", http.StatusMethodNotAllowed)
 		return
 	}
 	if r.URL.Path+"/" == Root || r.URL.Path == "/" {
-		h.Set("Location", "ui/") // relative, for proxies that serve the node below a path of their own
+		h.Set("Location", "ui/") // relative, so that it works behind a proxy that adds a path prefix
 		w.WriteHeader(http.StatusTemporaryRedirect)
 		return
 	}
@@ -109,9 +110,8 @@ func (p page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Length", strconv.Itoa(len(content)))
 	h.Set("Content-Security-Policy", policy)
 	h.Set("Referrer-Policy", "no-referrer")
-	// No Cross-Origin-Opener-Policy: browsers start another process for it, which takes as long as a third of the
-	// first view. A page that opens this one can only send it to another address, and no address does more than
-	// show something.
+	// Cross-Origin-Opener-Policy is omitted because it makes browsers start another process, which costs a third of the
+	// initial load time. This is safe: an opener can only navigate this page, and no UI URL has side effects.
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
-	_, _ = w.Write(content) // an error means that the browser has left
+	_, _ = w.Write(content) // an error means that the browser has disconnected
 }
