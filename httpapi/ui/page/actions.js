@@ -1,4 +1,4 @@
-// One list of what people did, each with its outcome: for the whole cluster, or for one stream.
+// The audit trail: operator actions and their outcomes, for the whole cluster or for one stream.
 
 import { changed, go, links, to } from "./address.js";
 import { ask, Problem, path } from "./api.js";
@@ -13,9 +13,9 @@ import { at, exactly, list, number, when, zone } from "./words.js";
 
 /** @typedef {import("./deeds.js").Deed} Deed */
 
-const few = 5; // on the page of a stream
+const few = 5; // number of actions shown on a stream's page
 const mostRefusals = 100;
-const turn = 5000; // milliseconds
+const turn = 5000; // polling interval in milliseconds
 
 /** @type {import("./main.js").View} */
 export function actions({ root, place, signal, who, title }) {
@@ -27,7 +27,7 @@ export function actions({ root, place, signal, who, title }) {
     h("option", { value: "" }, "All kinds"),
     kinds.map((name) => h("option", { selected: name === kind }, name)),
   );
-  const head = ["What people did", stream && [" to ", h("a", { href: links.stream(stream) }, h("bdi", null, stream))]];
+  const head = ["Audit trail", stream && [" of ", h("a", { href: links.stream(stream) }, h("bdi", null, stream))]];
   show(
     root,
     h(
@@ -39,13 +39,13 @@ export function actions({ root, place, signal, who, title }) {
   );
 }
 
-/** The deeds in the log that are known so far. */
+/** The actions loaded from the log so far. */
 class Deeds {
   /** @type {Map<string, Deed & { position: number }>} */
   #all = new Map();
-  /** The log was read up to here; 0 = not yet. */
+  /** The newest log position read; 0 before the first read. */
   #until = 0;
-  /** It was read back to here; 0 = to its beginning. */
+  /** The oldest log position read; 0 once the search has reached the start of the log. */
   from = 0;
 
   /** @param {string} stream "" = all @param {AbortSignal} signal */
@@ -79,11 +79,11 @@ class Deeds {
     return found;
   }
 
-  /** Of the stream's events. @type {Set<number>} */
+  /** The positions of the stream's events. @type {Set<number>} */
   #own = new Set();
   #version = 0;
 
-  /** Adds the positions of the stream's new events: at first those of its last 10,000. */
+  /** Adds the positions of the stream's new events. The first call loads the last 10,000. */
   async #positions() {
     const query = {
       ...(this.#version > 0 ? { from: this.#version } : { order: "desc" }),
@@ -108,17 +108,17 @@ class Deeds {
 /**
  * @param {import("./main.js").Identity} who
  * @param {AbortSignal} signal
- * @param {{ stream: string, kind?: string, few?: boolean }} which few: only the newest, and nothing if there is nothing to say
+ * @param {{ stream: string, kind?: string, few?: boolean }} which few: show only the newest actions, and hide an empty list
  */
 export function actionList(who, signal, { stream, kind, few: isShort }) {
   const deeds = new Deeds(stream, signal);
   let queue = Promise.resolve();
   /** @param {() => Promise<void>} load */
   const inTurn = (load) => {
-    queue = queue.then(load).catch(() => {}); // it is asked for again when it comes into sight
+    queue = queue.then(load).catch(() => {}); // a failed outcome is loaded again when its row becomes visible
   };
   const body = h("tbody");
-  const names = [`Time, ${zone()}`, "What", "Outcome", "Who"];
+  const names = [`Time, ${zone()}`, "Action", "Outcome", "By"];
   const table = h(
     "table",
     { class: "lines timers deeds", hidden: true },
@@ -135,11 +135,11 @@ export function actionList(who, signal, { stream, kind, few: isShort }) {
   );
   const notes = h("div", { class: "note loading" });
   const earlier = h("button", { type: "button", class: "quiet more", hidden: true, click: goBack }, "Earlier");
-  const all = h("p", { hidden: true }, h("a", { href: to(["actions"], { stream }) }, "All that was done to it"));
+  const all = h("p", { hidden: true }, h("a", { href: to(["actions"], { stream }) }, "Show the full audit trail"));
   const place = h(
     "div",
     { hidden: isShort },
-    isShort && h("h2", null, "What was done to it", today()),
+    isShort && h("h2", null, "Recent actions", today()),
     table,
     notes,
     earlier,
@@ -161,7 +161,7 @@ export function actionList(who, signal, { stream, kind, few: isShort }) {
   return place;
 
   function goBack() {
-    drawAfter(() => deeds.earlier()).catch(() => {}); // the list says why
+    drawAfter(() => deeds.earlier()).catch(() => {}); // drawAfter displays the error
   }
 
   /** @param {() => Promise<void>} read */
@@ -172,7 +172,7 @@ export function actionList(who, signal, { stream, kind, few: isShort }) {
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
       show(notes, complaint(error));
-      place.hidden = Boolean(isShort) && error.status === 403; // the page of the stream says that already
+      place.hidden = Boolean(isShort) && error.status === 403; // the stream's page already shows this error
       throw error;
     }
   }
@@ -190,16 +190,16 @@ export function actionList(who, signal, { stream, kind, few: isShort }) {
     const { since, refusals, missing = [] } = nodes;
     const isWhole = deeds.from === 0 && missing.length === 0;
     const texts = [
-      found.length === 0 && (isWhole ? "Nothing is known." : "Nothing was found in what could be read so far."),
+      found.length === 0 && (isWhole ? "No actions are recorded." : "No actions were found in the data read so far."),
       deeds.from > 0 && `The log was searched back to position ${number(deeds.from)}.`,
-      missing.length > 0 && `${list(missing)} didn't answer, so appends that were refused there are missing.`,
+      missing.length > 0 && `${list(missing)} did not respond, so appends rejected there are missing.`,
       since &&
         (!isShort || refusals.length > 0) &&
-        `Nodes forget refused appends when they restart. The last start was at ${at(since)}.`,
-      refusals.length === mostRefusals && `These are the newest ${mostRefusals} refused appends.`,
+        `A node's list of rejected appends is cleared on restart. The last start was at ${at(since)}.`,
+      refusals.length === mostRefusals && `These are the newest ${mostRefusals} rejected appends.`,
       !mayAdminister(who) &&
         !isShort &&
-        `Your token sees only refused appends${mayReadAll(who) ? "" : " to streams that it may read"}. An administrator sees the rest.`,
+        `Your token sees only rejected appends${mayReadAll(who) ? "" : " to streams that it may read"}. An administrator sees the rest.`,
     ];
     show(notes, h("p", null, texts.filter(Boolean).join(" ")));
     table.hidden = found.length === 0;
@@ -212,8 +212,9 @@ export function actionList(who, signal, { stream, kind, few: isShort }) {
 }
 
 /**
- * The outcome is asked for until it is final. In a long list, one that takes many requests is followed only after its line has come
- * into sight. Before that it is asked for once, because printing can't wait for answers.
+ * Renders an action and polls its outcome until that is final. In a long list, an outcome that takes many requests is
+ * polled only after its row becomes visible. It is also loaded once in advance, because printing cannot wait for
+ * responses.
  * @param {Deed} deed
  * @param {AbortSignal} signal
  * @param {(load: () => Promise<void>) => void} [inTurn] loads the outcomes of a long list one after the other
@@ -243,6 +244,6 @@ function deedRow({ time, kind, what, outcome, who }, signal, inTurn) {
     h("td", null, h("time", { datetime: time, title: exactly(time) }, when(time))),
     h("th", { scope: "row" }, what()),
     h("td", null, waits ? onSight(result, follow) : afterwards(follow())),
-    h("td", { "data-name": "who:" }, who ? h("bdi", null, who) : h("span", { class: "note" }, "not recorded")),
+    h("td", { "data-name": "by:" }, who ? h("bdi", null, who) : h("span", { class: "note" }, "not recorded")),
   );
 }

@@ -1,46 +1,47 @@
-// Requests to the node that served the page, by its public API.
+// Requests to the public API of the node that served the page.
 
 import { parse } from "./json.js";
 import { reach } from "./reach.js";
 import { token } from "./token.js";
 
-/** A refusal, as the node explains it (RFC 9457). */
+/** An error response from the node, in the problem details format of RFC 9457. */
 export class Problem extends Error {
   /** @param {number} status @param {Record<string, any>} body */
   constructor(status, body) {
     const code = String(body["type"] ?? "").replace("urn:cairn:error:", "");
     const said = code === "no-leader" ? null : (body["detail"] ?? body["message"]);
-    super(said ?? body["title"] ?? `the node answered with status ${status}`);
+    super(said ?? body["title"] ?? `the node responded with status ${status}`);
     this.status = status;
     this.body = body;
     this.code = code;
   }
 }
 
-/** No node answered. */
+/** The error thrown when the node does not respond. */
 class Unreachable extends Error {}
 
-const root = new URL("../", document.baseURI); // the page is in ui/, also behind a proxy that adds a prefix
+const root = new URL("../", document.baseURI); // the page is under ui/, even behind a proxy that adds a prefix
 
-const patience = 15; // seconds that a response may take
+const patience = 15; // default request timeout in seconds
 
 /**
- * A body that is text is sent as it is. media: its type; JSON if there is none. age: so many seconds old may the response be, which saves the node work.
- * within: so many seconds may the response take. once: a read that gets no response fails, and doesn't wait for the node.
+ * Request options. A string body is sent unchanged. media is the content type, JSON by default. age accepts a cached
+ * response up to that many seconds old, which saves the node work. within is the timeout in seconds. once makes a read
+ * fail instead of waiting for an unreachable node.
  * @typedef {{ method?: string, query?: Record<string, any>, body?: any, media?: string, age?: number, within?: number, once?: boolean,
  *   signal?: AbortSignal | undefined }} Request
  */
 
 /**
- * The path of a route, with the names in it escaped.
+ * Template tag that builds a route path and escapes the interpolated names.
  * @param {TemplateStringsArray} texts
  * @param {...(string | number)} names
  */
 export const path = (texts, ...names) => String.raw(texts, ...names.map((name) => encodeURIComponent(name)));
 
 /**
- * Asks the node and returns the headers and the text of its response. Reads wait for a node that doesn't answer, so that what a person has chosen
- * meanwhile appears when it is back.
+ * Sends a request and returns the response's headers and text. Reads wait for an unreachable node, so that the view
+ * that the user selected in the meantime appears when the node is back.
  * @param {string} path
  * @param {Request} [request]
  */
@@ -50,8 +51,8 @@ export async function send(path, request = {}) {
     const answer = await attempt(path, request);
     reach.note(answer !== null);
     if (answer) return answer;
-    if (!isRead) throw new Unreachable("The node doesn't answer. Perhaps it has done it: look first when it is back.");
-    if (request.once) throw new Unreachable("The node doesn't answer.");
+    if (!isRead) throw new Unreachable("No response from the node. The outcome is unknown: check before retrying.");
+    if (request.once) throw new Unreachable("The node is not responding.");
     await reach.back(request.signal);
   }
 }
@@ -59,7 +60,7 @@ export async function send(path, request = {}) {
 /**
  * @param {string} path
  * @param {Request} request
- * @returns {Promise<{ headers: Headers, text: string } | null>} null = the node doesn't answer
+ * @returns {Promise<{ headers: Headers, text: string } | null>} null = the node is not responding
  */
 async function attempt(
   path,
@@ -93,13 +94,13 @@ async function attempt(
   try {
     problem = parse(text);
   } catch {
-    if (response.status >= 502) return null; // a proxy between says so
+    if (response.status >= 502) return null; // a proxy reports that the node is unreachable
   }
   if (response.status === 401) token.refused();
   throw new Problem(response.status, problem);
 }
 
-/** @param {string} path @param {Record<string, any>} query A list is a parameter that is there several times. */
+/** @param {string} path @param {Record<string, any>} query An array becomes a repeated parameter. */
 function address(path, query) {
   const url = new URL(path.replace(/^\//, ""), root);
   for (const [name, value] of Object.entries(query)) {
@@ -111,7 +112,7 @@ function address(path, query) {
 }
 
 /**
- * Asks the node and returns the document of its response.
+ * Sends a request and returns the parsed JSON response.
  * @param {string} path
  * @param {Request} [request]
  * @returns {Promise<any>}
@@ -121,20 +122,21 @@ export async function ask(path, request) {
   return text === "" ? null : parse(text);
 }
 
-/** How the ids look that servers create. */
+/** Matches server-generated event IDs. */
 export const isID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 
-/** Whether an error only means that a person has gone elsewhere. @param {unknown} error */
+/** Reports whether a request was aborted, for example because the user left the view. @param {unknown} error */
 export const isLeft = (error) => error instanceof DOMException && error.name === "AbortError";
 
-/** A refusal is no answer; other errors go on. @param {unknown} error */
+/** Converts an error response to null, and rethrows any other error. @param {unknown} error */
 export function noneIfRefused(error) {
   if (error instanceof Problem) return null;
   throw error;
 }
 
 /**
- * Asks for things by their names, and leaves out those that don't exist: a token may name some that are still to come.
+ * Fetches resources by name and omits those that do not exist, because a token may name resources that have not been
+ * created yet.
  * @param {string[]} names
  * @param {(name: string) => string} path
  * @param {Request} request

@@ -24,7 +24,7 @@ function dataOf(text) {
   }
 }
 
-/** An address only fills the form: a link must not append. @type {import("./main.js").View} */
+/** The append form. URL parameters only prefill it, because following a link must not append. @type {import("./main.js").View} */
 export function append({ root, place, signal, who, title }) {
   title("Append an event");
   const plain = { autocomplete: "off", spellcheck: "false", autocapitalize: "off", class: "mono" };
@@ -35,9 +35,9 @@ export function append({ root, place, signal, who, title }) {
   const pasted = h("textarea", { ...plain, id: "pasted", placeholder: "cairn append account-7 --type …", input: read });
   const [also, outcome, guide] = [h("p", { class: "note" }), h("div", { role: "status" }), h("div")];
   const button = h("button", { class: "primary" }, "Append");
-  /** The pasted appends that are still to come. The first is in the form. @type {Draft[]} */
+  /** Pasted appends that have not been sent yet. The form shows the first one. @type {Draft[]} */
   let drafts = [];
-  /** It stays until the node has answered. So a second press after a lost response appends nothing twice. */
+  /** The event ID. It is kept until the node responds, so resubmitting after a lost response is idempotent. */
   let id = newID();
 
   const labelled = (/** @type {string} */ name, /** @type {HTMLElement} */ field) => [
@@ -49,7 +49,7 @@ export function append({ root, place, signal, who, title }) {
     { class: "append", submit, paste, input: () => (id = newID()) },
     h("div", { class: "pair" }, h("div", null, labelled("Stream", stream)), h("div", null, labelled("Type", type))),
     labelled("Data, as JSON", data),
-    labelled("Tags, if any", tags),
+    labelled("Tags (optional)", tags),
     also,
     h(
       "p",
@@ -66,11 +66,11 @@ export function append({ root, place, signal, who, title }) {
   fill({ stream: given("stream"), type: given("type"), data: given("data"), tags: [], more: {} });
   lead();
 
-  /** Shows what comes next. @param {boolean} [isAfterAppend] */
+  /** Shows the next step of the getting-started guide. @param {boolean} [isAfterAppend] */
   function lead(isAfterAppend) {
     firstSteps(who, signal, isAfterAppend ? "" : "append").then(
       (steps) => show(guide, steps),
-      () => {}, // the form works without them
+      () => {}, // the form works without the guide
     );
   }
 
@@ -80,13 +80,13 @@ export function append({ root, place, signal, who, title }) {
     const more = Object.entries(draft.more).map(([name, value]) => `${name} ${value}`);
     show(
       also,
-      more.length > 0 && `It also has: ${more.join(", ")}. `,
+      more.length > 0 && `Other fields: ${more.join(", ")}. `,
       drafts.length > 1 &&
         `${count(drafts.length - 1, "more pasted append follows", "more pasted appends follow")} this one.`,
     );
   }
 
-  /** A command may be pasted into any field. @param {ClipboardEvent} event */
+  /** Accepts a cairn command pasted into any field. @param {ClipboardEvent} event */
   function paste(event) {
     const text = event.clipboardData?.getData("text") ?? "";
     if (event.target === pasted || !/^\s*(\$ )?\S*cairn \w/.test(text)) return;
@@ -160,7 +160,7 @@ const appended = ({ stream, type }, position, signal) =>
       h("a", { href: links.stream(stream), class: "mono" }, h("bdi", null, stream)),
       ".",
     ),
-    later(rowsChanged(position, () => false, signal).catch(() => null)), // a token may only append
+    later(rowsChanged(position, () => false, signal).catch(() => null)), // the token may have no read permission
   );
 
 /** @param {{ stream: string, type: string }} event @param {Problem} problem */
@@ -172,7 +172,7 @@ function refused({ stream, type }, { body, message }) {
     h(
       "p",
       null,
-      badge("refused", "bad"),
+      badge("rejected", "bad"),
       " ",
       h("bdi", null, type),
       " was not appended to ",
@@ -181,6 +181,12 @@ function refused({ stream, type }, { body, message }) {
     ),
     h("p", { class: "lead" }, (projection && body["message"]) || message),
     projection &&
-      h("p", { class: "note" }, "A guard of ", h("a", { href: links.projection(projection) }, projection), " says so."),
+      h(
+        "p",
+        { class: "note" },
+        "Rejected by ",
+        h("a", { href: links.projection(projection) }, projection),
+        " (guard).",
+      ),
   );
 }

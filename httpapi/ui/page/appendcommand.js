@@ -1,8 +1,8 @@
-// Commands such as the manual has them: cairn append account-7 --type FundsDeposited --data '{"amount":100}'
+// Parses commands such as: cairn append account-7 --type FundsDeposited --data '{"amount":100}'
 
-/** @typedef {{ stream: string, type: string, data: string, tags: string[], more: Record<string, string> }} Draft more: other members of the event */
+/** @typedef {{ stream: string, type: string, data: string, tags: string[], more: Record<string, string> }} Draft more: other fields of the event */
 
-/** The flags that are a text of the event, with their members. */
+/** Maps flags to the string fields of the event that they set. */
 const members = new Map([
   ["--id", "id"],
   ["--correlation-id", "correlation_id"],
@@ -10,7 +10,7 @@ const members = new Map([
   ["--compensates", "compensates"],
 ]);
 
-/** The words of a line as a shell reads them, up to a comment or the next command. @param {string} line */
+/** Splits a line into shell words, up to a comment or the next command. @param {string} line */
 function wordsOf(line) {
   const words = line.match(/(?:'[^']*'|"(?:[^"\\]|\\.)*"|\S)+/gs) ?? [];
   const end = words.findIndex((word) => /^(#|\||&|;|>)/.test(word));
@@ -24,7 +24,7 @@ function wordsOf(line) {
     );
 }
 
-/** @param {string[]} words those behind ‘cairn append’ @returns {Draft} */
+/** @param {string[]} words the arguments after ‘cairn append’ @returns {Draft} */
 function draftOf(words) {
   /** @type {Draft} */
   const draft = { stream: "", type: "", data: "", tags: [], more: {} };
@@ -37,15 +37,15 @@ function draftOf(words) {
     else if (flag === "--data") draft.data = value;
     else if (flag === "--tag") draft.tags.push(value);
     else if (member) draft.more[member] = value;
-    else throw new SyntaxError(`This form has nothing for ${flag ?? word}. Run that command in a terminal.`);
+    else throw new SyntaxError(`This form does not support ${flag ?? word}. Run that command in a terminal.`);
   }
   return draft;
 }
 
 /**
- * The appends in some lines of a shell. Other commands are left out.
+ * Returns the appends in a shell snippet, and ignores other commands.
  * @param {string} text
- * @throws {SyntaxError} if one has a flag that would be lost
+ * @throws {SyntaxError} if an append has an unsupported flag
  */
 export function draftsIn(text) {
   const lines = text.replace(/\\\r?\n/g, " ").match(/(?:'[^']*'|[^\n])+/g) ?? [];

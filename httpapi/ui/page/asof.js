@@ -1,12 +1,12 @@
-// "As of": one moment for the whole page. The address has it as time. A view that shows the past says so with AsOf.show.
-// From then on its links to streams, rows and tables lead to the same moment, and the marks of today() are visible.
+// Point-in-time views. The URL parameter time applies to the whole page. After a view calls AsOf.show with a past time,
+// its links to streams, rows and tables carry that time, and the today() badges become visible.
 import { changed, go, here, placeOf } from "./address.js";
 import { clusterTime } from "./clock.js";
 import { h, show } from "./dom.js";
 import { menu } from "./menu.js";
 import { at, dayOf, endOfDay, isTime, localTime } from "./words.js";
 
-/** The time that an address asks for, in UTC; "" = now. @param {import("./address.js").Place} place */
+/** Returns the time in the URL, in UTC, or "" for now. @param {import("./address.js").Place} place */
 export function timeIn({ query }) {
   const time = query.get("time") ?? "";
   if (!isTime(time) || Date.parse(time) > clusterTime()) return "";
@@ -20,7 +20,7 @@ const goTo = (time) =>
     changed(here(), { time: time && time.getTime() < clusterTime() ? time.toISOString() : null, at: null, with: null }),
   );
 
-/** Moments that people often ask for. @returns {[string, Date][]} */
+/** Returns the preset times of the menu. @returns {[string, Date][]} */
 function usual() {
   const now = new Date(clusterTime());
   const back = (/** @type {number} */ days) => new Date(now.getFullYear(), now.getMonth(), now.getDate() - days, 12);
@@ -32,14 +32,14 @@ function usual() {
   ];
 }
 
-/** The button that chooses a moment, and the line that says which one is shown. */
+/** The time picker, and the banner that shows the selected time. */
 export class AsOf {
-  /** @param {HTMLElement} root of the view @param {string} [remark] what else the line says */
+  /** @param {HTMLElement} root of the view @param {string} [remark] additional banner text */
   constructor(root, remark = "") {
     this.root = root;
     this.remark = remark;
     this.day = h("input", { type: "date", "aria-label": "Day" });
-    this.clock = h("input", { type: "time", "aria-label": "Time of that day" });
+    this.clock = h("input", { type: "time", "aria-label": "Time of day" });
     const quick = usual().map(([name], i) =>
       h("button", { type: "button", class: "item", click: () => this.#choose(usual()[i]?.[1] ?? null) }, name),
     );
@@ -51,7 +51,7 @@ export class AsOf {
         { novalidate: true, submit: (event) => this.#submit(event) },
         this.day,
         this.clock,
-        h("small", null, "A day alone means its end."),
+        h("small", null, "The default time is the end of the day."),
         h("button", { class: "primary" }, "Show"),
       ),
     );
@@ -59,7 +59,7 @@ export class AsOf {
     this.line = h("p", { class: "bygone", hidden: true });
   }
 
-  /** Says as of when the view is. @param {string} time "" = now */
+  /** Displays the time of the view. @param {string} time "" = now */
   show(time) {
     if (time) this.root.dataset["time"] = time;
     else delete this.root.dataset["time"];
@@ -91,10 +91,10 @@ export class AsOf {
   }
 }
 
-/** Marks what can't be shown as of another time. It is visible only while the view shows the past. */
-export const today = () => h("span", { class: "today" }, " ", h("span", { class: "badge warn" }, "as it is now"));
+/** Returns a badge for data that has no history. It is visible only while the view shows a past time. */
+export const today = () => h("span", { class: "today" }, " ", h("span", { class: "badge warn" }, "current state"));
 
-/** Gives a link the moment of its view, just before somebody can use it. @param {Event} event */
+/** Adds the view's time to a link just before the user can follow it. @param {Event} event */
 export function carryTime({ target, currentTarget }) {
   const link = target instanceof Element && target.closest("a[href^='#/']");
   if (!link || !(currentTarget instanceof HTMLElement)) return;

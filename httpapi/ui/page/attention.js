@@ -1,4 +1,4 @@
-// What needs a person: one entry for each cause, not for each event.
+// Problems that need manual intervention, with one entry per cause rather than per event.
 
 import { act } from "./act.js";
 import { links, to } from "./address.js";
@@ -16,13 +16,13 @@ import { at, count, distance, number } from "./words.js";
  *   ofProcesses: its group runs processes
  */
 
-/** What names an entry while it changes. @param {Entry} entry */
+/** Returns a key that stays the same while an entry's counts change. @param {Entry} entry */
 export const keyOf = ({ kind, group, projection, cause }) => `${kind} ${group ?? projection} ${cause ?? ""}`;
 
 /**
  * @param {Entry} entry
  * @param {boolean} mayAct
- * @param {(entry: Entry) => void} retry has its events handed out again
+ * @param {(entry: Entry) => void} retry redelivers the entry's events
  * @param {() => void} changed
  */
 export function entryItem(entry, mayAct, retry, changed) {
@@ -34,12 +34,12 @@ export function entryItem(entry, mayAct, retry, changed) {
 const item = (isBad, text, ...buttons) =>
   h("li", { class: isBad && "bad" }, h("div", null, text), h("p", { class: "buttons" }, buttons));
 
-/** Events that nobody takes. @param {Entry} entry @param {boolean} mayAct @param {() => void} changed */
+/** Renders a group that is paused or has no worker. @param {Entry} entry @param {boolean} mayAct @param {() => void} changed */
 function waiting({ kind, group, events, first, last_worker: last, ofProcesses }, mayAct, changed) {
   const isPaused = kind === "paused";
   const command = `cairn work ${group} -- PROGRAM`;
   const resume = () => ask(path`/v1/groups/${group}/resume`, { method: "POST", body: {} }).then(changed);
-  const waits = `${count(events, "event waits", "events wait")}${first ? `, the oldest from ${at(first)}` : ""}.`;
+  const waits = `${count(events, "event waiting", "events waiting")}${first ? `, the oldest from ${at(first)}` : ""}.`;
   return item(
     !isPaused,
     [
@@ -49,21 +49,27 @@ function waiting({ kind, group, events, first, last_worker: last, ofProcesses },
         h("bdi", null, group),
         isPaused ? " is paused" : " has no worker",
       ),
-      h("p", null, last && !isPaused ? `The last one, ${last.name}, was there ${at(last.time)}. ` : "", waits),
+      h("p", null, last && !isPaused ? `Worker ${last.name} was last seen ${at(last.time)}. ` : "", waits),
       !isPaused &&
         h(
           "p",
           { class: "note" },
-          ofProcesses ? "Start the program that has its processes." : ["Start one: ", h("code", null, command)],
+          ofProcesses ? "Start the application that runs its processes." : ["Start one: ", h("code", null, command)],
         ),
     ],
     isPaused
-      ? mayAct && act("Resume", resume, { about: group, done: `${group} goes on.` })
+      ? mayAct && act("Resume", resume, { about: group, done: `${group} resumed.` })
       : !ofProcesses && copies(command, "Copy the command"),
   );
 }
 
-/** Events that workers could not handle. @param {Entry} entry @param {boolean} mayAct @param {(entry: Entry) => void} retry @param {() => void} changed */
+/**
+ * Renders the parked (dead-lettered) events that share a cause.
+ * @param {Entry} entry
+ * @param {boolean} mayAct
+ * @param {(entry: Entry) => void} retry
+ * @param {() => void} changed
+ */
 function parked(entry, mayAct, retry, changed) {
   const { group, events, cause, reason, streams = [], first, last, holding, ofProcesses } = entry;
   const others = events - streams.length;
@@ -77,7 +83,7 @@ function parked(entry, mayAct, retry, changed) {
         { href: to(["work", group], { cause }), class: "type" },
         h("bdi", null, group),
         ofProcesses
-          ? `: ${events === 1 ? "a process needs" : "processes need"} a person`
+          ? `: ${events === 1 ? "a process needs" : "processes need"} intervention`
           : `: ${count(events, "event")}`,
       ),
       [" ", badge("parked", "warn")],
@@ -94,28 +100,28 @@ function parked(entry, mayAct, retry, changed) {
         from === until ? `. Parked ${from}` : `. First ${from}`,
         first && [" (", h("time", { datetime: first }, distance(first)), ")"],
         from === until ? "." : `, last ${until}.`,
-        holding && !ofProcesses && " Later events of the same keys wait for them.",
+        holding && !ofProcesses && " Later events with the same keys are blocked.",
       ),
     ],
     mayAct && [
       act(`Retry ${number(events)}`, async () => retry(entry), {
         about,
-        effect: "Workers get these events again at once.",
+        effect: "The events are redelivered immediately.",
       }),
-      // A process can't go on without its event. One cancels or ends it instead.
+      // A process cannot continue without its event, so the user must cancel or terminate it instead.
       ofProcesses
         ? h("a", { href: links.group(group), class: "button" }, "Open the processes")
         : act("Drop", () => decideAll(entry, "drop").then(changed), {
             about,
             effect: `No worker of ${group} will handle them. They stay in the log.`,
-            sure: `Drop ${number(events)} for good`,
+            sure: `Drop ${number(events)} permanently`,
             done: `${count(events, "event")} of ${group} dropped.`,
           }),
     ],
   );
 }
 
-/** Rows that nothing changes until a person corrects the definition. @param {Entry} entry */
+/** Renders a projection whose rows have stopped updating until its definition is fixed. @param {Entry} entry */
 function stopped({ projection, rows, failure }) {
   const address = links.projection(projection);
   return item(
@@ -133,7 +139,7 @@ function stopped({ projection, rows, failure }) {
           h("a", { href: links.event(failure.position) }, `event ${number(failure.position)}`),
           `: ${failure.reason}`,
         ),
-      h("p", { class: "note" }, "Rows stay as they were. Correct the definition, and all are built again."),
+      h("p", { class: "note" }, "Stopped rows keep their last state. Fix the definition to rebuild all rows."),
     ],
     h("a", { href: `${address}?tab=definition`, class: "button" }, "Open the definition"),
   );

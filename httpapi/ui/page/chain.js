@@ -1,4 +1,4 @@
-// Where an event comes from, and what came of it.
+// The causation chain of an event: its causes and its effects.
 
 import { links, to } from "./address.js";
 import { ask, isID, noneIfRefused, Problem, path } from "./api.js";
@@ -13,8 +13,8 @@ import { lasting, number, shortened } from "./words.js";
 const most = 200;
 
 /**
- * The events of the same correlation, and those that name this one as their cause, as a tree. An effect need not have the
- * correlation of its cause.
+ * Renders a tree of the events that share this event's correlation ID or name it as their cause. Both are queried
+ * because an effect may have a different correlation ID than its cause.
  * @param {Event} event
  * @param {import("./main.js").Identity} who
  * @param {AbortSignal} signal
@@ -28,7 +28,7 @@ export async function chain(event, who, signal) {
   const events = [event, ...pages.flatMap((page) => page.events)];
   if (event.causation_id && !events.some(({ id }) => id === event.causation_id))
     events.push(...(await causeOf(event.causation_id, signal)));
-  const found = new Map(events.map((one) => [one.position, one])); // parts may overlap
+  const found = new Map(events.map((one) => [one.position, one])); // the query results may overlap
   const lines = tree([...found.values()].sort((a, b) => a.position - b.position));
   const missing = event.causation_id && !lines.some((line) => line.event.id === event.causation_id);
   return [
@@ -56,7 +56,7 @@ export async function chain(event, who, signal) {
         { class: "chain" },
         lines.map((line) => (isFailure(line.event) ? failures(line, lines, signal) : drawn(line, event))),
       ),
-    pages.some((page) => page.more) && h("p", null, h("a", { href: to(["log"], by) }, "All events of it")),
+    pages.some((page) => page.more) && h("p", null, h("a", { href: to(["log"], by) }, "All related events")),
     mayReadAll(who) &&
       lines.length < 2 &&
       !event.causation_id &&
@@ -66,7 +66,12 @@ export async function chain(event, who, signal) {
   ];
 }
 
-/** The event with an id, if a server created that and the token may read it. @param {string} id @param {AbortSignal} signal @returns {Promise<Event[]>} */
+/**
+ * Fetches an event by ID, if the ID is server-generated and the token may read the event.
+ * @param {string} id
+ * @param {AbortSignal} signal
+ * @returns {Promise<Event[]>}
+ */
 async function causeOf(id, signal) {
   if (!isID.test(id)) return [];
   try {
@@ -77,11 +82,11 @@ async function causeOf(id, signal) {
   }
 }
 
-/** Whether an event has the reason that a worker gave. @param {Event} event */
+/** Reports whether an event records a worker's failure reason. @param {Event} event */
 const isFailure = ({ stream, type }) => type === "failed" && stream.startsWith("$group-");
 
 /**
- * One line for all failures of a group with an event, in the place of the last one, and with its reason.
+ * Collapses a group's failures for one event into a single line, with the position and reason of the last failure.
  * @param {{ event: Event, depth: number }} line
  * @param {{ event: Event }[]} lines
  * @param {AbortSignal} signal
@@ -119,7 +124,7 @@ function drawn({ event, depth }, here) {
 }
 
 /**
- * Puts events below their causes. Only an earlier event can be a cause, whatever the ids say.
+ * Nests events under their causes. Only an earlier event can be a cause, regardless of the IDs.
  * @param {Event[]} events in the order of the log
  */
 function tree(events) {

@@ -1,4 +1,4 @@
-// The nodes, and what the next failure would cost.
+// The Cluster view: node status and fault tolerance.
 
 import { ask, Problem } from "./api.js";
 import { badge, warnings } from "./badge.js";
@@ -47,10 +47,10 @@ export function cluster({ root, signal, who, title }) {
     nodes.classList.toggle("old", reach.lostAt > 0);
     if (reach.lostAt === 0) return;
     const next = [
-      "Only this node can tell this page how the others are.",
-      `What follows was so before ${at(reach.lostAt)}.`,
+      "This page gets the status of all other nodes from that node.",
+      `The status below is from before ${at(reach.lostAt)}.`,
     ];
-    tell({ level: "bad", short: `${reach.node || "The node"} doesn't answer`, next });
+    tell({ level: "bad", short: `${reach.node || "The node"} is not responding`, next });
   }
 
   every(2000, signal, async () => {
@@ -79,7 +79,7 @@ export function cluster({ root, signal, who, title }) {
   });
 }
 
-/** What the node has to say about tokens. @param {AbortSignal} signal */
+/** Renders the node's warnings about tokens. @param {AbortSignal} signal */
 async function tokenWarnings(signal) {
   /** @type {{ tokens: { name: string, warnings?: string[] }[] }} */
   const { tokens } = await ask("/v1/tokens", { query: { consistency: "local" }, signal });
@@ -99,8 +99,8 @@ function nodeItem(member) {
       disk && `${size(disk.free)}${disk.state === "ok" ? "" : `, ${disk.state}`}`,
       disk && disk.state !== "ok",
     ],
-    ["Why", error, true],
-    ["Program", version],
+    ["Error", error, true],
+    ["Version", version],
     ["Clock", clock_off && `${lasting(clock_off * 1000)} ${clock_off > 0 ? "ahead" : "behind"}`, true],
     ["Archive", archive_error && `can't be written: ${archive_error}`, true],
     ["Address", http.startsWith("http") ? h("a", { href: `${http}/ui/#/cluster` }, http) : http],
@@ -112,7 +112,7 @@ function nodeItem(member) {
     h(
       "p",
       { class: "role" },
-      alive ? badge(called, role === "leader" ? "good" : "plain") : badge(`${called}, doesn't answer`, "bad"),
+      alive ? badge(called, role === "leader" ? "good" : "plain") : badge(`${called}, unreachable`, "bad"),
     ),
     h(
       "dl",
@@ -126,22 +126,24 @@ function nodeItem(member) {
   );
 }
 
-/** What else is to be known. @param {Cluster} cluster */
+/** Returns the footnotes on held work, clock skew and the cluster version. @param {Cluster} cluster */
 function notes({ log, cluster_version, upgrade, held, time_ahead }) {
   return [
-    held && "The log was restored or recovered. Groups and timers wait until somebody resumes them: see Work.",
+    held && "The log was restored or recovered. Groups and timers are held until you resume them under Work.",
     time_ahead && `The newest event's time is ${lasting(time_ahead * 1000)} ahead of the nodes' clocks.`,
     upgrade && upgraded(upgrade),
-    log ? `Cluster version ${cluster_version}. Log ${log}.` : "There is no log yet. This node waits for the others.",
+    log
+      ? `Cluster version ${cluster_version}. Log ${log}.`
+      : "There is no log yet. This node is waiting for the others.",
   ].filter((text) => typeof text === "string");
 }
 
-/** What could be restored if all disks were lost. @param {Cluster} cluster */
+/** Describes what could be restored if all disks were lost. @param {Cluster} cluster */
 function backedUp({ archive, backup }) {
   const texts = [
     archive?.restorable && `everything up to ${at(archive.restorable)} can be restored from the archive.`,
-    archive && !archive.restorable && "it is not known yet what can be restored from the archive.",
-    backup && `the last one with ‘cairn backup’ was complete at ${at(backup)}.`,
+    archive && !archive.restorable && "the archive's latest restore point is not known yet.",
+    backup && `the last ‘cairn backup’ completed at ${at(backup)}.`,
   ].filter(Boolean);
   return h(
     "p",
@@ -149,13 +151,13 @@ function backedUp({ archive, backup }) {
     "Backup: ",
     texts.length > 0
       ? texts.join(" And ")
-      : "none is known. ‘cairn backup’ makes one, and -archive keeps one up to date.",
+      : "none recorded. ‘cairn backup’ creates one, and -archive keeps one up to date.",
   );
 }
 
 /** @param {NonNullable<Cluster["upgrade"]>} upgrade */
 function upgraded({ version, at, held, waits_for }) {
   if (held) return `Cluster version ${version} is held: ‘cairn cluster upgrade’ raises it.`;
-  if (waits_for?.length) return `Cluster version ${version} waits for ${list(waits_for)}.`;
-  return `Cluster version ${version} comes into force${at ? ` ${distance(at)}` : " soon"}. Until then every node can go back.`;
+  if (waits_for?.length) return `Cluster version ${version} is waiting for ${list(waits_for)}.`;
+  return `Cluster version ${version} takes effect${at ? ` ${distance(at)}` : " soon"}. Until then nodes can be downgraded.`;
 }

@@ -1,4 +1,4 @@
-// The field that adds a condition to a table, and the chips of those in force.
+// The input that adds a filter condition to a table, and the chips that show the active conditions.
 import { Choices } from "./choices.js";
 import { h } from "./dom.js";
 import { inWords, offers } from "./offers.js";
@@ -8,11 +8,12 @@ import { number } from "./words.js";
 
 /** @typedef {import("./rowtests.js").Condition} Condition @typedef {import("./offers.js").Offer} Offer */
 
-const most = 40; // offers in the list
+const most = 40; // maximum number of suggestions
 
 /**
- * One types a condition, or picks its parts from the list. Only Enter or a click adds it.
- * @param {() => import("./sheet.js").Sheet} left the lines that the conditions so far have left
+ * Returns an input in which the user types a condition or builds it from suggestions. Only Enter or a click adds the
+ * condition.
+ * @param {() => import("./sheet.js").Sheet} left returns the rows that match the active conditions
  * @param {() => number} now
  * @param {(condition: Condition) => void} add
  */
@@ -41,9 +42,7 @@ export function chooser(left, now, add) {
     const found = offers(sheet, field.value)
       .slice(0, field.value.trim() === "" ? undefined : most)
       .map((one) => (one.condition ? { ...one, hint: number(rows(one.condition).length) } : one));
-    choices.offer(
-      found.length > 0 ? found : [{ text: "", hint: "No condition fits. Begin with the name of a column." }],
-    );
+    choices.offer(found.length > 0 ? found : [{ text: "", hint: "No matching condition. Start with a column name." }]);
   }
 
   /** @param {Offer} offer */
@@ -67,7 +66,7 @@ export function chooser(left, now, add) {
   }
 }
 
-/** A condition that is in force. A press removes it. @param {Condition} condition @param {() => void} remove */
+/** Renders an active condition as a button that removes it. @param {Condition} condition @param {() => void} remove */
 export function chip(condition, remove) {
   const text = inWords(condition);
   return h(

@@ -1,4 +1,4 @@
-// What there is in the log, for somebody who has not chosen an event yet.
+// An overview of the log, shown while no event is selected.
 
 import { links, to } from "./address.js";
 import { ask } from "./api.js";
@@ -24,18 +24,18 @@ export async function contents(who, filter, signal) {
     to(["log"], queryOf({ ...filter, [by]: [name] }));
   return [
     isNew && (await firstSteps(who, signal)),
-    h("h2", null, isFiltered ? "What the filter finds" : "What there is"),
-    isPart && h("p", { class: "note" }, `Its newest ${number(counted)} events are counted.`),
+    h("h2", null, isFiltered ? "Filter summary" : "Overview"),
+    isPart && h("p", { class: "note" }, `Only the newest ${number(counted)} events are counted.`),
     table("Streams", categories, narrowed("category")),
     table("Types", types, narrowed("type")),
-    h("p", { class: "note" }, "Choose an event to see its data, what it changed and where it comes from."),
+    h("p", { class: "note" }, "Select an event to see its data, its causes and the rows that it changed."),
   ];
 }
 
-const counted = 1000; // events of a filter
+const counted = 1000; // maximum number of events counted for a filter
 
 /**
- * The categories and types of the newest events of a filter, and whether it has more events.
+ * Counts the newest events of a filter by category and by type, and reports whether more events match.
  * @param {import("./filter.js").Filter} filter
  * @param {AbortSignal} signal
  * @returns {Promise<[Name[], Name[], boolean]>}
@@ -56,10 +56,10 @@ async function matching(filter, signal) {
   ];
 }
 
-/** A token that is to have no rights has one to the projection none. @param {string} name */
+/** Excludes the placeholder "none", which is granted to tokens that should have no permissions. @param {string} name */
 const isNamed = (name) => name !== "none";
 
-/** What a narrow token may do. @param {import("./main.js").Identity} who */
+/** Lists the permissions of a restricted token. @param {import("./main.js").Identity} who */
 function allowed(who) {
   const { projections = [], work = [], append = [] } = who;
   const all = [
@@ -98,9 +98,9 @@ async function names(kind, signal) {
   return names.filter((/** @type {Name} */ one) => !one.name.startsWith("$"));
 }
 
-const first = 15; // names that are shown at once
+const first = 15; // number of names shown initially
 
-/** @param {string} title @param {Name[]} names the one with most events first @param {(name: string) => string} address */
+/** @param {string} title @param {Name[]} names by descending event count @param {(name: string) => string} address */
 function table(title, names, address) {
   const most = Math.max(1, names[0]?.events ?? 0);
   const body = h("tbody", null, rows(names.slice(0, first), most, address));

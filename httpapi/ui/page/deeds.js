@@ -1,4 +1,4 @@
-// What people did, read from the store's own streams, and which appends the nodes refused.
+// Builds audit trail entries (deeds) from system streams and from the nodes' lists of rejected appends.
 import { links } from "./address.js";
 import { ask, Problem, path, send } from "./api.js";
 import { h } from "./dom.js";
@@ -11,7 +11,7 @@ import { count, list, number } from "./words.js";
  * @typedef {import("./dom.js").Child} Child
  * @typedef {import("./feed.js").Event} Event
  * @typedef {{ key: string, time: string, kind: string, who: string, what: () => Child,
- *   outcome: (signal: AbortSignal) => Promise<{ text: Child, isOpen?: boolean }> }} Deed isOpen: the outcome may change yet
+ *   outcome: (signal: AbortSignal) => Promise<{ text: Child, isOpen?: boolean }> }} Deed isOpen: the outcome may still change
  * @typedef {{ name: string, positions: Set<number> }} About a stream, and its events
  * @typedef {{ time: string, code: string, by?: string, streams: string[], types: string[], events: number,
  *   projection?: string, message?: string, node?: string }} Refusal
@@ -24,16 +24,16 @@ export const kinds = [
   "Drops",
   "Processes",
   "Definitions",
-  "Refused appends",
+  "Rejected appends",
   "Operations",
 ];
 
 const local = { consistency: "local" };
-const looked = 200; // events of a retry whose outcome is asked for
+const looked = 200; // maximum number of events per retry whose outcome is fetched
 
 /**
- * The newest events between two positions that may tell of a deed. All of them are there from the position `from` on; 0 = the
- * whole span was read. `until` is how far the node's log went.
+ * Returns the newest events between two positions that may record an action. The result is complete from position
+ * `from`, which is 0 if the whole range was read. `until` is the last position of the node's log.
  * @param {{ after: number, before: number }} span 0 = no limit
  * @param {About | null} about
  * @param {AbortSignal} signal
@@ -44,7 +44,7 @@ export async function ownEvents({ after, before }, about, signal) {
     { category: "$group", text: "drop" },
     { category: "$erasures" },
   ];
-  const begin = Math.max(after, Math.min(...(about?.positions ?? [0]))); // nothing was done to an event before it was there
+  const begin = Math.max(after, Math.min(...(about?.positions ?? [0]))); // no action on an event can precede that event
   const filters = about
     ? [
         { category: "$deletions", text: about.name.length > 1 ? about.name : null },
@@ -83,7 +83,7 @@ const streamLinks = (names) => [
 /** @param {Child} text */
 const final = (text) => async () => ({ text });
 
-/** The deeds that an event tells of. @param {Event} event @param {About | null} about @returns {Deed[]} */
+/** Returns the actions that an event records. @param {Event} event @param {About | null} about @returns {Deed[]} */
 export function deedsIn(event, about) {
   const { data, type, position, time } = event;
   if (event.tags?.includes(toldTag)) return command(event);
@@ -103,12 +103,12 @@ export function deedsIn(event, about) {
 }
 
 /** @type {Record<string, string>} */
-const commands = { cancel: "cancelled", end: "ended", wake: "woken", retry: "retried" };
+const commands = { cancel: "cancelled", end: "terminated", wake: "woken", retry: "retried" };
 
-/** What a person has told a process, and what the node has answered. @param {Event} event @returns {Deed[]} */
+/** Describes an operator's command to a process, and the node's response. @param {Event} event @returns {Deed[]} */
 function command({ data, meta, stream, position, time, by }) {
   const { to, process, done } = meta?.told ?? {};
-  if (!commands[to]) return []; // it was erased
+  if (!commands[to]) return []; // the event was erased
   const group = stream.split("-", 1)[0] ?? stream;
   const reason = to === "cancel" ? data?.cancel : to === "end" && data?.failure;
   const what = () => [
@@ -123,7 +123,7 @@ function command({ data, meta, stream, position, time, by }) {
 function deletion({ expired, streams }, about) {
   const some = streams.filter(({ stream }) => !about || stream === about.name);
   const [first] = some;
-  if (!first || (expired && !about)) return null; // nobody did that
+  if (!first || (expired && !about)) return null; // expiry is not an operator action
   // Positions are varints, and only the last byte of each is below 128.
   const events = some.reduce((n, one) => n + [...atob(one.positions)].filter((byte) => byte < "\x80").length, 0);
   const part = some.length === 1 && !first.whole ? ` up to version ${number(first.through)}` : "";
@@ -134,7 +134,7 @@ function deletion({ expired, streams }, about) {
       ` deleted${part}`,
       expired && `, because streams of ${expired} expire`,
     ],
-    outcome: final(`${count(events, "event")} deleted for good`),
+    outcome: final(`${count(events, "event")} permanently deleted`),
   };
 }
 
@@ -156,12 +156,12 @@ function erasure({ erasure: id, reason, positions, stream, streams = [], tag, ta
     /** @param {AbortSignal} signal */
     outcome: async (signal) => {
       const { gone } = await ask(path`/v1/erasures/${id}`, { query: { nodes: "all" }, signal });
-      return { text: `${gone ? "" : "hidden, and not yet "}gone from all files of the cluster`, isOpen: !gone };
+      return { text: `${gone ? "" : "hidden, and not yet "}removed from all cluster files`, isOpen: !gone };
     },
   };
 }
 
-/** A retry or a drop of parked events. @param {Event} event @param {string} result @param {About | null} about */
+/** Describes a retry or drop of parked events. @param {Event} event @param {string} result @param {About | null} about */
 function decision({ stream, data }, result, about) {
   const group = stream.slice("$group-".length);
   /** @type {number[]} */
@@ -202,14 +202,20 @@ function decision({ stream, data }, result, about) {
   };
 }
 
-/** What has become of an event in a group. @param {string} group @param {number} position @param {AbortSignal} signal @returns {Promise<string>} */
+/**
+ * Returns the delivery state of an event in a consumer group.
+ * @param {string} group
+ * @param {number} position
+ * @param {AbortSignal} signal
+ * @returns {Promise<string>}
+ */
 async function stateIn(group, position, signal) {
   try {
     const { groups, more } = await ask(path`/v1/events/${position}/groups`, { query: local, signal });
     const state = groups.find((/** @type {{ group: string }} */ one) => one.group === group)?.state;
-    if (!state) return more ? "not known" : "no longer in the group";
+    if (!state) return more ? "unknown" : "no longer in the group";
     return (
-      { parked: "parked again", "under-way": "under way", delayed: "failed again", waits: "waiting" }[
+      { parked: "parked again", "under-way": "in flight", delayed: "failed again", waits: "waiting" }[
         /** @type {"parked"} */ (state)
       ] ?? state
     );
@@ -219,7 +225,7 @@ async function stateIn(group, position, signal) {
   }
 }
 
-/** A change of a definition, or of the cluster. @param {Event} event */
+/** Describes a change to a definition or to the cluster's configuration. @param {Event} event */
 function setting({ type, data, position }) {
   const group = () => ["Group ", link(links.group(data.name), data.name)];
   const projection = () => ["Projection ", link(links.projection(data.name), data.name)];
@@ -230,7 +236,7 @@ function setting({ type, data, position }) {
     outcome,
   });
   switch (type) {
-    case "projection-defined": // nodes define one again after an erasure, and say what they replace
+    case "projection-defined": // nodes set replaces when they redefine a projection after an erasure
       return (
         !data.replaces &&
         deed(
@@ -250,25 +256,25 @@ function setting({ type, data, position }) {
     case "group-paused":
       return deed("Operations", () => [group(), data.paused ? " paused" : " resumed"]);
     case "group-moved":
-      return deed("Operations", () => [group(), ` moved behind position ${number(data.after)}`]);
+      return deed("Operations", () => [group(), ` moved to after position ${number(data.after)}`]);
     case "token-created":
       return deed("Operations", () => `Token ${data.name} created`);
     case "token-limited":
-      return deed("Operations", () => [h("a", { href: links.event(data.number) }, "A token"), " got another limit"]);
+      return deed("Operations", () => [h("a", { href: links.event(data.number) }, "A token"), "'s limit changed"]);
     case "provider-set":
       return deed("Operations", () => `Provider ${data.name} set`);
     case "provider-removed":
       return deed("Operations", () => `Provider ${data.name} removed`);
     case "user-added":
-      return deed("Operations", () => `User ${data.name} let in`);
+      return deed("Operations", () => `User ${data.name} added`);
     case "token-revoked":
       return deed("Operations", () => [h("a", { href: links.event(data.number) }, "A token"), " revoked"]);
     case "member-removed":
       return deed("Operations", () => `Node ${data.node_id} removed`);
     case "cluster-size":
-      return deed("Operations", () => `Size of the cluster set to ${data.size}`);
+      return deed("Operations", () => `Cluster size set to ${data.size}`);
     case "backup-made":
-      return deed("Operations", () => "Backup made");
+      return deed("Operations", () => "Backup completed");
     case "log-restored":
       return deed("Operations", () => (data.recovered ? "Log recovered" : "Log restored"));
     case "work-resumed":
@@ -278,29 +284,34 @@ function setting({ type, data, position }) {
   }
 }
 
-/** What has become of the definition of a projection. @param {string} name @param {number} position @param {AbortSignal} signal */
+/**
+ * Returns the current status of the projection definition stored at a position.
+ * @param {string} name
+ * @param {number} position
+ * @param {AbortSignal} signal
+ */
 async function standing(name, position, signal) {
   try {
     /** @type {import("./projection.js").Status} */
     const now = await ask(path`/v1/projections/${name}`, { query: local, signal });
     const own = [now, now.next].find((one) => one?.generation === position);
-    if (!own) return { text: "built anew or replaced since" };
+    if (!own) return { text: "since rebuilt or replaced" };
     if (own.blocked) return { text: `can't go live: ${own.blocked.reason}`, isOpen: true };
     const isBuilt = own === now && now.state !== "building";
-    return { text: isBuilt ? "in force" : "being built", isOpen: !isBuilt };
+    return { text: isBuilt ? "active" : "building", isOpen: !isBuilt };
   } catch (error) {
-    if (error instanceof Problem && error.status === 404) return { text: "deleted since" };
+    if (error instanceof Problem && error.status === 404) return { text: "since deleted" };
     throw error;
   }
 }
 
-/** What the node says no words about, by code. @type {Record<string, string>} */
+/** Explanations, by error code, for rejections that carry no message. @type {Record<string, string>} */
 const words = {
   "id-reused": "another event with the same id was appended before",
   "outcome-unknown": "the outcome is unknown: it may have been appended",
-  "disk-full": "too few disks have room",
+  "disk-full": "too few nodes have free disk space",
   "no-leader": "there was no leader",
-  overloaded: "the node had too much to do",
+  overloaded: "the node was overloaded",
 };
 
 /** @param {Refusal} refusal @returns {Deed} */
@@ -309,17 +320,17 @@ export function refused(refusal) {
   return {
     key: JSON.stringify(refusal),
     time,
-    kind: "Refused appends",
+    kind: "Rejected appends",
     who: by ? `token ${by}` : "",
     what: () => [
       h("b", null, types.join(", ") || count(events, "event")),
       " to ",
       streamLinks(streams),
-      code === "outcome-unknown" ? " not confirmed" : " refused",
+      code === "outcome-unknown" ? " not confirmed" : " rejected",
     ],
     outcome: final([
       message ?? words[code] ?? code.replaceAll("-", " "),
-      projection && [", said projection ", link(links.projection(projection), projection)],
+      projection && [", from projection ", link(links.projection(projection), projection)],
     ]),
   };
 }

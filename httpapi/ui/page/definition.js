@@ -1,4 +1,4 @@
-// The definition of a projection, in YAML as in a file, and tried as one types.
+// The YAML editor for a projection's definition, with a dry run as the user types.
 
 import { act } from "./act.js";
 import { go, links } from "./address.js";
@@ -32,7 +32,7 @@ guards:
       message: insufficient funds
 `;
 
-/** The name that a definition has for itself, as those of the manual do; "" = none. @param {string} text YAML or JSON */
+/** Returns the name field of a definition, or "" if it has none. @param {string} text YAML or JSON */
 function nameIn(text) {
   try {
     return String(JSON.parse(text).name ?? "");
@@ -70,9 +70,9 @@ export function definition({ signal, who }, place, name) {
   const differences = h("div");
   const named = h("input", { id: "name", required: true, pattern: "[^*]+", autocomplete: "off", spellcheck: "false" });
   const naming = h("div", { class: "naming", hidden: true }, h("label", { for: "name" }, "Name"), named);
-  const define = act(name ? "Replace the definition" : "Define it", put, { done: "The definition is stored." });
+  const define = act(name ? "Replace the definition" : "Create", put, { done: "The definition is stored." });
   define.querySelector("button")?.classList.add("primary");
-  const label = h("label", { for: "definition" }, mayTry ? "Definition, tried as you type" : "Definition");
+  const label = h("label", { for: "definition" }, mayTry ? "Definition, with live preview" : "Definition");
   const form = mayPut && [differences, !name && naming, h("p", { class: "buttons" }, define)];
   show(place, label, text, status, form, rows);
   begin();
@@ -87,20 +87,20 @@ export function definition({ signal, who }, place, name) {
     }
   }
 
-  /** The newest definition. */
+  /** Fetches the latest stored definition. */
   async function read() {
     const query = { accept: media, consistency: "local" };
     return (await send(path`/v1/projections/${name}`, { query, signal })).text;
   }
 
-  /** Shows what would come of what is typed. */
+  /** Runs the edited definition as a dry run and shows the result. */
   async function look() {
     const ends = renewed();
     const isDefined = name !== "" && text.value === known;
     define.hidden = isDefined;
     show(differences, name !== "" && !isDefined && differing(compare(known, text.value)));
     show(rows);
-    if (isDefined) return show(status, "It is defined like this.");
+    if (isDefined) return show(status, "This is the stored definition.");
     try {
       const query = { timeout: "1s", limit: 100 };
       const request = { method: "POST", query, body: text.value, media, signal: ends };
@@ -109,7 +109,7 @@ export function definition({ signal, who }, place, name) {
       show(status, verdict(found), warnings(found.warnings));
       const sheet = h(
         "div",
-        { class: "scrolls", role: "group", "aria-label": "Rows of the trial", tabindex: 0 },
+        { class: "scrolls", role: "group", "aria-label": "Preview of the rows", tabindex: 0 },
         grid(rowSheet(found.rows, "")),
       );
       show(rows, sheet, found.more && h("p", { class: "note" }, "There are more rows."));
@@ -118,19 +118,19 @@ export function definition({ signal, who }, place, name) {
     }
   }
 
-  /** Defines what is typed. What somebody else has defined meanwhile is not replaced unseen. */
+  /** Stores the edited definition, unless it has changed on the server since it was last read. */
   async function put() {
     const chosen = name || nameIn(text.value) || named.value.trim();
-    if (chosen === "") throw new Error("Give it a name first.");
+    if (chosen === "") throw new Error("Enter a name first.");
     if (!name && (await each([chosen], (one) => path`/v1/projections/${one}`, { signal })).length > 0)
       throw new Error(
-        "There is a projection with this name already. Choose another name, or replace it where it stands.",
+        "A projection with this name already exists. Choose another name, or edit the existing projection.",
       );
     const now = name && (await read());
     if (now !== known) {
       known = now;
       look();
-      throw new Error("Somebody has changed it meanwhile. Look again at what differs.");
+      throw new Error("The definition has changed on the server. Review the differences and try again.");
     }
     await ask(path`/v1/projections/${chosen}`, { method: "PUT", body: text.value, media, signal });
     if (!name) return go(links.projection(chosen));
@@ -139,7 +139,7 @@ export function definition({ signal, who }, place, name) {
   }
 }
 
-/** What is wrong with a definition, and where. @param {any} error */
+/** Renders a definition error with its location. @param {any} error */
 function fault(error) {
   if (!(error instanceof Problem) || error.code !== "bad-definition") return complaint(error);
   const { path: where, line, column, message } = error.body;
@@ -147,7 +147,7 @@ function fault(error) {
   return h("p", { class: "problem" }, `${at ? `${at}: ` : ""}${message ?? error.message}`);
 }
 
-/** What came of a trial. @param {Trial} trial */
+/** Renders the result of a dry run. @param {Trial} trial */
 function verdict({ tried, failed, failures = [], examples = [], deleted = 0, refusals = [], through, complete }) {
   /** @param {number} position @param {string} name @param {string} reason */
   const item = (position, name, reason) => {
@@ -156,21 +156,21 @@ function verdict({ tried, failed, failures = [], examples = [], deleted = 0, ref
   };
   const upTo = complete ? "" : `, up to position ${number(through)}`;
   return [
-    h("p", null, `Tried with ${count(tried, "event")}${upTo}. Nothing is stored.`),
+    h("p", null, `Dry run on ${count(tried, "event")}${upTo}. Nothing is stored.`),
     deleted > 0 && h("p", null, `The rows don't include ${count(deleted, "deleted event")}.`),
-    failed > 0 && h("p", { class: "problem" }, `${count(failed, "event")} can't be folded:`),
+    failed > 0 && h("p", { class: "problem" }, `${count(failed, "event")} cannot be applied:`),
     h(
       "ul",
       null,
       failures.map((one) => item(one.position, one.key, one.reason)),
     ),
-    examples.length > 0 && h("p", null, "Examples of schemas that can't be folded:"),
+    examples.length > 0 && h("p", null, "Schema examples that cannot be applied:"),
     h(
       "ul",
       null,
       examples.map((text) => h("li", null, text)),
     ),
-    refusals.length > 0 && h("p", null, "Its guards would have refused these, and perhaps earlier ones:"),
+    refusals.length > 0 && h("p", null, "Its guards would have rejected these events, and perhaps earlier ones:"),
     h(
       "ul",
       null,
@@ -179,7 +179,10 @@ function verdict({ tried, failed, failures = [], examples = [], deleted = 0, ref
   ];
 }
 
-/** The example, with a name and streams that a token with names of its own can use. @param {import("./main.js").Identity} who */
+/**
+ * Returns the example definition, adapted to the names and streams that a restricted token may use.
+ * @param {import("./main.js").Identity} who
+ */
 function exampleFor(who) {
   const [own] = who.define ?? [];
   if (!own || mayReadAll(who)) return example;

@@ -1,4 +1,4 @@
-// One event: what it says, what it changed, where it comes from and what came of it.
+// The event panel: payload, projection changes, delivery status and causation chain.
 
 import { links, to } from "./address.js";
 import { ask, Problem, path, send } from "./api.js";
@@ -24,7 +24,7 @@ export async function eventAt(position, who, signal) {
   } catch (error) {
     if (error instanceof Problem && error.status === 404) return missing(position, error);
     if (!(error instanceof Problem) || error.status !== 403) throw error;
-    return h("p", { class: "note" }, "Your token may not read this event."); // it may be for a projection's rows only
+    return h("p", { class: "note" }, "Your token may not read this event."); // the token may cover only a projection's rows
   }
   event = await withMeta(event, signal);
   const system = event.stream.startsWith("$");
@@ -43,13 +43,13 @@ export async function eventAt(position, who, signal) {
       `Position ${number(position)}. ${exactly(event.time)}`,
       event.by && [", by ", h("bdi", { class: "mono" }, event.by)],
     ),
-    event.upcast_error && h("p", { class: "problem" }, `It can't be shown by its newest schema: ${event.upcast_error}`),
-    said.length > 0 && [h("h3", null, "What was said"), transcript(said)],
+    event.upcast_error && h("p", { class: "problem" }, `Upcasting to the latest schema failed: ${event.upcast_error}`),
+    said.length > 0 && [h("h3", null, "Conversation"), transcript(said)],
     h("h3", null, "Data"),
     data(event, who, signal),
     !system && later(changes(event, who, signal)),
     !system && later(handled(position, who, signal)),
-    h("h3", null, "Where it comes from, and what came of it", today()),
+    h("h3", null, "Causes and effects", today()),
     later(chain(event, who, signal)),
     details(event),
     h("h3", null, "Proof"),
@@ -57,7 +57,7 @@ export async function eventAt(position, who, signal) {
   ];
 }
 
-/** What stands where there is no event. @param {number} position @param {Problem} error */
+/** Renders the placeholder for a position that has no event. @param {number} position @param {Problem} error */
 const missing = (position, error) => [
   h("h2", { tabindex: "-1" }, `Position ${number(position)}`),
   h("p", { class: "note" }, error.message.includes("deleted") ? "This event was deleted." : "There is no event yet."),
@@ -79,7 +79,12 @@ function data(event, who, signal) {
   return pretty(event.data ?? null);
 }
 
-/** Who erased the data of an event, and why. @param {number} position @param {import("./main.js").Identity} who @param {AbortSignal} signal */
+/**
+ * Shows who erased an event's data, and why.
+ * @param {number} position
+ * @param {import("./main.js").Identity} who
+ * @param {AbortSignal} signal
+ */
 async function erasure(position, who, signal) {
   if (!mayAdminister(who)) return h("p", { class: "note" }, "Its data is erased. An administrator can see why.");
   const { erasures } = await ask("/v1/erasures", { query: { position, consistency: "local" }, signal });
@@ -92,7 +97,12 @@ async function erasure(position, who, signal) {
   ];
 }
 
-/** The rows that the event changed. @param {Event} event @param {import("./main.js").Identity} who @param {AbortSignal} signal */
+/**
+ * Lists the projection rows that the event changed.
+ * @param {Event} event
+ * @param {import("./main.js").Identity} who
+ * @param {AbortSignal} signal
+ */
 async function changes({ position, erased }, who, signal) {
   const found = await ask(path`/v1/events/${position}/changes`, { query: { consistency: "local" }, signal });
   /** @param {{ projection: string, key: string, before?: any, after?: any, failed?: string }} change */
@@ -112,12 +122,12 @@ async function changes({ position, erased }, who, signal) {
   ];
   const all = mayReadAll(who) || who.projections?.includes("*");
   const none = erased
-    ? "Nothing any more: projections were built again without its data."
+    ? "None: projections were rebuilt without the erased data."
     : all
-      ? "No row of a projection."
+      ? "No projection rows changed."
       : "No row that your token may see.";
   return [
-    h("h3", null, "What it changed"),
+    h("h3", null, "Projection changes"),
     found.changes.length === 0 && h("p", { class: "note" }, none),
     found.changes.flatMap(row),
     !all && found.changes.length > 0 && h("p", { class: "note" }, "Rows that your token may not see are missing here."),
@@ -126,7 +136,7 @@ async function changes({ position, erased }, who, signal) {
   ];
 }
 
-/** What few events have, and few people look for. @param {Event} event */
+/** Renders the event's optional and rarely needed fields. @param {Event} event */
 function details(event) {
   /** @type {[string, import("./dom.js").Child][]} */
   const facts = [
@@ -140,7 +150,7 @@ function details(event) {
     ["Compensates", event.compensates],
     ["Schema", event.schema],
     ["Trace", event.traceparent],
-    ["Id", event.id],
+    ["ID", event.id],
   ];
   return [
     h("h3", null, "Details"),
@@ -153,7 +163,10 @@ function details(event) {
   ];
 }
 
-/** A page of a node can't vouch for that node. So it hands out the receipt, and the command that checks it. @param {Event} event */
+/**
+ * Offers the receipt and the command that verifies it. A page served by a node cannot itself vouch for that node.
+ * @param {Event} event
+ */
 function proof({ position, erased }) {
   const file = `event-${position}.tlog-proof`;
   const command = `cairn verify --receipt ${file}`;
@@ -162,8 +175,8 @@ function proof({ position, erased }) {
     h(
       "p",
       { class: "note" },
-      "The receipt proves without any server that the event is in the log. ",
-      erased ? "It has only a digest of the data, which was erased." : "It has the event's data.",
+      "The receipt proves offline that the event is in the log. ",
+      erased ? "It contains only a digest of the data, which was erased." : "It contains the event's data.",
     ),
     h("p", null, saves(receipt, file, "Save the receipt")),
     h("p", { class: "command" }, h("code", null, command), copies(command)),

@@ -1,9 +1,9 @@
-// What the log is filtered by: as one types it, and as the address and the API have it.
+// Converts log filters between the text that the user types and the parameters of the URL and the API.
 
 import { clusterTime } from "./clock.js";
 import { endOfDay, isDay } from "./words.js";
 
-/** Words before a colon, and the parameters of GET /v1/events. */
+/** Maps filter keywords to the parameters of GET /v1/events. */
 const parameters = /** @type {const} */ ({
   stream: "stream_prefix",
   category: "category",
@@ -18,9 +18,9 @@ const parameters = /** @type {const} */ ({
 const repeated = ["type", "tag"];
 const times = ["from_time", "to_time"];
 
-/** @typedef {Record<string, string[]>} Filter By parameter. */
+/** @typedef {Record<string, string[]>} Filter Values by parameter name. */
 
-/** The filter in an address. @param {URLSearchParams} query @returns {Filter} */
+/** Extracts the filter from URL parameters. @param {URLSearchParams} query @returns {Filter} */
 export function filterIn(query) {
   /** @type {Filter} */
   const filter = {};
@@ -31,11 +31,11 @@ export function filterIn(query) {
   return filter;
 }
 
-/** The parameters of an address that mean nothing to the log. @param {URLSearchParams} query */
+/** Returns the URL parameters that the Log view does not recognize. @param {URLSearchParams} query */
 export const unknownIn = (query) =>
   [...query.keys()].filter((name) => ![...Object.values(parameters), "event"].includes(name));
 
-/** A filter as an address has it. @param {Filter} filter */
+/** Encodes a filter as URL parameters. @param {Filter} filter */
 export function queryOf(filter) {
   return new URLSearchParams(
     Object.entries(filter).flatMap(([name, values]) =>
@@ -44,7 +44,7 @@ export function queryOf(filter) {
   );
 }
 
-/** A filter as one types it. @param {Filter} filter */
+/** Formats a filter as the user would type it. @param {Filter} filter */
 export function textOf(filter) {
   return Object.entries(parameters)
     .flatMap(([word, name]) =>
@@ -58,10 +58,10 @@ export function textOf(filter) {
 }
 
 /**
- * Reads what somebody typed. A word without a colon is the beginning of a stream's name.
+ * Parses a typed filter. A word without a colon is a stream name prefix.
  * @param {string} text
  * @returns {Filter}
- * @throws {SyntaxError} with what to write instead
+ * @throws {SyntaxError} with a suggested correction
  */
 export function read(text) {
   /** @type {Filter} */
@@ -72,7 +72,7 @@ export function read(text) {
     const name = word && Object.hasOwn(parameters, word) ? parameters[/** @type {"type"} */ (word)] : "stream_prefix";
     if (name === "stream_prefix" && word !== "stream" && !quoted && /[=<>]/.test(value)) {
       throw new SyntaxError(
-        `“${value}” is no filter. Write a colon, as in tag:customer:9. Find anything searches the data, and the table of a projection compares values.`,
+        `“${value}” is not a valid filter. Use a colon, as in tag:customer:9. To search event data, use Find anything. To compare values, use a projection's table.`,
       );
     }
     if (name === "stream_prefix" && word && word !== "stream") value = `${word}:${value}`;
@@ -85,7 +85,7 @@ export function read(text) {
 }
 
 /**
- * A time that somebody typed, in the form of the API: 14:30, 2h, yesterday, 2026-12-21 or 2026-12-21T14:30.
+ * Converts a typed time, such as 14:30, 2h, yesterday, 2026-12-21 or 2026-12-21T14:30, to RFC 3339.
  * @param {string} text
  * @param {boolean} [isEnd] whether a day means its end, as after until, and not its beginning
  */
@@ -104,13 +104,13 @@ export function moment(text, isEnd = false) {
   if (text === "today") time = midnight;
   if (text === "yesterday") time = new Date(new Date(midnight).setDate(midnight.getDate() - 1));
   if (Number.isNaN(time.getTime())) {
-    throw new SyntaxError(`“${text}” is no time. Write 14:30, 2h, yesterday or 2026-12-21T14:30.`);
+    throw new SyntaxError(`“${text}” is not a valid time. Use 14:30, 2h, yesterday or 2026-12-21T14:30.`);
   }
   const isWholeDay = /^(today|yesterday|\d{4}-\d\d-\d\d)$/.test(text);
   return (isWholeDay && isEnd ? endOfDay(time) : time).toISOString();
 }
 
-/** A time in the reader's own zone, as moment reads it. @param {string} iso */
+/** Formats a time in the user's time zone, in a format that moment accepts. @param {string} iso */
 function local(iso) {
   const time = new Date(iso);
   if (Number.isNaN(time.getTime())) return iso;

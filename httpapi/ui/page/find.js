@@ -1,4 +1,4 @@
-// A search in the data of events, from the newest back. It goes on until somebody stops it.
+// Text search in event data, from newest to oldest. The user can stop and continue it.
 
 import { changed, go } from "./address.js";
 import { ask, isLeft } from "./api.js";
@@ -10,7 +10,7 @@ import { complaint, later, latest } from "./later.js";
 import { mayReadAll, parts } from "./rights.js";
 import { at, count } from "./words.js";
 
-const atOnce = 500; // events after which it stops by itself
+const atOnce = 500; // the search pauses after this many matches
 const preview = 4000; // bytes of each event's data
 
 /** @type {import("./main.js").View} */
@@ -20,25 +20,25 @@ export function find({ root, place, signal, who, title }) {
   const address = (/** @type {number} */ position) => changed(place, { event: position });
   const step = (/** @type {number} */ position) => go(address(position), { passing: true });
   const rows = new Rows(address, step, (event) => excerpt(event, text));
-  rows.element.classList.remove("loading"); // the line above it says how far the search is
+  rows.element.classList.remove("loading"); // the status line shows the progress instead
   rows.element.setAttribute("aria-label", "Events found, newest first");
   const status = h("span", { role: "status" });
   const button = h("button", { type: "button", click: toggle }, "Stop");
   const side = h("aside", { "aria-label": "Event" });
   const renewed = latest(signal);
-  /** A narrow token searches one part of the log after the other. */
+  /** With a restricted token, each readable category or prefix is searched in turn. */
   const filters = mayReadAll(who) ? [{}] : parts(who).map(({ filter }) => filter);
   let found = 0;
   let most = atOnce;
-  let before = 0; // the search has come to here; 0 = it has not begun
+  let before = 0; // the position that the search has reached; 0 before it starts
   let isRunning = true;
-  let isAsking = false; // until the last answer is there, also after somebody has stopped it
+  let isAsking = false; // true until the last response arrives, even after the user stops the search
   show(
     root,
     h(
       "section",
-      { class: "list", "aria-label": "Found" },
-      h("h1", { class: "searched" }, "Data with “", h("bdi", null, text), "”"),
+      { class: "list", "aria-label": "Results" },
+      h("h1", { class: "searched" }, "Data containing “", h("bdi", null, text), "”"),
       h("div", { class: "above" }, status, button),
       rows.element,
     ),
@@ -48,7 +48,7 @@ export function find({ root, place, signal, who, title }) {
   if (filters.length > 0) run();
   else {
     button.hidden = true;
-    show(status, "Your token may read only single streams. Look there.");
+    show(status, "Your token may read only individual streams, which this search does not cover.");
   }
 
   async function run() {
@@ -57,14 +57,14 @@ export function find({ root, place, signal, who, title }) {
     try {
       while (isRunning && !signal.aborted && filters[0]) await turn(filters[0]);
       if (filters.length === 0)
-        say(mayReadAll(who) ? "The whole log was searched" : "All categories of your token were searched");
+        say(mayReadAll(who) ? "The whole log was searched" : "All readable categories were searched");
     } catch (error) {
       if (!isLeft(error)) show(status, complaint(error));
     }
     isAsking = false;
   }
 
-  /** Searches for a second, or until there is a page. @param {Record<string, string>} filter */
+  /** Searches for one second, or until a page is full. @param {Record<string, string>} filter */
   async function turn(filter) {
     const query = { system: "false", ...filter, text, order: "desc", limit: 50, preview, before: before || null };
     const page = await ask("/v1/events", { query: { ...query, consistency: "local" }, signal });
@@ -87,7 +87,7 @@ export function find({ root, place, signal, who, title }) {
       most = found + atOnce;
     }
     say(event ? `Searched back to ${at(event.time)}` : "Searched");
-    button.textContent = isRunning ? "Stop" : "Go on";
+    button.textContent = isRunning ? "Stop" : "Continue";
   }
 
   /** @param {string} far */
@@ -98,7 +98,7 @@ export function find({ root, place, signal, who, title }) {
 
   function toggle() {
     isRunning = !isRunning;
-    button.textContent = isRunning ? "Stop" : "Go on";
+    button.textContent = isRunning ? "Stop" : "Continue";
     if (isRunning) run();
   }
 
@@ -106,8 +106,8 @@ export function find({ root, place, signal, who, title }) {
     const position = Number(place.query.get("event"));
     root.classList.toggle("chosen", position > 0);
     rows.choose(position);
-    const back = h("a", { class: "back", href: changed(place, { event: null }) }, "← Found");
-    const hint = h("p", { class: "note" }, "Choose an event to see all of it.");
+    const back = h("a", { class: "back", href: changed(place, { event: null }) }, "← Results");
+    const hint = h("p", { class: "note" }, "Select an event to see its details.");
     show(side, position > 0 ? [back, later(eventAt(position, who, renewed()))] : hint);
     side.scrollTop = 0;
   }

@@ -1,4 +1,4 @@
-// The field in the header. It offers all that fits what is typed, and last a search in the data.
+// The search box in the header. It suggests matching names, followed by a text search in event data.
 
 import { go, to } from "./address.js";
 import { announce } from "./announce.js";
@@ -10,7 +10,7 @@ import { Places } from "./places.js";
 
 /** @typedef {import("./places.js").Found} Found */
 
-const pause = 120; // milliseconds without a key before the node is asked
+const pause = 120; // debounce delay in milliseconds
 
 /** @param {HTMLFormElement} form */
 export function finder(form) {
@@ -18,16 +18,16 @@ export function finder(form) {
   /** @type {Choices<Found>} */
   const choices = new Choices(field, {
     id: "places",
-    label: "What fits",
+    label: "Suggestions",
     line: ({ kind, name }) => [h("span", { class: "note" }, kind), " ", h("bdi", null, name)],
     pick: open,
   });
   const places = new Places();
   const renewed = latest(new AbortController().signal);
   let typing = 0;
-  /** How often something outside of the form was clicked. */
+  /** The number of clicks outside the form. */
   let clicks = 0;
-  /** Resolves when the list fits what was typed. */
+  /** Resolves when the suggestions match the current input. */
   let ready = Promise.resolve();
   /** @type {(next: Promise<void>) => void} */
   let release = () => {};
@@ -46,7 +46,7 @@ export function finder(form) {
       release = resolve;
       typing = window.setTimeout(() => look().finally(resolve), pause);
     });
-    before(ready); // an Enter that waits for the earlier text gets this one
+    before(ready); // a pending Enter now waits for the new text's suggestions
   }
 
   async function look() {
@@ -75,15 +75,18 @@ export function finder(form) {
     go(address);
   }
 
-  /** Takes what is chosen; who types quickly gets the first that fits. @param {SubmitEvent} event */
+  /**
+   * Opens the selected suggestion. If the list is still loading, it waits and opens the first match.
+   * @param {SubmitEvent} event
+   */
   async function submit(event) {
     event.preventDefault();
     if (field.value.trim() === "") return;
     form.classList.add("looking");
-    announce("Looking …");
+    announce("Searching …");
     const before = clicks;
     await ready.finally(() => form.classList.remove("looking"));
-    if (clicks !== before) return close(); // the person has gone on meanwhile
+    if (clicks !== before) return close(); // the user clicked elsewhere while waiting
     if (choices.chosen) open(choices.chosen);
   }
   return field;

@@ -1,10 +1,10 @@
-// What leads somebody through a new cluster: the first event, the first projection, and the first refused append.
+// The getting-started guide for a new cluster: the first event, projection and rejected append.
 import { to } from "./address.js";
 import { ask } from "./api.js";
 import { h } from "./dom.js";
 import { mayAdminister } from "./rights.js";
 
-/** With more events a cluster is in use, and nobody needs a guide. */
+/** A cluster with at least this many events is considered in use and shows no guide. */
 export const fewEvents = 50;
 
 /** @param {string} type @param {number} amount */
@@ -13,10 +13,10 @@ const example = (type, amount) => to(["append"], { stream: "account-7", type, da
 export const firstEvent = example("FundsDeposited", 100);
 
 /**
- * The steps, or nothing if the cluster is in use.
+ * Renders the guide, or returns null if the cluster is in use or the user is not an administrator.
  * @param {import("./main.js").Identity} who
  * @param {AbortSignal} signal
- * @param {string} [view] the one that is shown, to which no button needs to lead
+ * @param {string} [view] the current view, to which the guide shows no link
  */
 export async function firstSteps(who, signal, view = "") {
   if (!mayAdminister(who)) return null;
@@ -35,21 +35,21 @@ export async function firstSteps(who, signal, view = "") {
   const steps = [
     {
       title: "Append an event",
-      text: "An event says what has happened. It belongs to a stream, such as one account.",
+      text: "An event records something that happened. It belongs to a stream, such as one account.",
       isDone: events > 0,
       button: "Pay 100 into an account",
       address: firstEvent,
     },
     {
       title: "Define a projection",
-      text: "It folds events into rows, such as the balance of each account. Its guards are rules for new events.",
+      text: "A projection builds a read model, such as the balance of each account. Its guards validate new events.",
       isDone: projections.length > 0,
-      button: "Keep the balances",
+      button: "Track the balances",
       address: to(["projection"]),
     },
     {
-      title: "See a guard refuse an append",
-      text: "A guard holds for every program that appends. A refused event is not stored.",
+      title: "See a guard reject an append",
+      text: "A guard enforces an invariant for every client. A rejected event is not stored.",
       isDone: refusals.some(({ projection }) => projection),
       button: hasExample ? "Try to withdraw too much" : "Try an event that breaks a rule",
       address: hasExample ? example("FundsWithdrawn", 1_000_000) : to(["append"]),
@@ -70,7 +70,7 @@ export async function firstSteps(who, signal, view = "") {
     );
   });
   const end = [
-    "That is all it takes. Programs do the same over HTTP: see ",
+    "That is all it takes. Applications do the same over HTTP: see ",
     h("a", { href: "../docs" }, "the API"),
     ".",
   ];

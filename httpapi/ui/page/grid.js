@@ -1,4 +1,4 @@
-// A sheet as a table on the page.
+// Renders a sheet as an HTML table.
 import { amount, places } from "./amount.js";
 import { stateBadge } from "./badge.js";
 import { decimalOf, sum } from "./decimal.js";
@@ -14,7 +14,8 @@ import { count, day, daysAway, distance, exactly, isDay, isTime, number, shorten
 
 /**
  * @typedef {{ order?: { sort: string, isDown: boolean, choose: (name: string) => void }, shown?: number, room?: number, past?: string }} How
- *   order: the heads sort, and the table has sums; shown: so many lines; room: characters of a value; past: the time as of which it is
+ *   order enables sorting and totals. shown limits the rows, and room the characters per value. past is the table's
+ * as-of time.
  */
 
 /** @param {import("./sheet.js").Sheet} sheet @param {How} [how] */
@@ -79,8 +80,12 @@ function cell(value, { kind, at }, digits, { room = 120, past }) {
   return streamLink(value) || h("bdi", { title: text.length > 30 && shortened(text, 1000) }, shortened(text, room));
 }
 
-/** A sum says what it has left out. @param {any[]} values @param {number | undefined} digits */
+/**
+ * Renders a column's sum and the number of non-numeric values that it excludes.
+ * @param {any[]} values
+ * @param {number | undefined} digits
+ */
 function total(values, digits) {
   const others = values.filter((value) => !isEmpty(value) && !decimalOf(value)).length;
-  return [amount(sum(values), digits), others > 0 && h("small", null, ` without ${count(others, "text")}`)];
+  return [amount(sum(values), digits), others > 0 && h("small", null, ` excluding ${count(others, "non-number")}`)];
 }

@@ -1,4 +1,4 @@
-// The groups, a line each, and one of them with all that a person can do.
+// The table of consumer groups, and the details and actions for the selected group.
 
 import { act } from "./act.js";
 import { links } from "./address.js";
@@ -16,12 +16,12 @@ import { count, distance, number } from "./words.js";
  *   oldest?: string, unattended?: boolean, last_worker?: { name: string, time: string }, warnings?: string[] }} Group
  */
 
-const most = 10_000; // a node counts no further
+const most = 10_000; // nodes stop counting at this limit
 
 /** @param {number} n */
 const upTo = (n) => (n >= most ? `${number(most)}+` : number(n));
 
-/** What stands behind its name. @param {Group} group */
+/** Returns the status badges shown after a group's name. @param {Group} group */
 const marksOf = (group) =>
   [
     runsProcesses(group) && badge("processes"),
@@ -41,7 +41,7 @@ export function groupRow(group) {
     null,
     h("th", { scope: "row" }, h("a", { href: links.group(name) }, h("bdi", null, name)), marksOf(group)),
     h("td", { "data-name": "waiting" }, upTo(waiting)),
-    h("td", { "data-name": "under way" }, upTo(under_way)),
+    h("td", { "data-name": "in flight" }, upTo(under_way)),
     h("td", { "data-name": "parked", class: parked > 0 && "careful" }, upTo(parked)),
     h("td", { "data-name": "oldest waiting" }, oldest ? h("time", { datetime: oldest }, distance(oldest)) : null),
   );
@@ -54,11 +54,11 @@ export const groupHead = () =>
     h(
       "tr",
       null,
-      ["Group", "Waiting", "Under way", "Parked", "Oldest waiting"].map((name) => h("th", { scope: "col" }, name)),
+      ["Group", "Waiting", "In flight", "Parked", "Oldest waiting"].map((name) => h("th", { scope: "col" }, name)),
     ),
   );
 
-/** What stands beside the list when a group is chosen. @param {Group} group @param {boolean} mayAct @param {() => void} changed */
+/** Renders the side panel for the selected group. @param {Group} group @param {boolean} mayAct @param {() => void} changed */
 export function groupDetails(group, mayAct, changed) {
   const { name, parked, paused, match, key, lease, attempts, on_failure, cursor } = group;
   const post = (/** @type {string} */ what) => () =>
@@ -72,7 +72,7 @@ export function groupDetails(group, mayAct, changed) {
     h(
       "p",
       { class: "note" },
-      `Hands out events to workers${paused ? ", and is paused" : ""}. It has handed out all up to position ${number(cursor)}.`,
+      `Consumer group${paused ? " (paused)" : ""}. It has delivered all events up to position ${number(cursor)}.`,
     ),
     warnings(group.warnings),
     mayAct &&
@@ -80,21 +80,21 @@ export function groupDetails(group, mayAct, changed) {
         "p",
         { class: "buttons" },
         paused
-          ? act("Resume", post("resume"), { done: `${name} goes on.` })
+          ? act("Resume", post("resume"), { done: `${name} resumed.` })
           : act("Pause", post("pause"), {
               effect: "Workers get no more events until you resume it.",
-              done: `${name} hands out no more events.`,
+              done: `${name} paused.`,
             }),
         parked > 0 &&
           act(`Retry ${events}`, all("retry"), {
-            done: "They are handed out again. Actions shows what becomes of them.",
+            done: "The events are queued for redelivery. Actions shows the outcome.",
           }),
         parked > 0 &&
           !runsProcesses(group) &&
           act(`Drop ${events}`, all("drop"), {
             effect: `No worker of ${name} will handle them. They stay in the log.`,
-            sure: "Drop all parked events for good",
-            done: "They are dropped.",
+            sure: "Drop all parked events permanently",
+            done: "The events were dropped.",
           }),
       ),
     h(

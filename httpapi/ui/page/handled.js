@@ -1,4 +1,4 @@
-// Who has dealt with an event: what became of it in the groups that hand it out.
+// The delivery status of an event in each consumer group that matches it.
 
 import { links } from "./address.js";
 import { ask, path } from "./api.js";
@@ -24,8 +24,8 @@ export async function handled(position, who, signal) {
   const { groups, more } = await ask(path`/v1/events/${position}/groups`, { query, signal });
   const all = maySeeAllGroups(who) ? "" : " that your token may see";
   return [
-    h("h3", null, "Who handled it", today()),
-    groups.length === 0 && h("p", { class: "note" }, `No group${all} hands it out.`),
+    h("h3", null, "Delivery status", today()),
+    groups.length === 0 && h("p", { class: "note" }, `No group${all} delivers this event.`),
     h(
       "ul",
       { class: "names handled" },
@@ -40,7 +40,7 @@ export async function handled(position, who, signal) {
         ),
       ),
     ),
-    more && h("p", { class: "note" }, "There was no time to look at all groups."),
+    more && h("p", { class: "note" }, "The lookup timed out before it covered all groups."),
   ];
 }
 
@@ -50,9 +50,9 @@ function outcome({ state, worker, time, until, reason, answer }) {
   const by = worker ? [" by ", h("bdi", { class: "mono" }, worker)] : "";
   const why = reason && h("p", { class: "reason" }, long(reason, 2000));
   if (state === "done")
-    return ["done", then, by, answer && [", with ", h("a", { href: links.event(answer) }, "an answer")]];
-  if (state === "under-way") return ["under way", by, time && ` since${then}`];
-  if (state === "delayed") return [`failed, and comes again ${at(until ?? "")}`, why];
-  if (state === "parked") return [`waits for a person since${then}`, why];
-  return state === "dropped" ? `dropped by a person${then}` : "waits";
+    return ["done", then, by, answer && [", with ", h("a", { href: links.event(answer) }, "a response")]];
+  if (state === "under-way") return ["in flight", by, time && ` since${then}`];
+  if (state === "delayed") return [`failed, next attempt ${at(until ?? "")}`, why];
+  if (state === "parked") return [`parked since${then}`, why];
+  return state === "dropped" ? `dropped by an operator${then}` : "waiting";
 }

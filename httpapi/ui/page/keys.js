@@ -1,14 +1,14 @@
-// The list of keys, which ? opens.
+// The keyboard shortcut dialog, which the ? key opens.
 import { h } from "./dom.js";
 
 const all = [
   ["/", "Find anything"],
   ["↑ ↓", "Step through a list of events; also Page Up, Page Down, Home and End"],
   ["← →", "Move a slider through time"],
-  ["Tab", "From an event in the log to all about it"],
+  ["Tab", "Move from an event in the log to its details"],
   ["Space", "Stop or start the live log"],
   ["Esc", "Close the event, or this list"],
-  ["Ctrl Enter", "Ask the question in SQL"],
+  ["Ctrl Enter", "Run the SQL query"],
   ["?", "This list"],
 ];
 
@@ -16,8 +16,8 @@ export function showKeys() {
   if (document.querySelector("dialog")) return;
   const dialog = h(
     "dialog",
-    { "aria-label": "Keys", close: () => dialog.remove(), keydown: (event) => event.stopPropagation() },
-    h("h2", null, "Keys"),
+    { "aria-label": "Shortcuts", close: () => dialog.remove(), keydown: (event) => event.stopPropagation() },
+    h("h2", null, "Shortcuts"),
     h(
       "dl",
       { class: "facts" },

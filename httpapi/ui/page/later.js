@@ -1,24 +1,25 @@
-// Parts of a view that wait for an answer.
+// Helpers for the parts of a view that load asynchronously.
 
 import { isLeft, Problem } from "./api.js";
 import { h, show } from "./dom.js";
 
 /**
- * An element that is there at once, and is filled when the answer has come.
+ * Returns a placeholder element immediately, and fills it when the promise settles.
  * @param {Promise<import("./dom.js").Child>} answer
  */
 export function later(answer) {
   const place = h("div", { class: "later loading" });
   answer.catch(complaint).then((children) => {
     show(place, children);
-    place.classList.remove("loading"); // the answer may be that there is nothing to show
+    place.classList.remove("loading"); // an empty result must not look as if it were still loading
   });
   return place;
 }
 
 /**
- * For requests of which only the latest matters: each call returns a new signal, and ends the one before.
- * @param {AbortSignal} signal ends them all
+ * Returns a function that creates a new abort signal and aborts the previous one, for requests where only the latest
+ * matters.
+ * @param {AbortSignal} signal aborts all of the signals
  */
 export function latest(signal) {
   let last = new AbortController();
@@ -29,22 +30,25 @@ export function latest(signal) {
   };
 }
 
-/** Why something can't be shown or done. @param {any} error */
+/** Renders an error message, or returns null for an aborted request or an unknown route. @param {any} error */
 export function complaint(error) {
   if (isLeft(error) || isOlder(error)) return null;
   const isRight = error instanceof Problem && error.status === 403;
   const right = isRight && error.body["right"];
-  const text = right ? `Your token lacks a right: ${right}` : isRight ? "Your token may not read this." : error.message;
+  const text = right ? `Missing permission: ${right}` : isRight ? "Your token may not read this." : error.message;
   return h("p", { class: "problem", role: "alert" }, text);
 }
 
 /**
- * Whether a node does not have a route: while a cluster is upgraded, an older node may answer behind the same address.
+ * Reports whether the node lacks the route. During a rolling upgrade, an older node may respond at the same address.
  * @param {any} error
  */
 const isOlder = (error) => error instanceof Problem && error.message.startsWith("there is no route");
 
-/** A few more words in a line, when they have come. The line is true without them. @param {Promise<import("./dom.js").Child>} words */
+/**
+ * Returns a span that is filled with optional text when it arrives. Errors leave it empty.
+ * @param {Promise<import("./dom.js").Child>} words
+ */
 export function afterwards(words) {
   const place = h("span");
   words.then(
@@ -55,8 +59,8 @@ export function afterwards(words) {
 }
 
 /**
- * An element that shows something at first, and asks for something better when it comes into sight.
- * @param {import("./dom.js").Child} first It must take room: browsers may never see an empty element.
+ * Returns an element that shows initial content and loads fuller content when it becomes visible.
+ * @param {import("./dom.js").Child} first It must not be empty, or browsers may never report it as visible.
  * @param {() => Promise<import("./dom.js").Child>} better
  */
 export function onSight(first, better) {
@@ -66,7 +70,7 @@ export function onSight(first, better) {
     observer.disconnect();
     better().then(
       (children) => show(place, children),
-      () => {}, // what stands there is true as well
+      () => {}, // the initial content is still correct
     );
   });
   observer.observe(place);

@@ -1,20 +1,20 @@
-// Which lines of a text differ from those of another one.
+// A line-based diff of two texts.
 
 import { h } from "./dom.js";
 
 /** @typedef {{ kind: "same" | "old" | "new", text: string }} Line */
 
 /**
- * The lines of both texts, with as many as possible that are the same.
+ * Diffs two texts by line, using their longest common subsequence.
  * @param {string} before
  * @param {string} after
  * @returns {Line[]}
  */
 export const compare = (before, after) => align(before.trimEnd().split("\n"), after.trimEnd().split("\n"));
 
-/** The same for any parts of two texts. @param {string[]} old @param {string[]} now @returns {Line[]} */
+/** Diffs two sequences of strings. @param {string[]} old @param {string[]} now @returns {Line[]} */
 export function align(old, now) {
-  /** How many lines are the same from here on. @type {number[][]} */
+  /** same[i][j] is the length of the longest common subsequence from old[i] and now[j] onward. @type {number[][]} */
   const same = Array.from({ length: old.length + 1 }, () => new Array(now.length + 1).fill(0));
   const at = (/** @type {number} */ i, /** @type {number} */ j) => same[i]?.[j] ?? 0;
   for (let i = old.length - 1; i >= 0; i--) {
@@ -37,11 +37,11 @@ export function align(old, now) {
   return lines;
 }
 
-/** The lines that differ, one below the other. @param {Line[]} lines */
+/** Renders the added and removed lines. @param {Line[]} lines */
 export const differing = (lines) =>
   h(
     "pre",
-    { class: "lineup", "aria-label": "What differs", tabindex: "0" },
+    { class: "lineup", "aria-label": "Differences", tabindex: "0" },
     lines.flatMap(({ kind, text }) => {
       if (kind === "same") return [];
       return [h(kind === "old" ? "del" : "ins", null, `${kind === "old" ? "−" : "+"} ${text}`), "\n"];

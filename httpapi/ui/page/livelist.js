@@ -1,4 +1,4 @@
-// The list of events, which keeps itself up to date without moving what somebody reads.
+// The live event list, which updates without moving the rows that the user is reading.
 
 import { Problem } from "./api.js";
 import { Bars } from "./bars.js";
@@ -20,7 +20,7 @@ import { at, number } from "./words.js";
  * @param {import("./filter.js").Filter} filter
  * @param {AbortSignal} signal
  * @param {{ address: (position: number) => string, step: (position: number) => void,
- *   until: (time: string | null) => void, grown: () => void }} to where an event, the keys and the bars lead; grown is called when a short list gets events
+ *   until: (time: string | null) => void, grown: () => void }} to navigation callbacks; grown is called when a short list gets events
  */
 export function liveList(filter, signal, to) {
   const isPast = filter["to_time"] !== undefined;
@@ -37,29 +37,31 @@ export function liveList(filter, signal, to) {
   let turns = 0;
   let passed = 0;
   let isRunning = !isPast;
-  /** Whether the list shows the surroundings of an old event. */
+  /** Whether the list shows the events around an old event instead of the newest ones. */
   let isAway = false;
-  /** More came since the last turn than there is room for. Then one turn is left out: people see each page for a second
-   * instead of half of one, and many open pages cost a busy cluster half. */
+  /**
+   * Set when more events arrived since the last poll than fit in the list. The next poll is then skipped, which keeps
+   * each page visible for a full second and halves the load on a busy cluster.
+   */
   let isRushing = false;
   let begun = () => {};
-  /** Resolves when the first events are painted. What can wait waits for it. @type {Promise<void>} */
+  /** Resolves when the first events are painted. Less urgent requests wait for it. @type {Promise<void>} */
   const first = new Promise((resolve) => (begun = () => painted().then(resolve)));
   light();
   reach.addEventListener("change", light, { signal });
   every(500, signal, turn);
 
-  /** The button is lit while new events come by themselves. */
+  /** Highlights the Live button while the list updates automatically. */
   function light() {
     button.setAttribute("aria-pressed", String(isRunning && !isAway && reach.lostAt === 0));
     newest.hidden = !isAway;
   }
 
-  /** Shows an event in its surroundings, also if the list has only newer ones. @param {number} position */
+  /** Loads and shows the events around a position that is not in the list. @param {number} position */
   async function reveal(position) {
     if (rows.has(position)) return;
     const events = await feed.around(position);
-    if (signal.aborted || !events.some((event) => event.position === position)) return; // the filter leaves it out
+    if (signal.aborted || !events.some((event) => event.position === position)) return; // the filter excludes the event
     isAway = true;
     light();
     await replace(events);
@@ -74,7 +76,7 @@ export function liveList(filter, signal, to) {
     feed.restart();
     rows.element.scrollTop = 0;
     light();
-    turn().catch(() => {}); // the next one asks again
+    turn().catch(() => {}); // the next poll retries
   }
 
   async function turn() {
@@ -105,10 +107,10 @@ export function liveList(filter, signal, to) {
       begun();
       first.then(() => bars.begin(events)).catch(() => {});
       if (!isFiltered) first.then(() => since(signal, () => feed.end, tell));
-    } else if (turns % 120 === 0 || (bars.element.hidden && events.length > 0)) bars.ask().catch(() => {}); // it costs a node as much as many turns
+    } else if (turns % 120 === 0 || (bars.element.hidden && events.length > 0)) bars.ask().catch(() => {}); // rare, because the histogram costs as much as many polls
   }
 
-  /** What is new since somebody was here. @param {number} position @param {string} text */
+  /** Marks the events that are new since the user's last visit. @param {number} position @param {string} text */
   function tell(position, text) {
     status.textContent = text;
     rows.since(position, text);
@@ -118,7 +120,7 @@ export function liveList(filter, signal, to) {
   function count(n, events) {
     passed += n;
     const many = isFiltered ? "Events" : `${number(passed)} events`;
-    status.textContent = `${many} passed by unseen until ${at(events.at(-1)?.time ?? 0)}`;
+    status.textContent = `${many} not displayed until ${at(events.at(-1)?.time ?? 0)}`;
   }
 
   function toggle() {
@@ -142,14 +144,14 @@ export function liveList(filter, signal, to) {
 }
 
 /**
- * Adds older events when somebody scrolls to the end of the list.
+ * Loads older events when the user scrolls to the end of the list.
  * @param {Rows} rows
  * @param {Feed} feed
  * @param {AbortSignal} signal
- * @returns {(events: Event[]) => Promise<void>} shows other events in the list
+ * @returns {(events: Event[]) => Promise<void>} replaces the events in the list
  */
 function scrolling(rows, feed, signal) {
-  /** Whether there may be events below the list, and nobody asks for them yet. */
+  /** Whether older events may exist and no request for them is in flight. */
   let isMore = false;
   rows.element.addEventListener("scroll", scrolled, { passive: true });
   addEventListener("resize", scrolled, { signal });
@@ -168,13 +170,13 @@ function scrolling(rows, feed, signal) {
     isMore = false;
     feed.continueBefore(events.at(-1)?.position ?? 0);
     rows.replace(events.slice(0, seen));
-    await painted(); // first those that one sees
+    await painted(); // paint the visible rows first
     rows.addOlder(events.slice(seen));
     isMore = true;
   };
 }
 
-/** What stands in an empty list. @param {boolean} isFiltered */
+/** Renders the placeholder for an empty list. @param {boolean} isFiltered */
 function nothing(isFiltered) {
   if (isFiltered) return h("li", { class: "nothing" }, "No event matches the filter.");
   const command = `cairn append account-7 --type FundsDeposited --data '{"amount":100}'`;

@@ -1,4 +1,4 @@
-// The live log: on the left the events of a filter, on the right the one that is chosen.
+// The Log view: the filtered events on the left, and the selected event on the right.
 
 import { changed, go, to } from "./address.js";
 import { contents } from "./contents.js";
@@ -44,13 +44,13 @@ export function log(frame) {
   document.addEventListener("keydown", close, { signal });
   list.rows.element.addEventListener("keydown", leave);
 
-  /** Tab leaves the list, in which the arrow keys step. So it leads to the event beside it. @param {KeyboardEvent} event */
+  /** Makes Tab leave the list for the event panel. The arrow keys move within the list. @param {KeyboardEvent} event */
   function leave(event) {
     if (event.key !== "Tab") return;
     for (const link of list.rows.element.querySelectorAll("a")) link.tabIndex = link === event.target ? 0 : -1;
   }
 
-  /** Space stops and starts the list, unless something has the focus that space is for. @param {KeyboardEvent} event */
+  /** Makes Space pause or resume the list, unless a control has the focus. @param {KeyboardEvent} event */
   function space(event) {
     if (event.key !== " " || (document.activeElement !== document.body && document.activeElement !== root)) return;
     event.preventDefault();
@@ -74,7 +74,7 @@ export function log(frame) {
     const back = h("a", { class: "back", href: changed(place, { event: null }) }, "← Log");
     root.classList.toggle("chosen", position > 0);
     list.rows.choose(position);
-    if (position > 0) list.first.then(() => list.reveal(position)).catch(() => {}); // the event itself says what is wrong
+    if (position > 0) list.first.then(() => list.reveal(position)).catch(() => {}); // the event panel displays the error
     show(
       side,
       position > 0 && back,
@@ -83,12 +83,12 @@ export function log(frame) {
     side.scrollTop = 0;
   }
 
-  /** What there is changes quickly while there is little. */
+  /** Refreshes the overview, which changes quickly while the log is small. */
   function recount() {
     if (chosen > 0 || side.contains(document.activeElement)) return;
     contents(who, filter, renewed()).then(
       (found) => chosen > 0 || show(side, found),
-      () => {}, // the next event asks again
+      () => {}, // the next event triggers a retry
     );
   }
   choose();
@@ -100,18 +100,26 @@ export function log(frame) {
   };
 }
 
-/** Shows no events, because they would be taken for those that the address means. @param {import("./main.js").Frame} frame @param {string} name */
+/**
+ * Reports an unknown URL parameter. It shows no events, because the user would mistake them for filtered results.
+ * @param {import("./main.js").Frame} frame
+ * @param {string} name
+ */
 function misspelt({ root, place, signal }, name) {
   const fault = h(
     "p",
     { class: "problem", role: "alert" },
-    `The address has “${name}”, which is no filter of the log. Type the filter above.`,
+    `The URL contains “${name}”, which is not a log filter. Type the filter above.`,
   );
   const top = h("div", { class: "filter" }, filterForm(filterIn(place.query), signal), fault);
   show(root, h("section", { class: "list", "aria-label": "Log" }, h("h1", { class: "hidden" }, "Log"), top));
 }
 
-/** Begins with a part of the log that a narrow token may read. Without one there is no list. @param {import("./main.js").Frame} frame */
+/**
+ * Redirects a restricted token to a category or prefix that it may read. If there is none, it lists the token's
+ * permissions.
+ * @param {import("./main.js").Frame} frame
+ */
 function narrow({ root, place, signal, who }) {
   const [part] = parts(who);
   if (part) {

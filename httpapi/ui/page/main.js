@@ -1,4 +1,4 @@
-// The frame: who looks, which view the address names, and the keys that work everywhere.
+// The application shell: authentication, routing and global keyboard shortcuts.
 
 import { actions } from "./actions.js";
 import { here } from "./address.js";
@@ -28,21 +28,21 @@ import { at } from "./words.js";
 import { work } from "./work.js";
 
 /**
- * Who looks, as GET /v1/whoami says. sql: ‘cairn ui’ serves the page, and answers SQL.
+ * The current user, from GET /v1/whoami. sql is true if ‘cairn ui’ serves the page and can run SQL queries.
  * @typedef {{ required: boolean, name?: string, read?: string[], append?: string[], projections?: string[],
  *   work?: string[], define?: string[], admin?: boolean, sql?: boolean }} Identity
  */
 
 /**
- * What a view gets. It fills root, and ends with the signal. If it returns a function, that gets the next address of
- * the same view, and says whether it could show it without beginning anew.
+ * The arguments of a view. A view renders into root and stops when signal aborts. It may return a function that
+ * receives the next URL of the same view and reports whether it could update in place.
  * @typedef {{ root: HTMLElement, place: import("./address.js").Place, signal: AbortSignal, who: Identity,
  *   title: (text: string) => void }} Frame
  * @typedef {(frame: Frame) => void | ((place: import("./address.js").Place) => boolean)} View
  */
 
 /**
- * By the first part of the address, with the link of the header that leads there.
+ * Maps the first path segment to its view and to the header link to highlight.
  * @type {Map<string, [View, string]>}
  */
 const views = new Map(
@@ -75,7 +75,7 @@ let name = "";
 /** @type {ReturnType<View>} */
 let update;
 
-/** Shows the view that the address names. @param {boolean} isWanted whether a person has gone there */
+/** Shows the view for the current URL. @param {boolean} isWanted whether the user navigated there */
 function route(isWanted) {
   if (!who) return;
   const place = here();
@@ -87,14 +87,14 @@ function route(isWanted) {
   }
   if (next === name && update?.(place)) {
     const hasFocus = document.activeElement !== document.body && document.activeElement?.checkVisibility();
-    if (isWanted && !hasFocus) main.focus({ preventScroll: true }); // what had it is gone
+    if (isWanted && !hasFocus) main.focus({ preventScroll: true }); // the focused element was removed or hidden
     return;
   }
   shown.abort();
   shown = new AbortController();
   name = next;
   const focused = main.contains(document.activeElement) ? document.activeElement : null;
-  main.className = next === "find" ? "log" : next; // they look the same
+  main.className = next === "find" ? "log" : next; // both views share their styles
   main.replaceChildren();
   delete main.dataset["time"];
   main.scrollTop = 0;
@@ -105,14 +105,14 @@ function route(isWanted) {
     who,
     title: (text) => (document.title = `${text} · Cairn`),
   });
-  // The focus would be lost with what had it. It goes to what is called the same in the new view.
+  // Replacing the view removed the focused element, so focus the element with the same label in the new view.
   const label = focused?.getAttribute("aria-label");
   const same = label ? main.querySelector(`[aria-label="${CSS.escape(label)}"]`) : null;
   if (focused || isWanted) /** @type {HTMLElement} */ (same ?? main).focus();
   if (isWanted && !same) announce(document.title);
 }
 
-/** Finds out who looks. Without a token that the node takes, it asks for one. */
+/** Identifies the user, and shows the sign-in form if the node requires a valid token. */
 async function enter() {
   const failure = await comeBack();
   if (failure) return askForToken(failure);
@@ -138,10 +138,10 @@ async function enter() {
   }
 }
 
-/** @param {string} refusal why the last one was refused */
+/** @param {string} refusal why the previous token was rejected */
 function askForToken(refusal) {
   who = null;
-  field.disabled = true; // somebody may take it for the field of the token
+  field.disabled = true; // the user might mistake the search box for the token field
   shown.abort();
   document.title = "Cairn";
   main.className = "enter";
@@ -151,13 +151,13 @@ function askForToken(refusal) {
     h(
       "form",
       { submit: use },
-      h("h1", null, "This cluster asks who you are"),
+      h("h1", null, "Sign in to this cluster"),
       providerButtons(),
       h("label", { for: "token" }, "Token"),
       input,
       h("button", null, "Sign in"),
       refusal && h("p", { class: "problem", role: "alert" }, refusal),
-      h("p", { class: "note" }, "It stays in this browser until its tabs are closed. An administrator makes one with:"),
+      h("p", { class: "note" }, "The token is kept until you close all Cairn tabs. An administrator creates one with:"),
       h("pre", null, "cairn token create me --read '*'"),
     ),
   );
@@ -170,28 +170,28 @@ function askForToken(refusal) {
   }
 }
 
-/** Says above the view what is wrong with all of it. @param {unknown} error */
+/** Shows a page-level error above the view. @param {unknown} error */
 function say(error) {
   if (isLeft(error)) return;
   show(trouble, String(error));
   trouble.hidden = false;
 }
 
-/** When the state of the cluster was asked for last. */
+/** The time of the last cluster status request. */
 let looked = 0;
-/** The nodes, as they were known last. @type {import("./risk.js").Member[]} */
+/** The last known cluster members. @type {import("./risk.js").Member[]} */
 let members = [];
 
-/** The newest erasure or deletion, as of which the page shows events. @type {number | undefined} */
+/** The position of the latest erasure or deletion that the page reflects. @type {number | undefined} */
 let removed;
 
-/** Begins the view anew: nobody may see any more what was erased or deleted since. */
+/** Reloads the view, so that erased or deleted data is no longer displayed. */
 function renew() {
   name = "";
   route(false);
 }
 
-/** Looks how the cluster is: every few seconds, or every second while the node doesn't answer. */
+/** Polls the cluster status every few seconds, or every second while the node is unreachable. */
 async function look() {
   if (reach.lostAt === 0 && Date.now() - looked < 4500) return;
   looked = Date.now();
@@ -211,11 +211,11 @@ async function look() {
     health.hidden = false;
     if (who) await countWork();
   } catch {
-    // reach knows when the node doesn't answer, and a node that refuses to say keeps what it said
+    // reach tracks an unreachable node. After an error response, the last status stays on display.
   }
 }
 
-/** Says beside the word Work how much there needs a person. */
+/** Shows the number of problems that need intervention next to the Work link. */
 async function countWork() {
   const { entries, held } = await ask("/v1/attention", { query: { consistency: "local" }, once: true });
   const n = entries.length + (held ? 1 : 0);
@@ -224,7 +224,7 @@ async function countWork() {
   link.title = n > 0 ? `${n} need attention` : "";
 }
 
-/** Says that the node doesn't answer, and leads to the others. */
+/** Shows or hides the banner that reports an unreachable node and links to the other nodes. */
 function lost() {
   trouble.hidden = reach.lostAt === 0;
   looked = 0;
@@ -233,7 +233,7 @@ function lost() {
     return;
   }
   health.className = "health bad";
-  health.textContent = health.title = "No answer";
+  health.textContent = health.title = "No response";
   const others = members.filter(({ id, alive, http }) => alive && id !== reach.node && http.startsWith("http"));
   const links = others.map(({ id, http }) => {
     const follow = (/** @type {Event} */ { currentTarget }) =>
@@ -242,8 +242,8 @@ function lost() {
   });
   show(
     trouble,
-    `${reach.node ? `Node ${reach.node}` : "The node"} hasn't answered since ${at(reach.lostAt)}. What you see is from before that. Trying again.`,
-    links.length > 0 && [" Look at another node:", links],
+    `${reach.node ? `Node ${reach.node}` : "The node"} has not responded since ${at(reach.lostAt)}. The data shown may be stale. Retrying.`,
+    links.length > 0 && [" Switch to another node:", links],
   );
 }
 
@@ -256,7 +256,7 @@ function keys(event) {
   else showKeys();
 }
 
-/** Paper has no buttons, so all that they would show is shown. */
+/** Expands all collapsed content before printing. */
 function expand() {
   for (const button of main.querySelectorAll("button.expands")) if (button instanceof HTMLElement) button.click();
   for (const details of main.querySelectorAll("details")) details.open = true;

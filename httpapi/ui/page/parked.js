@@ -1,4 +1,4 @@
-// Events that no worker could handle, one by one.
+// Lists, retries and drops parked (dead-lettered) events.
 
 import { act } from "./act.js";
 import { links, to } from "./address.js";
@@ -10,16 +10,16 @@ import { count, distance, exactly, isAfter } from "./words.js";
 /**
  * @typedef {{ position: number, stream: string, type: string, key?: string, holds?: boolean, attempts: number,
  *   time: string, reason?: string, group: string, ofProcess?: boolean, event?: Origin | undefined }} Parked
- * @typedef {{ time: string, tags?: string[] | undefined }} Origin when a parked event happened, and whose it is
- * @typedef {{ failed: number, unkeyed?: number }} Failed rows that stopped, and events without a row; unkeyed: only these
+ * @typedef {{ time: string, tags?: string[] | undefined }} Origin the append time and tags of a parked event
+ * @typedef {{ failed: number, unkeyed?: number }} Failed failed counts stopped rows plus events without a row; unkeyed counts the latter
  */
 
-const most = 1000; // of a page
+const most = 1000; // page size
 
 /**
- * Parked events of a group, and whether there are more.
+ * Fetches one page of a group's parked events, and reports whether there are more.
  * @param {string} group
- * @param {{ cause?: string | null, after?: number, signal?: AbortSignal }} [which] cause: only those with this one
+ * @param {{ cause?: string | null, after?: number, signal?: AbortSignal }} [which] cause: filter by this cause
  * @returns {Promise<{ parked: Parked[], more: boolean }>}
  */
 export async function parkedOf(group, { cause, after, signal } = {}) {
@@ -29,7 +29,7 @@ export async function parkedOf(group, { cause, after, signal } = {}) {
 }
 
 /**
- * Has parked events handed out again, or settles them as they are.
+ * Retries or drops parked events.
  * @param {string} group
  * @param {"retry" | "drop"} what
  * @param {number[]} [positions] none = all
@@ -38,10 +38,11 @@ export const decide = (group, what, positions) =>
   ask(`${path`/v1/groups/${group}/parked`}/${what}`, { method: "POST", body: positions ? { positions } : {} });
 
 /**
- * Decides about the parked events that an entry counts, page by page. Those that were parked later stay, also if they are older.
+ * Retries or drops the parked events that an entry counts, page by page. Events parked later are left alone, even if
+ * they have lower positions.
  * @param {import("./attention.js").Entry} entry
  * @param {"retry" | "drop"} what
- * @param {(positions: number[]) => void} [decided] gets those of each page
+ * @param {(positions: number[]) => void} [decided] receives the positions of each page
  */
 export async function decideAll({ group, cause, events, last = "" }, what, decided) {
   for (let after = 0, left = events, isMore = true; isMore && left > 0; ) {
@@ -56,7 +57,7 @@ export async function decideAll({ group, cause, events, last = "" }, what, decid
   }
 }
 
-/** Finds out when parked events happened, and whose they are. Each is asked for once. */
+/** Looks up and caches the append time and tags of parked events. */
 export class Origins {
   /** @type {Map<number, Origin | undefined>} */
   #known = new Map();
@@ -64,7 +65,7 @@ export class Origins {
   /** @param {Parked[]} parked @param {AbortSignal} signal @returns {Promise<Parked[]>} */
   async add(parked, signal) {
     const wanted = new Set(parked.map(({ position }) => position));
-    const end = Date.now() + 1000; // the next turn goes on
+    const end = Date.now() + 1000; // the next poll continues after this deadline
     for (const { position, type, stream } of parked) {
       if (this.#known.has(position) || Date.now() > end) continue;
       const query = {
@@ -75,7 +76,7 @@ export class Origins {
         preview: 1,
         consistency: "local",
       };
-      const page = await ask("/v1/events", { query, signal }).catch(noneIfRefused); // a token may see only the group
+      const page = await ask("/v1/events", { query, signal }).catch(noneIfRefused); // the token may cover only the group
       this.#known.set(position, undefined);
       for (const { position: at, time, tags } of page?.events ?? [])
         if (wanted.has(at)) this.#known.set(at, { time, tags });
@@ -92,11 +93,17 @@ export const parkedHead = (mayAct) =>
     h(
       "tr",
       null,
-      ["Event", "Happened", "Parked", ...(mayAct ? ["Do"] : [])].map((name) => h("th", { scope: "col" }, name)),
+      ["Event", "Appended", "Parked", ...(mayAct ? ["Actions"] : [])].map((name) => h("th", { scope: "col" }, name)),
     ),
   );
 
-/** One of them. @param {Parked} parked @param {string | undefined} common the reason that stands above the table @param {boolean} mayAct @param {() => void} changed */
+/**
+ * Renders one parked event.
+ * @param {Parked} parked
+ * @param {string | undefined} common the reason already shown above the table
+ * @param {boolean} mayAct
+ * @param {() => void} changed
+ */
 export function parkedRow(
   { position, stream, type, key, holds, attempts, time, reason, group, ofProcess, event },
   common,
@@ -124,9 +131,9 @@ export function parkedRow(
       holds &&
         key &&
         key !== stream &&
-        h("p", { class: "note" }, "Later events of ", h("bdi", { class: "mono whole" }, key), " wait for it."),
+        h("p", { class: "note" }, "Later events of ", h("bdi", { class: "mono whole" }, key), " are blocked."),
     ),
-    h("td", { "data-name": "happened" }, event && ago(event.time)),
+    h("td", { "data-name": "appended" }, event && ago(event.time)),
     h(
       "td",
       { "data-name": "parked" },
@@ -140,12 +147,12 @@ export function parkedRow(
         h(
           "p",
           { class: "buttons" },
-          act("Retry", doing("retry"), { about, done: `${about} is handed out again.` }),
+          act("Retry", doing("retry"), { about, done: `${about} is queued for redelivery.` }),
           !ofProcess &&
             act("Drop", doing("drop"), {
               about,
               effect: `No worker of ${group} will handle it. It stays in the log.`,
-              sure: "Drop it for good",
+              sure: "Drop permanently",
               done: `${about} is dropped.`,
             }),
         ),
@@ -153,7 +160,7 @@ export function parkedRow(
   );
 }
 
-/** What a projection could not fold. @param {Failed} rows */
+/** Summarizes the events that a projection could not apply. @param {Failed} rows */
 export function failedText({ failed, unkeyed = 0 }) {
   const stopped = failed > unkeyed && `${count(failed - unkeyed, "row")} stopped`;
   const lost = unkeyed > 0 && `${count(unkeyed, "event has", "events have")} no known row`;

@@ -1,32 +1,37 @@
-// All that has a name and that somebody may look for.
+// Looks up streams, rows, tags, types, groups, projections and events for the search box.
 
 import { links, to } from "./address.js";
 import { ask, isID, noneIfRefused, path, send } from "./api.js";
 import { mayAdminister } from "./rights.js";
 import { number } from "./words.js";
 
-/** @typedef {{ kind: string, name: string, address: string, all?: string }} Found all: the address of all such things; an empty address leads nowhere */
+/** @typedef {{ kind: string, name: string, address: string, all?: string }} Found all: the URL of all matches of this kind; an empty address is not a link */
 
-const each = 5; // things of a kind
-const limit = each + 1; // the last one only shows that there are more
-const scanned = 3; // pages of 10,000 rows in which a key is looked for in any case of letters
-const categories = 30; // the largest ones, in which a number is looked for
+const each = 5; // maximum number of suggestions per kind
+const limit = each + 1; // the extra result only detects that there are more
+const scanned = 3; // pages of 10,000 rows scanned for a case-insensitive key match
+const categories = 30; // number of categories, largest first, searched for a numeric ID
 
-/** What changes rarely is asked for once while somebody types. */
+/** Finds suggestions, and caches rarely changing names while the user types. */
 export class Places {
   /** @type {Promise<{ projections: string[], groups: string[], types: string[], categories: string[], isAdmin: boolean, last: number }> | null} */
   #known = null;
 
-  /** Forgets what was asked. */
+  /** Clears the cached names. */
   forget() {
     this.#known = null;
   }
 
-  /** All that fits a text, the closest first. @param {string} text @param {AbortSignal} signal @returns {Promise<Found[]>} */
+  /**
+   * Returns the suggestions for a text, best match first.
+   * @param {string} text
+   * @param {AbortSignal} signal
+   * @returns {Promise<Found[]>}
+   */
   async find(text, signal) {
     this.#known ??= names();
     const known = await this.#known;
-    const dashed = text.replace(/\s+/g, "-"); // account 42
+    const dashed = text.replace(/\s+/g, "-"); // "account 42" finds account-42
     const [numbered, byID, streams, tags, rows] = await Promise.all([
       /^\d+$/.test(text) ? withNumber(text, known.categories, signal) : [],
 
@@ -57,7 +62,7 @@ export class Places {
       ...rows.flatMap((some, i) =>
         some.map(({ key }) => {
           const projection = known.projections[i] ?? "";
-          const isProcess = known.groups.includes(projection); // its projection has the name of the group
+          const isProcess = known.groups.includes(projection); // a process's projection has the same name as its group
           return {
             kind: isProcess ? `Process ${projection}` : `Row of ${projection}`,
             name: key,
@@ -70,8 +75,8 @@ export class Places {
         }),
       ),
       ...tags.map(({ name }) => ({ kind: "Tag", name, address: to(["log"], { tag: name }) })),
-      ...(/^(deleted|erased|retried|dropped|refused|actions?)$/i.test(text)
-        ? [{ kind: "Actions", name: "What people did", address: to(["actions"]) }]
+      ...(/^(deleted|erased|retried|dropped|refused|rejected|actions?)$/i.test(text)
+        ? [{ kind: "Actions", name: "Audit trail", address: to(["actions"]) }]
         : []),
     ];
     const isExact = (/** @type {Found} */ { name }) =>
@@ -94,7 +99,8 @@ export class Places {
 }
 
 /**
- * The streams that are called by a number, such as customer-1207. One that is also a tag comes first: others refer to it.
+ * Finds streams with a numeric ID, such as customer-1207. Streams with a matching tag come first, because other events
+ * refer to them.
  * @param {string} text
  * @param {string[]} categories
  * @param {AbortSignal} signal
@@ -116,9 +122,9 @@ async function withNumber(text, categories, signal) {
     .map(({ name }) => ({ kind: "Stream", name, address: links.stream(name) }));
 }
 
-/** The stream with a name, if it was deleted. @param {string} name @param {AbortSignal} signal @returns {Promise<Found[]>} */
+/** Finds a deleted stream by its exact name. @param {string} name @param {AbortSignal} signal @returns {Promise<Found[]>} */
 async function deletedStream(name, signal) {
-  if (!/.-./.test(name)) return []; // the search is not worth it for each word
+  if (!/.-./.test(name)) return []; // skip the costly search unless the text looks like a stream name
   const events = await list("/v1/events", { category: "$deletions", text: name, order: "desc", limit: 20 }, signal);
   const isThere = events.some(({ data }) =>
     data?.streams?.some((/** @type {{ stream: string }} */ one) => one.stream === name),
@@ -126,14 +132,19 @@ async function deletedStream(name, signal) {
   return isThere ? [{ kind: "Deleted stream", name, address: links.stream(name) }] : [];
 }
 
-/** Rows whose keys begin with one of some texts. @param {string} name @param {string[]} texts @param {AbortSignal} signal */
+/** Finds rows whose keys start with one of the texts. @param {string} name @param {string[]} texts @param {AbortSignal} signal */
 async function rowsOf(name, texts, signal) {
   const all = texts.map((prefix) => list(path`/v1/projections/${name}/rows`, { prefix, limit }, signal));
   const found = (await Promise.all(all)).flat();
   return found.length > 0 ? found : rowsInAnyCase(name, texts[0] ?? "", signal);
 }
 
-/** The node finds these only by looking at each key with the same first letter. @param {string} name @param {string} text @param {AbortSignal} signal */
+/**
+ * Finds rows by case-insensitive prefix. The node has to scan every key with the same first letter.
+ * @param {string} name
+ * @param {string} text
+ * @param {AbortSignal} signal
+ */
 async function rowsInAnyCase(name, text, signal) {
   if (text.length < 3 || text.length > 200 || text.toLowerCase() === text.toUpperCase()) return [];
   const [first = ""] = text;
@@ -150,11 +161,17 @@ async function rowsInAnyCase(name, text, signal) {
   return found;
 }
 
-/** Names that begin with a text in lower case, as most are written. @param {string} path @param {Record<string, string>} query @param {string} text @param {AbortSignal} signal */
+/**
+ * Repeats a prefix search in lower case, which most names use.
+ * @param {string} path
+ * @param {Record<string, string>} query
+ * @param {string} text
+ * @param {AbortSignal} signal
+ */
 const inOtherCase = (path, query, text, signal) =>
   text === text.toLowerCase() ? [] : list(path, { ...query, prefix: text.toLowerCase(), limit }, signal);
 
-/** The event with an id that a server created. @param {string} id @param {AbortSignal} signal @returns {Promise<Found[]>} */
+/** Finds an event by its server-generated ID. @param {string} id @param {AbortSignal} signal @returns {Promise<Found[]>} */
 async function withID(id, signal) {
   try {
     const { position, type } = await ask(path`/v1/events/${id}`, {
@@ -164,11 +181,16 @@ async function withID(id, signal) {
     return [{ kind: "Event", name: type, address: links.event(position) }];
   } catch (error) {
     if (signal.aborted) throw error;
-    return []; // a client chose it: the search finds it
+    return []; // a client-supplied ID is found by the text search instead
   }
 }
 
-/** A number is the position of an event, if the log is that long. @param {string} text @param {number} last position of the log @returns {Found[]} */
+/**
+ * Interprets a number as an event position, if the log is long enough.
+ * @param {string} text
+ * @param {number} last position of the log
+ * @returns {Found[]}
+ */
 function events(text, last) {
   if (!/^#?[\d,]+$/.test(text)) return [];
   const position = Number(text.replace(/[#,]/g, ""));
@@ -177,7 +199,7 @@ function events(text, last) {
 }
 
 /**
- * A list that the token may read, or an empty one.
+ * Fetches a list, or returns an empty one if the request fails, for example for lack of permission.
  * @param {string} path
  * @param {Record<string, any>} query
  * @param {AbortSignal} [signal]
@@ -189,7 +211,7 @@ async function list(path, query, signal) {
     return /** @type {any[]} */ (Object.values(found).find(Array.isArray) ?? []);
   } catch (error) {
     if (signal?.aborted) throw error;
-    return []; // others may be there all the same
+    return []; // the other lookups may still succeed
   }
 }
 
@@ -203,7 +225,11 @@ async function names() {
     list("/v1/names", { kind: "category", order: "events", limit: categories }),
   ]);
   const of = (/** @type {any[]} */ all) => all.map(({ name }) => String(name)).filter((name) => !name.startsWith("$"));
-  /** A narrow token may not list what there is, but it has names. @param {any[]} all @param {string[]} [own] */
+  /**
+   * Falls back to the names in the token's permissions, because a restricted token may not list resources.
+   * @param {any[]} all
+   * @param {string[]} [own]
+   */
   const or = (all, own = []) => (all.length > 0 ? of(all) : own.filter((name) => name !== "*"));
   return {
     projections: or(projections, who.projections),
@@ -211,6 +237,6 @@ async function names() {
     types: of(types),
     categories: of(largest),
     isAdmin: mayAdminister(who),
-    last: Number(newest?.headers.get("Cairn-Position") ?? 999_999_999), // a narrow token doesn't learn it
+    last: Number(newest?.headers.get("Cairn-Position") ?? 999_999_999), // a restricted token cannot read the last position
   };
 }

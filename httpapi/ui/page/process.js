@@ -1,4 +1,4 @@
-// One process: what it waits for now, what a person can do, and a timeline of all that it has done.
+// The page of one process (durable workflow): its status, operator commands and timeline.
 import { changed, links } from "./address.js";
 import { ask, noneIfRefused, Problem, path } from "./api.js";
 import { AsOf, timeIn } from "./asof.js";
@@ -21,8 +21,8 @@ import { isAfter, number, through } from "./words.js";
 
 /** @typedef {import("./feed.js").Event} Event @typedef {import("./dom.js").Child} Child */
 
-const most = 500; // the newest events of its stream, and of its tag
-const delivered = 30; // the newest events of its tag for which failed attempts are looked up
+const most = 500; // maximum number of events loaded from the process's stream, and for its tag
+const delivered = 30; // failed attempts are looked up for this many of the newest delivered events
 
 /** @param {import("./main.js").Frame} frame @param {string} stream @param {Child} tabs */
 export function processView({ root, place, signal, who }, stream, tabs) {
@@ -62,7 +62,7 @@ export function processView({ root, place, signal, who }, stream, tabs) {
         known = { of, attempts: await attemptsOf(name, group, events, heard, then, signal) };
       const spans = spansOf(name, events, heard, known.attempts);
       const now = then ? Date.parse(then) : clusterTime();
-      const cut = isPart && h("p", { class: "note" }, `It began earlier. These are its last ${number(most)} events.`);
+      const cut = isPart && h("p", { class: "note" }, `Only the last ${number(most)} events are shown.`);
       const address = (/** @type {number} */ position) => changed(place, { event: position });
       const idle = process && idleness(group);
       const key = () => "one";
@@ -75,7 +75,7 @@ export function processView({ root, place, signal, who }, stream, tabs) {
         h(
           "div",
           null,
-          h("h2", null, "What you can do"),
+          h("h2", null, "Commands"),
           processButtons(one, () => processOf(group, stream), turn, true),
         ),
       );
@@ -90,7 +90,7 @@ export function processView({ root, place, signal, who }, stream, tabs) {
   function choose() {
     const position = Number(place.query.get("event"));
     const back = h("a", { class: "close", href: changed(place, { event: null }) }, "Close the event");
-    const hint = h("p", { class: "note hint" }, "Choose a line of the timeline to see its event.");
+    const hint = h("p", { class: "note hint" }, "Select a line of the timeline to see its event.");
     mark(list, position);
     buttons.hidden = position > 0;
     show(event, position > 0 ? [back, later(eventAt(position, who, renewed()))] : hint);
@@ -106,7 +106,8 @@ export function processView({ root, place, signal, who }, stream, tabs) {
 }
 
 /**
- * The events of a process's stream, and those of other streams with its tag, up to a time. Both are oldest first.
+ * Returns the events of a process's stream, and the events of other streams with its tag, up to a time. Both lists are
+ * oldest first.
  * @param {string} stream
  * @param {string | undefined} key of its group, such as tag:order, if the token may read that
  * @param {import("./main.js").Identity} who
@@ -127,7 +128,7 @@ async function eventsOf(stream, key, who, then, signal) {
 }
 
 /**
- * The attempts that failed. The group has them in its own stream, with the event that it had handed out as their cause.
+ * Returns the failed attempts. The group records them in its system stream, with the delivered event as their cause.
  * @param {string} name
  * @param {import("./groups.js").Group | null} group
  * @param {Event[]} events
@@ -158,5 +159,5 @@ async function attemptsOf(name, group, events, heard, then, signal) {
     .flat()
     .filter(({ time }) => !isAfter(events[0]?.time ?? "", time))
     .sort((a, b) => a.position - b.position)
-    .map(({ time, position, data }) => ({ time, position, reason: data?.reason ?? "No reason is known." }));
+    .map(({ time, position, data }) => ({ time, position, reason: data?.reason ?? "No reason recorded." }));
 }

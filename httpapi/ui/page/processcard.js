@@ -1,4 +1,4 @@
-// Where a process stands, above its timeline.
+// The status card above a process's timeline.
 import { badge, warnings } from "./badge.js";
 import { h } from "./dom.js";
 import { standing } from "./processes.js";
@@ -6,27 +6,31 @@ import { at, count, lasting, shortened } from "./words.js";
 
 /** @typedef {import("./spans.js").Span} Span @typedef {import("./processes.js").Process} Process */
 
-/** Why no process of a group goes on, if that is so. @param {import("./groups.js").Group} group */
+/**
+ * Explains why all processes of a group are stalled, or returns false if they are not.
+ * @param {import("./groups.js").Group} group
+ */
 export function idleness({ name, paused, held, unattended }) {
   if (paused || held)
-    return `The group ${name} is ${paused ? "paused" : "held"}. Its processes go on when somebody resumes it.`;
-  return Boolean(unattended) && `The group ${name} has no worker. Its processes go on when one is started.`;
+    return `The group ${name} is ${paused ? "paused" : "held"}. Its processes continue when it is resumed.`;
+  return Boolean(unattended) && `The group ${name} has no worker. Its processes continue when one is started.`;
 }
 
 /**
- * Only the node knows whether a process is parked or tried again. The events say the rest, also for the past.
+ * Returns the status of a process. Only the node knows whether it is parked or retrying. All other states, including
+ * past ones, are derived from its events.
  * @param {Process | undefined} process
  * @param {Span} last
  * @returns {ReturnType<typeof standing>}
  */
 function stateOf(process, { kind, name, to, outcome, tone, remark, attempts }) {
   if (kind === "End") return { word: outcome, tone, text: `It ended at ${at(to)}${remark ? `: ${remark}` : "."}` };
-  const now = process && standing(process, "Now it ");
+  const now = process && standing(process, "The process ");
   const failed = to === "" && kind !== "Wait" && attempts.at(-1);
   if (now && !(failed && ["running", "stalled"].includes(now.word))) return now;
   if (failed) {
     const text = `${name} has failed ${count(attempts.length, "time")}: ${shortened(failed.reason, 200)}`;
-    return { word: "not done", tone: "warn", text };
+    return { word: "incomplete", tone: "warn", text };
   }
   if (kind === "Wait" && to === "")
     return {
@@ -34,22 +38,23 @@ function stateOf(process, { kind, name, to, outcome, tone, remark, attempts }) {
       tone: "going",
       text: `${name === "Sleep" ? "It sleeps" : `It waits for ${name}`}. ${remark}`,
     };
-  return { word: "not ended", tone: "going", text: `The last thing was ${name}${outcome && `: ${outcome}`}.` };
+  return { word: "active", tone: "going", text: `The last activity was ${name}${outcome && `: ${outcome}`}.` };
 }
 
 /** @param {Process | undefined} process @param {Span[]} spans @param {string} then "" = now @param {string | false | undefined} idle */
 export function summaryOf(process, spans, then, idle) {
-  const [first, last] = [spans[0], spans.findLast(({ kind }) => kind !== "Person")];
-  if (!first || !last) return h("p", { class: "card" }, then ? "It had not begun at that time." : "It has no events.");
+  const [first, last] = [spans[0], spans.findLast(({ kind }) => kind !== "Operator")];
+  if (!first || !last)
+    return h("p", { class: "card" }, then ? "It had not started at that time." : "It has no events.");
   const isOver = last.kind === "End";
-  const run = spans.slice(spans.findLastIndex((span) => span.kind === "End" && span !== last) + 1); // its tag may have begun others before
-  const cancelled = run.findLast(({ kind, name }) => kind === "Person" && name.startsWith("Cancelled"));
-  const begun = run.find(({ kind }) => kind === "Begin")?.from;
+  const run = spans.slice(spans.findLastIndex((span) => span.kind === "End" && span !== last) + 1); // earlier runs may share the tag
+  const cancelled = run.findLast(({ kind, name }) => kind === "Operator" && name.startsWith("Cancelled"));
+  const begun = run.find(({ kind }) => kind === "Start")?.from;
   const { word, tone, text } = stateOf(process, last);
   const marks = [
     badge(word, tone),
     cancelled && badge(isOver ? "after a cancellation" : "being cancelled", "warn"),
-    run.some(({ kind }) => kind === "Undo") && badge(isOver ? "with undoing" : "undoing", "warn"),
+    run.some(({ kind }) => kind === "Undo") && badge(isOver ? "with compensation" : "compensating", "warn"),
   ];
   const took = begun && isOver ? `, and took ${lasting(Date.parse(last.to) - Date.parse(begun))}` : "";
   return h(
@@ -60,7 +65,7 @@ export function summaryOf(process, spans, then, idle) {
     cancelled &&
       !isOver &&
       h("p", null, `It was cancelled at ${at(cancelled.from)}, and starts no new step: ${cancelled.remark}`),
-    begun && h("p", { class: "note" }, `It began at ${at(begun)}${took}.`),
+    begun && h("p", { class: "note" }, `It started at ${at(begun)}${took}.`),
     warnings([idle]),
   );
 }

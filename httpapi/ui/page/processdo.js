@@ -1,4 +1,5 @@
-// What a person can do with a process. The node decides, and says what will happen: see feature/process/DESIGN.md.
+// Operator commands for a process. The node validates each command and describes its effect; see
+// feature/process/DESIGN.md.
 
 import { act } from "./act.js";
 import { report } from "./announce.js";
@@ -19,82 +20,82 @@ function resultOf(text) {
 }
 
 /**
- * The buttons that fit the state of a process.
+ * Renders the commands that apply to a process in its current state.
  * @param {Process} process
- * @param {() => Promise<Process | undefined>} current reads it again
+ * @param {() => Promise<Process | undefined>} current reloads the process
  * @param {() => void} changed
- * @param {boolean} [isAlone] on its own page: there one can also say why it ends
+ * @param {boolean} [isAlone] true on the process's own page, which also has a reason field
  */
 export function processButtons(process, current, changed, isAlone) {
   const { key: about, group, tag, state, needs, open } = process;
   /**
-   * Tells the process something, unless it has gone on since the page showed it.
+   * Returns a handler that sends a command, unless the process has changed since the page displayed it.
    * @param {"cancel" | "end" | "wake" | "retry"} to
-   * @param {() => Record<string, any>} [more] the other members of the command
+   * @param {() => Record<string, any>} [more] the other fields of the command
    */
   const telling = (to, more) => async () => {
     const now = await current();
     if (!now || write(now.state) !== write(state) || now.open.length < open.length) {
-      throw new Error("It has gone on meanwhile. Look again.");
+      throw new Error("The process has changed. Review its state and try again.");
     }
     const body = write({ process: tag, ...more?.() });
     const { done } = await ask(path`/v1/processes/${group}/${to}`, { method: "POST", body });
     report(`${about} ${done}.`);
-    Promise.resolve(changed()).catch(() => {}); // the next turn asks again, unless the person has left the page
+    Promise.resolve(changed()).catch(() => {}); // the next poll retries, unless the user has left the page
   };
   const field = (/** @type {string} */ name) =>
     h("input", { name, placeholder: name, "aria-label": `${name}: ${about}`, autocomplete: "off" });
-  const [result, reason] = [field("Its result, as JSON"), field("Why it ends")];
+  const [result, reason] = [field("Step result, as JSON"), field("Reason")];
   const unsure = needs === undefined ? undefined : state.doing;
   const notDone = telling("retry", () => ({ not_done: true }));
   const done = telling("retry", () => ({ result: resultOf(result.value) }));
-  const cancel = telling("cancel", () => ({ reason: reason.value.trim() || "a person has cancelled it" }));
+  const cancel = telling("cancel", () => ({ reason: reason.value.trim() || "cancelled by an operator" }));
   const end = telling("end", () => ({ reason: reason.value.trim() }));
   const buttons = [
     needs === undefined && state.waiting && act("Wake", telling("wake"), { about, ...waking(state.waiting) }),
     unsure && [
-      act("It has not happened", notDone, {
+      act("Step did not run", notDone, {
         about,
-        sure: `Do ${unsure.step} again`,
-        effect: `A worker does ${unsure.step} now. If it has happened after all, it happens twice.`,
+        sure: `Run ${unsure.step} again`,
+        effect: `A worker runs ${unsure.step} now. If the step already ran, its effect is duplicated.`,
       }),
       result,
-      act("It has happened", done, {
+      act("Step ran", done, {
         about,
-        sure: `Go on without doing ${unsure.step}`,
-        effect: `The process goes on, as if ${unsure.step} had returned this result.`,
+        sure: `Continue without running ${unsure.step}`,
+        effect: `The process continues as if ${unsure.step} had returned this result.`,
       }),
     ],
     !unsure &&
       open.length > 0 &&
       act("Retry", telling("retry"), {
         about,
-        effect: "A worker tries the step again at once. Correct the cause first.",
+        effect: "A worker retries the step immediately. Fix the cause first.",
       }),
     isAlone && reason,
-    act("Cancel", cancel, { about, sure: "Cancel it, and undo its steps", effect: cancelling(process) }),
-    act("End", end, {
+    act("Cancel", cancel, { about, sure: "Cancel and compensate", effect: cancelling(process) }),
+    act("Terminate", end, {
       about,
-      sure: "End it, and undo nothing",
-      effect: "It stops for good. What it has done stays done: nothing is undone.",
+      sure: "Terminate without compensation",
+      effect: "The process stops permanently. Its completed steps are not compensated.",
     }),
   ];
   return h("div", { class: isAlone ? "explained" : "buttons" }, buttons);
 }
 
-/** What Wake does. @param {NonNullable<import("./processes.js").State["waiting"]>} waiting */
+/** Describes the effect of Wake. @param {NonNullable<import("./processes.js").State["waiting"]>} waiting */
 function waking({ for: types = [], until }) {
-  if (!until) return { effect: "It looks again for what it waits for, and waits on if that isn't there." };
+  if (!until) return { effect: "The process rechecks its wait condition, and keeps waiting if it is not met." };
   const effect =
     types.length > 0
-      ? `It stops waiting for ${types.join(" or ")}, and goes on as if that had not come in time. This may make it fail.`
-      : `It stops waiting now, and not at ${at(until)}. It goes on as if its time were up.`;
-  return { effect, sure: "Wake it, as if its time were up" };
+      ? `It stops waiting for ${types.join(" or ")}, and continues as if the wait had timed out. This may make it fail.`
+      : `It stops waiting now instead of at ${at(until)}, and continues as if the deadline had passed.`;
+  return { effect, sure: "End the wait now" };
 }
 
-/** What Cancel does. @param {Process} process */
+/** Describes the effect of Cancel. @param {Process} process */
 function cancelling({ needs }) {
   const effect =
-    "It starts no new step. Workers undo what it has done, as far as its program says how, and then it fails.";
-  return needs === undefined ? effect : `${effect} That begins only when you retry it.`;
+    "The process starts no new steps. Workers run the compensations of its completed steps, and then it fails.";
+  return needs === undefined ? effect : `${effect} Compensation starts only after you retry it.`;
 }

@@ -1,4 +1,4 @@
-// The processes of a group that runs some: what each has done, and what it waits for. feature/process/DESIGN.md describes them.
+// The processes (durable workflows) of a consumer group and their status. See feature/process/DESIGN.md.
 
 import { links } from "./address.js";
 import { ask, Problem, path } from "./api.js";
@@ -13,34 +13,39 @@ import { at, count, distance, exactly, shortened } from "./words.js";
  *   waiting?: { id: string, for?: string[], until?: string } }} State
  * @typedef {{ key: string, state: State, group: string, tag: string, open: number[], needs?: string | undefined,
  *   again?: string | undefined, isIdle: boolean, cancelled?: string }} Process key: its stream; open: positions of its events that are parked or delayed; needs: why it needs
- *   a person; again: when and why a step is tried again; isIdle: its group has no worker, or hands out nothing;
+ *   intervention; again: when and why a step is retried; isIdle: its group has no worker, or is paused or held;
  *   cancelled: the reason of a cancellation that workers have yet to carry out
  */
 
-const beyond = 50; // processes that need a person, and are listed although they are not among the first
+const beyond = 50; // maximum number of parked processes added from beyond the first page
 
 /** @param {import("./groups.js").Group} group */
 export const runsProcesses = ({ name, match }) => (match?.types ?? []).includes(`${name}.Woken`);
 
 /**
- * The first processes that have not ended, and whether there are more. Those that need a person come first.
+ * Returns the first page of active processes, with those that need intervention first, and reports whether there are
+ * more.
  * @param {import("./groups.js").Group} group
  * @param {AbortSignal | undefined} signal
- * @param {string} [only] the stream of one process. It is read as of now, because somebody may act on it.
+ * @param {string} [only] the stream of one process. The read is linearizable, because the user may act on it.
  * @returns {Promise<{ running: Process[], more: boolean }>}
  */
 export async function processesOf({ name, key = "", unattended, paused, held }, signal, only) {
   const consistency = only ? null : "local";
-  /** Asks for what may be missing, or for others. @param {string} at @param {Record<string, any>} query */
+  /** Fetches a resource, or returns {} if it is missing or forbidden. @param {string} at @param {Record<string, any>} query */
   const read = async (at, query) => {
     try {
       return await ask(at, { query: { ...query, consistency }, signal });
     } catch (error) {
-      if (error instanceof Problem && [403, 404].includes(error.status)) return {}; // a worker without the right made no list
+      if (error instanceof Problem && [403, 404].includes(error.status)) return {}; // a worker without permission to define the projection did not create it
       throw error;
     }
   };
-  /** For a list the first page is enough. @param {"parked" | "delayed"} what @returns {Promise<{ position: number, key?: string, reason?: string, until?: string }[]>} */
+  /**
+   * Fetches parked or delayed events: all pages for a single process, otherwise only the first.
+   * @param {"parked" | "delayed"} what
+   * @returns {Promise<{ position: number, key?: string, reason?: string, until?: string }[]>}
+   */
   const events = async (what) => {
     const all = [];
     for (let after; ; after = all.at(-1)?.position) {
@@ -74,7 +79,7 @@ export async function processesOf({ name, key = "", unattended, paused, held }, 
       const why = (/** @type {{ reason?: string }} */ { reason }) =>
         shortened(reason ?? "the worker gave no reason", 200);
       const open = [...waits, ...fails].map(({ position }) => position);
-      const again = fails[0] && `is tried again at ${at(fails[0].until ?? "")}: ${why(fails[0])}`;
+      const again = fails[0] && `will be retried at ${at(fails[0].until ?? "")}: ${why(fails[0])}`;
       return {
         key: stream,
         state,
@@ -87,7 +92,7 @@ export async function processesOf({ name, key = "", unattended, paused, held }, 
         isIdle: Boolean(unattended || paused || held),
       };
     });
-  // Those that need a person come first, and then those that are tried again.
+  // Sort parked processes first, followed by those that are retrying.
   running.sort(
     (a, b) =>
       Number(b.needs !== undefined) - Number(a.needs !== undefined) ||
@@ -96,27 +101,27 @@ export async function processesOf({ name, key = "", unattended, paused, held }, 
   return { running, more: next !== undefined };
 }
 
-/** Whether the row of a projection is one of a process. @param {any} state */
+/** Reports whether a projection row describes a process. @param {any} state */
 export const isProcess = (state) => isObject(state) && ["begun", "since", "steps"].every((name) => name in state);
 
-/** What a process is about. @param {State} state */
+/** Describes the current activity of a process. @param {State} state */
 export function doing({ waiting, doing, failure, did = [] }) {
-  if (doing) return `does ${doing.step}, which can't be repeated`;
-  if (!waiting) return failure ? `${did.at(-1)} has failed: ${failure}` : "is under way";
+  if (doing) return `is running ${doing.step}, which can't be repeated`;
+  if (!waiting) return failure ? `${did.at(-1)} has failed: ${failure}` : "is running";
   const until = waiting.until ? ` until ${at(waiting.until)}` : "";
   return waiting.for?.length ? `waits for ${waiting.for.join(" or ")}${until}` : `sleeps${until}`;
 }
 
 /**
- * Where a process stands: in a word, and in a sentence.
+ * Returns the status of a process as a badge word and as a sentence.
  * @param {Process} process
  * @param {string} [subject] with which the sentence begins
  * @returns {{ word: string, tone: import("./badge.js").Tone, text: string }}
  */
 export function standing({ state, needs, again, isIdle }, subject = "") {
   if (needs !== undefined) {
-    const question = state.doing ? `. Has ${state.doing.step} happened?` : "";
-    return { word: "parked", tone: "warn", text: `${subject}needs a person: ${needs}${question}` };
+    const question = state.doing ? `. Did ${state.doing.step} run?` : "";
+    return { word: "parked", tone: "warn", text: `${subject}needs intervention: ${needs}${question}` };
   }
   if (again) return { word: "retrying", tone: "warn", text: `${subject}${again}` };
   if (state.waiting) return { word: "waiting", tone: "going", text: `${subject}${doing(state)}` };
@@ -135,7 +140,9 @@ export const processHead = (mayAct) =>
     h(
       "tr",
       null,
-      ["Process", "State", "Now", "Since", ...(mayAct ? ["Do"] : [])].map((name) => h("th", { scope: "col" }, name)),
+      ["Process", "State", "Now", "Since", ...(mayAct ? ["Actions"] : [])].map((name) =>
+        h("th", { scope: "col" }, name),
+      ),
     ),
   );
 

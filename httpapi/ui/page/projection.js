@@ -1,4 +1,4 @@
-// A projection: its rows as a table, and behind a tab its definition.
+// The page of a projection, with tabs for its rows and its definition.
 
 import { changed, links, to } from "./address.js";
 import { ask, path } from "./api.js";
@@ -26,7 +26,7 @@ export function projection(frame) {
   const { root, place, signal, who, title } = frame;
   const name = place.path[1] ?? "";
   const isDefinition = name === "" || place.query.get("tab") === "definition";
-  title(name || "A new projection");
+  title(name || "New projection");
   const standing = h("div", { class: "standing" });
   const content = h("div");
   const tab = (/** @type {string} */ text, /** @type {boolean} */ isHere, /** @type {string | null} */ tab) =>
@@ -42,14 +42,14 @@ export function projection(frame) {
     standing,
   ];
   const then = isDefinition ? "" : timeIn(place);
-  const asOf = new AsOf(root, "These are the rows that today's definition makes of the events up to then.");
+  const asOf = new AsOf(root, "The rows result from applying the current definition to the events up to then.");
   asOf.show(then);
   const sql =
     who.sql &&
-    h("a", { class: "button", href: to(["sql"], { draft: `select * from ${tableOf(name)}` }) }, "Ask in SQL");
+    h("a", { class: "button", href: to(["sql"], { draft: `select * from ${tableOf(name)}` }) }, "Open in SQL");
   const head = heading(
     h("a", { href: to(["state"]) }, "State"),
-    name ? h("bdi", null, name) : "A new projection",
+    name ? h("bdi", null, name) : "New projection",
     !isDefinition && [sql, asOf.menu.element],
   );
   const guide = h("div", { class: "guide" });
@@ -57,7 +57,7 @@ export function projection(frame) {
   if (!isDefinition)
     firstSteps(who, signal).then(
       (steps) => show(guide, steps?.querySelector("[aria-current]") && steps),
-      () => {}, // the rows are there without them
+      () => {}, // the rows are shown without the guide
     );
   if (name) every(2000, signal, async () => tell(await ask(path`/v1/projections/${name}`, { query, signal })));
   if (isDefinition) definition(frame, content, name);
@@ -78,7 +78,11 @@ export function projection(frame) {
   }
 }
 
-/** What a person should know about the rows before reading them. @param {Status} status @param {string} all the address with all failures */
+/**
+ * Renders the build progress, warnings and failures that affect the rows.
+ * @param {Status} status
+ * @param {string} all the address with all failures
+ */
 function standingOf({ name, state, progress, next, blocked, withdrawn, rows, failures = [], warnings: said }, all) {
   const built = (/** @type {number} */ part) => `${Math.floor(100 * part)} %`;
   const stop = next?.blocked ?? blocked;
@@ -86,7 +90,7 @@ function standingOf({ name, state, progress, next, blocked, withdrawn, rows, fai
   return [
     warnings([
       state === "building" && `It is being built: ${built(progress)}.`,
-      next && `A newer definition is being built: ${built(next.progress)}. The rows are by the old one.`,
+      next && `A newer definition is being built: ${built(next.progress)}. The rows still use the old one.`,
       ...(next?.warnings ?? said ?? []),
     ]),
     stop &&
@@ -101,7 +105,7 @@ function standingOf({ name, state, progress, next, blocked, withdrawn, rows, fai
       h(
         "p",
         { class: "problem" },
-        "A later definition is not in force, because ",
+        "A later definition is not active, because ",
         eventLink(withdrawn.blocked_by),
         " may belong to any row. Correct it and define it again.",
       ),
@@ -119,7 +123,7 @@ function standingOf({ name, state, progress, next, blocked, withdrawn, rows, fai
         "p",
         { class: "note" },
         more > 0 && [h("a", { href: all }, `Show ${number(more)} more`), ". "],
-        "Correct the definition, and all are built again.",
+        "Fix the definition to rebuild all rows.",
       ),
     ],
   ];

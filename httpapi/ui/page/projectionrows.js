@@ -1,4 +1,4 @@
-// The rows of a projection, as a table with a column for each member.
+// The rows of a projection, as a table with one column per state field.
 
 import { links, note } from "./address.js";
 import { ask, isLeft, Problem, path } from "./api.js";
@@ -22,9 +22,9 @@ import { at, count, number } from "./words.js";
  *   the expression failed; deleted: streams whose rows are missing in the past
  */
 
-const most = 50_000; // rows that a browser holds
-const few = 3000; // rows that are read again by themselves
-const columns = 100; // members may be named by data, and then there is no end of them
+const most = 50_000; // maximum number of rows loaded into the browser
+const few = 3000; // tables up to this many rows refresh automatically
+const columns = 100; // a limit is needed because field names may come from event data
 
 /** @param {import("./main.js").Frame} frame @param {string} name @param {string} then the time as of which they are shown; "" = now */
 export function rowList({ place, signal, who }, name, then) {
@@ -32,19 +32,19 @@ export function rowList({ place, signal, who }, name, then) {
   const part = partMenu(place, signal, look);
   const status = h("div", { role: "status" });
   const readAt = h("span");
-  const again = h("button", { type: "button", class: "quiet", hidden: true, click: look }, "Read again");
+  const again = h("button", { type: "button", class: "quiet", hidden: true, click: look }, "Refresh");
   const remark = h("span", { class: "note read" }, part.summary, readAt, again);
   const table = new Table(name, signal, { past: then, tool: part.element, remark });
-  /** What the table shows; null while that is being replaced. @type {Found | null} */
+  /** The displayed result, or null while it is reloading. @type {Found | null} */
   let shown = null;
   let ends = signal;
-  /** The node could not answer, but may later: for example, while it builds the projection. */
+  /** Whether the node responded with 503, for example while it builds the projection. The next poll retries. */
   let isUnavailable = false;
   look();
   every(3000, signal, follow);
   return [status, table.element];
 
-  /** Rows of an earlier expression never stay under a new one. */
+  /** Reloads the rows. It hides the old ones first, so that they never appear under a new filter expression. */
   async function look() {
     ends = renewed();
     const own = ends;
@@ -65,7 +65,7 @@ export function rowList({ place, signal, who }, name, then) {
     }
   }
 
-  /** A small table keeps itself up to date. A large one, or one in which somebody reads, offers that. */
+  /** Refreshes a small table. If the table is large or the user is reading it, this shows the Refresh button instead. */
   async function follow() {
     const [before, own] = [shown, ends];
     if (isUnavailable) return look();
@@ -97,18 +97,23 @@ export function rowList({ place, signal, who }, name, then) {
   }
 }
 
-const tooWide = `The table has the first ${columns} members only. Choose a row to see all of it.`;
+const tooWide = `The table shows only the first ${columns} fields. Select a row to see all of it.`;
 
-/** What the table lacks. @param {Found} found */
+/** Returns warnings about rows that are missing from the table. @param {Found} found */
 const gaps = ({ rows, isPart, untested, why, deleted }) => [
   isPart &&
-    `There are more rows than these ${number(rows.length)}. The search, counts, sums and CSV lack them. Choose fewer under Load.`,
-  untested > 0 && `${count(untested, "row")} can't be tested: ${why}`,
+    `Only ${number(rows.length)} rows are loaded. The search, counts, sums and CSV exclude the rest. Set a filter under Load.`,
+  untested > 0 && `${count(untested, "row")} could not be evaluated: ${why}`,
   deleted > 0 &&
-    `${count(deleted, "stream was", "streams were")} deleted since. What their rows were then is missing here.`,
+    `${count(deleted, "stream was", "streams were")} deleted since. The corresponding past rows are missing here.`,
 ];
 
-/** Fields that have the node choose a part of the rows. @param {import("./address.js").Place} place @param {AbortSignal} signal @param {() => void} changed */
+/**
+ * Renders the Load menu, which filters rows on the server.
+ * @param {import("./address.js").Place} place
+ * @param {AbortSignal} signal
+ * @param {() => void} changed
+ */
 function partMenu(place, signal, changed) {
   let typing = 0;
   const field = (/** @type {string} */ id, /** @type {string} */ placeholder) =>
@@ -117,8 +122,8 @@ function partMenu(place, signal, changed) {
   const summary = h("strong");
   const { element } = menu(
     "Load",
-    h("p", { class: "note" }, `The page loads up to ${number(most)} rows. The node can choose which.`),
-    h("label", { for: "prefix" }, "Keys that begin with exactly"),
+    h("p", { class: "note" }, `The page loads up to ${number(most)} rows. These filters run on the node.`),
+    h("label", { for: "prefix" }, "Key prefix (case-sensitive)"),
     prefix,
     h("label", { for: "where" }, "Condition in CEL"),
     where,
@@ -147,7 +152,7 @@ function partMenu(place, signal, changed) {
  * @param {string} name
  * @param {Record<string, string>} which
  * @param {AbortSignal} signal
- * @param {(rows: number) => void} [tell] gets how many there are so far
+ * @param {(rows: number) => void} [tell] receives the number of rows loaded so far
  * @returns {Promise<Found>}
  */
 async function read(name, which, signal, tell) {
@@ -167,12 +172,12 @@ async function read(name, which, signal, tell) {
   }
 }
 
-/** The names of the members of some rows, in the order of the alphabet. @param {Row[]} rows */
+/** Returns the sorted names of the rows' state fields. @param {Row[]} rows */
 export const membersOf = (rows) =>
   [...new Set(rows.flatMap(({ state }) => (isObject(state) ? Object.keys(state) : [])))].sort();
 
 /**
- * After the key come the columns that answer most questions.
+ * Builds a sheet with the key first, followed by the most informative columns.
  * @param {Row[]} rows
  * @param {string} name of the projection that has them; "" = none yet
  * @returns {import("./sheet.js").Sheet}

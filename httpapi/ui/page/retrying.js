@@ -1,4 +1,4 @@
-// Parked events that somebody has handed out again: how many of them are done.
+// Tracks the progress of parked events that the user has retried.
 
 import { links } from "./address.js";
 import { announce } from "./announce.js";
@@ -9,16 +9,16 @@ import { count, isAfter, number } from "./words.js";
 
 /**
  * @typedef {{ group: string, cause: string, events: number, done: number, again: number, fault: string, isOver?: boolean }} Retry again: they
- *   failed once more; fault: why not all were handed out
+ *   failed once more; fault: the error that interrupted queueing
  */
 
-const atOnce = 50; // events that are asked about together
-const patience = 500; // milliseconds for that in each turn
+const atOnce = 50; // number of event states fetched concurrently
+const patience = 500; // time budget per poll for fetching states, in milliseconds
 
 class Retrying {
-  /** Positions that were handed out, and whose outcome is not known yet. @type {number[]} */
+  /** Positions that were queued for redelivery and whose outcome is not known yet. @type {number[]} */
   left = [];
-  /** When all were handed out. */
+  /** The time at which queueing finished, or Infinity until then. */
   begun = Number.POSITIVE_INFINITY;
 
   /** @param {import("./attention.js").Entry} entry */
@@ -47,24 +47,27 @@ class Retrying {
     return this.begun === Number.POSITIVE_INFINITY;
   }
 
-  /** Whether it began with this entry, or with an earlier one for the same cause. @param {import("./attention.js").Entry} entry */
+  /** Reports whether this retry has the same group and cause as an entry. @param {import("./attention.js").Entry} entry */
   isOf({ group, cause }) {
     return this.retry.group === group && this.retry.cause === cause;
   }
 
-  /** Forgets the fault when none of the events that it left is parked any more. @param {import("./attention.js").Entry[]} entries */
+  /**
+   * Clears the error once none of the events that could not be queued is still parked.
+   * @param {import("./attention.js").Entry[]} entries
+   */
   forgive(entries) {
     const { last = "" } = this.entry;
     if (!entries.some((entry) => this.isOf(entry) && !isAfter(entry.first ?? "", last))) this.retry.fault = "";
   }
 
-  /** All of its events are done. */
+  /** Marks all remaining events as done. */
   end() {
     this.left = [];
     this.retry.done = this.retry.events - this.retry.again;
   }
 
-  /** Asks about events until none of them is done, or it takes long. @param {AbortSignal} signal */
+  /** Fetches event states in batches until a batch shows no progress or the time budget is spent. @param {AbortSignal} signal */
   async look(signal) {
     const end = Date.now() + patience;
     for (let isDone = true; isDone && Date.now() < end; ) {
@@ -74,11 +77,11 @@ class Retrying {
       try {
         states = await Promise.all(asked.map((position) => this.#stateOf(position, signal)));
       } finally {
-        if (states.length === 0) this.left.unshift(...asked); // somebody has left the view
+        if (states.length === 0) this.left.unshift(...asked); // the request failed or the user left the view
       }
       const open = asked.filter((_, i) => !["done", "dropped", "parked"].includes(states[i] ?? ""));
       const again = states.filter((state) => state === "parked").length;
-      this.left.push(...open); // behind the others, which may be done
+      this.left.push(...open); // check the other events first, because they may be done
       this.retry.again += again;
       this.retry.done += asked.length - open.length - again;
       isDone = open.length < asked.length;
@@ -101,10 +104,10 @@ class Retrying {
 export class Retries {
   /** @type {Retrying[]} */
   #all = [];
-  /** What was announced last. */
+  /** The last text announced to screen readers. */
   #said = "";
 
-  /** Has all events of an entry handed out again. @param {import("./attention.js").Entry} entry */
+  /** Retries all events of an entry. @param {import("./attention.js").Entry} entry */
   add(entry) {
     this.#all = this.#all.filter((one) => (one.retry.fault === "" && !one.retry.isOver) || !one.isOf(entry));
     const one = new Retrying(entry);
@@ -112,22 +115,22 @@ export class Retries {
     return one.begin();
   }
 
-  /** Forgets a retry that is over. @param {Retry} retry */
+  /** Removes a finished retry from the list. @param {Retry} retry */
   dismiss({ group, cause }) {
     this.#all = this.#all.filter(({ retry }) => !retry.isOver || retry.group !== group || retry.cause !== cause);
   }
 
-  /** Whether the events of an entry are being handed out again. @param {import("./attention.js").Entry} entry */
+  /** Reports whether an entry's events are still being queued for redelivery. @param {import("./attention.js").Entry} entry */
   has(entry) {
     return this.#all.some((one) => one.isHandingOut && one.isOf(entry));
   }
 
   /**
-   * Looks how far they are. One that is over stays until somebody dismisses it. Events of a group in which none is open or parked
-   * need no look.
+   * Updates the progress of all retries. A finished retry stays listed until the user dismisses it. No requests are
+   * needed for a group without waiting, in-flight or parked events.
    * @param {import("./groups.js").Group[]} groups
    * @param {import("./attention.js").Entry[]} entries of all groups
-   * @param {number} time as of which both are known
+   * @param {number} time when groups and entries were fetched
    * @param {AbortSignal} signal
    * @returns {Promise<Retry[]>}
    */
@@ -172,7 +175,7 @@ export function retryItem(retry, dismiss) {
         `: ${isOver ? "retried" : "retrying"} ${count(events, "event")}`,
       ),
       h("p", null, progress(retry)),
-      fault !== "" && h("p", { class: "problem" }, `The others were not handed out again: ${fault}`),
+      fault !== "" && h("p", { class: "problem" }, `The remaining events were not retried: ${fault}`),
     ),
     isOver && h("button", { type: "button", name: "Dismiss", class: "quiet", click: dismiss }, "Dismiss"),
   );

@@ -1,4 +1,4 @@
-// What the next failure would cost, in words.
+// Describes the cluster's fault tolerance: the effect that the next node failure would have.
 
 import { count, list } from "./words.js";
 
@@ -20,27 +20,27 @@ export function risk(cluster) {
   const away = voters.filter((m) => !m.alive).map((m) => m.id);
   const full = voters.filter((m) => m.alive && m.disk?.state === "full").map((m) => m.id);
   const missing = [
-    away.length > 0 && `${list(away)} ${away.length === 1 ? "doesn't" : "don't"} answer.`,
+    away.length > 0 && `${list(away)} ${away.length === 1 ? "is" : "are"} not responding.`,
     full.length > 0 && `The disk of ${list(full)} is full.`,
   ].filter((text) => text !== false);
   if (cluster.reason && voters.length === 0)
-    return { level: "bad", short: "No cluster yet", next: [`The nodes don't form one yet: ${cluster.reason}.`] };
+    return { level: "bad", short: "No cluster yet", next: [`The cluster has not formed: ${cluster.reason}.`] };
   if (!cluster.leader) {
     const next = [
       ...missing,
       ...(cluster.reason ? [`${cluster.reason}.`] : []),
-      "Nothing can be appended until most voters are there and elect a leader. Local reads go on.",
+      "Nothing can be appended until a quorum of voters is reachable and elects a leader. Local reads still work.",
     ];
     return { level: "bad", short: "No leader: no appends", next };
   }
   if (cluster.disk_full) {
-    const next = [...missing, "Appends are refused until most voters have room on their disks. Reads go on."];
+    const next = [...missing, "Appends are rejected until a quorum has free disk space. Reads still work."];
     return { level: "bad", short: "Disks are full: no appends", next };
   }
   if (voters.length === 1) {
     const next = [
       "There is one voter. If it fails, nothing can be appended until it is back.",
-      "If its disk is lost, events are lost that no backup has. Three nodes survive the loss of one.",
+      "If its disk is lost, so are all events without a backup. Three nodes survive the loss of one.",
     ];
     return { level: "careful", short: "1 node, the next failure stops appends", next };
   }
@@ -48,20 +48,20 @@ export function risk(cluster) {
   if (cluster.survives === 0) {
     const next = [
       ...missing,
-      "If another voter fails, nothing can be appended until one is back. Acknowledged events stay.",
+      "If another voter fails, nothing can be appended until one is back. Acknowledged events are kept.",
     ];
     return { level: "bad", short: `${nodes}, the next failure stops appends`, next };
   }
-  const leads = `If it is the leader, ${cluster.leader}, appends wait a moment for the next one.`;
+  const leads = `If it is the leader, ${cluster.leader}, appends pause briefly for an election.`;
   const after =
     cluster.survives === 1
       ? "If a second one fails before the first is back, nothing can be appended until then."
-      : `Appends stop only when more than ${cluster.survives} are away at once.`;
-  const next = [...missing, `Any one node may fail: nothing is lost, and appends go on. ${leads}`, after];
+      : `Appends stop only when more than ${cluster.survives} are down at the same time.`;
+  const next = [...missing, `Any one node may fail: nothing is lost, and appends continue. ${leads}`, after];
   const odd = [
     cluster.size > voters.length &&
       `The cluster should have ${count(cluster.size, "voter")}, and has ${voters.length}.`,
-    ...cluster.members.map((m) => m.standby && !m.alive && `The standby ${m.id} doesn't answer.`),
+    ...cluster.members.map((m) => m.standby && !m.alive && `The standby ${m.id} is not responding.`),
     ...cluster.members.map((m) => m.archive_error && `${m.id} can't write the archive.`),
     ...cluster.members.map((m) => m.alive && m.disk?.state === "low" && `The disk of ${m.id} is nearly full.`),
   ].filter((text) => typeof text === "string" && text !== "");

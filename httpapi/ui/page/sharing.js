@@ -1,4 +1,4 @@
-// The other streams that have a tag of a stream or a row, as of the moment that the page shows.
+// Lists the other streams that share a tag with a stream or row, as of the time that the page shows.
 
 import { links, to } from "./address.js";
 import { ask, isLeft, path } from "./api.js";
@@ -12,9 +12,9 @@ import { gist } from "./value.js";
 import { number, through } from "./words.js";
 
 const tagsShown = 4;
-const streamsShown = 4; // of each category
-const looked = 500; // the newest events of a tag
-const pause = 150; // milliseconds that a slider has to rest
+const streamsShown = 4; // per category
+const looked = 500; // maximum number of events read per tag, newest first
+const pause = 150; // debounce delay for the slider, in milliseconds
 
 export class Sharing {
   /** The tags and the time that are shown. */
@@ -37,7 +37,7 @@ export class Sharing {
     if (wanted === this.#shown) return;
     this.#shown = wanted;
     const signal = this.renewed();
-    show(this.element); // what is there is of another moment
+    show(this.element); // clear the results for the previous time
     if (tags.length > 0) setTimeout(() => signal.aborted || this.#fill(tags, time, signal), time ? pause : 0);
   }
 
@@ -66,13 +66,13 @@ export class Sharing {
       who,
       signal,
     );
-    const named = events.filter(({ stream, type }) => type !== `${stream}.Woken`); // all processes of a kind share that stream
+    const named = events.filter(({ stream, type }) => type !== `${stream}.Woken`); // all processes of a definition share the wake-up stream
     const others = [...new Set(named.map((event) => event.stream))].filter((name) => name !== this.stream);
     const address = (/** @type {string | null} */ category) => to(["log"], { tag, category, to_time: through(time) });
     const hasEnded = (/** @type {string} */ name) =>
       events.find(({ stream }) => stream === name)?.type === `${categoryOf(name)}.Ended`;
     const of = (/** @type {string} */ category) => others.filter((name) => categoryOf(name) === category);
-    // The one wallet of a customer comes before the many parcels.
+    // Sort small categories first, so that a customer's one wallet precedes their many parcels.
     const categories = [...new Set(others.map(categoryOf))]
       .sort()
       .sort((a, b) => of(a).length - of(b).length)
@@ -85,7 +85,7 @@ export class Sharing {
         ];
       });
     const remark = more
-      ? `Only its newest ${looked} events were looked at.`
+      ? `Only its newest ${looked} events were searched.`
       : others.length === 0 && `No other stream${mayReadAll(who) ? "" : " that your token may read"}.`;
     return h(
       "div",
@@ -95,7 +95,13 @@ export class Sharing {
     );
   }
 
-  /** A stream, and what it was at the time. @param {string} name @param {boolean} hasEnded it is that of a process which has @param {string} time @param {AbortSignal} signal */
+  /**
+   * Renders a link to a stream and a summary of its state at the given time.
+   * @param {string} name
+   * @param {boolean} hasEnded whether the stream belongs to a finished process
+   * @param {string} time
+   * @param {AbortSignal} signal
+   */
   #stream(name, hasEnded, time, signal) {
     const state = async () => {
       if (hasEnded) return "has ended";

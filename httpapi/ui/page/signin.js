@@ -1,5 +1,5 @@
-// Signing in with a provider of OpenID Connect: an authorization code with PKCE. The browser only goes to the provider and
-// comes back. The node asks for the tokens, because the page may ask nobody else.
+// OpenID Connect sign-in, using the authorization code flow with PKCE. The browser is only redirected to the provider
+// and back. The node exchanges the code for tokens, because the page may not send requests to other origins.
 
 import { ask, Problem } from "./api.js";
 import { h, show } from "./dom.js";
@@ -7,7 +7,7 @@ import { token } from "./token.js";
 
 /** @typedef {{ name: string, issuer: string, client_id: string, scopes: string[], auth_url: string }} Provider */
 
-/** What this tab keeps while the browser is at the provider. */
+/** The sessionStorage key for the sign-in state during the redirect to the provider. */
 const key = "cairn-sign-in";
 const redirect = location.origin + location.pathname;
 
@@ -20,7 +20,7 @@ const base64url = (bytes) =>
 
 const random = () => base64url(crypto.getRandomValues(new Uint8Array(32)));
 
-/** A button for each provider of the cluster, as soon as the node has named them. */
+/** Renders a button for each identity provider, once the node has returned the list. */
 export function providerButtons() {
   const place = h("div", { class: "providers", hidden: true });
   ask("/v1/sign-in").then(
@@ -32,11 +32,11 @@ export function providerButtons() {
           `Continue with ${provider.name}`,
         ),
       );
-      const note = isSecureContext ? "Or use a token." : "That needs an address with https://. Use a token here.";
+      const note = isSecureContext ? "Or use a token." : "Single sign-on requires HTTPS. Use a token instead.";
       show(place, buttons, h("p", { class: "note" }, note));
       place.hidden = providers.length === 0;
     },
-    () => {}, // a token still works
+    () => {}, // signing in with a token still works
   );
   return place;
 }
@@ -61,7 +61,7 @@ async function leaveFor({ name, issuer, client_id, scopes, auth_url }) {
   location.assign(address);
 }
 
-/** Goes on if the browser comes back from a provider. Resolves with why nobody is signed in by that, or else with "". */
+/** Completes the sign-in after a redirect from the provider. Resolves with an error message, or "" if there is no error. */
 export async function comeBack() {
   const query = new URLSearchParams(location.search);
   if (!query.has("state")) return "";
@@ -69,10 +69,10 @@ export async function comeBack() {
   sessionStorage.removeItem(key);
   history.replaceState(null, "", redirect + (left.hash ?? ""));
   if (query.get("state") !== left.state || (query.get("iss") ?? left.issuer) !== left.issuer) {
-    return "This sign-in was not begun in this tab. Please sign in again.";
+    return "This sign-in was not started in this tab. Please sign in again.";
   }
   const code = query.get("code");
-  if (!code) return `${left.name} refuses: ${query.get("error_description") ?? query.get("error")}`;
+  if (!code) return `${left.name} rejected the sign-in: ${query.get("error_description") ?? query.get("error")}`;
   try {
     const given = await askNode({ provider: left.name, code, code_verifier: left.verifier, redirect_uri: redirect });
     keep(given, left.name, random());
@@ -91,24 +91,24 @@ function keep(given, provider, session) {
   token.share(given.token, { provider, refresh: given.refresh_token ?? "", at, session });
 }
 
-/** Until then the provider is not asked again, because it did not answer. */
+/** After the provider fails to respond, token renewal is suspended until this time. */
 let pausedUntil = 0;
 
 const isDue = () => Boolean(token.renewal?.refresh) && Date.now() >= Math.max(token.renewal?.at ?? 0, pausedUntil);
 
-/** Renews the token if it is time. Only one tab does it, because a refresh token may work only once. */
+/** Renews the token when it is due. A lock restricts this to one tab, because a refresh token may be single-use. */
 export async function keepSignedIn() {
   if (!isDue()) return;
   await navigator.locks.request(key, async () => {
     if (isDue()) await token.compare();
     const { renewal } = token;
     if (!renewal || !isDue()) return;
-    const isStillOurs = () => token.renewal?.session === renewal.session; // nobody has signed out meanwhile
+    const isStillOurs = () => token.renewal?.session === renewal.session; // false if the user has signed out in the meantime
     try {
       const given = await askNode({ provider: renewal.provider, refresh_token: renewal.refresh });
       if (isStillOurs()) keep(given, renewal.provider, renewal.session);
     } catch (error) {
-      // In both cases the token goes on until the node refuses it.
+      // In both cases the current token stays in use until the node rejects it.
       const isRefused = error instanceof Problem && error.status < 500;
       if (!isRefused) pausedUntil = Date.now() + 10_000;
       else if (isStillOurs()) token.share(token.value, { ...renewal, refresh: "", at: Date.now() });

@@ -1,4 +1,4 @@
-// The timeline of a process: a line for each span, with a bar that says when it was and how long it took.
+// The timeline of a process: one line per span, with a bar that shows its start and duration.
 import { badge } from "./badge.js";
 import { h } from "./dom.js";
 import { long } from "./longtext.js";
@@ -38,8 +38,8 @@ export function spanList(spans, address) {
   const head = h(
     "p",
     { class: "spanhead note", "aria-hidden": "true" },
-    h("span", null, `Began, ${zone()}`),
-    h("span", null, "Took"),
+    h("span", null, `Started, ${zone()}`),
+    h("span", null, "Duration"),
   );
   return spans.length > 0 && [head, h("ol", { class: "spans", "aria-label": "Timeline" }, lines)];
 }
@@ -57,7 +57,12 @@ function failures(attempts, address) {
   );
 }
 
-/** Gives the bars their places, and the lines their lengths of time. What goes on grows with each call. @param {Element} list @param {Span[]} spans @param {number} now */
+/**
+ * Positions the bars and updates the durations. Spans in progress grow with each call.
+ * @param {Element} list
+ * @param {Span[]} spans
+ * @param {number} now
+ */
 export function scale(list, spans, now) {
   const times = spans.map(({ from, to }) => ({
     from: Date.parse(from),

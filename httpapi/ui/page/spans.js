@@ -1,18 +1,18 @@
-// What a process has done, as spans of time: its steps, waits and failed attempts. feature/process/DESIGN.md describes its
-// events. Nothing here touches the page.
+// Converts a process's events into time spans: steps, waits and failed attempts. feature/process/DESIGN.md describes
+// the events. This module does not access the DOM.
 import { at, isAfter } from "./words.js";
 
 /**
  * @typedef {import("./feed.js").Event} Event
- * @typedef {{ time: string, reason: string, position: number }} Attempt one that failed
- * @typedef {{ kind: "Begin" | "Step" | "Undo" | "Wait" | "Person" | "End", name: string, from: string, to: string, position: number,
- *   outcome: string, tone: import("./badge.js").Tone, remark?: string, result?: any, attempts: Attempt[] }} Span to: "" = it goes on
+ * @typedef {{ time: string, reason: string, position: number }} Attempt a failed attempt
+ * @typedef {{ kind: "Start" | "Step" | "Undo" | "Wait" | "Operator" | "End", name: string, from: string, to: string, position: number,
+ *   outcome: string, tone: import("./badge.js").Tone, remark?: string, result?: any, attempts: Attempt[] }} Span to: "" = in progress
  */
 
 /** @type {Record<string, string>} */
-const commands = { cancel: "Cancelled", end: "Ended", wake: "Woken", retry: "Retried" };
+const commands = { cancel: "Cancelled", end: "Terminated", wake: "Woken", retry: "Retried" };
 
-/** A span without length. @param {Event} event @param {Span["kind"]} kind @param {string} name @returns {Span} */
+/** Returns a span of zero duration. @param {Event} event @param {Span["kind"]} kind @param {string} name @returns {Span} */
 const point = ({ time, position }, kind, name) => ({
   kind,
   name,
@@ -24,20 +24,20 @@ const point = ({ time, position }, kind, name) => ({
   attempts: [],
 });
 
-/** What a wait is for. Its events have that in their data or their meta. @param {Event} event */
+/** Returns what a wait is waiting for, from the event's data or metadata. @param {Event} event */
 function waitName({ data, meta }) {
   const types = data?.for ?? meta?.for ?? [];
   if (meta?.row) return `Row ${meta.row.key} of ${meta.row.projection}`;
   return types.length > 0 ? types.join(" or ") : "Sleep";
 }
 
-/** Puts the events of a process together, one after the other. */
+/** Builds spans from a process's events, in order. */
 class Spans {
   /** @type {Span[]} */
   all = [];
-  /** The wait or the step that has begun, and has no outcome yet. @type {Span | null} */
+  /** The wait or step that has started and has no outcome yet. @type {Span | null} */
   open = null;
-  /** When the last thing ended. */
+  /** The end time of the previous span. */
   since = "";
 
   /** @param {string} name of the definition @param {Event[]} heard */
@@ -54,11 +54,11 @@ class Spans {
     this.since ||= event.time;
     switch (own) {
       case "Begun": {
-        const name = data?.state === undefined ? (this.#typeAt(data?.after) ?? "It began") : "It began anew";
-        return this.#end(event, "Begin", name, { from: event.time });
+        const name = data?.state === undefined ? (this.#typeAt(data?.after) ?? "Started") : "Restarted";
+        return this.#end(event, "Start", name, { from: event.time });
       }
       case "Waiting":
-        return this.#begin(event, "Wait", waitName(event), data?.until ? `The limit is ${at(data.until)}.` : "");
+        return this.#begin(event, "Wait", waitName(event), data?.until ? `The deadline is ${at(data.until)}.` : "");
       case "Waited":
         return this.#end(event, "Wait", waitName(event), {
           from: this.open?.from ?? event.time,
@@ -67,7 +67,7 @@ class Spans {
       case "Started":
         return this.#begin(event, step, data?.step ?? "A step", meta?.repeatable ? "" : "It can't be repeated.");
       case "NotDone":
-        return this.#end(event, step, "A step", { outcome: "has not happened" });
+        return this.#end(event, step, "A step", { outcome: "did not run" });
       case "Failed":
         return this.#end(event, step, data?.step ?? "A step", {
           outcome: "failed",
@@ -75,7 +75,7 @@ class Spans {
           remark: data?.failure ?? event.data_preview,
         });
       case "Ended":
-        return this.#end(event, "End", "It ended", { from: event.time, ...ending(event) });
+        return this.#end(event, "End", "Finished", { from: event.time, ...ending(event) });
       case "Reached":
         return;
       default:
@@ -88,27 +88,33 @@ class Spans {
     return this.heard.find((event) => event.position === position)?.type;
   }
 
-  /** How a wait has ended. @param {Event} event @returns {Partial<Span>} */
+  /** Returns the outcome of a wait. @param {Event} event @returns {Partial<Span>} */
   #waited(event) {
     const { data, erased } = event;
-    if (erased) return { outcome: "over" };
-    if (data?.heard) return { outcome: `got ${this.#typeAt(data.heard) ?? "its event"}`, tone: "good" };
+    if (erased) return { outcome: "finished" };
+    if (data?.heard) return { outcome: `received ${this.#typeAt(data.heard) ?? "its event"}`, tone: "good" };
     if (data?.state !== undefined || event.data_size !== undefined)
-      return { outcome: "the row fits", tone: "good", result: data?.state };
+      return { outcome: "condition met", tone: "good", result: data?.state };
     const isSleep = (this.open?.name ?? waitName(event)) === "Sleep";
-    return isSleep ? { outcome: "over", tone: "good" } : { outcome: "time was up", tone: "warn" };
+    return isSleep ? { outcome: "finished", tone: "good" } : { outcome: "timed out", tone: "warn" };
   }
 
   /** @param {Event} event @param {Span["kind"]} kind @param {string} name @param {string} remark */
   #begin(event, kind, name, remark) {
-    if (this.open?.kind === kind && this.open.name === name) return; // it was woken, and waits on
+    if (this.open?.kind === kind && this.open.name === name) return; // the process was woken and is still waiting
     this.#breakOff(event);
-    const outcome = kind === "Wait" ? "waiting" : "begun";
+    const outcome = kind === "Wait" ? "waiting" : "started";
     this.open = { ...point(event, kind, name), to: "", outcome, tone: "going", remark };
     this.all.push(this.open);
   }
 
-  /** Ends what is open, or adds something that began when the last thing ended. @param {Event} event @param {Span["kind"]} kind @param {string} name @param {Partial<Span>} how */
+  /**
+   * Closes the open span, or adds a span that starts where the previous one ended.
+   * @param {Event} event
+   * @param {Span["kind"]} kind
+   * @param {string} name
+   * @param {Partial<Span>} how
+   */
   #end(event, kind, name, how) {
     const end = { to: event.time, position: event.position, tone: /** @type {const} */ ("plain"), ...how };
     if (this.open?.kind === kind) Object.assign(this.open, end);
@@ -120,7 +126,7 @@ class Spans {
     this.since = event.time;
   }
 
-  /** Something else has happened while a wait or a step was open. @param {Event} event */
+  /** Closes the open wait or step, because another event interrupted it. @param {Event} event */
   #breakOff({ time }) {
     if (!this.open) return;
     const cancel = this.heard.findLast(
@@ -129,7 +135,7 @@ class Spans {
     this.since = cancel?.time ?? time;
     Object.assign(this.open, {
       to: this.since,
-      outcome: this.open.kind === "Wait" ? "broken off" : "no outcome",
+      outcome: this.open.kind === "Wait" ? "interrupted" : "no outcome",
       tone: "plain",
     });
   }
@@ -139,13 +145,13 @@ class Spans {
 function ending({ data, data_preview: begin, meta, erased }) {
   const failure = data?.failure ?? begin; // only a failure makes the data long
   if (erased) return { outcome: "ended" };
-  if (meta?.told) return { outcome: "ended by a person", tone: "warn", remark: failure };
+  if (meta?.told) return { outcome: "terminated", tone: "warn", remark: failure };
   return failure === undefined
     ? { outcome: "completed", tone: "good" }
     : { outcome: "failed", tone: "bad", remark: failure };
 }
 
-/** What a person has told it. @param {Event} event @returns {Span[]} */
+/** Returns the span for an operator command, if the event records one. @param {Event} event @returns {Span[]} */
 function told(event) {
   const { meta, data, by } = event;
   const name = commands[meta?.told?.to];
@@ -153,7 +159,7 @@ function told(event) {
   const reason = meta.told.to === "cancel" ? data?.cancel : undefined;
   return [
     {
-      ...point(event, "Person", `${name} by ${by ? `token ${by}` : "a person"}`),
+      ...point(event, "Operator", `${name} by ${by ? `token ${by}` : "an operator"}`),
       remark: reason ?? `It ${meta.told.done}.`,
     },
   ];
@@ -171,7 +177,8 @@ export function spansOf(name, events, heard, attempts) {
   for (const event of events) spans.take(event);
   const { all } = spans;
   for (const attempt of attempts) {
-    // Nodes don't learn which step has failed. It is the next one that got an outcome, or one that has none yet.
+    // Nodes do not record which step failed. Attribute the attempt to the next step with an outcome, or to one still
+    // open.
     const isOpenThen = (/** @type {Span} */ { to }) => to === "" || !isAfter(attempt.time, to);
     let span = all.find((one) => isOpenThen(one) && !isAfter(one.from, attempt.time) && one.kind !== "End");
     if (!span) {
@@ -184,7 +191,7 @@ export function spansOf(name, events, heard, attempts) {
         from,
         to: next?.from ?? "",
         position,
-        outcome: "not done",
+        outcome: "incomplete",
         tone: "warn",
         attempts: [],
       };
@@ -194,7 +201,7 @@ export function spansOf(name, events, heard, attempts) {
   }
   const commanded = [...events, ...heard].filter(({ type }) => type !== `${name}.Ended`).flatMap(told);
   for (const span of commanded.sort((a, b) => a.position - b.position)) {
-    const next = all.findIndex((one) => one.kind !== "Person" && !isAfter(span.from, one.from));
+    const next = all.findIndex((one) => one.kind !== "Operator" && !isAfter(span.from, one.from));
     all.splice(next < 0 ? all.length : next, 0, span);
   }
   return all;

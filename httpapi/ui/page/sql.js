@@ -1,5 +1,5 @@
-// Questions in SQL. ‘cairn ui’ answers them on the reader's own machine. Nodes don't: the work of a query has no limit, and
-// erasures would have to reach its copies of the data.
+// The SQL view. ‘cairn ui’ runs queries on the user's machine. Nodes do not run them, because the cost of a query is
+// unbounded and erasures would have to reach its copies of the data.
 import { note, to } from "./address.js";
 import { ask, isLeft } from "./api.js";
 import { AsOf, timeIn } from "./asof.js";
@@ -12,20 +12,20 @@ import { forgetQuestion, Table } from "./table.js";
 import { number } from "./words.js";
 
 const example = "select type, count(*) as events from events group by 1 order by 2 desc";
-const patience = 3600; // seconds; the first question copies the tables
+const patience = 3600; // timeout in seconds; the first query copies the tables
 
 const about =
-  "The SQL is that of SQLite. It keeps 15 digits of a number with a fraction, while the table of a projection keeps all. " +
-  "The tables are copies on this machine, and keep erased data until your next question.";
+  "Queries use SQLite, which keeps 15 significant digits of a decimal number. A projection's own table keeps all digits. " +
+  "The tables are copies on this machine, and keep erased data until your next query.";
 
 /** @type {import("./main.js").View} */
 export function sql({ root, place, signal, who, title }) {
   title("SQL");
   const above = h("a", { href: to(["state"]) }, "State");
-  if (!who.sql) return show(root, h("section", { class: "now" }, heading(above, "Ask in SQL"), elsewhere()));
+  if (!who.sql) return show(root, h("section", { class: "now" }, heading(above, "SQL query"), elsewhere()));
   const renewed = latest(signal);
   const then = timeIn(place);
-  const asOf = new AsOf(root, "Questions are answered with the tables as they were then.");
+  const asOf = new AsOf(root, "Queries run with the tables as they were then.");
   asOf.show(then);
   const text = h("textarea", {
     id: "query",
@@ -36,20 +36,20 @@ export function sql({ root, place, signal, who, title }) {
     keydown: keys,
     change: () => note({ draft: text.value }),
   });
-  text.value = place.query.get("draft") ?? example; // an address only fills the field: a link must not start work
+  text.value = place.query.get("draft") ?? example; // the URL only prefills the field, because a link must not run a query
   const status = h("div", { role: "status" });
   const rows = h("div");
   const stop = h("button", { type: "button", hidden: true, click: end }, "Stop");
   const buttons = h(
     "p",
     { class: "buttons" },
-    h("button", { type: "button", class: "primary", click: run }, "Ask"),
+    h("button", { type: "button", class: "primary", click: run }, "Run"),
     stop,
   );
   const form = [h("label", { for: "query" }, "Query"), text, h("p", { class: "note" }, about), buttons];
   show(
     root,
-    h("section", { class: "now" }, heading(above, "Ask in SQL", asOf.menu.element), asOf.line, form, status, rows),
+    h("section", { class: "now" }, heading(above, "SQL query", asOf.menu.element), asOf.line, form, status, rows),
     h("aside", { "aria-label": "Tables" }, h("h2", null, "Tables"), later(tableList(who, insert, signal))),
   );
   let asked = text.value;
@@ -78,15 +78,15 @@ export function sql({ root, place, signal, who, title }) {
     asked = text.value;
     note({ draft: asked });
     show(rows);
-    show(status, h("p", { class: "note" }, "Asking … The first time takes longer, because the tables are copied."));
+    show(status, h("p", { class: "note" }, "Running … The first query takes longer, because the tables are copied."));
     stop.hidden = false;
     try {
       const request = { method: "POST", query: { at_time: then }, body: asked, media: "text/plain", within: patience };
       /** @type {{ columns: string[], rows: any[][], more: boolean, warnings: string[] }} */
       const found = await ask("/sql", { ...request, signal: ends });
-      const cut = `There are more rows than these ${number(found.rows.length)}. ‘cairn sql -o csv’ writes all of them.`;
-      show(status, h("p", { class: "hidden" }, "Answered."), warnings([...found.warnings, found.more && cut]));
-      const table = new Table("answer", ends, { past: then });
+      const cut = `Only ${number(found.rows.length)} rows are shown. ‘cairn sql -o csv’ writes all of them.`;
+      show(status, h("p", { class: "hidden" }, "Finished."), warnings([...found.warnings, found.more && cut]));
+      const table = new Table("results", ends, { past: then });
       const lines = found.rows.map((values) => ({ values }));
       table.show(sheetOf(found.columns, lines));
       show(rows, table.element);
@@ -99,13 +99,13 @@ export function sql({ root, place, signal, who, title }) {
   }
 }
 
-/** What stands here if a node serves the page. */
+/** Renders the notice shown when a node, rather than ‘cairn ui’, serves the page. */
 const elsewhere = () => [
-  h("p", null, "Nodes don't answer SQL. This command opens the same page, and answers it on your machine:"),
+  h("p", null, "Nodes do not run SQL. This command opens the same page and runs queries on your machine:"),
   h("p", { class: "command" }, h("code", null, "cairn ui"), copies("cairn ui")),
   h(
     "p",
     { class: "note" },
-    "Without it, the table of each projection can choose, sort and sum its rows, and save them as CSV.",
+    "Without it, you can still filter, sort and sum the rows of each projection, and save them as CSV.",
   ),
 ];

@@ -1,4 +1,4 @@
-// What there are states of: projections, and streams by name.
+// The State view: the list of projections, and streams by name.
 
 import { changed, go, links, to } from "./address.js";
 import { ask, each, isLeft, path } from "./api.js";
@@ -56,7 +56,7 @@ export function state({ root, place, signal, who, title }) {
     list("");
   }
 
-  /** Adds the streams behind a name. @param {string} after */
+  /** Loads the page of streams that follows the given name. @param {string} after */
   async function list(after) {
     if (!after) more.hidden = true;
     try {
@@ -100,7 +100,7 @@ async function projections(who, signal) {
   const names = (who.projections ?? []).filter((name) => name !== "*");
   const mayList = mayListProjections(who);
   const none = mayList
-    ? "None. A projection folds events into rows, such as the balance of an account."
+    ? "None. A projection builds a read model from events, such as the balance of an account."
     : "Your token may not read any.";
   /** @type {Projection[]} */
   const found = mayList
@@ -118,7 +118,7 @@ async function projections(who, signal) {
           { class: "button", href: to(["projection"]) },
           mayDefineSome(who) ? "Define a new one" : "Try a new one",
         ),
-      who.sql && h("a", { class: "button", href: to(["sql"]) }, "Ask in SQL"),
+      who.sql && h("a", { class: "button", href: to(["sql"]) }, "Open in SQL"),
     ),
     !who.sql &&
       found.length > 0 &&

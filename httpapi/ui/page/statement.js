@@ -1,4 +1,4 @@
-// A history as a statement: a line for each event, with the number of the state that somebody follows.
+// A history in the style of a bank statement: one line per event, with the running value of a tracked numeric field.
 
 import { changed } from "./address.js";
 import { amount, change, isAsLarge, places } from "./amount.js";
@@ -11,15 +11,15 @@ import { number, when, zone } from "./words.js";
 /** @typedef {import("./steps.js").Step} Step @typedef {import("./address.js").Place} Place */
 
 /**
- * The number that a statement shows: the one in the address, or the most telling of a row. That a stream's newest amount is
- * larger than the one before says nothing.
+ * Returns the JSON pointer of the tracked field: the one in the URL, or else a row's most informative number. Plain
+ * streams have no default, because the difference between the amounts of two events is meaningless.
  * @param {Step[]} steps
  * @param {Place} place
  * @param {boolean} isRow
  */
 export const followed = (steps, place, isRow) => place.query.get("plot") ?? (isRow ? (numbers(steps)[0] ?? "") : "");
 
-const few = 10; // lines that are shown until somebody asks for all
+const few = 10; // number of lines shown until the user expands the history
 
 export class Statement {
   #table = h("table");
@@ -29,8 +29,8 @@ export class Statement {
   /**
    * @param {import("./steps.js").Steps} found
    * @param {Place} place
-   * @param {string} pointer of the number that is followed; "" = none
-   * @param {(pointer: string) => void} choose gets the number that somebody wants to follow
+   * @param {string} pointer of the tracked field; "" = none
+   * @param {(pointer: string) => void} choose receives the field that the user selects
    */
   write(found, place, pointer, choose) {
     statement(this.#table, found, place, pointer, choose);
@@ -42,7 +42,7 @@ export class Statement {
     if (place.query.has("all")) this.#unfold();
   }
 
-  /** Marks the event up to which the page shows the state, and those that came later. @param {number} position */
+  /** Highlights the selected event and marks the later ones. @param {number} position */
   mark(position) {
     mark(this.#table, position);
     for (const link of this.#table.querySelectorAll("[data-position]"))
@@ -61,8 +61,8 @@ export class Statement {
  * @param {HTMLTableElement} table
  * @param {import("./steps.js").Steps} found
  * @param {Place} place
- * @param {string} pointer of the number that is followed; "" = none
- * @param {(pointer: string) => void} choose gets the number that somebody wants to follow
+ * @param {string} pointer of the tracked field; "" = none
+ * @param {(pointer: string) => void} choose receives the field that the user selects
  */
 function statement(table, { steps, earlier, deleted }, place, pointer, choose) {
   const values = steps.map((step) => valueAt(step.state, pointer));
@@ -127,7 +127,7 @@ function statement(table, { steps, earlier, deleted }, place, pointer, choose) {
 function head(steps, pointer, hasBy, choose) {
   const all = numbers(steps);
   if (pointer && !all.includes(pointer)) all.unshift(pointer);
-  const select = h("select", { "aria-label": "Number that is followed", change: () => choose(select.value) });
+  const select = h("select", { "aria-label": "Tracked field", change: () => choose(select.value) });
   select.append(...all.map((one) => h("option", { value: one }, dotted(one))));
   select.value = pointer;
   const names = [`Time, ${zone()}`, "Event", "Data", hasBy && "By", pointer && "Change"].filter(
@@ -141,7 +141,13 @@ function head(steps, pointer, hasBy, choose) {
   );
 }
 
-/** By how much a step changed a number. @param {Step[]} steps @param {number} i @param {string} pointer @param {number} digits */
+/**
+ * Returns the amount by which a step changed the tracked field.
+ * @param {Step[]} steps
+ * @param {number} i
+ * @param {string} pointer
+ * @param {number} digits
+ */
 function changeAt(steps, i, pointer, digits) {
   const step = steps[i];
   const before =
@@ -149,7 +155,12 @@ function changeAt(steps, i, pointer, digits) {
   return change(before, valueAt(step?.state, pointer), digits);
 }
 
-/** The number that is followed, in large, with its last change up to a step. @param {Step[]} steps @param {Step} step @param {string} pointer */
+/**
+ * Renders the tracked field as a headline, with its last change up to a step.
+ * @param {Step[]} steps
+ * @param {Step} step
+ * @param {string} pointer
+ */
 export function headline(steps, step, pointer) {
   const digits = places(steps.map(({ state }) => valueAt(state, pointer)));
   const value = pointer && amount(valueAt(step.state, pointer), digits);
@@ -172,10 +183,14 @@ export function headline(steps, step, pointer) {
   ];
 }
 
-/** Who did it: the token, or else what the program says of itself. @param {Step} step */
+/** Returns the author of an event: its token, or else the service or user in its metadata. @param {Step} step */
 const who = ({ by, event }) => String(by ?? event?.meta?.service ?? event?.meta?.user ?? "");
 
-/** What the event says, without the number that stands under Change. @param {Step} step @param {string} difference */
+/**
+ * Summarizes an event's data, omitting the amount already shown in the Change column.
+ * @param {Step} step
+ * @param {string} difference
+ */
 function data({ event }, difference) {
   if (!event) return null;
   if (!difference || !isObject(event.data)) return summary(event);
@@ -183,7 +198,7 @@ function data({ event }, difference) {
   return summary({ ...event, data: Object.fromEntries(rest) });
 }
 
-/** A click anywhere on a line is one on its event. @param {MouseEvent} event */
+/** Treats a click anywhere on a line as a click on its event link. @param {MouseEvent} event */
 function follow({ target }) {
   if (!(target instanceof Element) || target.closest("a") || String(getSelection())) return;
   target.closest("tr")?.querySelector("a")?.click();

@@ -1,4 +1,4 @@
-// The events that made a state, as steps of its slider.
+// Loads the events that produced a state, as the steps of its slider.
 
 import { ask, Problem, path } from "./api.js";
 import { fold } from "./merge.js";
@@ -9,12 +9,15 @@ import { number } from "./words.js";
  *   event?: import("./feed.js").Event }} Step
  *   state: after the event, if it is known; before: what the event changed, unless the step before it has that; ended: the event ended the row
  * @typedef {{ steps: Step[], earlier: boolean, deleted: string }} Steps oldest first; earlier: there are more before them;
- *   deleted: what nobody gets any more of the events before them
+ *   deleted: a notice about deleted earlier events
  */
 
 const usual = 500;
 
-/** How many steps a view reads: the last ones, or as many as a node returns at once. @param {import("./address.js").Place} place */
+/**
+ * Returns how many steps a view loads: the default, or the node's maximum page size.
+ * @param {import("./address.js").Place} place
+ */
 export const stepsWanted = (place) => (place.query.has("all") ? 10_000 : usual);
 
 const preview = 4000; // bytes of each event's data
@@ -57,7 +60,8 @@ export async function ofStream(stream, until, most, signal) {
 }
 
 /**
- * The last events of a row, up to a position. A row's history is read forwards, so this looks for a place near its end.
+ * Returns the last events of a row up to a position. Row history can only be read forwards, so this searches for a
+ * start position near the end.
  * @param {string} projection
  * @param {string} key
  * @param {number} until 0 = the newest
@@ -68,7 +72,7 @@ export async function ofStream(stream, until, most, signal) {
 export async function ofRow(projection, key, until, most, signal) {
   const row = path`/v1/projections/${projection}/rows/${key}`;
   const now = await rowAt(row, until, signal);
-  const events = now?.events ?? Number.POSITIVE_INFINITY; // one that has ended is read from its beginning
+  const events = now?.events ?? Number.POSITIVE_INFINITY; // an ended row is read from its first event
   const end = now?.position ?? (until || Number.POSITIVE_INFINITY);
   const part = now ? Math.min(1, (0.8 * most) / events) : 1;
   for (let back = end * part; ; back *= 4) {
@@ -80,7 +84,7 @@ export async function ofRow(projection, key, until, most, signal) {
       const life = last.length - 1 - last.findLastIndex((step) => step.ended);
       const deleted =
         !earlier && now && life < events
-          ? "Some of its events were deleted. The row keeps what it has counted of them."
+          ? "Some of its events were deleted. The row still includes their effects."
           : "";
       return { steps: last, earlier, deleted };
     }
@@ -111,7 +115,8 @@ async function rowAt(row, until, signal) {
 }
 
 /**
- * What changes with each new event of a row: its newest position, also when that has ended it. 0 = there was never one.
+ * Returns a function that polls the position of a row's newest event, including one that ended the row. The position is
+ * 0 if the row never existed.
  * @param {string} projection
  * @param {string} key
  * @param {AbortSignal} signal
@@ -129,7 +134,7 @@ export function newestOfRow(projection, key, signal) {
 }
 
 /**
- * The events of a stream and those of its row, each with the state of the row.
+ * Merges the steps of a stream with those of its row, and gives each step the row's state.
  * @param {Steps} stream
  * @param {Steps} row
  * @returns {Steps}

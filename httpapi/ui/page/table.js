@@ -1,4 +1,5 @@
-// A table that answers questions: it finds, sorts and sums its rows, and saves them. The address has the question.
+// An interactive table with search, filters, sorting, sums and CSV export. Its settings (a Question) are stored in the
+// URL.
 import { here, note } from "./address.js";
 import { warnings } from "./badge.js";
 import { clusterTime } from "./clock.js";
@@ -16,10 +17,10 @@ import { count, number } from "./words.js";
 
 /** @typedef {import("./sheet.js").Sheet} Sheet @typedef {import("./sheet.js").Question} Question */
 
-const first = 100; // rows that are shown at once
+const first = 100; // number of rows shown initially
 const further = 1000; // rows that More adds
 
-/** A list in an address. What can't be read is left out. @param {string | null} text @returns {any[]} */
+/** Parses a JSON array from a URL parameter. Invalid input yields an empty array. @param {string | null} text @returns {any[]} */
 function listIn(text) {
   try {
     return [...JSON.parse(text ?? "[]")];
@@ -55,10 +56,14 @@ function queryOf({ search, conditions, by, sort, isDown, hidden, switched }) {
   };
 }
 
-/** Takes the question out of the address, because it was about other columns. */
+/** Removes the table settings from the URL, for use when the columns change. */
 export const forgetQuestion = () => note(queryOf(questionIn(new URLSearchParams())));
 
-/** A list with a name if it lacked it, and otherwise without. @param {string[]} names @param {string} name */
+/**
+ * Returns the list with the name added if it was absent, or removed if it was present.
+ * @param {string[]} names
+ * @param {string} name
+ */
 const toggled = (names, name) => (names.includes(name) ? names.filter((one) => one !== name) : [...names, name]);
 
 export class Table {
@@ -69,8 +74,8 @@ export class Table {
 
   /**
    * @param {string} name of the table, and of its file
-   * @param {AbortSignal} signal ends with the table
-   * @param {{ past?: string, tool?: Element, remark?: Element }} [more] past: the time as of which it is; tool: one more; remark: what stands beside the number of rows
+   * @param {AbortSignal} signal aborts when the table is removed
+   * @param {{ past?: string, tool?: Element, remark?: Element }} [more] past: the as-of time; tool: an extra toolbar control; remark: shown next to the row count
    */
   constructor(name, signal, { past = "", tool, remark } = {}) {
     this.past = past;
@@ -116,7 +121,7 @@ export class Table {
     addEventListener("afterprint", () => this.#draw(), { signal });
   }
 
-  /** Shows other rows. The question stays. @param {Sheet} sheet */
+  /** Replaces the rows and keeps the table settings. @param {Sheet} sheet */
   show(sheet) {
     const isOther = JSON.stringify(sheet.columns) !== JSON.stringify(this.#sheet.columns);
     this.#sheet = sheet;
@@ -124,7 +129,7 @@ export class Table {
     this.#draw();
   }
 
-  /** Whether somebody reads or selects in the rows, so that they must not move. */
+  /** Whether the rows contain the focus or a selection, and so must not move. */
   get isRead() {
     const selection = getSelection();
     const isSelected = selection !== null && !selection.isCollapsed && this.place.contains(selection.anchorNode);
@@ -213,15 +218,15 @@ export class Table {
     show(this.place, grid(found, { order: { sort, isDown, choose }, past: this.past, ...size }));
     heads()[focused]?.focus({ preventScroll: true });
     this.more.hidden = found.lines.length <= this.#shown;
-    this.more.textContent = `More: these are ${number(this.#shown)} of ${number(found.lines.length)}`;
+    this.more.textContent = `More: showing ${number(this.#shown)} of ${number(found.lines.length)}`;
   }
 
-  /** What the sums of groups lack. */
+  /** Returns warnings about non-numeric values that the grouped sums exclude. */
   #leftOut() {
     const { columns, lines } = this.#answer({ by: "", sort: "" });
     return columns.map(({ name, at, isSummed }) => {
       const n = isSummed ? valuesOf(lines, at).filter((value) => !isEmpty(value) && !decimalOf(value)).length : 0;
-      return n > 0 && `The sums of ${name} are without ${count(n, "text")}.`;
+      return n > 0 && `The sums of ${name} exclude ${count(n, "non-numeric value")}.`;
     });
   }
 }

@@ -1,4 +1,4 @@
-// The conversation in a stream, as far as it had come at one event. What its case did in other streams stands in between.
+// The agent conversation in a stream up to a given event, interleaved with correlated events from other streams.
 import { links } from "./address.js";
 import { h, show } from "./dom.js";
 import { summary } from "./eventlist.js";
@@ -7,12 +7,12 @@ import { saidIn, transcript, withMeta } from "./said.js";
 
 /** @typedef {import("./feed.js").Event} Event */
 
-const cases = 10; // the newest ones, whose events in other streams are looked for
+const cases = 10; // number of correlation IDs, newest first, looked up in other streams
 
 export class Talk {
-  /** In the order of the log. @type {Event[]} */
+  /** The conversation's events, in log order. @type {Event[]} */
   #events = [];
-  /** Those whose meta had to be asked for. @type {Map<number, Event>} */
+  /** Cache of the events whose metadata had to be fetched separately. @type {Map<number, Event>} */
   #whole = new Map();
   #isPart = false;
 
@@ -24,7 +24,7 @@ export class Talk {
     this.element = h("div", {
       class: "talk",
       role: "region",
-      "aria-label": "What was said",
+      "aria-label": "Conversation",
       tabindex: 0,
       hidden: true,
     });
@@ -51,20 +51,20 @@ export class Talk {
     return whole;
   }
 
-  /** Shows what was said and done up to a position. @param {number} position */
+  /** Shows the messages and correlated events up to a position. @param {number} position */
   until(position) {
     const events = this.#events.filter((event) => event.position <= position);
     this.element.hidden = events.length === 0;
     show(
       this.element,
-      this.#isPart && h("p", { class: "note" }, "It began earlier."),
+      this.#isPart && h("p", { class: "note" }, "Earlier messages are not shown."),
       events.map((event) => (event.stream === this.stream ? transcript(saidIn(event)) : deed(event))),
     );
     this.element.scrollTop = this.element.scrollHeight;
   }
 }
 
-/** An event of the same case in another stream. @param {Event} event */
+/** Renders a correlated event from another stream. @param {Event} event */
 const deed = (event) =>
   h(
     "p",

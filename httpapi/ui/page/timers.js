@@ -1,4 +1,4 @@
-// Appends that wait for their time.
+// Renders scheduled appends (timers).
 
 import { act } from "./act.js";
 import { links, to } from "./address.js";
@@ -8,7 +8,10 @@ import { distance, exactly } from "./words.js";
 
 /** @typedef {{ id: string, at: string, by?: string, events?: { id?: string, stream: string, type: string, tags?: string[] }[] }} Timer */
 
-/** The stream of the process whose wait a timer ends, if it is such a timer. It has the id of the wait as its key. @param {Timer} timer */
+/**
+ * Returns the stream of the process that a timer wakes, if any. Such a timer uses the wait's ID as its idempotency key.
+ * @param {Timer} timer
+ */
 function sleeperOf({ id, events = [] }) {
   const [woken] = events;
   if (events.length !== 1 || !woken || woken.type !== `${woken.stream}.Woken` || id !== `${woken.id}/0`) return;
@@ -53,12 +56,12 @@ export function timerRow(timer, changed) {
       null,
       sleeper
         ? act(`Wake ${sleeper} now`, cancel, {
-            effect: "The process stops waiting, and goes on as if its time were up. This may make it fail.",
-            sure: `Wake ${sleeper}, as if its time were up`,
+            effect: "The process stops waiting, and continues as if its deadline had passed. This may make it fail.",
+            sure: `Wake ${sleeper} before its deadline`,
             done: `The timer is cancelled, and ${sleeper} no longer waits for it.`,
           })
         : act("Cancel", cancel, {
-            sure: "Cancel it for good",
+            sure: "Cancel permanently",
             effect: "Its events will never be appended.",
             about: first && `${first.type} of ${first.stream}${tags}`,
             done: "The timer is cancelled.",

@@ -1,11 +1,11 @@
-// A token is typed in once. It stays in this tab's sessionStorage, which ends with the tab. New tabs of the same origin
-// ask the others for it. The token of somebody who has signed in with a provider comes with what renews it: see signin.js.
+// Stores the access token in this tab's sessionStorage, which is cleared when the tab closes. New tabs of the same
+// origin request the token from open tabs. A token from an identity provider comes with renewal data; see signin.js.
 
 const key = "cairn-token";
 const renewalKey = "cairn-renewal";
 const tabs = new BroadcastChannel("cairn-window");
 
-/** How tokens look: cairn_7_ or cairn_operator_1766359200_, and many letters. Or they are JWTs. */
+/** Matches Cairn tokens (cairn_7_… or cairn_operator_1766359200_…) and JWTs. */
 const form = /cairn_(operator_)?\d+_\w{16,}|eyJ[\w-]+\.eyJ[\w-]+\.[\w-]{16,}/g;
 
 /**
@@ -14,8 +14,8 @@ const form = /cairn_(operator_)?\d+_\w{16,}|eyJ[\w-]+\.eyJ[\w-]+\.[\w-]{16,}/g;
  */
 
 /**
- * Takes a token out of a field that isn't for one: what stands there gets into addresses, and so into the browser's
- * history.
+ * Removes a token from any input other than a password field, because input values end up in URLs and so in the
+ * browser's history.
  * @param {Event} event
  */
 export function keepOut({ target: field }) {
@@ -23,7 +23,7 @@ export function keepOut({ target: field }) {
   const rest = field.value.replace(form, "");
   if (rest === field.value) return;
   field.value = rest;
-  field.setCustomValidity("This was a token. It is taken out, so that it doesn't get into the browser's history.");
+  field.setCustomValidity("A token was removed from this field to keep it out of the browser's history.");
   field.reportValidity();
   field.addEventListener("keydown", () => field.setCustomValidity(""), { once: true });
 }
@@ -48,13 +48,17 @@ class Token extends EventTarget {
     this.#keep(value.trim());
   }
 
-  /** Takes a token of a provider. Other tabs with the same session take it, too. @param {string} value @param {Renewal} renewal */
+  /**
+   * Stores a provider's token and shares it with the other tabs of the same session.
+   * @param {string} value
+   * @param {Renewal} renewal
+   */
   share(value, renewal) {
     this.#keep(value, renewal);
     tabs.postMessage({ token: value, renewal });
   }
 
-  /** Gives other tabs a moment to tell of a newer token. @returns {Promise<void>} */
+  /** Waits briefly for other tabs to report a newer token. @returns {Promise<void>} */
   compare() {
     tabs.postMessage({ wanted: true });
     return new Promise((resolve) => setTimeout(resolve, 150));
@@ -66,7 +70,7 @@ class Token extends EventTarget {
     tabs.postMessage({ forgotten: true });
   }
 
-  /** The node does not take the token, or wants one. */
+  /** Signals that the node rejected the token or requires one. */
   refused() {
     this.dispatchEvent(new Event("refused"));
   }

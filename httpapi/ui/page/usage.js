@@ -1,4 +1,4 @@
-// Which tokens and projections keep the cluster busy.
+// Shows the load that each token and projection puts on the cluster.
 
 import { ask } from "./api.js";
 import { badge } from "./badge.js";
@@ -13,10 +13,10 @@ import { list, number, size } from "./words.js";
  * @typedef {import("./dom.js").Child} Child
  */
 
-/** So many tokens, and so many projections, are shown: the busiest. */
+/** The maximum number of tokens, and of projections, shown. The busiest come first. */
 const most = 20;
 
-/** Returns what shows the usage of the last two seconds, and keeps it up to date. @param {AbortSignal} signal */
+/** Returns an element that shows the usage of the last two seconds and refreshes itself. @param {AbortSignal} signal */
 export function usage(signal) {
   const root = h("div", { class: "usage" });
   every(1000, signal, async () => {
@@ -25,20 +25,20 @@ export function usage(signal) {
       const { tokens, projections, missing } = await ask("/v1/usage", { signal });
       show(
         root,
-        missing && h("p", { class: "careful" }, `These figures lack ${list(missing)}.`),
+        missing && h("p", { class: "careful" }, `These figures exclude ${list(missing)}.`),
         figures(
-          "What tokens do in a second",
-          ["Token", "Requests", "Appended", "Read", "In", "Out", "Limited", "Refused", "Subscriptions", "Limit"],
+          "Usage per second by token",
+          ["Token", "Requests", "Appended", "Read", "In", "Out", "Limited", "Rejected", "Subscriptions", "Limit"],
           tokens.map(tokenRow),
         ),
         figures(
-          "How much of a node's time projections take",
+          "Share of node time by projection",
           ["Projection", "Guards", "Folding"],
           projections.map(({ name, per_second }) => [name, share(per_second.guards), share(per_second.folding)]),
         ),
       );
     } catch (error) {
-      show(root); // old figures would look like those of now
+      show(root); // stale figures would be mistaken for current ones
       throw error;
     }
   });

@@ -1,5 +1,5 @@
-// Work begins with what needs a person, by cause. Then come the groups, and timers by when they
-// are due.
+// The Work view: problems that need intervention, grouped by cause, followed by consumer groups and by timers in due
+// order.
 
 import { act } from "./act.js";
 import { links, to } from "./address.js";
@@ -20,7 +20,7 @@ import { distance } from "./words.js";
 
 /** @typedef {import("./groups.js").Group} Group */
 
-/** They go on while somebody looks at other views. */
+/** Retries are kept at module level so that they continue while the user visits other views. */
 const retries = new Retries();
 
 /** @param {Group} group */
@@ -71,10 +71,10 @@ export function work({ root, place, signal, who, title }) {
       h(
         "p",
         { class: "note more" },
-        h("a", { href: to(["state"], { prefix: `${only}-` }) }, "All processes, also those that have ended"),
+        h("a", { href: to(["state"], { prefix: `${only}-` }) }, "All processes, including finished ones"),
       ),
   );
-  const list = h("div", null, h("h2", null, "Groups"), h("table", { class: "lines" }, groupHead(), groups));
+  const list = h("div", null, h("h2", null, "Consumer groups"), h("table", { class: "lines" }, groupHead(), groups));
   const then = h(
     "section",
     { class: "then" },
@@ -157,12 +157,12 @@ export function work({ root, place, signal, who, title }) {
     turn();
   }
 
-  /** Says what there is nothing of, and whether all is held. @param {Found} found */
+  /** Updates the empty-state messages and the banner for held work. @param {Found} found */
   function say({ groups, held: isHeld, all, entries, parked, more, timers, moreTimers }) {
     const none = mayListGroups(who)
-      ? `There are no groups${mayReadAll(who) ? "" : " that your token may see"}. ‘cairn group put’ makes one.`
+      ? `There are no groups${mayReadAll(who) ? "" : " that your token may see"}. ‘cairn group put’ creates one.`
       : "Your token may not list groups.";
-    const elsewhere = all.length > 0 ? " Other things do: see Work." : "";
+    const elsewhere = all.length > 0 ? " Other items need attention: see Work." : "";
     const nothing = `${only ? `${only}: nothing` : "Nothing"}${mayReadAll(who) ? "" : " that your token may see"}.${elsewhere}`;
     const isHidden = groups.some(({ name, parked }) => parked > 0 && !mayWorkFor(who, name));
     const hidden = isHidden ? " Your token may not see why events are parked." : "";
@@ -171,7 +171,7 @@ export function work({ root, place, signal, who, title }) {
       entries.length + parked.length > 0 ? `${some}${hidden}` : groups.length === 0 ? none : hidden || nothing;
     list.hidden = groups.length === 0;
     noTimers.textContent =
-      timers.length === 0 ? "None waits." : moreTimers ? "These are the next 100. There are more." : "";
+      timers.length === 0 ? "No pending timers." : moreTimers ? "These are the next 100. There are more." : "";
     if (held.hidden === !isHeld) return;
     held.hidden = !isHeld;
     show(held, whyHeld(mayAdminister(who), turn));
@@ -182,7 +182,7 @@ export function work({ root, place, signal, who, title }) {
  * @typedef {{ groups: Group[], held: boolean, shown: Group[], entries: import("./attention.js").Entry[], all: import("./attention.js").Entry[],
  *   parked: import("./parked.js").Parked[], more: boolean, timers: import("./timers.js").Timer[], moreTimers: boolean,
  *   processes: { group: Group | undefined, running: import("./processes.js").Process[], more: boolean } }} Found
- *   all: also those of other groups; shown: the group that is chosen; parked: its events with the cause that is chosen
+ *   all: the entries of every group; shown: the selected group; parked: its events with the selected cause
  */
 
 /**
@@ -224,17 +224,22 @@ async function read(who, only, cause, signal) {
   return { ...rest, entries: chosen, parked: marked, more };
 }
 
-/** Why nothing is handed out, and the button that ends it. @param {boolean} mayAct @param {() => void} changed */
+/** Explains why delivery is held, and renders the button that resumes it. @param {boolean} mayAct @param {() => void} changed */
 function whyHeld(mayAct, changed) {
-  const why = "The log was restored or recovered. Groups hand out no events and no timer fires until somebody says so.";
+  const why = "The log was restored or recovered. Groups deliver no events and no timers fire until you resume them.";
   const resume = () => ask("/v1/cluster/resume", { method: "POST", body: {} }).then(changed);
   return [
     h("p", null, why),
-    mayAct && act("Resume all", resume, { sure: "Resume all groups and timers", done: "Groups and timers go on." }),
+    mayAct && act("Resume all", resume, { sure: "Resume all groups and timers", done: "Groups and timers resumed." }),
   ];
 }
 
-/** The groups that somebody may see. @param {import("./main.js").Identity} who @param {AbortSignal} signal @returns {Promise<{ groups: Group[], held: boolean }>} */
+/**
+ * Fetches the consumer groups that the user may see.
+ * @param {import("./main.js").Identity} who
+ * @param {AbortSignal} signal
+ * @returns {Promise<{ groups: Group[], held: boolean }>}
+ */
 async function groupsOf(who, signal) {
   const query = { consistency: "local" };
   if (mayListGroups(who)) {

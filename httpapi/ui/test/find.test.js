@@ -13,7 +13,7 @@ await ui.append("order-2", "ParcelSent", { to: { city: "Oslo" } });
 test("one field finds everything that has a name", async () => {
   const page = await ui.open();
   const field = page.getByRole("combobox", { name: "Find anything" });
-  const first = page.getByRole("listbox", { name: "What fits" }).getByRole("option").first();
+  const first = page.getByRole("listbox", { name: "Suggestions" }).getByRole("option").first();
   for (const [typed, kind, name, address] of /** @type {const} */ ([
     ["account 42", "Stream", "account-42", /#\/stream\/account-42$/],
     ["parcels", "Type", "ParcelSent", /#\/log\?type=ParcelSent$/],
@@ -77,7 +77,7 @@ test("a search that is stopped and goes on at once finds each event once", async
   });
   await page.goto(`${ui.node}/ui/#/find?text=Oslo`);
   await page.getByRole("button", { name: "Stop" }).click();
-  await page.getByRole("button", { name: "Go on" }).click();
+  await page.getByRole("button", { name: "Continue" }).click();
   answer();
   await page.getByText("The whole log was searched, 1 event found.").waitFor();
   assert.equal(await page.getByRole("list", { name: "Events found" }).getByRole("link").count(), 1);

@@ -21,9 +21,9 @@ test("an empty cluster leads to the first event, the first projection and the fi
   await page.getByRole("link", { name: "Pay 100 into an account" }).click();
   await press("Append");
   await page.getByText(/FundsDeposited is event \d+, in account-7/).waitFor();
-  await page.getByRole("link", { name: "Keep the balances" }).click();
+  await page.getByRole("link", { name: "Track the balances" }).click();
   await page.getByRole("row", { name: "account-7 100" }).waitFor();
-  await press("Define it");
+  await press("Create");
   await page.getByRole("heading", { name: "account", exact: true }).waitFor();
   await ui.ask("/v1/projections/account/rows/account-7"); // it is live from here on
   await page.getByRole("link", { name: /^Try / }).click();
@@ -38,7 +38,7 @@ test("what the manual shows can be pasted", async () => {
   const page = await ui.open("#/projection");
   await page.getByText("Nothing is stored.").waitFor();
   await page.getByRole("textbox", { name: "Definition" }).fill(block("name: email"));
-  await page.getByRole("button", { name: "Define it" }).click();
+  await page.getByRole("button", { name: "Create" }).click();
   await page.getByRole("heading", { name: "email" }).waitFor();
   await page.goto(`${ui.node}/ui/#/append`);
   await page.getByLabel("Or paste").fill(block("cairn append user-7"));
@@ -50,7 +50,7 @@ test("what the manual shows can be pasted", async () => {
   assert.deepEqual(draftsIn(`$ bin/cairn append a-1 --type=T \\\n --tag "x:1" --id 7 --data '{"a":\n"b # c"}' # why`), [
     { stream: "a-1", type: "T", data: '{"a":\n"b # c"}', tags: ["x:1"], more: { id: "7" } },
   ]);
-  assert.throws(() => draftsIn("cairn append a-1 --type T --in 1h"), /nothing for --in/);
+  assert.throws(() => draftsIn("cairn append a-1 --type T --in 1h"), /does not support --in/);
 });
 
 test("an append whose response is lost is stored once, with all its digits", async () => {
@@ -58,7 +58,7 @@ test("an append whose response is lost is stored once, with all its digits", asy
   const page = await ui.open(`#/append?${new URLSearchParams({ stream: "account-8", type: "FundsDeposited", data })}`);
   await page.route("**/v1/append", (route) => route.fetch().then(() => route.abort()), { times: 1 });
   await page.getByRole("button", { name: "Append" }).click();
-  await page.getByText("Perhaps it has done it").waitFor();
+  await page.getByText("The outcome is unknown").waitFor();
   await page.getByRole("button", { name: "Append" }).click();
   await page.getByText("balance 12,345,678,901,234,567.89").waitFor();
   await ui.append("account-8", "FundsDeposited", { amount: 0.01 });
@@ -117,12 +117,12 @@ test("As of is one moment for tables, streams and what shares a tag", async () =
   await page.getByText("1 row", { exact: true }).waitFor();
   await page.getByRole("link", { name: "parcel-1" }).click();
   await page.getByText("account-3 balance 30.74").waitFor();
-  await page.getByRole("heading", { name: "Who handled it as it is now" }).waitFor();
+  await page.getByRole("heading", { name: "Delivery status current state" }).waitFor();
   assert.equal(await page.getByRole("link", { name: "parcel-2" }).count(), 0);
   await page.getByRole("link", { name: "account-3" }).click();
   await page.getByText("As of version 2").waitFor();
   await page.getByRole("button", { name: "Back to now" }).click();
   await page.getByText("Now version 3").waitFor();
   await page.getByText("parcel-2 status booked").waitFor();
-  await page.getByRole("heading", { name: "Who handled it", exact: true }).waitFor();
+  await page.getByRole("heading", { name: "Delivery status", exact: true }).waitFor();
 });

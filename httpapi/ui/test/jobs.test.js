@@ -32,7 +32,7 @@ test("has anybody dealt with this event?", async () => {
   const page = await ui.open();
   await page.getByRole("list", { name: "Events, newest first" }).getByRole("link", { name: "OrderPaid" }).click();
   const side = page.getByRole("complementary");
-  await side.getByText("billing: waits").waitFor();
+  await side.getByText("billing: waiting").waitFor();
   assert.match(await side.innerText(), /mailer: done [\d:]+ UTC by host\/11311/);
   await ui.needs(page, 1);
 });

@@ -77,7 +77,7 @@ test("a link keeps the filter, and the keys step through what it shows", async (
   await colleague.getByRole("heading", { name: "order-3" }).waitFor();
   await filter.fill("since:soon");
   await filter.press("Enter");
-  await page.getByRole("alert").getByText("“soon” is no time").waitFor();
+  await page.getByRole("alert").getByText("“soon” is not a valid time").waitFor();
 });
 
 test("new events wait while somebody reads, and the list says how many passed by", async () => {
@@ -88,7 +88,7 @@ test("new events wait while somebody reads, and the list says how many passed by
   const read = await first.innerText();
   const events = Array.from({ length: 350 }, (_, n) => ({ stream: "burst-1", type: "Burst", data: { n } }));
   await ui.ask("/v1/append", { events });
-  const passed = await page.getByText(/^\d+ events passed by unseen/).innerText();
+  const passed = await page.getByText(/^\d+ events not displayed/).innerText();
   const waiting = await page.getByRole("button", { name: /^More than \d+ new ↑/ }).innerText();
   const [missed = 0, fetched = 0] = [passed, waiting].map((text) => Number(/\d+/.exec(text)?.[0]));
   assert.equal(missed + fetched, 350);
@@ -214,7 +214,7 @@ test("a page on which more comes than one can see asks once a second", async () 
   const flood = (async () => {
     while (!isOver) await Promise.all([ui.ask("/v1/append", { events: many }), page.waitForTimeout(100)]);
   })();
-  await page.getByText(/passed by unseen/).waitFor();
+  await page.getByText(/not displayed/).waitFor();
   let asked = 0;
   const begun = Date.now();
   page.on("request", (request) => request.url().includes("/v1/events?") && asked++);

@@ -24,19 +24,24 @@ test("words for what the next failure would cost", () => {
       cluster("..x", 0),
       "bad",
       "2 of 3 nodes, the next failure stops appends",
-      "n3 doesn't answer. If another voter fails",
+      "n3 is not responding. If another voter fails",
     ],
     [cluster("..f", 0), "bad", "3 of 3 nodes, the next failure stops appends", "The disk of n3 is full."],
-    [cluster("....x", 1), "careful", "4 of 5 nodes, survives 1 failure", "n5 doesn't answer."],
-    [cluster(".....", 2), "fine", "5 of 5 nodes, survives 2 failures", "only when more than 2 are away at once"],
-    [cluster(".xx", 0, { leader: "" }), "bad", "No leader: no appends", "n2 and n3 don't answer."],
+    [cluster("....x", 1), "careful", "4 of 5 nodes, survives 1 failure", "n5 is not responding."],
+    [
+      cluster(".....", 2),
+      "fine",
+      "5 of 5 nodes, survives 2 failures",
+      "only when more than 2 are down at the same time",
+    ],
+    [cluster(".xx", 0, { leader: "" }), "bad", "No leader: no appends", "n2 and n3 are not responding."],
     [
       cluster("", 0, { leader: "", reason: "1 of 3 nodes are there" }),
       "bad",
       "No cluster yet",
       "1 of 3 nodes are there.",
     ],
-    [cluster("ff.", 0, { disk_full: true }), "bad", "Disks are full: no appends", "until most voters have room"],
+    [cluster("ff.", 0, { disk_full: true }), "bad", "Disks are full: no appends", "until a quorum has free disk"],
   ])) {
     const found = risk(given);
     assert.equal(`${found.level}: ${found.short}`, `${level}: ${short}`);
@@ -50,6 +55,6 @@ test("a standby has no vote, and is missed when it is away", () => {
     const standby = { id: "far1", server: "", http: "", role: "non-voter", applied: 1, standby: true, alive };
     const found = risk({ ...given, members: [...given.members, standby] });
     assert.equal(`${found.level}: ${found.short}`, `${alive ? "fine" : "careful"}: 3 of 3 nodes, survives 1 failure`);
-    assert.equal(found.next.includes("The standby far1 doesn't answer."), !alive);
+    assert.equal(found.next.includes("The standby far1 is not responding."), !alive);
   }
 });

@@ -44,14 +44,14 @@ test("steps have their attempts, and waits say how they ended", () => {
     event(26, "trip.Ended", { failure: "full" }),
   ];
   assert.deepEqual(story(events, [booked, event(8, "Paid")], [3, 4, 24]), [
-    "Begin Booked 2-2",
+    "Start Booked 2-2",
     "Step Charged done 2-5 after 2",
-    "Wait Paid got Paid 6-9",
-    "Wait Photos time was up 10-20",
-    "Step Seated has not happened 21-22",
+    "Wait Paid received Paid 6-9",
+    "Wait Photos timed out 10-20",
+    "Step Seated did not run 21-22",
     "Step Seated failed 22-23",
     "Undo Refunded done 23-25 after 1",
-    "End It ended failed 26-26",
+    "End Finished failed 26-26",
   ]);
 });
 
@@ -59,11 +59,11 @@ test("a cancellation breaks off a wait, and attempts without an outcome go on", 
   const cancel = event(7, "trip.Woken", { cancel: "she has called" }, { told: { to: "cancel" } });
   const events = [begun, event(3, "trip.Waiting", { id: "a", for: [] }), event(8, "Refunded", null, { undoes: true })];
   assert.deepEqual(story(events, [booked, cancel], [9, 10]), [
-    "Begin Booked 2-2",
-    "Wait Sleep broken off 3-7",
-    "Person Cancelled by a person 7-7",
+    "Start Booked 2-2",
+    "Wait Sleep interrupted 3-7",
+    "Operator Cancelled by an operator 7-7",
     "Undo Refunded done 7-8",
-    "Step The next step not done 8- after 2",
+    "Step The next step incomplete 8- after 2",
   ]);
 });
 
@@ -75,7 +75,7 @@ test("data that is too long for a preview changes no outcome", () => {
     { ...event(4, "trip.Ended"), ...long },
   ];
   assert.deepEqual(story(events, [booked]).slice(1), [
-    "Wait Row a of stock the row fits 3-3",
-    "End It ended failed 4-4",
+    "Wait Row a of stock condition met 3-3",
+    "End Finished failed 4-4",
   ]);
 });

@@ -100,7 +100,7 @@ test("a projection is tried as one types, and then defined", async () => {
     false,
   );
   await page.getByRole("textbox", { name: "Name" }).fill("cart");
-  await page.getByRole("button", { name: "Define it" }).click();
+  await page.getByRole("button", { name: "Create" }).click();
   await page.getByRole("heading", { name: "cart" }).waitFor();
 });
 
@@ -129,13 +129,13 @@ test("a history is a statement: who changed the balance, by how much, and what i
     .getByRole("link", { name: "Compare with now" })
     .click();
   await page.getByRole("row", { name: /^balance 6,349.21 → 6,250.02 FundsWithdrawn/ }).waitFor();
-  await history.getByRole("combobox", { name: "Number that is followed" }).selectOption("last.amount");
+  await history.getByRole("combobox", { name: "Tracked field" }).selectOption("last.amount");
   await history.getByRole("row", { name: /FundsWithdrawn .* −55.79 21.70/ }).waitFor();
   /** @param {string} day @param {string} time */
   const asOf = async (day, time) => {
     await page.getByRole("button", { name: "As of" }).click();
     await page.getByLabel("Day", { exact: true }).fill(day);
-    await page.getByLabel("Time of that day").fill(time);
+    await page.getByLabel("Time of day").fill(time);
     await page.getByRole("button", { name: "Show" }).click();
   };
   await asOf("2020-01-01", "18:00");

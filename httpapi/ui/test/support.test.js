@@ -59,7 +59,7 @@ test("3: what did the agent say and do, and what did it know then?", async () =>
   await found.locator("mark").waitFor();
   await found.click();
   await page.getByRole("complementary").getByRole("link", { name: "case-3999" }).first().click();
-  const talk = page.getByRole("region", { name: "What was said" });
+  const talk = page.getByRole("region", { name: "Conversation" });
   await talk.getByText("Done: 40 used.").waitFor();
   assert.match(await talk.innerText(), /my credit.*I use 40.*Used in account-1207 amount 40.*Done/s);
   await page.getByRole("slider", { name: "Event" }).press("ArrowLeft");
@@ -93,7 +93,7 @@ test("4: which orders are stuck, since when, and why?", async () => {
     /^\ufeffRow,step,placed \(.+\),total\norder-2,waits for packing,[\d :.-]+,0.2\norder-1,.*\n$/,
   );
   await page.goto(`${ui.node}/ui/#/stream/order-1`);
-  await row(page, "OrderPacked to order-1 refused not enough in stock").waitFor();
+  await row(page, "OrderPacked to order-1 rejected not enough in stock").waitFor();
 });
 
 test("5: where has the stock gone?", async () => {
@@ -104,14 +104,14 @@ test("5: where has the stock gone?", async () => {
 
 test("6: who erased this, and who deleted that?", async () => {
   const page = await find("session-7");
-  await row(page, /\d session-7 deleted 1 event deleted for good Nora$/).waitFor();
+  await row(page, /\d session-7 deleted 1 event permanently deleted Nora$/).waitFor();
   await page.keyboard.press("/");
   await page.keyboard.type("letter-9\n");
-  await row(page, /Data of 1 event erased: request 2026-17 .*gone from all files of the cluster Nora$/).waitFor();
+  await row(page, /Data of 1 event erased: request 2026-17 .*removed from all cluster files Nora$/).waitFor();
   await ui.needs(page, 0);
   await page.getByRole("link", { name: "Actions" }).click();
   await page.getByLabel("Kind").selectOption("Definitions");
-  await row(page, "Projection stock defined in force").waitFor();
+  await row(page, "Projection stock defined active").waitFor();
   assert.equal(await row(page, "session-7").count(), 0);
 });
 
@@ -119,7 +119,7 @@ test("7: is the cluster well, and is there a backup?", async () => {
   const page = await ui.open();
   await page.getByRole("link", { name: "Cluster", exact: true }).click();
   await page.getByText("If it fails, nothing can be appended").waitFor();
-  await page.getByText("Backup: none is known.").waitFor();
+  await page.getByText("Backup: none recorded.").waitFor();
   await ui.needs(page, 1);
 });
 
@@ -127,17 +127,17 @@ test("8: what is the turnover, with and without SQL?", async (t) => {
   const page = await ui.open("#/projection/open-orders");
   await page.getByLabel("Sum by").selectOption("step");
   await row(page, "waits for payment 147 1,131.90").waitFor();
-  assert.equal(await page.getByRole("link", { name: "Ask in SQL" }).count(), 0, "nodes don't answer it");
+  assert.equal(await page.getByRole("link", { name: "Open in SQL" }).count(), 0, "nodes don't answer it");
 
   const command = ui.start("ui", "--no-browser");
   t.after(() => command.kill());
   const [address] = await once(command.stdout, "data");
   await page.goto(`${String(address).trim()}#/projection/open-orders`);
-  await page.getByRole("link", { name: "Ask in SQL" }).click();
-  await page.getByRole("button", { name: "Ask" }).click();
+  await page.getByRole("link", { name: "Open in SQL" }).click();
+  await page.getByRole("button", { name: "Run" }).click();
   await row(page, "Sum of all 150 1,132.50").waitFor();
   await page.getByRole("complementary", { name: "Tables" }).getByText("open_orderskeyplacedsteptotal").waitFor();
-  await page.getByText("keep erased data until your next question").waitFor();
+  await page.getByText("keep erased data until your next query").waitFor();
   await ui.needs(page, 2);
   await page.goto(`${page.url()}&time=${(await lastOf("account-1207")).time}`);
   await page.getByText("with the tables as they were then").waitFor();
@@ -157,7 +157,7 @@ test("9: all works with keys, and a screen reader hears where one is", async () 
   await page.getByRole("status").getByText("account-1207 · Cairn").waitFor();
   assert.equal(await page.evaluate(() => document.activeElement?.tagName), "MAIN");
   await page.keyboard.press("?");
-  await page.getByRole("dialog", { name: "Keys" }).waitFor();
+  await page.getByRole("dialog", { name: "Shortcuts" }).waitFor();
   await page.keyboard.press("Escape");
   await page.getByText("Now version 3").waitFor();
   // A key that is held changes the address more often than browsers allow.
@@ -183,23 +183,23 @@ test("processes are woken, retried and ended", async () => {
   await page.getByRole("link", { name: "Open the processes" }).waitFor();
   assert.equal(await page.getByRole("button", { name: "Drop" }).count(), 0, "a process can't go on without its event");
   await press("Wake fulfil-1");
-  await page.getByText("It stops waiting for Paid, and goes on as if that had not come in time.").waitFor();
-  await press("Wake it, as if its time were up fulfil-1");
+  await page.getByText("It stops waiting for Paid, and continues as if the wait had timed out.").waitFor();
+  await press("End the wait now fulfil-1");
   await page.getByText("fulfil-1 goes on, as if the time of its wait were up.").waitFor();
   const { type, id, tags } = await lastOf("fulfil");
   assert.deepEqual({ type, id, tags }, { type: "fulfil.Woken", id: "wait-1", tags: ["trip:1", "told-by:person"] });
 
-  await press("It has not happened fulfil-2");
-  await press("Do Booked again fulfil-2");
+  await press("Step did not run fulfil-2");
+  await press("Run Booked again fulfil-2");
   await page.getByText("fulfil-2 goes on.").waitFor();
   assert.deepEqual((await lastOf("fulfil-2")).data, { id: "step-2" });
-  await page.getByLabel("Its result, as JSON: fulfil-3").fill("14A");
-  await press("It has happened fulfil-3");
-  await press("Go on without doing Booked fulfil-3");
+  await page.getByLabel("Step result, as JSON: fulfil-3").fill("14A");
+  await press("Step ran fulfil-3");
+  await press("Continue without running Booked fulfil-3");
   await page.getByText("The result must be JSON").waitFor();
-  await page.getByLabel("Its result, as JSON: fulfil-3").fill('"14A"');
-  await press("It has happened fulfil-3");
-  await press("Go on without doing Booked fulfil-3");
+  await page.getByLabel("Step result, as JSON: fulfil-3").fill('"14A"');
+  await press("Step ran fulfil-3");
+  await press("Continue without running Booked fulfil-3");
   await page.getByText("fulfil-3 goes on.").waitFor();
   const step = await lastOf("fulfil-3");
   assert.deepEqual(
@@ -209,21 +209,21 @@ test("processes are woken, retried and ended", async () => {
   assert.equal((await ui.ask("/v1/groups/fulfil")).parked, 1);
 
   await page.getByRole("link", { name: "fulfil-4" }).click();
-  await page.getByLabel("Why it ends").fill("the customer has called");
+  await page.getByLabel("Reason").fill("the customer has called");
   await press("Cancel fulfil-4");
-  await press("Cancel it, and undo its steps fulfil-4");
+  await press("Cancel and compensate fulfil-4");
   await page.getByText("fulfil-4 is cancelled, but nothing is undone yet").waitFor();
   await page.getByText("being cancelled").waitFor();
   await row(await ui.open("#/work/fulfil"), /^fulfil-4 .*being cancelled .*the customer has called/).waitFor();
   await page.bringToFront();
-  await press("End fulfil-4");
-  await press("End it, and undo nothing fulfil-4");
+  await press("Terminate fulfil-4");
+  await press("Terminate without compensation fulfil-4");
   await page.getByText("fulfil-4 has ended.").waitFor();
   const spans = page.getByRole("list", { name: "Timeline" });
-  await spans.getByText("ended by a person").waitFor();
+  await spans.getByText("terminated").waitFor();
   assert.match(
     await spans.innerText(),
-    /Paid.*1 failed attempt.*the airline did not answer.*Cancelled by a person.*It ended/s,
+    /Paid.*1 failed attempt.*the airline did not answer.*Cancelled by an operator.*Finished/s,
   );
   assert.deepEqual((await lastOf("fulfil-4")).data, { failure: "the customer has called" });
   assert.equal((await ui.ask("/v1/groups/fulfil")).parked, 0);
@@ -233,7 +233,7 @@ test("processes are woken, retried and ended", async () => {
   for (const name of [
     /trip:1 of fulfil woken goes on/,
     /trip:4 of fulfil cancelled: the customer has called/,
-    /trip:4 of fulfil ended/,
+    /trip:4 of fulfil terminated/,
   ])
     await actions.getByRole("row", { name }).waitFor();
 });
@@ -253,12 +253,12 @@ test("cancelling the timer of a wait wakes its process, and ending the process d
   const press = (/** @type {string} */ name) => page.getByRole("button", { name, exact: true }).click();
   await row(page, "ends the wait of fulfil-5").getByRole("link", { name: "fulfil-5" }).waitFor();
   await press("Wake fulfil-5 now");
-  await press("Wake fulfil-5, as if its time were up");
+  await press("Wake fulfil-5 before its deadline");
   await page.getByText("fulfil-5 no longer waits for it.").waitFor();
   assert.equal((await lastOf("fulfil")).id, "wait-5");
 
-  await press("End fulfil-6");
-  await press("End it, and undo nothing fulfil-6");
+  await press("Terminate fulfil-6");
+  await press("Terminate without compensation fulfil-6");
   await page.getByText("fulfil-6 has ended.").waitFor();
   assert.equal((await ui.ask("/v1/timers/wait-6%2F0")).state, "cancelled");
   assert.equal((await lastOf("fulfil")).id, "wait-5");
@@ -266,7 +266,7 @@ test("cancelling the timer of a wait wakes its process, and ending the process d
   assert.deepEqual({ type, tags }, { type: "fulfil.Ended", tags: ["trip:6", "told-by:person"] });
 
   await press("Cancel fulfil-5");
-  await press("Cancel it, and undo its steps fulfil-5");
+  await press("Cancel and compensate fulfil-5");
   await row(page, /^fulfil-5 .*being cancelled/).waitFor();
 });
 
@@ -286,13 +286,13 @@ test("outcomes are there for printing, also if their lines never come into sight
       IntersectionObserver.prototype.observe = () => {};
     });
     await page.goto(`${ui.node}/ui/${address}`);
-    await row(page, /request 2026-17 .*gone from all files of the cluster/).waitFor();
+    await row(page, /request 2026-17 .*removed from all cluster files/).waitFor();
   }
 });
 
 test("paper has all rows, and a faulty condition has none", async () => {
   const page = await ui.open("#/projection/open-orders");
-  await page.getByRole("button", { name: "More: these are 100 of 150" }).waitFor();
+  await page.getByRole("button", { name: "More: showing 100 of 150" }).waitFor();
   await page.evaluate(() =>
     addEventListener("beforeprint", () => (document.title = `${document.querySelectorAll("tbody tr").length}`)),
   );
@@ -325,9 +325,9 @@ test("a filter narrows, and one that is none says so", async () => {
   await page.waitForURL(/tag=customer%3A1207&type=OrderPlaced/);
   await page.getByRole("combobox", { name: "Filter" }).fill("data.total>100");
   await page.keyboard.press("Enter");
-  await page.getByText("“data.total>100” is no filter.").waitFor();
+  await page.getByText("“data.total>100” is not a valid filter.").waitFor();
   await page.goto(`${ui.node}/ui/#/log?correlation=case-3999`);
-  await page.getByText("The address has “correlation”").waitFor();
+  await page.getByText("The URL contains “correlation”").waitFor();
   assert.equal(await page.getByRole("list", { name: "Events, newest first" }).count(), 0);
 });
 
@@ -335,5 +335,5 @@ test("a node that doesn't answer is not taken for one that refused nothing", asy
   const page = await ui.browser.newPage();
   await page.route("**/v1/refusals?*", (route) => route.fulfill({ json: { refusals: [], missing: ["node-1"] } }));
   await page.goto(`${ui.node}/ui/#/stream/order-9`);
-  await page.getByText("node-1 didn't answer, so appends that were refused there are missing.").waitFor();
+  await page.getByText("node-1 did not respond, so appends rejected there are missing.").waitFor();
 });

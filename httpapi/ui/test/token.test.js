@@ -59,7 +59,7 @@ test("views begin with what a narrow token may read", async () => {
   for (const [view, text] of Object.entries(says)) {
     await page.getByRole("link", { name: view, exact: true }).click();
     await page.getByRole("main").getByText(text).waitFor();
-    assert.equal(await page.getByText("lacks a right").count(), 0, view);
+    assert.equal(await page.getByText("Missing permission").count(), 0, view);
   }
 });
 
@@ -82,7 +82,7 @@ test("who may read no stream sees what else the token is for", async () => {
   await main.getByRole("link", { name: "stock" }).click();
   await main.getByRole("link", { name: "order-7" }).click();
   await main.getByText("Your token may not read this event.").waitFor();
-  assert.equal(await page.getByText("lacks a right").count(), 0);
+  assert.equal(await page.getByText("Missing permission").count(), 0);
 });
 
 test("a team sees its own projections and groups, and no others", async () => {
@@ -98,7 +98,7 @@ test("a team sees its own projections and groups, and no others", async () => {
   assert.equal(await main.getByRole("link", { name: "stock" }).count(), 0);
   await main.getByRole("link", { name: "order_totals" }).click();
   await main.getByRole("link", { name: "order-7" }).waitFor();
-  assert.equal(await page.getByText("lacks a right").count(), 0);
+  assert.equal(await page.getByText("Missing permission").count(), 0);
 });
 
 test("a narrow token sees all that it may around an event", async () => {
@@ -115,7 +115,7 @@ test("a narrow token sees all that it may around an event", async () => {
     await side.getByText("Events that your token may not read are missing here.").waitFor();
     assert.equal(await side.getByRole("link", { name: "OrderCopied" }).count(), right === "order-*" ? 1 : 0);
     await page.getByRole("region", { name: "Log" }).getByRole("link").first().waitFor();
-    assert.equal(await page.getByText("lacks a right").count(), 0);
+    assert.equal(await page.getByText("Missing permission").count(), 0);
     await page.getByRole("button", { name: "Sign out" }).click();
   }
 });
@@ -173,7 +173,7 @@ test("a stream that a narrow token may not read says so", async () => {
 test("the cluster's page shows what tokens do, and to a narrow token only its own", async () => {
   const { page } = await lookAs("slowed", ["--read", "order-*"], "#/cluster");
   await ui.cairn("token", "limit", "slowed", "--rate", "1234", "--secret-file", secret);
-  const tokens = page.getByRole("table", { name: "What tokens do in a second" });
+  const tokens = page.getByRole("table", { name: "Usage per second by token" });
   await tokens.getByRole("cell", { name: "1,234" }).waitFor();
   assert.deepEqual(await tokens.getByRole("rowheader").allTextContents(), ["slowed"]);
 

@@ -22,16 +22,16 @@ test("what somebody looks at in a definition is all of it, and one click replace
   const before = /"definition":.*/.exec(await stored())?.[0];
   const page = await ui.open("#/projection/open-orders?tab=definition");
   const field = page.getByRole("textbox", { name: "Definition" });
-  await page.getByText("It is defined like this.").waitFor();
+  await page.getByText("This is the stored definition.").waitFor();
   const replace = page.getByRole("button", { name: "Replace the definition" });
   assert.equal(await replace.count(), 0, "there is nothing to replace yet");
   const shown = await field.inputValue();
   for (const part of ["ends:", "parts:", "12345678901234567890"]) assert(shown.includes(part), part);
   await field.fill(shown.replace("OrderPlaced: event.data", "OrderPlaced: \"{'n': 1}\""));
-  await page.getByLabel("What differs").getByText("\"{'n': 1}\"").last().waitFor();
+  await page.getByLabel("Differences").getByText("\"{'n': 1}\"").last().waitFor();
   await ui.ask("/v1/projections/open-orders", { ...definition, init: { limit: 7 } }, "PUT");
   await replace.click();
-  await page.getByText("Somebody has changed it meanwhile.").waitFor();
+  await page.getByText("The definition has changed on the server.").waitFor();
   assert.match(await stored(), /"limit":7/);
   await field.fill(shown);
   await replace.click();
@@ -44,8 +44,8 @@ test("a new projection never takes the place of one with its name", async () => 
   const page = await ui.open("#/projection");
   await page.getByText("Nothing is stored.").waitFor();
   await page.getByRole("textbox", { name: "Definition" }).fill("name: kept\nmatch: {category: other}");
-  await page.getByRole("button", { name: "Define it" }).click();
-  await page.getByText("There is a projection with this name already.").waitFor();
+  await page.getByRole("button", { name: "Create" }).click();
+  await page.getByText("A projection with this name already exists.").waitFor();
   assert.deepEqual((await ui.ask("/v1/projections/kept")).definition.match, { category: "kept" });
 });
 
@@ -115,7 +115,7 @@ test("nobody sees any more what was deleted or erased meanwhile", async () => {
   await list.getByText("a secret").waitFor({ state: "detached" });
   await list.getByRole("link").first().click();
   await page.getByText("a customer asked for it").waitFor();
-  await page.getByText("Nothing any more: projections were built again without its data.").waitFor();
+  await page.getByText("None: projections were rebuilt without the erased data.").waitFor();
   await ui.ask("/v1/streams/note-1?before=2", undefined, "DELETE");
   await list.getByText("first").waitFor({ state: "detached" });
   const event = await ui.open(`#/log?event=${kept}`);
@@ -147,9 +147,9 @@ test("when the node doesn't answer, nothing looks well, and what was chosen come
   await page.route("**/v1/**", (route) => route.abort());
   await page
     .getByRole("alert")
-    .getByText(/hasn't answered since/)
+    .getByText(/has not responded since/)
     .waitFor();
-  await page.getByRole("link", { name: "No answer" }).waitFor();
+  await page.getByRole("link", { name: "No response" }).waitFor();
   await page.getByRole("button", { name: "Live", pressed: false }).waitFor();
   await list.getByRole("link").nth(1).click();
   await page.waitForURL(new RegExp(`event=${first}`));
@@ -160,7 +160,7 @@ test("when the node doesn't answer, nothing looks well, and what was chosen come
   await page.getByRole("link", { name: "Cluster", exact: true }).click();
   await page.getByRole("heading", { name: "1 node," }).waitFor();
   await page.route("**/v1/**", (route) => route.abort());
-  await page.getByRole("heading", { name: /doesn't answer/ }).waitFor();
+  await page.getByRole("heading", { name: /is not responding/ }).waitFor();
 });
 
 test("the store's own streams can be looked at, and a first event needs no failed request", async () => {

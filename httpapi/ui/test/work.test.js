@@ -34,7 +34,7 @@ test("a person retries one parked event, drops another, and pauses the group", a
   await page.getByRole("button", { name: "Retry OrderPaid of order-1" }).waitFor({ state: "detached" });
   await page.getByRole("button", { name: "Drop OrderPaid of order-2" }).dblclick();
   assert.equal((await ui.ask("/v1/groups/mailer")).parked, 1, "one press drops nothing, nor does a double click");
-  await page.getByRole("button", { name: "Drop it for good OrderPaid of order-2" }).click();
+  await page.getByRole("button", { name: "Drop permanently OrderPaid of order-2" }).click();
   await page.getByText("mailer: nothing.").waitFor();
   assert.equal((await ui.ask("/v1/groups/mailer")).waiting, 1);
   await page.getByRole("button", { name: "Pause" }).click();
@@ -107,7 +107,7 @@ test("only events that were counted are dropped, and none that was parked since"
   await older("park");
   await newer("park");
   await page.getByRole("row", { name: "parcel 0 0 4" }).waitFor(); // the question stays while the page learns of others
-  await page.getByRole("button", { name: /^Drop 2 for good parcel/ }).click();
+  await page.getByRole("button", { name: /^Drop 2 permanently parcel/ }).click();
   await page.waitForFunction(async () => (await (await fetch("/v1/groups/parcel")).json()).parked < 4);
   const { parked } = await ui.ask("/v1/groups/parcel/parked");
   assert.deepEqual(
@@ -126,7 +126,7 @@ test("a retry that failed in the middle says how far it came, until others are h
   await page.route("**/telegram/parked/retry", (route) => (asked++ === 0 ? route.continue() : route.abort()));
   await page.getByRole("button", { name: /^Retry 2 telegram/ }).click();
   const going = page.getByRole("listitem").filter({ hasText: "telegram: retrying 1 event" });
-  await going.getByText("The others were not handed out again").waitFor();
+  await going.getByText("The remaining events were not retried").waitFor();
   assert.equal(await park("telegram", "no route"), 1);
   await going.getByText("0 of 1 done. 1 failed again.").waitFor();
   await ui.ask("/v1/groups/telegram/parked/retry", {});
@@ -211,8 +211,8 @@ test("a person cancels a timer", async () => {
   await ui.ask("/v1/append", { events: [{ stream: "order-9", type: "PaymentTimedOut" }], in: "1h" });
   const page = await ui.open("#/work");
   await page.getByRole("button", { name: "Cancel PaymentTimedOut of order-9" }).click();
-  await page.getByRole("button", { name: "Cancel it for good PaymentTimedOut of order-9" }).click();
-  await page.getByText("None waits.").waitFor();
+  await page.getByRole("button", { name: "Cancel permanently PaymentTimedOut of order-9" }).click();
+  await page.getByText("No pending timers.").waitFor();
   assert.equal((await ui.ask("/v1/timers")).timers.length, 0);
 });
 
@@ -241,17 +241,17 @@ test("a node that can't write the archive, or does not respond, says why", async
   await page.goto(`${ui.node}/ui/#/cluster`);
   await page.getByText("can't be written: the bucket is gone").waitFor();
   await page.getByText("its certificate has expired").waitFor();
-  await page.getByText("it is not known yet what can be restored from the archive.").waitFor();
+  await page.getByText("the archive's latest restore point is not known yet.").waitFor();
 });
 
 test("the cluster tells of the last backup, also after the node that was asked has restarted", async () => {
   const page = await ui.open("#/cluster");
-  await page.getByText("Backup: none is known.").waitFor();
+  await page.getByText("Backup: none recorded.").waitFor();
   await ui.ask("/v1/backups", {});
-  await page.getByText("Backup: the last one with ‘cairn backup’ was complete").waitFor();
+  await page.getByText("Backup: the last ‘cairn backup’ completed").waitFor();
   const log = await ui.open();
   await log.getByRole("link", { name: "1 node," }).click();
-  await log.getByText("Backup: the last one").waitFor();
+  await log.getByText("Backup: the last ‘cairn backup’").waitFor();
   await ui.needs(log, 1); // when was the last backup?
   assert.equal((await ui.ask("/v1/streams/$log/events?order=desc&limit=1")).events[0].type, "backup-made");
 });
@@ -270,11 +270,11 @@ test("a process says what it waits for, and a conversation what was said", async
   await ui.append("fulfil-72", "Row", failed);
   await page.getByRole("row", { name: /^fulfil-72 \w+ DepositCharged has failed: the card is blocked/ }).waitFor();
   await ui.append("order-71", "OrderPlaced", {}, { tags: ["order:71"] });
-  await park("fulfil", "nobody knows whether Booked has happened");
+  await park("fulfil", "the outcome of Booked is unknown");
   await page
-    .getByRole("row", { name: /^fulfil-71 parked needs a person: nobody knows whether Booked has happened/ })
+    .getByRole("row", { name: /^fulfil-71 parked needs intervention: the outcome of Booked is unknown/ })
     .waitFor();
-  await page.getByRole("link", { name: "fulfil: a process needs a person" }).waitFor();
+  await page.getByRole("link", { name: "fulfil: a process needs intervention" }).waitFor();
   await page.getByText(/^Stuck at 1 event of order-71\. Parked .+ \(.+\)\.$/).waitFor();
   const more = page.getByRole("link", { name: "There are more" });
   assert.equal(await more.count(), 0);
@@ -286,7 +286,7 @@ test("a process says what it waits for, and a conversation what was said", async
   await park("fulfil", "no address");
   await page.getByRole("row", { name: /^fulfil-99 parked/ }).waitFor(); // although it is not among the first
   await page.getByRole("link", { name: "fulfil-71" }).click();
-  await page.getByText("Now it needs a person: nobody knows whether Booked has happened").waitFor();
+  await page.getByText("The process needs intervention: the outcome of Booked is unknown").waitFor();
   await page.getByRole("navigation", { name: "State shown" }).getByRole("link", { name: "fulfil" }).click();
   await page.getByRole("row", { name: /^waiting.for .*PaymentReceived/ }).waitFor();
   const said = [
@@ -301,7 +301,7 @@ test("a process says what it waits for, and a conversation what was said", async
   const reply = { who: "assistant", text: "At 10:15." };
   await ui.append("chat-7", "Checkpoint", { blob: "y" }, { meta: { said: [reply] } });
   const chat = await ui.open("#/stream/chat-7");
-  const talk = chat.getByRole("region", { name: "What was said" });
+  const talk = chat.getByRole("region", { name: "Conversation" });
   await talk.getByText("At 10:15.").waitFor();
   assert.match(await talk.innerText(), /^user\s+A train to Lisbon\?\s+assistant called find_train.*At 10:15\.$/s);
 });
