@@ -18,10 +18,10 @@ import (
 	eventlog "cairn/log"
 )
 
-// archiveTime is how long the nodes may take to store the rest after the last fault.
+// archiveTime is how long the archive may take to catch up after the last fault.
 const archiveTime = 90 * time.Second
 
-// archiveDir returns where the nodes keep the log, "" if they have no archive.
+// archiveDir returns the archive directory, or "" if the run does not use an archive.
 func (e *trial) archiveDir() string {
 	if !slices.Contains(e.nemeses, "archive") {
 		return ""
@@ -29,7 +29,7 @@ func (e *trial) archiveDir() string {
 	return filepath.Join(e.out, "lab", "archive")
 }
 
-// awaitArchive waits until the nodes say that everything is in the archive, and returns the log's id.
+// awaitArchive waits until the nodes report that the archive has caught up, and returns the log ID.
 func (e *trial) awaitArchive(ctx context.Context) (log string, err error) {
 	if e.archiveDir() == "" {
 		return "", nil
@@ -47,24 +47,24 @@ func (e *trial) awaitArchive(ctx context.Context) (log string, err error) {
 			return s.Log, nil
 		}
 		if sleep.For(ctx, 100*time.Millisecond) != nil {
-			return s.Log, errors.Join(fmt.Errorf("the archive does not have everything: %+v", s.Archive), err)
+			return s.Log, errors.Join(fmt.Errorf("the archive has not caught up: %+v", s.Archive), err)
 		}
 	}
 }
 
-// checkArchive compares the archive with a node that has stopped, and looks for what is erased.
+// checkArchive compares the archive with a stopped node, and searches it for erased data.
 func (e *trial) checkArchive(ctx context.Context, log string, node *history.Node, l *look) {
 	if err := e.archived(ctx, log, node); err != nil {
 		e.found(err)
 	}
-	l.deleted = nil // the archive removes them later
+	l.deleted = nil // the archive removes deleted data later
 	if err := l.files(e.archiveDir()); err != nil {
-		e.found(fmt.Errorf("look for what is erased in the archive: %w", err))
+		e.found(fmt.Errorf("search the archive for erased data: %w", err))
 	}
 	node.Traces = l.found
 }
 
-// archived compares the finished segments of the archive with those of a node. Both have the same bytes, also where payloads are erased.
+// archived verifies that the archive's finished segments are byte-identical to a node's, including erased payloads.
 func (e *trial) archived(ctx context.Context, log string, node *history.Node) error {
 	d, err := archive.Open(ctx, archive.NewFolder(nil, e.archiveDir()), log)
 	if err != nil {
@@ -82,13 +82,13 @@ func (e *trial) archived(ctx context.Context, log string, node *history.Node) er
 			return err
 		}
 		if i >= len(node.Segments) || node.Segments[i].Name != name || i < len(node.Segments)-1 && (node.Segments[i].Size != size || node.Segments[i].Sum != hex.EncodeToString(hash.Sum(nil))) {
-			return fmt.Errorf("segment %s of the archive is not that of %s", name, node.Name)
+			return fmt.Errorf("archived segment %s differs from the copy on %s", name, node.Name)
 		}
 	}
 	if missing := len(node.Segments) - 1 - len(d.Finished); missing > 0 || len(d.Finished) == 0 {
 		return fmt.Errorf("the archive lacks %d finished segments, and has %d", missing, len(d.Finished))
 	}
-	e.logger.Info("the archive has the segments of the nodes", "segments", len(d.Finished), "position", max(d.Sealed, d.Last))
+	e.logger.Info("archived segments match the nodes", "segments", len(d.Finished), "position", max(d.Sealed, d.Last))
 	return nil
 }
 

@@ -25,38 +25,38 @@ import (
 )
 
 const (
-	buildTime  = 30 * time.Second // until all projections are built
-	followTime = 30 * time.Second // until all followers have caught up
-	readTime   = 2 * time.Minute  // to read everything back from one node
-	stopTime   = 20 * time.Second // until a node has stopped
-	lostTime   = 5 * time.Second  // for all of that but the stop, if no majority runs any more
+	buildTime  = 30 * time.Second // timeout for building all projections
+	followTime = 30 * time.Second // timeout for subscribers to catch up
+	readTime   = 2 * time.Minute  // timeout for reading all data from one node
+	stopTime   = 20 * time.Second // timeout for stopping a node
+	lostTime   = 5 * time.Second  // total timeout, excluding shutdown, after quorum is lost
 )
 
-// conclude reads everything from every node, stops the nodes, reads their files and completes the
-// history. If a node fails at that, it is a find.
+// conclude reads all data from every node, stops the nodes, inspects their files and completes the history. A node's
+// failure in any of these steps is recorded as a violation.
 func (e *trial) conclude(ctx context.Context, length, healed time.Duration) (*history.History, error) {
 	if nodes := e.lab.Nodes(); len(slices.DeleteFunc(nodes, (*lab.Node).Alive))*2 >= len(nodes) {
-		e.found(errors.New("after all was healed: too many nodes have ended for a majority"))
+		e.found(errors.New("after healing all faults: too few nodes are running for a quorum"))
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, lostTime)
 		defer cancel()
 	}
 	if err := e.awaitErased(ctx); err != nil {
-		e.found(fmt.Errorf("after all was healed: %w", err))
+		e.found(fmt.Errorf("after healing all faults: %w", err))
 	}
 	released, err := e.awaitRemoved(ctx)
 	if err != nil {
-		e.found(fmt.Errorf("after all was healed: %w", err))
+		e.found(fmt.Errorf("after healing all faults: %w", err))
 	}
 	position, projections, workDone, err := e.awaitIdle(ctx)
 	if err != nil {
-		e.found(fmt.Errorf("after all was healed: %w", err))
+		e.found(fmt.Errorf("after healing all faults: %w", err))
 	}
 	archived, err := e.awaitArchive(ctx)
 	if err != nil {
-		e.found(fmt.Errorf("after all was healed: %w", err))
+		e.found(fmt.Errorf("after healing all faults: %w", err))
 	}
-	var restoring errgroup.Group // while the nodes are read
+	var restoring errgroup.Group // runs concurrently with the reads below
 	if archived != "" {
 		restoring.Go(func() error { return e.restoreAll(ctx, archived, position) })
 	}
@@ -73,7 +73,7 @@ func (e *trial) conclude(ctx context.Context, length, healed time.Duration) (*hi
 		stop[n] = n.Stop
 		last, err := readBack(ctx, n, projections, position)
 		if err != nil {
-			stop[n] = n.Dump // its stacks may show what it waits for
+			stop[n] = n.Dump // a goroutine dump may show where the node is blocked
 			e.found(fmt.Errorf("read everything back from %s: %w", nodeName(n), err))
 		}
 		last.Name = nodeName(n)
@@ -83,16 +83,16 @@ func (e *trial) conclude(ctx context.Context, length, healed time.Duration) (*hi
 			return nil, errors.Join(err, restoring.Wait())
 		}
 		if err = looking.answers(ctx, n, projections); err != nil {
-			e.found(fmt.Errorf("look for what is erased in the answers of %s: %w", nodeName(n), err))
+			e.found(fmt.Errorf("search the responses of %s for erased data: %w", nodeName(n), err))
 		}
-		e.logger.Info("looked for what is erased in all answers", "node", nodeName(n), "events", len(looking.erased), "took", time.Since(begun).Round(time.Millisecond))
+		e.logger.Info("searched all responses for erased data", "node", nodeName(n), "events", len(looking.erased), "took", time.Since(begun).Round(time.Millisecond))
 		looks = append(looks, looking)
 		h.Nodes = append(h.Nodes, last)
 	}
 	if h.Heads, err = e.heads.again(ctx, e.lab.Nodes(), position); err != nil {
-		e.found(fmt.Errorf("sign the heads of the tree again: %w", err))
+		e.found(fmt.Errorf("fetch the signed tree heads again: %w", err))
 	}
-	_ = sleep.For(ctx, 1500*time.Millisecond) // until the counters were read once more
+	_ = sleep.For(ctx, 1500*time.Millisecond) // wait for one more metrics scrape
 	if err := restoring.Wait(); err != nil {
 		e.found(fmt.Errorf("restore the archive: %w", err))
 	}
@@ -102,12 +102,12 @@ func (e *trial) conclude(ctx context.Context, length, healed time.Duration) (*hi
 			e.found(err)
 		}
 		if err := looks[i].files(n.Command().Data); err != nil {
-			e.found(fmt.Errorf("look for what is erased in the files of %s: %w", nodeName(n), err))
+			e.found(fmt.Errorf("search the files of %s for erased data: %w", nodeName(n), err))
 		}
 		h.Nodes[i].Traces = looks[i].found
 	}
 	if os.Getenv(builtOld) == "" && e.lab.Readable() {
-		e.found(errors.New("names of streams could be read in the packets of the network"))
+		e.found(errors.New("stream names appeared in plaintext in network packets"))
 	}
 	if e.standby {
 		if err := e.checkStandby(); err != nil {
@@ -120,7 +120,7 @@ func (e *trial) conclude(ctx context.Context, length, healed time.Duration) (*hi
 	if archived != "" {
 		e.checkArchive(ctx, archived, &h.Nodes[0], looks[0])
 		if h.Restored, err = e.repeatProcesses(ctx, e.lab.Node(1), h.Nodes[0].Events); err != nil {
-			e.found(fmt.Errorf("let processes go on after a restore: %w", err))
+			e.found(fmt.Errorf("resume processes after a restore: %w", err))
 		}
 	}
 	if err := e.ends(&h); err != nil {
@@ -130,8 +130,8 @@ func (e *trial) conclude(ctx context.Context, length, healed time.Duration) (*hi
 	return e.recorder.Finish(h)
 }
 
-// awaitIdle waits until no projection is being built, and no event waits for a worker. It returns their names and the last position of
-// the log.
+// awaitIdle waits until all projections are built and no event is waiting for a worker. It returns the last log
+// position and the projection names.
 func (e *trial) awaitIdle(ctx context.Context) (position uint64, projections []string, workDone bool, err error) {
 	c, err := e.anybody()
 	if err != nil {
@@ -155,10 +155,10 @@ func (e *trial) anybody() (*client.Client, error) {
 	return client.New(client.Config{Nodes: urls, Token: e.lab.Token(), Fixed: true, RetryFor: 30 * time.Second})
 }
 
-// readBack returns everything that one node has, as of a position.
+// readBack returns all of one node's data as of a position.
 func readBack(ctx context.Context, n *lab.Node, projections []string, position uint64) (history.Node, error) {
 	if !n.Alive() {
-		return history.Node{}, errors.New("it does not run")
+		return history.Node{}, errors.New("the node is not running")
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTime)
 	defer cancel()
@@ -170,8 +170,8 @@ func readBack(ctx context.Context, n *lab.Node, projections []string, position u
 	return workload.ReadBack(ctx, c, projections, position)
 }
 
-// segments adds the files of the nodes' logs, and from them the deleted events. Nodes may have reserved different lengths of the last
-// one, so it counts up to the shortest length.
+// segments records each node's segment files and the deleted events in them. Nodes may have preallocated different
+// lengths for the last segment, so it is hashed only up to the shortest length.
 func (e *trial) segments(nodes []history.Node) error {
 	folders := make([]string, len(nodes))
 	shortest := map[string]int64{} // length of the last segment, by name
@@ -191,7 +191,7 @@ func (e *trial) segments(nodes []history.Node) error {
 			return err
 		}
 		for _, name := range names {
-			stat, err := eventlog.Disk.Stat(name) // packed ones have the size that they had before
+			stat, err := eventlog.Disk.Stat(name) // reports the uncompressed size
 			if err != nil {
 				return err
 			}
@@ -217,7 +217,7 @@ func (e *trial) segments(nodes []history.Node) error {
 	return nil
 }
 
-// sum is the SHA-256 of the first bytes of a file.
+// sum returns the SHA-256 of the first size bytes of a file.
 func sum(file string, size int64) (string, error) {
 	f, err := eventlog.Disk.Open(file)
 	if err != nil {
@@ -231,7 +231,7 @@ func sum(file string, size int64) (string, error) {
 	return hex.EncodeToString(hash.Sum(nil)), nil
 }
 
-// ends adds how the processes ended, and how many requests panicked according to the nodes' logs.
+// ends records how the node processes exited, and how many handler panics they logged.
 func (e *trial) ends(h *history.History) error {
 	now := e.recorder.Now()
 	for _, exit := range e.lab.Exits() {

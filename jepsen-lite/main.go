@@ -1,5 +1,5 @@
-// Command jepsen-lite breaks a Cairn cluster on purpose, records what its clients see, and checks
-// whether the cluster kept its promises. README.md says how to use it.
+// Command jepsen-lite injects faults into a Cairn cluster, records what its clients observe, and checks that history
+// against Cairn's guarantees. See README.md for usage.
 package main
 
 import (
@@ -27,10 +27,10 @@ func main() {
 	}
 }
 
-// settings are those of a run.
+// settings holds the command-line flags of a run.
 type settings struct {
 	nodes     int
-	standby   bool // there is one more node, which never votes
+	standby   bool // add one more node, which never votes
 	workloads []string
 	nemeses   []string
 	length    time.Duration
@@ -38,18 +38,18 @@ type settings struct {
 	seed      uint64
 	out       string
 	binary    string
-	from      string // the commit with which upgrades begin
+	from      string // the commit to upgrade from
 	bug       string
-	again     string // check this report again
+	again     string // directory of a saved report to recheck
 	timeout   time.Duration
 }
 
-// errInvalid gives the exit status 1, errRefused 3, errTooLittle 4 and all other errors 2. Only errInvalid says
-// something about Cairn.
+// errInvalid causes exit status 1, errRefused 3, errTooLittle 4, and any other error 2. Only errInvalid indicates a
+// defect in Cairn.
 var (
 	errInvalid   = errors.New("the run is invalid")
-	errRefused   = errors.New("not possible on this machine")
-	errTooLittle = errors.New("no promise was broken, but too little happened to say that they hold: try a longer -time")
+	errRefused   = errors.New("not supported on this machine")
+	errTooLittle = errors.New("inconclusive: no guarantee was violated, but there was too little activity for a verdict; try a longer -time")
 )
 
 func exitCode(err error) int {
@@ -87,21 +87,21 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	var workloads, nemeses string
 	f := flag.NewFlagSet("jepsen-lite", flag.ContinueOnError)
 	f.SetOutput(stderr)
-	f.IntVar(&s.nodes, "nodes", 5, "nodes of the cluster, 1 to 9")
+	f.IntVar(&s.nodes, "nodes", 5, "number of nodes, 1 to 9")
 	f.BoolVar(&s.standby, "standby", false, "add a node with -standby, and check that it never votes")
-	f.StringVar(&workloads, "workload", "all", "workloads, separated by commas; all leaves out reuse")
-	f.StringVar(&nemeses, "nemesis", "kill,pause,partition", "kinds of faults, separated by commas; all, or none")
-	f.DurationVar(&s.length, "time", time.Minute, "duration of the part with faults")
-	f.Float64Var(&s.rate, "rate", 200, "operations a second")
+	f.StringVar(&workloads, "workload", "all", "comma-separated workloads; all excludes reuse")
+	f.StringVar(&nemeses, "nemesis", "kill,pause,partition", "comma-separated fault types, all or none")
+	f.DurationVar(&s.length, "time", time.Minute, "duration of the fault-injection phase")
+	f.Float64Var(&s.rate, "rate", 200, "operations per second")
 	f.Uint64Var(&s.seed, "seed", 0, "seed of all random choices; 0 = a random one, which is printed")
 	f.StringVar(&s.out, "out", "jepsen-report", "directory for the report; an earlier report there is replaced")
 	f.StringVar(&s.binary, "binary", "", "cairn-node to test; \"\" = build this repository")
-	f.StringVar(&s.from, "upgrade-from", "", "commit whose binary the nemesis upgrade begins with")
-	f.StringVar(&s.bug, "bug", "", "build this mistake into the nodes, to test the checkers; list = show them")
-	f.StringVar(&s.again, "check", "", "check the history of this report again, without a run")
+	f.StringVar(&s.from, "upgrade-from", "", "commit that the nodes run before the upgrade nemesis upgrades them")
+	f.StringVar(&s.bug, "bug", "", "inject this bug into the nodes to test the checkers; list shows the bugs")
+	f.StringVar(&s.again, "check", "", "recheck the history in this report directory without running a cluster")
 	f.DurationVar(&s.timeout, "check-timeout", time.Minute, "how long the search for a linearization may take")
 	f.Usage = func() {
-		fmt.Fprintf(stderr, `Break a Cairn cluster on purpose, and check whether it kept its promises.
+		fmt.Fprintf(stderr, `Inject faults into a Cairn cluster and check that its guarantees hold.
 
 Usage:
   go run ./jepsen-lite [flags]
@@ -111,8 +111,8 @@ Examples:
   go run ./jepsen-lite -nemesis all -upgrade-from HEAD~1 -time 10m -seed 42
   go run ./jepsen-lite -check jepsen-report
 
-Exit status: 0 = every checker says valid; 1 = a promise was broken; 2 = the run failed for another
-reason; 3 = this machine does not allow namespaces or FUSE; 4 = too little happened to say.
+Exit status: 0 = every checker passed; 1 = a guarantee was violated; 2 = the run failed for another
+reason; 3 = this machine does not allow namespaces or FUSE; 4 = inconclusive (too little activity).
 
 Workloads:
 %s
@@ -134,10 +134,10 @@ Flags:
 		return nil, err
 	}
 	all := nemesis.All()
-	if s.from == "" { // no earlier binary
+	if s.from == "" { // there is no binary to upgrade from
 		all = slices.DeleteFunc(all, func(n string) bool { return n == "upgrade" && nemeses == "all" })
 	}
-	if s.from != "" { // the earlier binary may not know the flag
+	if s.from != "" { // the older binary may not support -archive
 		all = slices.DeleteFunc(all, func(n string) bool { return n == "archive" && nemeses == "all" })
 	}
 	if s.nemeses, err = choose("-nemesis", nemeses, all); err != nil {
@@ -146,7 +146,7 @@ Flags:
 	return s, s.validate()
 }
 
-// choose splits a list and checks its words.
+// choose parses a comma-separated flag value, "all" or "none", and rejects unknown names.
 func choose(name, text string, known []string) ([]string, error) {
 	switch text {
 	case "all":
@@ -168,7 +168,7 @@ func (s *settings) validate() error {
 	case s.nodes < 1 || s.nodes > 9:
 		return fmt.Errorf("-nodes: %d is not between 1 and 9", s.nodes)
 	case s.standby && (s.nodes == 9 || s.from != ""):
-		return errors.New("-standby can't be used with nine nodes, or with -upgrade-from: the earlier program may have no standbys")
+		return errors.New("-standby cannot be used with nine nodes, or with -upgrade-from because the older binary may not support standbys")
 	case s.length < time.Second || s.length > 24*time.Hour:
 		return fmt.Errorf("-time: %s is not between 1 s and 24 h", s.length)
 	case s.rate < 1 || s.rate > 5000:
@@ -178,13 +178,13 @@ func (s *settings) validate() error {
 	case slices.Contains(s.nemeses, "upgrade") && s.from == "":
 		return errors.New("-nemesis upgrade needs -upgrade-from, a commit")
 	case slices.Contains(s.nemeses, "archive") && s.from != "":
-		return errors.New("-nemesis archive can't be used with -upgrade-from: the earlier program may have no archive")
+		return errors.New("-nemesis archive cannot be used with -upgrade-from because the older binary may not support archiving")
 	case s.bug != "" && s.binary != "":
-		return errors.New("-bug can't be used with -binary, which may lack it")
+		return errors.New("-bug cannot be used with -binary because bugs are injected at build time")
 	case s.out == "":
 		return errors.New("-out: must name a directory")
 	case s.nodes == 1 && (slices.Contains(s.workloads, "readback") || len(s.nemeses) > 0):
-		return errors.New("-nodes: faults and the workload readback need more than one")
+		return errors.New("-nodes: faults and the readback workload need more than one node")
 	}
 	return nil
 }
@@ -219,14 +219,14 @@ func checkHistory(s *settings, h *history.History, dir string, stdout io.Writer)
 		}
 		fmt.Fprintf(stdout, "%s  %-12s %s\n", word, v.Checker, v.Detail)
 		if !v.Valid {
-			fmt.Fprintf(stdout, "           The promise: %s\n", v.Proves)
+			fmt.Fprintf(stdout, "           Guarantee: %s\n", v.Proves)
 		}
 		for _, p := range v.Problems {
 			fmt.Fprintf(stdout, "           %s\n", p)
 		}
 	}
 	err := timeline(h, dir, options)
-	fmt.Fprintf(stdout, "\nreport: %s\nagain:  %s\n", dir, h.Command)
+	fmt.Fprintf(stdout, "\nreport: %s\nrerun:  %s\n", dir, h.Command)
 	switch {
 	case slices.ContainsFunc(verdicts, func(v check.Verdict) bool { return v.Broken() }):
 		return errors.Join(errInvalid, err)
@@ -236,7 +236,7 @@ func checkHistory(s *settings, h *history.History, dir string, stdout io.Writer)
 	return err
 }
 
-// timeline writes Porcupine's picture of one stream.
+// timeline writes Porcupine's visualization of one stream's history.
 func timeline(h *history.History, dir string, o check.Options) error {
 	f, err := os.Create(dir + "/timeline.html")
 	if err != nil {

@@ -20,12 +20,13 @@ import (
 	eventlog "cairn/log"
 )
 
-// restoredID is the name of a node that a restore makes, and that of its data directory.
+// restoredID is the ID of the restored node and the name of its data directory.
 const restoredID = "restored"
 
 func (e *trial) restoredDir() string { return filepath.Join(e.out, "lab", restoredID) }
 
-// restore makes a node from the archive, as 'cairn restore' does, with the events up to a position; 0 = all. It replaces the one before.
+// restore restores a node from the archive up to position (0 for all events), as 'cairn restore' does. It replaces any
+// previously restored node.
 func (e *trial) restore(ctx context.Context, position uint64) (made *backup.Restored, err error) {
 	if err := os.RemoveAll(e.restoredDir()); err != nil {
 		return nil, err
@@ -38,20 +39,21 @@ func (e *trial) restore(ctx context.Context, position uint64) (made *backup.Rest
 		return nil, err
 	}
 	if made, err = backup.Restore(ctx, o); err == nil && (made.Position < position || len(made.Damaged) > 0) {
-		err = fmt.Errorf("it must have position %d and no damage: %+v", position, made)
+		err = fmt.Errorf("expected position %d and no corruption: %+v", position, made)
 	}
 	return made, err
 }
 
-// restoreAll restores everything from the archive's files and its state. The new node must have the events up to a position, and the state
-// and the rows that they give. The nodes must still run, because an erasure removes the archive's state, and they store the next one later.
+// restoreAll restores the archive's log and saved state, and verifies that the result reaches position and that its
+// state and rows match its log. The nodes must still be running, because an erasure removes the archived state and they
+// upload a new one later.
 func (e *trial) restoreAll(ctx context.Context, log string, position uint64) error {
 	made, err := e.restoreWithState(ctx, log)
 	if err != nil {
 		return err
 	}
 	if made.Position < position {
-		return fmt.Errorf("it must have position %d: %+v", position, made)
+		return fmt.Errorf("expected position %d: %+v", position, made)
 	}
 	checked, err := offline.Check(ctx, offline.CheckOptions{FS: eventlog.Disk, Dir: e.restoredDir()})
 	if err != nil {
@@ -64,7 +66,8 @@ func (e *trial) restoreAll(ctx context.Context, log string, position uint64) err
 	return os.RemoveAll(e.restoredDir())
 }
 
-// restoreWithState waits until the archive has a state that a restore uses. A restore may fail only if the nodes changed the archive meanwhile.
+// restoreWithState retries until a restore uses the archived state. A failed restore is tolerated only if the nodes
+// modified the archive concurrently.
 func (e *trial) restoreWithState(ctx context.Context, log string) (*backup.Restored, error) {
 	waiting, cancel := e.others.patience(ctx, archiveTime)
 	defer cancel()
@@ -77,9 +80,9 @@ func (e *trial) restoreWithState(ctx context.Context, log string) (*backup.Resto
 				return made, err
 			}
 			if reason = err; err == nil {
-				reason = fmt.Errorf("the restore has computed the state: %+v", made)
+				reason = fmt.Errorf("the restore rebuilt the state from the log: %+v", made)
 			}
-			e.logger.Info("the archive is restored again", "reason", reason)
+			e.logger.Info("retrying the restore", "reason", reason)
 		}
 		if sleep.For(waiting, 500*time.Millisecond) != nil {
 			return nil, fmt.Errorf("no restore has used the archive's state: %w", reason)
@@ -95,12 +98,12 @@ func (e *trial) archivedState(ctx context.Context, log string) error {
 	}
 	state, err := d.State()
 	if err == nil && state == nil {
-		return errors.New("the archive has none. Nodes store it after a snapshot, so the run may be too short")
+		return errors.New("the archive has no saved state; nodes upload it after a snapshot, so the run may be too short")
 	}
 	return err
 }
 
-// listing returns a text that changes with the files below a directory.
+// listing returns a fingerprint of the names, sizes and modification times of the files under dir.
 func listing(dir string) string {
 	var text []byte
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -116,8 +119,8 @@ func listing(dir string) string {
 	return fmt.Sprint(string(text), err)
 }
 
-// repeatProcesses restores a moment of a log at which processes were under way, and lets them go on from there, on the machine of a node.
-// It returns the new log when they have ended, or nil if there is no such moment. All nodes must have stopped.
+// repeatProcesses restores the log to a position at which workflows were running, and resumes them on n's machine. It
+// returns the new log after they finish, or nil if there is no such position. All nodes must be stopped.
 func (e *trial) repeatProcesses(ctx context.Context, n *lab.Node, log []history.Event) (events []history.Event, err error) {
 	position := workload.UnderWay(log)
 	if position == 0 {
@@ -155,6 +158,6 @@ func (e *trial) repeatProcesses(ctx context.Context, n *lab.Node, log []history.
 		return nil, err
 	}
 	restored, err := workload.ReadBack(ctx, c, nil, last)
-	e.logger.Info("processes went on after a restore", "position", position, "took", time.Since(begun).Round(time.Millisecond))
+	e.logger.Info("processes resumed after a restore", "position", position, "took", time.Since(begun).Round(time.Millisecond))
 	return restored.Events, err
 }

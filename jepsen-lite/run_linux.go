@@ -26,7 +26,7 @@ import (
 	"cairn/jepsen-lite/workload"
 )
 
-// With these sizes nodes roll segments, save, take snapshots and install them within seconds.
+// These sizes make nodes roll segments, write savepoints, and take and install snapshots within seconds.
 const (
 	segmentSize    = "256KiB"
 	savepointBytes = "128KiB"
@@ -41,7 +41,7 @@ const startTime = 30 * time.Second
 // recovers.
 const quiet = 6 * time.Second
 
-// experiment runs a cluster, breaks it, and checks the record.
+// experiment runs a cluster, injects faults and checks the history.
 func experiment(ctx context.Context, s *settings, stdout io.Writer) error {
 	if s.bug == "list" {
 		for _, b := range mistakes.All() {
@@ -71,13 +71,13 @@ func experiment(ctx context.Context, s *settings, stdout io.Writer) error {
 func prepare(s *settings) error {
 	if seed, err := strconv.ParseUint(os.Getenv(usedSeed), 10, 64); err == nil {
 		s.seed = seed
-		return nil // this is the program inside
+		return nil // this is the re-executed process inside the namespaces
 	}
 	if s.seed == 0 {
 		s.seed = rand.Uint64()
 	}
 	if !slices.ContainsFunc(mistakes.All(), func(b mistakes.Mistake) bool { return s.bug == "" || b.Name == s.bug }) {
-		return fmt.Errorf("-bug: there is no %q; -bug list shows them", s.bug)
+		return fmt.Errorf("-bug: unknown bug %q; -bug list shows the names", s.bug)
 	}
 	if err := clearReport(s.out); err != nil {
 		return err
@@ -102,12 +102,12 @@ func clearReport(dir string) error {
 	}
 	ours := len(entries) == 0 || slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == "history.ndjson" || e.Name() == "lab" })
 	if _, err := os.Stat(filepath.Join(dir, "lab", "secret")); !ours || len(entries) > 0 && err != nil {
-		return fmt.Errorf("-out: %s holds something that is no report; name another folder", dir)
+		return fmt.Errorf("-out: %s is not empty and does not contain a report; specify another directory", dir)
 	}
 	return os.RemoveAll(dir)
 }
 
-// trial is one run.
+// trial holds the state of one test run.
 type trial struct {
 	*settings
 	stdout   io.Writer
@@ -122,7 +122,7 @@ type trial struct {
 	finds    []string
 }
 
-// run does a whole run, from the first start to the last stop.
+// run starts the cluster, runs the workloads and faults, stops the cluster and returns the history.
 func (e *trial) run(ctx context.Context) (h *history.History, err error) {
 	defer func() { err = errors.Join(err, e.close()) }()
 	if err := e.open(); err != nil {
@@ -169,7 +169,7 @@ func (e *trial) open() error {
 	}
 	e.lab, err = lab.New(lab.Options{
 		Nodes: e.nodes, Binary: os.Getenv(builtBinary), Dir: filepath.Join(e.out, "lab"), Seed: e.seed,
-		Guarded: os.Getenv(builtOld) == "", // an earlier program may not have the secret
+		Guarded: os.Getenv(builtOld) == "", // an older binary may not support the cluster secret
 		Args: func(int) []string {
 			return append([]string{
 				"-segment-size", segmentSize, "-savepoint-bytes", savepointBytes, "-snapshot-bytes", snapshotBytes, "-trailing-bytes", trailingBytes,
@@ -207,7 +207,7 @@ func (e *trial) open() error {
 	return nil
 }
 
-// close ends the nodes and unmounts their disks.
+// close stops the nodes and unmounts their disks.
 func (e *trial) close() error {
 	var errs []error
 	if e.lab != nil {
@@ -276,7 +276,7 @@ func (e *trial) breakThings(ctx context.Context) (time.Duration, error) {
 // errInterrupted ends a run without a result.
 var errInterrupted = errors.New("interrupted")
 
-// found notes a broken promise that the harness itself noticed. The checkers still check the rest.
+// found records a violation that the harness itself detected. The checkers still run.
 func (e *trial) found(err error) {
 	e.logger.Error("find", "what", err)
 	e.finds = append(e.finds, err.Error())

@@ -9,5 +9,5 @@ import (
 )
 
 func experiment(context.Context, *settings, io.Writer) error {
-	return errors.New("the namespaces that nodes run in are Linux's; -check works anywhere")
+	return errors.New("running a cluster requires Linux namespaces; -check works on any system")
 }

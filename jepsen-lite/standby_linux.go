@@ -18,10 +18,10 @@ func (e *trial) addStandby() error {
 	return err
 }
 
-// checkStandby reads in the nodes' logs which changes of servers the leaders have made. A look at the status
-// could miss a vote that the standby has only had for a moment.
+// checkStandby searches the membership changes in the nodes' logs for a promotion of the standby. Polling the status
+// could miss a brief promotion.
 func (e *trial) checkStandby() error {
-	standby := nodeName(e.lab.Node(e.nodes + 1)) // its later names begin so, too
+	standby := nodeName(e.lab.Node(e.nodes + 1)) // also a prefix of the node's later IDs
 	added := false
 	for _, n := range e.lab.Nodes() {
 		lines, err := os.ReadFile(n.LogFile())
@@ -29,12 +29,12 @@ func (e *trial) checkStandby() error {
 			return err
 		}
 		if bytes.Contains(lines, []byte("change=promote server="+standby)) {
-			return fmt.Errorf("%s has made the standby %s a voter", nodeName(n), standby)
+			return fmt.Errorf("%s promoted standby %s to voter", nodeName(n), standby)
 		}
 		added = added || bytes.Contains(lines, []byte("change=add server="+standby))
 	}
 	if !added {
-		return errors.New("no log says that the standby was added, so none would say that it became a voter")
+		return errors.New("no node logged the addition of the standby, so a promotion could not be detected either")
 	}
 	return nil
 }

@@ -8,17 +8,17 @@ if [ -z "${CAIRN_BREAK_DISK:-}" ]; then # mounts are made where nobody else sees
 fi
 . "$(dirname "${BASH_SOURCE[0]}")/break.bash"
 if in_drill; then
-  say "another program fills the disk of node 3"
+  say "filling the disk of node 3"
   cat /dev/zero >"$CAIRN_DATA/small/filler" 2>/dev/null || true # it ends when the disk is full
   sleep 8
   "$cluster" status || true
-  say "the space is free again"
+  say "freeing the disk space"
   rm "$CAIRN_DATA/small/filler"
   kill -0 "$(cat "$CAIRN_DATA/node-3.pid")" 2>/dev/null || "$cluster" start 3 >/dev/null # a write that fails ends a node
   sleep 3
   exit
 fi
-! (exec 3<>/dev/tcp/127.0.0.1/7010) 2>/dev/null || fail "a cluster runs already: stop it first (scripts/cluster.sh down)"
+! (exec 3<>/dev/tcp/127.0.0.1/7010) 2>/dev/null || fail "a cluster is already running: stop it first (scripts/cluster.sh down)"
 CAIRN_DATA=$(mktemp -d)
 export CAIRN_DATA
 done_() {

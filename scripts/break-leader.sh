@@ -7,8 +7,8 @@ under_drill "$@"
 killed=
 trap '[ -z "$killed" ] || "$cluster" start "$killed"' EXIT
 for round in $(seq "${1:-3}"); do
-  killed=$(leader) || fail "nobody leads"
-  say "round $round: kill -9 of node $killed, which leads"
+  killed=$(leader) || fail "the cluster has no leader"
+  say "round $round: killing the leader, node $killed (kill -9)"
   "$cluster" kill "$killed" >/dev/null
   sleep 3
   "$cluster" start "$killed" >/dev/null

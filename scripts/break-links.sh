@@ -12,13 +12,13 @@ address() { echo "10.77.0.$1"; }
 
 if in_drill; then
   i=$("$cairn" cluster status --node "$(address 1):7070" --output json | sed -n 's/.*"leader":"node-\([1-9]\)".*/\1/p')
-  [ -n "$i" ] || fail "nobody leads"
+  [ -n "$i" ] || fail "the cluster has no leader"
   routes() { for j in 1 2 3; do [ "$j" = "$i" ] || ip -netns "node-$i" route "$1" blackhole "$(address "$j")"; done; }
-  say "node $i leads, and is cut off from the others for ${1:-10} s"
+  say "partitioning the leader, node $i, from the other nodes for ${1:-10} s"
   trap 'routes delete' EXIT
   routes add
   sleep "${1:-10}"
-  say "it reaches them again"
+  say "healing the partition"
   exit
 fi
 

@@ -4,9 +4,9 @@
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/break.bash"
 under_drill "$@"
-i=$(leader) || fail "nobody leads"
+i=$(leader) || fail "the cluster has no leader"
 trap '"$cluster" resume "$i" >/dev/null' EXIT
-say "node $i leads and stands still for ${1:-5} s; its connections stay open"
+say "pausing the leader, node $i, for ${1:-5} s; its connections stay open"
 "$cluster" pause "$i" >/dev/null
 sleep "${1:-5}"
-say "it goes on, and learns that another node leads"
+say "resuming node $i, which will discover the new leader"

@@ -7,7 +7,7 @@ under_drill "$@"
 stopped=
 trap '[ -z "$stopped" ] || "$cluster" start "$stopped"' EXIT
 for stopped in $(running); do
-  say "restart of node $stopped"
+  say "restarting node $stopped"
   "$cluster" stop "$stopped" >/dev/null
   "$cluster" start "$stopped" >/dev/null
 done

@@ -16,10 +16,10 @@ fail() {
 begin() {
   case ${CAIRN_NODE:-} in
     '' | *127.0.0.1:70[1-9]0* | *localhost:70[1-9]0*) ;;
-    *) fail "CAIRN_NODE names another cluster, but this script breaks only the nodes of scripts/cluster.sh. For your own, see docs/drill.md" ;;
+    *) fail "CAIRN_NODE points to another cluster, but this script only injects faults into the nodes of scripts/cluster.sh. To test your own cluster, see docs/drill.md" ;;
   esac
   if [[ $("$cluster" status 2>/dev/null) != *leader* ]]; then
-    say "no cluster runs: starting three nodes"
+    say "no cluster is running: starting three nodes"
     "$cluster" up 3
     started=1
   fi

@@ -1,13 +1,13 @@
-// Package check decides from the history of a run whether a correct Cairn could have shown clients,
-// followers and nodes what they saw.
+// Package check decides whether a correct Cairn cluster could have produced the history of a run: the observations of
+// its clients, subscribers (followers) and nodes.
 //
-// Every checker is a pure function of the history. A violation that it reports is real unless the
-// history was recorded wrongly. "Valid" means that this history shows no violation of this kind. A
-// checker that can't decide is not valid either, and says so. All of them take the longest log that a node has at
-// the end, the final log, for a last read of everything.
+// Every checker is a pure function of the history. A reported violation is real unless the history was recorded
+// incorrectly. "Valid" means that this history contains no violation of that kind. An inconclusive checker reports
+// Undecided, which is not valid either. All checkers treat the longest log that any node has at the end, the final log,
+// as a last read of all events. A "place" is a zero-based index into that log.
 //
-// All functions may be called concurrently, also with the same history if nothing changes it. Call
-// them outside of bubbles of testing/synctest: there no timeout passes while they compute.
+// All functions may be called concurrently, even on the same history if it is not modified. Call them outside
+// testing/synctest bubbles, where timeouts cannot expire during computation.
 package check
 
 import (
@@ -24,11 +24,11 @@ type Verdict struct {
 	Checker string
 	Proves  string // in one line, what "valid" means
 	Valid   bool
-	// Undecided says why it is not valid: no promise is known to be broken, but too little happened, or the time ran out.
+	// Undecided means that no violation was found, but the run had too little activity or the checker timed out.
 	Undecided bool
-	Detail    string           // one line, also when valid
-	Problems  []string         // the first 10
-	Counts    map[string]int64 // the figures in Detail; "problems" counts all of them
+	Detail    string           // one-line summary, set even when valid
+	Problems  []string         // the first maxProblems problems
+	Counts    map[string]int64 // the figures in Detail; "problems" is the total number of problems
 	Took      time.Duration
 }
 
@@ -43,26 +43,26 @@ func (v *Verdict) problem(format string, args ...any) {
 	}
 }
 
-// undecided is problem for a reason that shows no broken promise.
+// undecided records a reason why the check is inconclusive. An earlier violation takes precedence.
 func (v *Verdict) undecided(format string, args ...any) {
 	broken := v.Broken()
 	v.problem(format, args...)
 	v.Undecided = !broken
 }
 
-// Broken reports whether the checker has found a broken promise.
+// Broken reports whether the checker found a violation.
 func (v *Verdict) Broken() bool { return !v.Valid && !v.Undecided }
 
-// Options are what checkers need beside the history.
+// Options configures the checkers.
 type Options struct {
 	// Timeout bounds the search for a linearization; 0 = one minute.
 	Timeout time.Duration
-	// Rate is the least number of acknowledged operations a second, on average over the part with
-	// faults; 0 = 50, below 0 = any.
+	// Rate is the minimum average number of acknowledged operations per second during the fault-injection phase. Zero
+	// means 50, and a negative value disables the check.
 	Rate float64
-	// Worked names the counters of History.Nodes of which the sum over all nodes must not be zero;
-	// nil = DefaultWorked, empty = none. If the history names the nemeses of the run, "installs"
-	// counts only if "install" is among them. "packing" counts only if the cluster could do that from the beginning.
+	// Worked names the counters in History.Nodes whose sum over all nodes must be nonzero. Nil means DefaultWorked, and
+	// an empty slice means none. If the history lists its nemeses, "installs" is required only with "install".
+	// "packing" is required only if the cluster supported compression from the start.
 	Worked []string
 }
 
@@ -71,7 +71,7 @@ func DefaultWorked() []string {
 	return []string{"rolls", "savepoints", "snapshots", "installs", "flushes", "compactions", "packing"}
 }
 
-// checker is one checker. check gets a valid verdict and adds Detail and problems.
+// checker verifies one guarantee. Its check function receives a valid verdict and adds Detail and any problems.
 type checker struct {
 	name, proves string
 	check        func(*evidence, Options, *Verdict)
@@ -82,7 +82,8 @@ var checkers = []checker{linearizable, acknowledged, finalLog, equalNodes, realT
 // All runs every checker. The most important ones come first.
 func All(h *history.History, o Options) []Verdict { return runAll(checkers, h, o) }
 
-// Basic runs the checkers of appends, reads and followers. They need no faults in the history, and nothing but events of the nodes.
+// Basic runs the checkers for appends, reads and subscriptions. They need no fault records, and no node data other than
+// events.
 func Basic(h *history.History, o Options) []Verdict {
 	return runAll([]checker{acknowledged, atomic, equalNodes, finalLog, realTime, reads, linearizable, conditions, followers}, h, o)
 }
@@ -129,7 +130,7 @@ func opName(op *history.Op) string {
 // eventName describes an event.
 func eventName(e *history.Event) string { return fmt.Sprintf("event %q of stream %q", e.ID, e.Stream) }
 
-// count writes a number and what it counts, with a plural in s.
+// count formats a number and a noun, adding "s" for the plural.
 func count(n int, thing string) string {
 	if n != 1 {
 		thing += "s"
@@ -137,7 +138,7 @@ func count(n int, thing string) string {
 	return comma(n) + " " + thing
 }
 
-// comma writes a number with commas.
+// comma formats a number with thousands separators.
 func comma(n int) string {
 	s := strconv.Itoa(n)
 	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {

@@ -10,7 +10,7 @@ import (
 
 var conditions = checker{
 	"conditions",
-	"The conditions of every accepted append held at its place in the log, so that a name is taken once. An append was refused for a condition only if that may have failed.",
+	"The conditions of every accepted append held at its position in the log, so each name is claimed once. An append was rejected for a condition only if that condition could have failed.",
 	checkConditions,
 }
 
@@ -18,7 +18,7 @@ var conditions = checker{
 const conditionFailed = "condition-failed"
 
 func checkConditions(v *evidence, _ Options, verdict *Verdict) {
-	tagged := map[string][]int{} // places of events, by tag
+	tagged := map[string][]int{} // log indexes of events, by tag
 	for i := range v.log {
 		if own(v.log[i].Stream) {
 			continue
@@ -84,7 +84,7 @@ func (v *evidence) writer(g *group) *history.Op {
 	return one
 }
 
-// broken says why a condition does not hold at a place in the log, or "".
+// broken returns why a condition does not hold at an index of the log, or "" if it holds.
 func (v *evidence) broken(c history.Condition, place int, tagged map[string][]int) string {
 	if c.Tag == "" {
 		if got := v.shownAt(c.Stream, uint64(place), uint64(place)); got != c.Version {
@@ -99,7 +99,7 @@ func (v *evidence) broken(c history.Condition, place int, tagged map[string][]in
 	return ""
 }
 
-// firstTagged returns the first of places after a position that is left, because its event was not deleted.
+// firstTagged returns the first of the log indexes after a position whose event left reports as not deleted.
 func firstTagged(places []int, after uint64, left func(place int) bool) (int, bool) {
 	n := sort.Search(len(places), func(i int) bool { return uint64(places[i]) >= after })
 	for ; n < len(places); n++ {
@@ -129,7 +129,7 @@ func (v *evidence) surelyHeld(op *history.Op, tagged map[string][]int) bool {
 			continue
 		}
 		if len(v.ends[c.Stream]) > 0 {
-			return false // the search for a linearization says whether it held
+			return false // the linearizability checker covers deleted streams
 		}
 		places := v.byStream[c.Stream]
 		n := uint64(len(places))

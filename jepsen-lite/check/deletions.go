@@ -13,22 +13,22 @@ import (
 
 var deletion = checker{
 	"deletions",
-	"Exactly those events are deleted for which it was requested. No response as of a later position has them, and all have the others. Late retries bring none back, programs learn that they can't read on, totals never shrink, and later no file of any node has their data.",
+	"Exactly the requested events are deleted. Responses as of later positions omit them and include all others. Late retries do not restore them, readers are told that they cannot resume, totals never shrink, and the data is eventually removed from every node's files.",
 	checkDeleted,
 }
 
-// deletions is what the final log says about deleted events.
+// deletions indexes the deletions in the final log.
 type deletions struct {
-	deleted   []uint64                  // by place: the position of its deletion; 0 = none
-	deletedBy map[uint64]*positions.Set // by the position of a deletion: all that was deleted by then
-	ends      map[string][]end          // of streams that were deleted whole, in order
-	requests  map[string][]*history.Op  // by stream, in order: those that were not refused
+	deleted   []uint64                  // by log index: the position of the event's deletion, or 0
+	deletedBy map[uint64]*positions.Set // by deletion position: all events deleted up to then
+	ends      map[string][]end          // whole-stream deletions, by stream, in order
+	requests  map[string][]*history.Op  // delete requests that were not rejected, by stream, in order
 }
 
 // end is the deletion of a whole stream.
 type end struct {
-	place   int    // of the event that deletes it
-	through uint64 // its last version
+	place   int    // log index of the deletion event
+	through uint64 // the stream's last version
 }
 
 // findDeleted fills deletions.
@@ -51,7 +51,7 @@ func (v *evidence) findDeleted() {
 		}
 		for j := range body.Streams {
 			d := &body.Streams[j]
-			gone, _ := d.Events() // as above
+			gone, _ := d.Events() // checkDeleted reports the error
 			all = all.With(gone)
 			for _, p := range gone {
 				if p <= uint64(i) && v.deleted[p-1] == 0 {
@@ -66,7 +66,7 @@ func (v *evidence) findDeleted() {
 	}
 }
 
-// shownAt returns the version that readers see of a stream in the first n places, if they know the deletions up to a position.
+// shownAt returns a stream's visible version within the first n events, given the deletions up to position known.
 func (v *evidence) shownAt(stream string, n, known uint64) uint64 {
 	version := v.versionAt(stream, n)
 	if version == 0 {
@@ -78,8 +78,8 @@ func (v *evidence) shownAt(stream string, n, known uint64) uint64 {
 	return version
 }
 
-// deletedBefore reports whether the event at a place was certainly deleted before a time. Either a response was as of
-// its deletion, or a deletion was acknowledged that began when the event was in the log.
+// deletedBefore reports whether the event at a log index was certainly deleted before t: either a response reflected
+// the deletion, or a delete request that started after the event was stored had been acknowledged.
 func (v *evidence) deletedBefore(place int, t time.Duration) bool {
 	by, e := v.deleted[place], &v.log[place]
 	if by == 0 {
@@ -91,7 +91,7 @@ func (v *evidence) deletedBefore(place int, t time.Duration) bool {
 	})
 }
 
-// deletionTimes adds to sent when deletions were requested.
+// deletionTimes records in v.sent when each whole-stream deletion was first requested.
 func (v *evidence) deletionTimes() {
 	for stream, ends := range v.ends {
 		for _, end := range ends {
@@ -184,14 +184,14 @@ func checkDeleted(v *evidence, _ Options, verdict *Verdict) {
 	v.checkShrunk(verdict)
 	events := len(v.deleted) - countZero(v.deleted)
 	verdict.Counts["deleted"] = int64(events)
-	verdict.Detail = fmt.Sprintf("%s acknowledged, of %s; %s late retries; %s readers could not go on; the data of %s gone from all files", count(int(verdict.Counts["deletions"]), "deletion"),
+	verdict.Detail = fmt.Sprintf("%s acknowledged, of %s; %s late retries; %s readers could not resume; the data of %s removed from all files", count(int(verdict.Counts["deletions"]), "deletion"),
 		count(events, "event"), comma(int(verdict.Counts["late"])), comma(int(verdict.Counts["told"])), count(int(verdict.Counts["gone"]), "stream"))
 }
 
-// codeDeleted is the problem code for a reader that can't go on from a version.
+// codeDeleted is the problem code for a read that cannot resume from a version because of a deletion.
 const codeDeleted = "deleted"
 
-// checkDeletions checks that each deletion was requested, and is one of the first versions of its streams.
+// checkDeletions checks that each deletion was requested and covers a prefix of each of its streams.
 func (v *evidence) checkDeletions(verdict *Verdict) {
 	for i := range v.log {
 		e := stored(&v.log[i])
@@ -200,7 +200,7 @@ func (v *evidence) checkDeletions(verdict *Verdict) {
 		}
 		body, err := event.DecodeDeletion(&e)
 		if err != nil {
-			verdict.problem("position %d is no deletion: %v", i+1, err)
+			verdict.problem("position %d is not a valid deletion: %v", i+1, err)
 			continue
 		}
 		for j := range body.Streams {
@@ -227,8 +227,8 @@ func (v *evidence) checkDeletions(verdict *Verdict) {
 	}
 }
 
-// checkGone checks that acknowledged deletions have deleted everything that was acknowledged before. It returns, by place, the
-// first such operation.
+// checkGone checks that each acknowledged deletion covers the events acknowledged before it. It returns the earliest
+// such deletion for each log index.
 func (v *evidence) checkGone(verdict *Verdict) map[int]*history.Op {
 	since := map[int]*history.Op{}
 	for i := range v.h.Ops {
@@ -254,7 +254,7 @@ func (v *evidence) checkGone(verdict *Verdict) map[int]*history.Op {
 	return since
 }
 
-// broke reports whether events that a reader of a stream goes on from were deleted as of a position.
+// broke reports whether, as of a position, a deletion prevents r from resuming at its version.
 func (v *evidence) broke(r *history.Read, position uint64) bool {
 	if r.After == 0 {
 		return false
@@ -268,9 +268,9 @@ func (v *evidence) broke(r *history.Read, position uint64) bool {
 	return slices.ContainsFunc(v.ends[r.Stream], func(e end) bool { return e.through == r.After && uint64(e.place) < position })
 }
 
-// misrepeated says what is wrong with the response to an append whose events may be deleted, or "".
+// misrepeated returns what is wrong with the response to an append whose events may have been deleted, or "".
 func (v *evidence) misrepeated(op *history.Op) string {
-	first := uint64(0) // the first deletion of one of its events
+	first := uint64(0) // position of the earliest deletion of any of the append's events
 	for i := range op.Append.Events {
 		if place, ok := v.at[keyOf(&op.Append.Events[i])]; ok && v.deleted[place] > 0 && (first == 0 || v.deleted[place] < first) {
 			first = v.deleted[place]

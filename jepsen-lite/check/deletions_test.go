@@ -79,7 +79,7 @@ func TestDeletions(t *testing.T) {
 		if !v.Valid {
 			t.Errorf("%s: %q", v.Checker, v.Problems)
 		}
-		if want := "1 deletion acknowledged, of 2 events; 1 late retries; 1 readers could not go on; the data of 0 streams gone from all files"; v.Checker == "deletions" && v.Detail != want {
+		if want := "1 deletion acknowledged, of 2 events; 1 late retries; 1 readers could not resume; the data of 0 streams removed from all files"; v.Checker == "deletions" && v.Detail != want {
 			t.Errorf("it says %q, want %q", v.Detail, want)
 		}
 	}

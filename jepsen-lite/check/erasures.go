@@ -10,7 +10,7 @@ import (
 
 var erasures = checker{
 	"erasures",
-	"Exactly those events are erased for which it was requested. No response as of a later position has their data, and at the end no response and no file of any node has.",
+	"Exactly the requested events are erased. No response as of a later position contains their data, and at the end neither does any response or file of any node.",
 	checkErasures,
 }
 
@@ -55,7 +55,7 @@ func (v *evidence) findErased() {
 }
 
 func checkErasures(v *evidence, _ Options, verdict *Verdict) {
-	asked := map[string]*history.Op{} // by reason
+	asked := map[string]*history.Op{} // erasure requests, by reason
 	acknowledged := 0
 	for i := range v.h.Ops {
 		op := &v.h.Ops[i]
@@ -121,7 +121,7 @@ func countZero(all []uint64) (n int) {
 	return n
 }
 
-// unerased says which event an acknowledged erasure has missed, or "".
+// unerased describes an event that an acknowledged erasure missed, or returns "".
 func (v *evidence) unerased(op *history.Op) string {
 	by := op.Erase.Position
 	if by == 0 || by > uint64(len(v.log)) || v.log[by-1].Stream != event.StreamErasures {
@@ -149,7 +149,7 @@ func (v *evidence) checkAsked(asked map[string]*history.Op, verdict *Verdict) {
 		}
 		body, err := event.DecodeErasure(&e)
 		if err != nil {
-			verdict.problem("position %d is no erasure: %v", i+1, err)
+			verdict.problem("position %d is not a valid erasure: %v", i+1, err)
 			continue
 		}
 		op := asked[body.Reason]
@@ -166,8 +166,8 @@ func (v *evidence) checkAsked(asked map[string]*history.Op, verdict *Verdict) {
 	}
 }
 
-// misshown says what is wrong with an event that was read as of a position, or "". The log had at
-// most so many events then. As of the position of its erasure an event has no data.
+// misshown returns what is wrong with an event read as of position asOf, or "". most is an upper bound on the log's
+// length at the time. An event must have no data from the position of its erasure onward.
 func (v *evidence) misshown(e *history.Event, asOf, most uint64) string {
 	place, ok := v.at[keyOf(e)]
 	if !ok {

@@ -167,7 +167,7 @@ func folded() *history.History {
 func TestAll_FoldedHistory(t *testing.T) {
 	details := map[string]string{
 		"guards":  "2 events of the bank; 2 guarding generations; 2 appends refused by a guard, 1 that can't be folded",
-		"rows":    "12 reads, 6 of the past, 2 of histories; 6 tables with 4 rows; 2 generations in force over the run",
+		"rows":    "12 reads, 6 of the past, 2 of histories; 6 tables with 4 rows; 2 generations active during the run",
 		"schemas": "3 events with a schema; 6 of such types were read; 2 refused",
 		"totals":  "2 transfers among 1 account, which hold 20",
 	}

@@ -11,7 +11,7 @@ import (
 
 var meaning = checker{
 	"meaning",
-	"The run was hard enough to find problems: there were enough operations, every kind of fault took effect, and the nodes rolled and packed segments, saved, installed snapshots and compacted.",
+	"The run was demanding enough to expose bugs: there were enough operations, every fault type took effect, and the nodes rolled and compressed segments, wrote savepoints, installed snapshots and compacted.",
 	checkMeaning,
 }
 
@@ -90,7 +90,7 @@ func checkStruck(v *evidence, verdict *Verdict) {
 // leastUse is how often each requested workload must have succeeded.
 const leastUse = 3
 
-// checkUsed checks that every requested workload did its work.
+// checkUsed checks that every requested workload completed enough operations.
 func checkUsed(v *evidence, verdict *Verdict) {
 	used, refused, seen, erased, ended := map[string]int{follow: len(v.h.Deliveries)}, map[string]int{}, map[string]int{}, 0, 0
 	for i := range v.h.Ops {
@@ -132,8 +132,8 @@ func checkUsed(v *evidence, verdict *Verdict) {
 	}
 }
 
-// leastDone is how many operations of a kind must have succeeded that need a cluster version. A run may begin with programs
-// that are older. Then the number follows from how many were requested after all nodes could.
+// leastDone returns the required number of successes for operations that need a cluster version. If the run started on
+// an older version, the number depends on how many were attempted after the upgrade.
 func (v *evidence) leastDone(version uint32, kind func(*history.Op) bool) int {
 	since, upgraded := v.upgraded(version)
 	if !upgraded {
@@ -148,7 +148,7 @@ func (v *evidence) leastDone(version uint32, kind func(*history.Op) bool) int {
 	return min(leastUse, tried/4)
 }
 
-// upgraded reports whether the cluster began with an older version than this one, and the position from which on it had it.
+// upgraded returns the position at which the cluster reached version to, and whether it started on an older version.
 func (v *evidence) upgraded(to uint32) (since uint64, old bool) {
 	since = uint64(len(v.log)) + 1
 	for i := range v.log {
@@ -168,11 +168,11 @@ func (v *evidence) upgraded(to uint32) (since uint64, old bool) {
 	return since, old
 }
 
-// checkSearched is a control for the search for erased data: the same search must also find data
-// that was kept. Otherwise it proves nothing that the search finds no erased data.
+// checkSearched is a positive control for the search for erased data: the search must find data that was not erased, or
+// its empty result proves nothing.
 func checkSearched(v *evidence, verdict *Verdict) {
 	if countZero(v.erased) == len(v.erased) {
-		return // then there is no search
+		return // nothing was erased, so no search ran
 	}
 	for i := range v.h.Nodes {
 		for _, kind := range []string{"answers", "files", "tables"} {
@@ -189,7 +189,7 @@ const (
 	rowsWorkload    = "projection"
 	schemaWorkload  = "schema-change-under-load"
 	processWorkload = "process"
-	// erasureWorkload has texts in its events for which the nodes are searched.
+	// erasureWorkload writes marker strings, which the harness later searches for on the nodes.
 	erasureWorkload  = "erasure"
 	deletionWorkload = "deletion"
 )

@@ -17,30 +17,30 @@ import (
 
 var orders = checker{
 	"orders",
-	"Each process does each step once, with a key that no restore changes, hears the first event that it waits for, sleeps and waits as long as it should, and ends, whichever workers crash, and whichever version of the program runs. None needs a person unless it was stopped. After a cancellation no new step starts, and the charge is refunded. After an end nothing is done.",
+	"Despite worker crashes and code upgrades, each workflow records each step once, with an idempotency key that survives restores, receives the first event that it waits for, honours its deadlines, and finishes. None needs intervention unless an operator stopped it. After a cancellation no new step starts and the charge is refunded. After termination nothing runs.",
 	checkOrders,
 }
 
-// These are as in the workload.
+// These constants must match the process workload.
 const (
-	orderGroup = "fulfil"        // the name of its processes
-	orderWait  = 2 * time.Second // for the payment
-	orderPause = time.Second     // between the payment and the shipment
+	orderGroup = "fulfil"        // name of the process definition
+	orderWait  = 2 * time.Second // timeout for the payment
+	orderPause = time.Second     // sleep between payment and shipment
 )
 
-// wholeOrder is what an order does. Sleeping is a Waiting for no event. Newer versions of the program have done the addedSteps, too, wherever
-// they took over.
+// wholeOrder matches the event sequence of a completed order. Sleeping is a Waiting with no event types. Newer workflow
+// versions also run addedSteps, at whichever point they take over.
 var wholeOrder = regexp.MustCompile(`^Begun Charged( Waiting)* Waited (Refunded|(Sleeping )*Waited Shipped Begun Charged) Ended $`)
 
 var addedSteps = []string{"Checked", "Thanked"}
 
-// order is the process of one.
+// order is the workflow instance for one order.
 type order struct {
 	placed *history.Event
-	events []*history.Event // of its stream
-	heard  []*history.Event // that it could wait for, and that woke it
+	events []*history.Event // events of the workflow's own stream
+	heard  []*history.Event // events that it could wait for, and wake-ups
 
-	cancelled, ended *history.Event // the first such commands; nil = there is none
+	cancelled, ended *history.Event // the first cancel and end commands, or nil
 }
 
 func checkOrders(v *evidence, _ Options, verdict *Verdict) {
@@ -49,13 +49,13 @@ func checkOrders(v *evidence, _ Options, verdict *Verdict) {
 		o.check(v.h, tag, v.h.WorkDone, verdict)
 	}
 	checkCommands(v.h, all, verdict)
-	verdict.Detail = fmt.Sprintf("%s came to an end, %d of them shipped", count(int(verdict.Counts["ended"]), "order"), verdict.Counts["shipped"])
+	verdict.Detail = fmt.Sprintf("%s finished, %d of them shipped", count(int(verdict.Counts["ended"]), "order"), verdict.Counts["shipped"])
 	if stopped := verdict.Counts["stopped"]; stopped > 0 {
-		verdict.Detail += fmt.Sprintf("; people cancelled or ended %d more", stopped)
+		verdict.Detail += fmt.Sprintf("; operators cancelled or terminated %d more", stopped)
 	}
 }
 
-// findOrders returns the processes in a log, by tag. It reports those that need a person.
+// findOrders returns the workflows in a log, by tag, and reports those that need intervention.
 func findOrders(log []history.Event, verdict *Verdict) map[string]*order {
 	all := map[string]*order{}
 	defined := false
@@ -72,7 +72,7 @@ func findOrders(log []history.Event, verdict *Verdict) map[string]*order {
 			}
 			for _, r := range body.Results {
 				if o := all[r.Key]; (r.Result == event.ResultPark || r.Result == event.ResultExpired) && (o == nil || !o.isStopped()) {
-					verdict.problem("the process of %s needs a person after the event at position %d; the reason is near position %d", r.Key, r.Position, e.Position)
+					verdict.problem("the process of %s needs intervention after the event at position %d; the reason is near position %d", r.Key, r.Position, e.Position)
 				}
 			}
 		case isTold(e) && all[e.Tags[0]] != nil:
@@ -95,9 +95,9 @@ func (o *order) steps(typ string) []*history.Event {
 	return slices.DeleteFunc(slices.Clone(o.events), func(e *history.Event) bool { return e.Type != typ })
 }
 
-// wait is one that is over.
+// wait is a completed wait of a workflow.
 type wait struct {
-	waiting *history.Event // the first one; nil = it didn't sleep, or its worker crashed when it had set the timer
+	waiting *history.Event // the first Waiting event; nil if it never blocked, or the worker crashed after setting the timer
 	waited  *history.Event
 }
 
@@ -148,14 +148,14 @@ func (o *order) check(h *history.History, tag string, mustEnd bool, verdict *Ver
 	for _, sleep := range waits[1:] {
 		sleep.checkTime(tag, sleep.waited, verdict)
 	}
-	// After wrong clocks the log's time stands still, or jumps.
+	// Clock faults make the log's time stall or jump, so durations cannot be checked.
 	if !slices.ContainsFunc(h.Faults, func(f history.Fault) bool { return f.Nemesis == "clock" }) {
 		o.checkDurations(tag, verdict)
 	}
 }
 
-// checkDurations checks that no sleep and no wait was skipped. It needs only the times of the steps, and of what the process heard.
-// Half of the time is enough, because a machine's clock may be corrected meanwhile.
+// checkDurations checks that no sleep or wait was skipped, using only the times of steps and received events. It
+// accepts half the expected duration, because a machine's clock may be adjusted in between.
 func (o *order) checkDurations(tag string, verdict *Verdict) {
 	before := func(step *history.Event, typ string) int {
 		return slices.IndexFunc(o.heard, func(e *history.Event) bool { return e.Type == typ && e.Position < step.Position })
@@ -179,8 +179,8 @@ func (o *order) checkDurations(tag string, verdict *Verdict) {
 	}
 }
 
-// checkKeys checks that the key of each step follows from the stream and the id of the event with which the process began. Positions
-// and chance would give other keys after a restore. A step of the workload returns the key that it was given.
+// checkKeys checks that each step's idempotency key derives from the stream and ID of the event that started the
+// workflow. Keys based on positions or randomness would change after a restore. The workload's steps return their keys.
 func (o *order) checkKeys(tag string, verdict *Verdict) {
 	begun := o.placed
 	for i, e := range o.events {
@@ -207,7 +207,7 @@ func (o *order) checkWait(tag, story string, w wait, verdict *Verdict) {
 		verdict.problem("the data of the event at position %d can't be read: %v", waited.Position, err)
 		return
 	}
-	// The first event in the log decides. An old version of the program doesn't hear cancellations.
+	// The first matching event in the log wins. The old workflow version does not subscribe to cancellations.
 	first := slices.IndexFunc(o.heard, func(e *history.Event) bool {
 		return e.Position == is.Heard || e.Type == "Paid" || e.ID == waited.ID
 	})
@@ -227,7 +227,7 @@ func (o *order) checkWait(tag, story string, w wait, verdict *Verdict) {
 	}
 }
 
-// checkTime checks that the time of a wait had come when an event said that it was up.
+// checkTime checks that the timeout event up was not appended before the wait's deadline.
 func (w wait) checkTime(tag string, up *history.Event, verdict *Verdict) {
 	if w.waiting == nil {
 		return

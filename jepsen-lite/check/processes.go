@@ -11,19 +11,18 @@ import (
 
 var processes = checker{
 	"processes",
-	"Nodes stop cleanly on request. They end by themselves only because of a fault, and log the reason. None crashes or panics, and none continues when it must end.",
+	"Nodes stop cleanly on request. They exit on their own only because of a fault, and log the reason. None crashes, panics or keeps running when it must exit.",
 	checkProcesses,
 }
 
-// excuse is how long after a fault a node may end because of it.
+// excuse is how long after a fault a node's exit is still attributed to that fault.
 const excuse = 5 * time.Second
 
-// ended are the exit statuses of nodes that end by themselves: 10 = it can't start again as it is, because it was
-// removed, for example.
+// ended lists the statuses with which a node may exit on its own. Status 10 means that it cannot restart without
+// intervention, for example because it was removed.
 var ended = []int{1, 10}
 
-// mayEnd returns the kinds of faults that make a node end: its disk is unusable, or it was removed
-// from the cluster.
+// mayEnd returns the fault types that can make a node exit: disk failure and removal from the cluster.
 func mayEnd() []string { return []string{"disk", "membership"} }
 
 func checkProcesses(v *evidence, _ Options, verdict *Verdict) {
@@ -51,7 +50,7 @@ func checkProcesses(v *evidence, _ Options, verdict *Verdict) {
 		verdict.Counts[history.Killed], verdict.Counts[history.Stopped], verdict.Counts[history.Itself])
 }
 
-// excused reports whether a fault on a node explains that it ended.
+// excused reports whether a fault on the node explains its exit.
 func (v *evidence) excused(e *history.Exit) bool {
 	return slices.ContainsFunc(v.h.Faults, func(f history.Fault) bool {
 		return slices.Contains(mayEnd(), f.Nemesis) && slices.Contains(f.Nodes, e.Node) && f.Start <= e.At && e.At <= f.End+excuse

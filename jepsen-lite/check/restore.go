@@ -11,14 +11,14 @@ import (
 
 var restore = checker{
 	"restore",
-	"After a restore to an earlier moment, processes repeat their later steps with the same keys. They keep all promises of the checker orders there, too.",
+	"After a point-in-time restore, workflows repeat their later steps with the same idempotency keys, and all guarantees of the orders checker still hold.",
 	checkRestore,
 }
 
 func checkRestore(v *evidence, _ Options, verdict *Verdict) {
 	log := v.h.Restored
 	if len(log) == 0 {
-		verdict.Detail = "no process went through one"
+		verdict.Detail = "no process was restored"
 		return
 	}
 	at := slices.IndexFunc(log, func(e history.Event) bool { return e.Stream == event.StreamLog && e.Type == event.TypeLogRestored })
@@ -27,7 +27,7 @@ func checkRestore(v *evidence, _ Options, verdict *Verdict) {
 		return
 	}
 	restored := log[at].Position
-	first := findOrders(v.log, &Verdict{Counts: map[string]int64{}}) // the checker orders reports their problems
+	first := findOrders(v.log, &Verdict{Counts: map[string]int64{}}) // the orders checker reports problems in the original log
 	again := findOrders(log, verdict)
 	for tag, o := range again {
 		if earlier := first[tag]; earlier != nil {
@@ -40,11 +40,12 @@ func checkRestore(v *evidence, _ Options, verdict *Verdict) {
 	if verdict.Counts["repeated"] == 0 {
 		verdict.problem("no step was repeated, although the restored moment is before a step")
 	}
-	verdict.Detail = fmt.Sprintf("%s repeated after position %d; %s came to an end", count(int(verdict.Counts["repeated"]), "step"), restored-1, count(int(verdict.Counts["ended"]), "order"))
+	verdict.Detail = fmt.Sprintf("%s repeated after position %d; %s finished", count(int(verdict.Counts["repeated"]), "step"), restored-1, count(int(verdict.Counts["ended"]), "order"))
 }
 
-// checkRepeated compares the steps after a position with those that the process did in the earlier log. It may go another way now, because
-// later payments are lost, and the newest version of the program runs. A step of the workload returns the key that it was given.
+// checkRepeated compares the keys of the steps after a restore with those in the original log. The workflow may take a
+// different path, because later payments are lost and the newest code version runs. The workload's steps return their
+// keys.
 func (o *order) checkRepeated(tag string, earlier *order, restored uint64, verdict *Verdict) {
 	for _, typ := range slices.Concat([]string{"Charged", "Shipped", "Refunded"}, addedSteps) {
 		first, again := earlier.steps(typ), o.steps(typ)

@@ -24,7 +24,7 @@ func TestRestore(t *testing.T) {
 			if problems := strings.Join(v.Problems, "\n"); v.Valid != (test.want == "") || !strings.Contains(problems, test.want) {
 				t.Errorf("valid: %v, %s, want %q", v.Valid, problems, test.want)
 			}
-			if want := "2 steps repeated after position 8; 1 order came to an end"; v.Valid && v.Detail != want {
+			if want := "2 steps repeated after position 8; 1 order finished"; v.Valid && v.Detail != want {
 				t.Errorf("got %q, want %q", v.Detail, want)
 			}
 		})

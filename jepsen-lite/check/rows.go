@@ -12,7 +12,7 @@ import (
 
 var rows = checker{
 	"rows",
-	"The rows of every projection are what folding the final log gives: on all nodes at the end, in every response, and as of earlier positions. Reads have everything acknowledged before.",
+	"The rows of every projection match a replay of the final log: on all nodes at the end, in every response, and as of earlier positions. Reads reflect all previously acknowledged appends.",
 	checkRows,
 }
 
@@ -52,7 +52,7 @@ func checkRows(v *evidence, _ Options, verdict *Verdict) {
 	verdict.Counts["histories"] = int64(histories)
 	verdict.Counts["generations"] = int64(len(d.generations))
 	verdict.Counts["rows"] = int64(held)
-	verdict.Detail = fmt.Sprintf("%s, %s of the past, %s of histories; %s with %s; %s in force over the run",
+	verdict.Detail = fmt.Sprintf("%s, %s of the past, %s of histories; %s with %s; %s active during the run",
 		count(reads, "read"), comma(past), comma(histories), count(tables, "table"), count(held, "row"), count(len(d.generations), "generation"))
 }
 
@@ -66,7 +66,7 @@ func defineName(d *history.Define) string {
 // codeBuilding is the problem code for a projection whose rows are not built yet.
 const codeBuilding = "projection-building"
 
-// checkTables compares the rows that the nodes have at the end.
+// checkTables compares each node's final rows with a replay of the log.
 func (v *evidence) checkTables(verdict *Verdict) (tables, held int) {
 	d := v.defined()
 	for i := range v.h.Nodes {
@@ -92,7 +92,7 @@ func (v *evidence) checkTables(verdict *Verdict) (tables, held int) {
 	return tables, held
 }
 
-// mismatch says how a table differs from the rows that the log gives, or "".
+// mismatch returns how a table differs from a replay of the log, or "".
 func (v *evidence) mismatch(t *history.Table) string {
 	end := uint64(len(v.log))
 	live := v.defined().inForce(t.Projection, end, end)
@@ -112,7 +112,7 @@ func (v *evidence) mismatch(t *history.Table) string {
 	return differ(t.Rows, v.list(v.shown(live[0], end), "", 0, position, end), position)
 }
 
-// differ says how rows differ from those that the log gives, or "".
+// differ describes the first difference between got and want, or returns "".
 func differ(got, want []history.Row, position uint64) string {
 	for i := range want {
 		if i >= len(got) || got[i].Key > want[i].Key {
@@ -136,7 +136,7 @@ func rowName(r history.Row) string {
 	return text
 }
 
-// misdefined says how the final log differs from an acknowledged definition, or "".
+// misdefined returns how the final log differs from an acknowledged definition, or "".
 func (v *evidence) misdefined(op *history.Op) string {
 	if op.Define.Deleted {
 		if from, to := v.span(op); !v.defined().was(op.Define.Projection, from, to, missing) {

@@ -12,7 +12,7 @@ import (
 
 var schemas = checker{
 	"schemas",
-	"Every event is valid under its schema. Reads and followers return it in the form of the newest schema, raw reads as it was sent. An append was refused for a schema only if it violates that.",
+	"Every event is valid under its schema. Reads and subscriptions upcast it to the latest schema, and raw reads return it as sent. An append was rejected for a schema only if it violates that schema.",
 	checkSchemas,
 }
 
@@ -95,7 +95,7 @@ func (v *evidence) checkStamps(verdict *Verdict) (stamped int) {
 	return stamped
 }
 
-// formsWithin returns the schemas that were in force at any position from one to another.
+// formsWithin returns the schema registries that were active at any position in [from, to].
 func (v *evidence) formsWithin(from, to uint64) []*schema.Registry {
 	d := v.defined()
 	forms := []*schema.Registry{d.at(from).Types()}
@@ -107,8 +107,8 @@ func (v *evidence) formsWithin(from, to uint64) []*schema.Registry {
 	return forms
 }
 
-// misbrought says how an event that was read differs from the form that these schemas give the
-// stored event, or "".
+// misbrought returns "" if got equals the stored event upcast by one of the registries, and otherwise describes the
+// difference.
 func (v *evidence) misbrought(got *history.Event, forms []*schema.Registry) string {
 	want, ok := v.storedAt(got)
 	if !ok {
@@ -117,7 +117,7 @@ func (v *evidence) misbrought(got *history.Event, forms []*schema.Registry) stri
 	var newest event.Event
 	for _, types := range forms {
 		newest = want
-		_ = types.Upcast(&newest, 0) // an event that can't be upcast is read in the form it has
+		_ = types.Upcast(&newest, 0) // an event that cannot be upcast is returned as it is
 		if newest.Type == got.Type && newest.Schema == got.Schema && (got.Erased || string(newest.Data) == string(got.Data)) {
 			return ""
 		}
@@ -134,8 +134,8 @@ func (v *evidence) storedAt(e *history.Event) (event.Event, bool) {
 	return stored(&v.log[place]), true
 }
 
-// wronglyRefused says why an append did not violate a schema, or "". The leader checks it with the
-// schemas that it knows, which are those in force at some time between request and response.
+// wronglyRefused returns why a schema rejection was wrong, or "". The leader may validate against any schemas that were
+// active between request and response.
 func (v *evidence) wronglyRefused(op *history.Op) string {
 	r := op.Refusal
 	if r == nil || r.Event < 0 || r.Event >= len(op.Append.Events) {
@@ -152,7 +152,7 @@ func (v *evidence) wronglyRefused(op *history.Op) string {
 	}
 	if r.Schema > first {
 		if e.Schema > 0 {
-			return "" // it may not have been in force yet
+			return "" // the requested schema may not have been active yet
 		}
 	}
 	var violation *schema.Violation
@@ -165,8 +165,7 @@ func (v *evidence) wronglyRefused(op *history.Op) string {
 	return fmt.Sprintf("%s is valid under schema %d", e.Data, r.Schema)
 }
 
-// misregistered says how the final log differs from an acknowledged registration of a schema, or
-// "".
+// misregistered returns how the final log differs from an acknowledged schema registration, or "".
 func (v *evidence) misregistered(op *history.Op) string {
 	want, err := schema.Parse(op.Define.Type, op.Define.Number, op.Define.Body)
 	if err != nil {

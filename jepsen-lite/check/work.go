@@ -13,30 +13,30 @@ import (
 
 var work = checker{
 	"work",
-	"Groups hand out the events of a stream in order, one worker at a time. Each event is settled once, by its newest delivery, and none is forgotten. Timers fire once, and never early.",
+	"Consumer groups deliver a stream's events in order, to one worker at a time. Each event is acknowledged once, under its newest lease, and none is skipped. Timers fire once, and never early.",
 	checkWork,
 }
 
-// GroupCategory is the category of the events that the group of the workload hands out.
+// GroupCategory is the category of the events that the workload's consumer group delivers.
 const GroupCategory = "job"
 
 const jobGroup = "jobs"
 
-// job is what the log says about the events of one stream.
+// job is the delivery state of one stream, derived from the log.
 type job struct {
-	open    []uint64 // events that are not settled, in order
-	has     []uint64 // of these, what a worker has
-	fence   uint64   // of that delivery
-	until   int64    // its end
-	settled uint64   // the newest settled event
+	open    []uint64 // unacknowledged events, in order
+	has     []uint64 // the open events that are leased to a worker
+	fence   uint64   // fencing token of the current lease
+	until   int64    // expiry time of the current lease
+	settled uint64   // the newest acknowledged event
 }
 
-// jobs folds what groups and timers did, by rules of its own.
+// jobs is an independent model of consumer groups and timers, which replays the log.
 type jobs struct {
 	verdict *Verdict
 	streams map[string]*job
 	lease   time.Duration
-	timers  map[uint64]int64 // by position: when it is due
+	timers  map[uint64]int64 // due times of pending timers, by position
 	settled int
 	fired   int
 	handed  int
@@ -65,7 +65,7 @@ func checkWork(v *evidence, _ Options, verdict *Verdict) {
 	}
 	for name, s := range j.streams {
 		if len(s.open) > 0 && v.h.WorkDone {
-			verdict.problem("event %d of stream %q was never settled, although workers went on until nothing was left", s.open[0], name)
+			verdict.problem("event %d of stream %q was never settled, although the workers drained the group", s.open[0], name)
 		}
 	}
 	for position, due := range j.timers {
@@ -75,7 +75,7 @@ func checkWork(v *evidence, _ Options, verdict *Verdict) {
 	}
 	j.refusals(v)
 	verdict.Counts["deliveries"], verdict.Counts["settled"], verdict.Counts["timers"] = int64(j.handed), int64(j.settled), int64(j.fired)
-	verdict.Detail = fmt.Sprintf("%s handed out, %d settled, %s fired", count(j.handed, "event"), j.settled, count(j.fired, "timer"))
+	verdict.Detail = fmt.Sprintf("%s delivered, %d settled, %s fired", count(j.handed, "event"), j.settled, count(j.fired, "timer"))
 }
 
 func (j *jobs) of(stream string) *job {
@@ -93,7 +93,7 @@ func (j *jobs) define(e *history.Event) {
 	}
 }
 
-// group folds an event of the group itself.
+// group applies an event from the consumer group's system stream.
 func (j *jobs) group(e *history.Event) {
 	switch e.Type {
 	case event.TypeLeased:
@@ -128,7 +128,7 @@ func (j *jobs) hand(e *history.Event, k *event.KeyLeased) {
 	s.has, s.fence, s.until = slices.Clone(k.Positions), e.Position, e.Time+int64(j.lease)
 }
 
-// result applies a worker's result if it counts.
+// result applies a worker's result if it belongs to the current lease.
 func (j *jobs) result(e *history.Event, r *event.Result) {
 	s := j.of(r.Key)
 	at := slices.Index(s.has, r.Position)
@@ -154,7 +154,7 @@ func (j *jobs) done(s *job, position uint64) {
 	j.settled++
 }
 
-// settles checks what an append has settled.
+// settles checks an append that acknowledges a delivery or fires a timer.
 func (j *jobs) settles(v *evidence, e *history.Event, at event.Settlement) {
 	if at.Group == event.StreamTimers {
 		due, waits := j.timers[at.Position]
@@ -200,8 +200,7 @@ func (j *jobs) timer(e *history.Event) {
 	}
 }
 
-// refusals checks that an answer was refused only if its delivery no longer counted, or may have been
-// settled by another attempt.
+// refusals checks that an append was rejected as already settled only if its event is settled by the end of the run.
 func (j *jobs) refusals(v *evidence) {
 	for i := range v.h.Ops {
 		op := &v.h.Ops[i]

@@ -1,24 +1,22 @@
 //go:build linux
 
-// Package disk is a disk that can lose power. It is a FUSE file system (Linux) under the data
-// directory of one node. On request it loses what was not fsynced. It can also fail, hang and tear
-// writes.
+// Package disk simulates a disk that can lose power. It is a Linux FUSE file system mounted under one node's data
+// directory. On request, it discards data that was not fsynced. It can also fail, stall and tear writes.
 //
-// A change is visible at once. It is durable once it has been synced, in the strict reading of
+// A change is visible immediately. It is durable once it has been synced, in the strict reading of
 // POSIX: fsync and fdatasync of a file cover its bytes and size, never its name. Names (create,
 // rename, link, unlink, mkdir, rmdir) are covered by an fsync of their directory. If a file is
 // moved to another directory, the removal from the old directory and the new name in the other one
 // are each covered by an fsync of that directory. Moving a directory is a single step, since no
 // journal tears that. An fsync of either parent makes it durable, with all earlier steps in both.
 //
-// Disk.PowerLoss puts the disk in a state that a machine could boot with. Its comment says which
-// unsynced changes may survive. Some things are simplified. If a sector was overwritten several
-// times before an fsync, no version but the durable one and the newest ever survives. What a
-// process writes through a shared memory map counts as written when the kernel writes it back. sync
-// and syncfs do nothing. Modes and times are never rolled back.
+// Disk.PowerLoss puts the disk in a state that a machine could find after a reboot, and documents which unsynced
+// changes may survive. The model is simplified. If a sector was overwritten several times before an fsync, only the
+// durable or the newest version survives. Writes through a shared memory map count as written when the kernel writes
+// them back. sync and syncfs do nothing. File modes and times are never rolled back.
 //
 // A process that is killed loses nothing, because its writes are in the file system. The kernel
-// handles file locks. Symbolic links, devices, extended attributes and punched holes are refused.
+// handles file locks. Symbolic links, devices, extended attributes and punched holes are rejected.
 //
 // The harness mounts one Disk for each node. All methods of Disk may be called concurrently. Disks
 // share nothing.

@@ -1,8 +1,9 @@
-// Package drill checks a running cluster, also one with real data, while somebody else breaks it. It runs those workloads of
-// jepsen-lite that can keep to streams of their own, and gives their history to the same checkers.
+// Package drill verifies a running cluster, which may hold production data, while an operator injects faults. It runs
+// the jepsen-lite workloads that can be confined to their own streams, and passes their history to the same checkers.
 //
-// A drill reads and changes no other data. Its memory grows with its own operations, and not with the log. It knows only what
-// clients see, so it can't tell which faults there were. 'cairn cluster drill' calls it.
+// A drill neither reads nor modifies other data. Its memory use grows with the number of its own operations, not with
+// the size of the log. It observes only what clients observe, so it cannot tell which faults occurred. It implements
+// 'cairn cluster drill'.
 package drill
 
 import (
@@ -19,24 +20,25 @@ import (
 	"cairn/jepsen-lite/workload"
 )
 
-// Category is that of all streams of all drills.
+// Category is the category of every stream that a drill writes.
 const Category = "cairndrill"
 
-// steadyPause is the time between two appends of the client whose delays are reported.
+// steadyPause is the interval between the appends of the client whose latency is reported.
 const steadyPause = 100 * time.Millisecond
 
-// Options say what a drill runs against.
+// Options configures a drill.
 type Options struct {
-	// Client is how real programs reach the cluster. Its token must allow to append to, read and delete the streams of Category.
+	// Client is the configuration with which applications reach the cluster. Its token needs permission to append to,
+	// read and delete the streams of Category.
 	Client client.Config
-	// Addresses are those of nodes or proxies, as http:// or https://. Each step goes to one of them, and is tried once.
+	// Addresses are the URLs of nodes or proxies. Each workload step is sent to one of them, without retries.
 	Addresses []string
-	Rate      float64 // steps a second
-	// Say gets what clients feel, a sentence at a time, with the time since the start. No two calls overlap.
+	Rate      float64 // workload steps per second
+	// Say receives progress messages and the time since the start. It is never called concurrently.
 	Say func(at time.Duration, sentence string)
 }
 
-// Drill is one run. Call Run and then CleanUp, from one goroutine.
+// Drill is one fault-injection test. Call Run and then CleanUp, from one goroutine.
 type Drill struct {
 	options  Options
 	scope    *workload.Scope
@@ -44,7 +46,7 @@ type Drill struct {
 	logs     *logWatch
 	recorder *history.Recorder
 	feel     *feel
-	streams  []string // that it may have appended to
+	streams  []string // streams that the drill may have appended to
 }
 
 // New prepares a drill. It writes nothing yet.
@@ -69,13 +71,14 @@ func New(ctx context.Context, o Options) (*Drill, error) {
 	return d, nil
 }
 
-// Prefix returns how the names of the drill's streams begin.
+// Prefix returns the name prefix of the drill's streams.
 func (d *Drill) Prefix() string { return d.scope.Prefix() }
 
 // Close releases the connections.
 func (d *Drill) Close() { d.client.Close() }
 
-// Run works until ctx is done. Then it reads its events back, for which it waits up to patience, and checks everything.
+// Run runs the workloads until ctx is done. It then reads its events back, waiting up to patience for the cluster, and
+// checks the history.
 func (d *Drill) Run(ctx context.Context, patience time.Duration) (*Result, error) {
 	var err error
 	if d.recorder, err = history.NewRecorder(""); err != nil {
@@ -87,7 +90,7 @@ func (d *Drill) Run(ctx context.Context, patience time.Duration) (*Result, error
 	for _, address := range d.options.Addresses {
 		o.Nodes = append(o.Nodes, workload.Node{Name: address, URL: address, Token: d.options.Client.Token})
 	}
-	end, cancel := context.WithCancel(context.WithoutCancel(ctx)) // followers outlast ctx
+	end, cancel := context.WithCancel(context.WithoutCancel(ctx)) // subscribers outlive ctx
 	defer cancel()
 	run, err := workload.Start(end, o)
 	if err != nil {

@@ -12,27 +12,27 @@ import (
 )
 
 const (
-	// standstill is the shortest wait for an acknowledgement that is reported by itself.
+	// standstill is the append latency from which a stall is reported.
 	standstill = 500 * time.Millisecond
-	// summaryPause is the time between two sentences about the usual delay.
+	// summaryPause is the interval between latency summaries.
 	summaryPause = 10 * time.Second
 )
 
-// feel follows the appends of an ordinary client and the leaders, and says what happens.
+// feel tracks and reports the append latency of a regular client, and leader changes.
 type feel struct {
 	now func() time.Duration
 	say func(time.Duration, string)
 
-	mu          sync.Mutex    // guards the rest, and is held in say
-	delays      []Span        // of the acknowledged appends, each from the first attempt since the last acknowledgement
-	waits       time.Duration // since when the client has tried in vain; 0 = its last append was acknowledged
-	last        time.Duration // of the last acknowledgement
-	stands      bool          // it was said that appends stand still
+	mu          sync.Mutex    // guards the fields below; held while calling say
+	delays      []Span        // latency of each acknowledged append, from the first attempt after the previous one
+	waits       time.Duration // start of the first unacknowledged attempt; 0 if the last append succeeded
+	last        time.Duration // time of the last acknowledgement
+	stands      bool          // the current stall has been reported
 	standstills []Span
 	leaders     []Leader
 }
 
-// appended takes an append that has ended.
+// appended records a completed append attempt.
 func (f *feel) appended(op history.Op) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -48,7 +48,7 @@ func (f *feel) appended(op history.Op) {
 		f.standstills = append(f.standstills, f.delays[len(f.delays)-1])
 	}
 	if delay >= standstill || f.stands {
-		f.say(op.End, "appends go on, after "+Duration(delay.Seconds()))
+		f.say(op.End, "appends resumed after "+Duration(delay.Seconds()))
 	}
 	f.waits, f.last, f.stands = 0, op.End, false
 }
@@ -61,10 +61,10 @@ func (f *feel) sawLeader(node string, term uint64) {
 	}
 	at := f.now()
 	f.leaders = append(f.leaders, Leader{at.Seconds(), node, term})
-	f.say(at, node+" leads")
+	f.say(at, node+" is the leader")
 }
 
-// watch says when appends begin to stand still, and from time to time how long they take. It ends with ctx.
+// watch reports the start of each stall and periodic latency summaries until ctx is done.
 func (f *feel) watch(ctx context.Context) {
 	next, told := summaryPause, 0
 	for sleep.For(ctx, steadyPause) == nil {
@@ -72,14 +72,14 @@ func (f *feel) watch(ctx context.Context) {
 		at := f.now()
 		if !f.stands && at-f.last > 2*standstill {
 			f.stands = true
-			f.say(at, "appends stand still")
+			f.say(at, "appends are stalled")
 		}
 		if at >= next {
 			if recent := f.delays[told:]; len(recent) > 0 {
 				usual, longest := spread(recent)
-				f.say(at, fmt.Sprintf("appends take %s, the slowest %s", Duration(usual), Duration(longest)))
+				f.say(at, fmt.Sprintf("append latency: median %s, maximum %s", Duration(usual), Duration(longest)))
 			} else {
-				f.say(at, "appends have stood still for "+Duration((at-f.last).Seconds()))
+				f.say(at, "appends have been stalled for "+Duration((at-f.last).Seconds()))
 			}
 			next, told = at+summaryPause, len(f.delays)
 		}
@@ -87,7 +87,7 @@ func (f *feel) watch(ctx context.Context) {
 	}
 }
 
-// describe puts what was felt into the result of a drill that has run for a time.
+// describe adds the latencies, stalls and leaders to the result of a drill that ran for length.
 func (f *feel) describe(r *Result, length time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -96,15 +96,15 @@ func (f *feel) describe(r *Result, length time.Duration) {
 	if f.waits > 0 && length-f.waits >= standstill {
 		open := Span{f.waits.Seconds(), (length - f.waits).Seconds()}
 		r.delays, r.Standstills = append(r.delays, open), append(r.Standstills, open)
-		r.Notes = append(r.Notes, "Appends still stood still at the end.")
+		r.Notes = append(r.Notes, "Appends were still stalled at the end.")
 	}
 	r.UsualDelay, r.LongestDelay = spread(r.delays)
 	if r.Verdict == Held && len(r.Leaders) < 2 && len(r.Standstills) == 0 && r.Failed == 0 {
-		r.Notes = append(r.Notes, "Clients noticed no fault. If you have caused none, this says little.")
+		r.Notes = append(r.Notes, "Clients observed no fault. If you injected none, this run does not demonstrate fault tolerance.")
 	}
 }
 
-// spread returns the median and the longest of some delays.
+// spread returns the median and maximum of the latencies.
 func spread(delays []Span) (usual, longest float64) {
 	var all []float64
 	for _, d := range delays {
@@ -117,7 +117,7 @@ func spread(delays []Span) (usual, longest float64) {
 	return all[len(all)/2], all[len(all)-1]
 }
 
-// Duration writes seconds with about two digits.
+// Duration formats seconds with about two significant digits.
 func Duration(seconds float64) string {
 	switch {
 	case seconds < 0.00995:
@@ -128,23 +128,23 @@ func Duration(seconds float64) string {
 	return fmt.Sprintf("%.1f s", seconds)
 }
 
-// Clock writes seconds since the start as minutes and seconds.
+// Clock formats seconds since the start as m:ss.
 func Clock(seconds float64) string { return fmt.Sprintf("%d:%02d", int(seconds)/60, int(seconds)%60) }
 
-// Felt says in a sentence what an ordinary client has felt.
+// Felt summarizes the latency, stalls and leader changes that a regular client observed.
 func (r *Result) Felt() string {
-	text := fmt.Sprintf("An append usually took %s. ", Duration(r.UsualDelay))
+	text := fmt.Sprintf("Median append latency was %s. ", Duration(r.UsualDelay))
 	total := 0.0
 	for _, s := range r.Standstills {
 		total += s.Seconds
 	}
 	switch n := len(r.Standstills); n {
 	case 0:
-		text += fmt.Sprintf("The slowest took %s.", Duration(r.LongestDelay))
+		text += fmt.Sprintf("The maximum was %s.", Duration(r.LongestDelay))
 	case 1:
-		text += fmt.Sprintf("Appends stood still once, for %s.", Duration(total))
+		text += fmt.Sprintf("Appends stalled once, for %s.", Duration(total))
 	default:
-		text += fmt.Sprintf("Appends stood still %d times: for %s at most, and %s in all.", n, Duration(r.LongestDelay), Duration(total))
+		text += fmt.Sprintf("Appends stalled %d times, for at most %s and for %s in total.", n, Duration(r.LongestDelay), Duration(total))
 	}
 	switch n := len(r.Leaders) - 1; {
 	case n == 1:

@@ -11,63 +11,63 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// Verdict is what a drill says about a promise, or about all of them.
+// Verdict is the outcome of checking one guarantee, or all of them.
 type Verdict string
 
 // The verdicts.
 const (
 	Held    Verdict = "held"
 	Broken  Verdict = "broken"
-	Unclear Verdict = "unclear" // nothing was broken, but too little happened to say
+	Unclear Verdict = "unclear" // no violation was found, but the evidence is insufficient
 )
 
-// Result is what a drill has seen. Its times are seconds since Began.
+// Result is the report of a drill. Its times are in seconds since Began.
 type Result struct {
 	Verdict   Verdict   `json:"verdict"`
 	Summary   string    `json:"summary"` // the verdict as a sentence
 	Began     time.Time `json:"began"`
 	Seconds   float64   `json:"seconds"`
 	Addresses []string  `json:"addresses"`
-	Streams   string    `json:"streams"` // pattern of their names
+	Streams   string    `json:"streams"` // name pattern of the drill's streams
 	Promises  []Promise `json:"promises"`
 	Notes     []string  `json:"notes,omitempty"`
 
-	Appends    int    `json:"appends"` // that were acknowledged
+	Appends    int    `json:"appends"` // acknowledged appends
 	Reads      int    `json:"reads"`
-	Deliveries int    `json:"deliveries"`        // to subscribers
-	Failed     int    `json:"failed"`            // single attempts without a response, or with an error
-	Failure    string `json:"failure,omitempty"` // an example of the most frequent kind of them
+	Deliveries int    `json:"deliveries"`        // events delivered to subscribers
+	Failed     int    `json:"failed"`            // attempts that got an error or no response
+	Failure    string `json:"failure,omitempty"` // an example of the most frequent failure
 
-	// The rest is about an ordinary client that appends ten times a second.
-	UsualDelay   float64  `json:"usual_delay"` // the median
+	// The remaining fields describe a regular client that appends ten times per second.
+	UsualDelay   float64  `json:"usual_delay"` // median latency
 	LongestDelay float64  `json:"longest_delay"`
 	Standstills  []Span   `json:"standstills"`
 	Leaders      []Leader `json:"leaders"`
 
-	delays []Span // of each of its appends
+	delays []Span // latency of each append
 }
 
-// Promise is one thing that a drill checks.
+// Promise is a guarantee that a drill checks, and its verdict.
 type Promise struct {
 	Text     string   `json:"text"`
 	Verdict  Verdict  `json:"verdict"`
-	Problems []string `json:"problems,omitempty"` // the first few. Their positions count only the drill's events
+	Problems []string `json:"problems,omitempty"` // the first few violations; positions count only the drill's events
 }
 
-// Span is a time in which an append waited.
+// Span is the interval during which an append waited for its acknowledgement.
 type Span struct {
 	At      float64 `json:"at"`
 	Seconds float64 `json:"seconds"`
 }
 
-// Leader is a node that was first seen to lead in a term.
+// Leader records when a node was first observed as the leader of a Raft term.
 type Leader struct {
 	At   float64 `json:"at"`
 	Node string  `json:"node"`
 	Term uint64  `json:"term"`
 }
 
-// promises says in a user's words what the checkers prove.
+// promises maps each guarantee in the report to the checkers that verify it.
 var promises = []struct {
 	text     string
 	checkers []string
@@ -76,18 +76,19 @@ var promises = []struct {
 	{"Nothing was stored twice", []string{"final log"}},
 	{"Nothing was out of order", []string{"real-time order", "linearizable"}},
 	{"No read was stale", []string{"reads"}},
-	{"Conditions held", []string{"conditions"}},
-	{"Subscribers got each event once, in order", []string{"followers"}},
+	{"Append conditions were enforced", []string{"conditions"}},
+	{"Subscribers received each event once, in order", []string{"followers"}},
 }
 
 const (
-	// These are the fewest successes that a verdict needs.
+	// A verdict requires at least this many successful operations.
 	leastAppends, leastReads = 50, 10
-	// mostProblems is how many are shown of a promise.
+	// mostProblems is the maximum number of violations shown per guarantee.
 	mostProblems = 3
 )
 
-// judge checks a history whose logs end at a position. unread is why they could not be read, and logs has the ids of all that responded.
+// judge checks a history whose final logs end at position last. unread is the error from reading those logs, if any,
+// and logs contains every log ID seen in a response.
 func (r *Result) judge(h *history.History, last uint64, unread error, logs []string) {
 	r.count(h)
 	r.Promises = []Promise{oneLog(h, logs)}
@@ -110,7 +111,7 @@ func (r *Result) judge(h *history.History, last uint64, unread error, logs []str
 	}
 	switch {
 	case some(Broken):
-		r.Verdict, r.Summary = Broken, "A promise was broken."
+		r.Verdict, r.Summary = Broken, "A guarantee was violated."
 	case unread != nil:
 		r.Doubt("The events could not be read back: " + strings.ReplaceAll(unread.Error(), "\n", ": ") + ".")
 	case late:
@@ -119,17 +120,17 @@ func (r *Result) judge(h *history.History, last uint64, unread error, logs []str
 	case some(Unclear):
 		r.Doubt("The history could not be checked in time. Try a lower rate.")
 	case r.Appends < leastAppends || r.Reads < leastReads:
-		advice := "Let it run for longer."
+		advice := "Run the drill for longer."
 		if r.Failed > r.Appends {
 			advice = "Most attempts failed."
 		}
 		r.Doubt(fmt.Sprintf("Only %d appends and %d reads succeeded, and a verdict needs %d and %d. %s", r.Appends, r.Reads, leastAppends, leastReads, advice))
 	default:
-		r.Verdict, r.Summary = Held, "All promises held."
+		r.Verdict, r.Summary = Held, "All guarantees held."
 	}
 }
 
-// oneLog finds out whether several logs have responded. Clients that know one of them are refused by the other.
+// oneLog checks that all responses came from one log. A cluster rejects clients that have seen a different log ID.
 func oneLog(h *history.History, logs []string) Promise {
 	p := Promise{Text: "All responses came from one log", Verdict: Held}
 	which := "several logs"
@@ -138,34 +139,35 @@ func oneLog(h *history.History, logs []string) Promise {
 	} else if !slices.ContainsFunc(h.Ops, func(op history.Op) bool { return op.Code == client.CodeLogChanged }) {
 		return p
 	}
-	p.Verdict, p.Problems = Broken, []string{which + " have responded. Either several clusters stand behind these addresses, or the cluster was restored or recovered"}
+	p.Verdict, p.Problems = Broken, []string{which + " responded. Either these addresses lead to several clusters, or the cluster was restored or recovered"}
 	return p
 }
 
-// excuseLate reports whether a subscriber has not caught up at the end. That breaks no promise, because its address may be down.
-// So the checker is to judge only what it got.
+// excuseLate reports whether a subscriber had not caught up by the end. That is not a violation, because its node may
+// be down, so excuseLate adjusts the history to check only the events that it received.
 func excuseLate(h *history.History) (late bool) {
 	for i := range h.Followers {
 		if f := &h.Followers[i]; !f.Done {
 			f.Done, late = true, true
-			h.Healed = 1 // it must have what was acknowledged up to this time
+			h.Healed = 1 // subscribers need only the events acknowledged before this time
 		}
 	}
 	return late
 }
 
-// cached returns a verdict against reads if a cache has answered some. Cairn's own clients notice that and refuse the response, so the
-// checkers never see it. Other programs would take it.
+// cached returns a failed verdict for reads if an HTTP cache served any of them. Cairn's clients detect and reject such
+// responses, so the checkers never see them, but other HTTP clients would accept them.
 func cached(h *history.History) []check.Verdict {
 	for i := range h.Ops {
 		if op := &h.Ops[i]; strings.Contains(op.Detail, "sent the response to another request") {
-			return []check.Verdict{{Checker: "reads", Problems: []string{op.Node + " has sent the response to an earlier request. Turn off the cache of the proxy"}}}
+			return []check.Verdict{{Checker: "reads", Problems: []string{op.Node + " returned the response to an earlier request. Disable caching in the proxy"}}}
 		}
 	}
 	return nil
 }
 
-// Doubt gives a reason why too little happened to say that the promises held. A broken promise stays broken.
+// Doubt marks the result as inconclusive for the given reason. If it is already Broken or Unclear, the reason is added
+// as a note.
 func (r *Result) Doubt(reason string) {
 	if r.Verdict == Broken || r.Verdict == Unclear {
 		r.Notes = append(r.Notes, reason)
@@ -174,7 +176,7 @@ func (r *Result) Doubt(reason string) {
 	r.Verdict, r.Summary = Unclear, "No verdict. "+reason
 }
 
-// count counts the operations.
+// count fills in the operation counts and the example failure.
 func (r *Result) count(h *history.History) {
 	byCode, most := map[string]int{}, 0
 	for i := range h.Ops {
@@ -183,7 +185,7 @@ func (r *Result) count(h *history.History) {
 			r.Appends++
 		case op.Outcome == history.OK:
 			r.Reads++
-		case op.Code != client.CodeConditionFailed: // clients compete on purpose
+		case op.Code != client.CodeConditionFailed: // conflicts are expected, because the clients compete
 			r.Failed++
 			if byCode[op.Code]++; byCode[op.Code] > most {
 				most, r.Failure = byCode[op.Code], op.Detail
@@ -193,7 +195,7 @@ func (r *Result) count(h *history.History) {
 	r.Deliveries = len(h.Deliveries)
 }
 
-// promise sums up the verdicts of its checkers.
+// promise combines the verdicts of the checkers for one guarantee.
 func promise(text string, verdicts []check.Verdict) Promise {
 	p := Promise{Text: text, Verdict: Held}
 	if !check.Valid(verdicts) {

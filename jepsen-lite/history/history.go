@@ -1,6 +1,6 @@
-// Package history is the record of a run: every operation of its clients and its result, every
-// event that a follower got, every fault, and all data that the nodes have at the end. The checkers
-// of package check use nothing else, so that a saved history can be checked again.
+// Package history records a test run: every client operation and its result, every event delivered to a subscriber,
+// every fault, and the nodes' final data. The checkers in package check use no other input, so a saved history can be
+// rechecked.
 //
 // A Recorder may be used by any number of goroutines. A History is plain data.
 package history

@@ -22,7 +22,7 @@ var all = []Mistake{
 		new:  `if WRONG { vfs = neverSynced{vfs} }; OLD`,
 		adds: neverSynced,
 	}}},
-	{"stale-reads", "followers answer linearizable reads from what they have", []patch{{
+	{"stale-reads", "followers serve linearizable reads from local state", []patch{{
 		old: `return n.readIndex(ctx) })`,
 		new: `if WRONG { return nil }; OLD`,
 	}}},
@@ -30,15 +30,15 @@ var all = []Mistake{
 		old: `case c.Kind == event.StreamAtVersion && version ==`,
 		new: `case WRONG: return nil, nil; OLD`,
 	}}},
-	{"double-retry", "an append that is sent again is appended again", []patch{{
+	{"double-retry", "a retried append is stored twice", []patch{{
 		old: `case again != nil && again.certain:`,
 		new: `case WRONG: again = nil; OLD`,
 	}}},
-	{"skip-at-segment", "a scan that goes on to the next segment skips its first event", []patch{{
+	{"skip-at-segment", "a scan that continues into the next segment skips its first event", []patch{{
 		old: `s.base = base`,
 		new: `if WRONG && s.base != 0 && s.next < readable { s.next++ }; OLD`,
 	}}},
-	{"skip-at-live", "a follower skips the first event after its history", []patch{{
+	{"skip-at-live", "a subscription skips the first event after catching up", []patch{{
 		old: "f.sub = f.s.hub.subscribe(f.span.filter, f.from, f.span.after)\n\tdefer",
 		new: `if WRONG { f.span.after++ }; OLD`,
 	}}},
@@ -56,23 +56,23 @@ var all = []Mistake{
 		old: `(g, in, e, true)`,
 		new: `(g, in, e, !WRONG)`,
 	}}},
-	{"lost-rows", "of what a batch folded one record is not written", []patch{{
+	{"lost-rows", "one record of a projection batch is not written", []patch{{
 		old: `if from == 0 && keepsBirths(`,
 		new: `if n := len(rows.Changes.Pairs); WRONG && n > 2 { rows.Changes.Pairs = rows.Changes.Pairs[:n-1] }; OLD`,
 	}}},
-	{"stale-rows", "rows are read before they are folded as far as was asked for", []patch{{
+	{"stale-rows", "rows are read before the projection reaches the requested position", []patch{{
 		old: `return reached >= position`,
 		new: `OLD || WRONG`,
 	}}},
-	{"old-forms", "reads give events in the form in which they are stored", []patch{{
+	{"old-forms", "reads do not upcast events", []patch{{
 		old: `case unaware != nil:`,
 		new: `case WRONG: return nil; OLD`,
 	}}},
-	{"past-rows", "a row of the past lacks the event at its position", []patch{{
+	{"past-rows", "a historical row omits the event at its position", []patch{{
 		old: `err = r.replay(ctx, key, &row, from, through,`,
 		new: `if WRONG { through-- }; OLD`,
 	}}},
-	{"short-times", "a state as of a time lacks the events of that very time", []patch{{
+	{"short-times", "a state as of a time omits the events at exactly that time", []patch{{
 		old: `p.KnowsStream(stream, a.moment.Version)`,
 		new: `OLD; if WRONG && a.moment.Time > 0 { a.moment.Time-- }`,
 	}}},
@@ -80,26 +80,26 @@ var all = []Mistake{
 		old: `changed := f.copy.Schema != e.Schema`,
 		new: `if WRONG { f.copy.Type = e.Type }; OLD`,
 	}}},
-	{"late-erasure", "a node shows what is erased until it is started again", []patch{{
+	{"late-erasure", "a node returns erased data until it restarts", []patch{{
 		old: "m.image.log.Hide(m.state.Hidden)\n\tout,",
 		new: `if removed.IsRelease(e) || !WRONG { m.image.log.Hide(m.state.Hidden) }; out,`,
 	}}},
-	{"half-wiped", "of what is erased the first payload is not overwritten in the log", []patch{{
+	{"half-wiped", "the first erased payload is not overwritten in the log", []patch{{
 		old: `positions := erased.Members()`,
 		new: `OLD; if WRONG && len(positions) > 0 { positions = positions[1:] }`,
 	}}},
-	{"kept-rows", "files of the state that have erased payloads are not replaced", []patch{{
+	{"kept-rows", "state files that contain erased payloads are not replaced", []patch{{
 		old: `return img.index.Purge(`,
 		new: `if WRONG { return nil }; OLD`,
 	}}},
-	{"late-rows", "an answer about rows is folded from events up to the last but one, and named after the last", []patch{{
+	{"late-rows", "a row response omits the last event but reports its position", []patch{{
 		old: `View(0), gen: g`,
 		new: `View(func() uint64 { if _, last := rd.m.Applied(); WRONG { return last - 1 }; return 0 }()), gen: g`,
 	}, {
 		old: `r.moment.position = min(r.moment.position, position, r.view.Position())`,
 		new: `if WRONG { r.moment.position = min(r.moment.position, position) } else { OLD }`,
 	}}},
-	{"late-workers", "a worker whose time is up settles an event that another one has", []patch{{
+	{"late-workers", "a worker with an expired lease acknowledges an event leased to another worker", []patch{{
 		old: `row.Fence != s.Fence || s.Result`,
 		new: `row.Fence != s.Fence && !WRONG || s.Result`,
 	}}},
@@ -129,7 +129,7 @@ var all = []Mistake{
 		old: `deleted, err := m.Removals(ctx, event.StreamDeletions, img.log.Wiped()`,
 		new: `if WRONG { return nil }; OLD`,
 	}}},
-	{"first-type", "what a wait of a process has returned is found only by the first of its types", []patch{{
+	{"first-type", "the result of a workflow's wait is looked up only by its first event type", []patch{{
 		old: "f := t.form(o)\n\te := t.returned(o)",
 		new: `if WRONG && len(o.For) > 0 && !q.isSleep() && o.For[0] != q.For[0] { return nil, nil }; OLD`,
 	}}},
@@ -137,18 +137,18 @@ var all = []Mistake{
 		old: `return t.finish(t.event(TypeBegun, id,`,
 		new: `if WRONG { id = event.NewID() }; OLD`,
 	}}},
-	{"no-read-round", "a leader answers linearizable reads without asking whether it still leads", []patch{{
+	{"no-read-round", "a leader answers linearizable reads without confirming its leadership", []patch{{
 		old: `return index, n.confirmTerm(term)`,
 		new: `if WRONG { return index, nil }; OLD`,
 	}}},
-	{"stale-refusals", "a leader refuses an append for a query condition without asking whether it still leads", []patch{{
+	{"stale-refusals", "a leader refuses an append for a query condition without confirming its leadership", []patch{{
 		old: `refused = append(refused, refusedCommand{`,
 		new: `if WRONG { continue }; OLD`,
 	}, {
 		old: `ok = n.confirmed(ctx, got, func() bool { return n.precheck(ctx, a, r.commands[i], got) })`,
 		new: `if WRONG { ok = n.precheck(ctx, a, r.commands[i], got) } else { OLD }`,
 	}}},
-	{"early-commit", "a leader takes entries for committed that its own disk may still lose", []patch{{
+	{"early-commit", "a leader commits entries that its own disk may still lose", []patch{{
 		old: `return s.pendingWrites.written()`,
 		new: `if WRONG { return math.MaxUint64 - 1 }; OLD`,
 	}, {

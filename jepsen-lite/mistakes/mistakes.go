@@ -1,10 +1,10 @@
-// Package mistakes builds wrong code into a node on purpose, to check that the failure tests find it.
+// Package mistakes injects deliberate bugs into a node, to verify that the fault-injection tests detect them.
 //
-// The node's source has none of that code. Each mistake is a few patches, and Overlay writes patched
-// copies of the files for go build -overlay. So one program has all mistakes, and an environment
-// variable switches one of them on. The repository is never changed.
+// The node's source contains none of these bugs. Each one is a set of patches, and Overlay writes patched copies of the
+// files for go build -overlay. The resulting binary contains all bugs, and an environment variable enables one. The
+// repository is never modified.
 //
-// Overlay needs Go and the source. All functions may be called concurrently.
+// Overlay needs the Go toolchain and the source tree. All functions may be called concurrently.
 package mistakes
 
 import (

@@ -1,14 +1,13 @@
-// Package nemesis causes faults and heals them: it kills, stops and cuts off nodes, makes their
-// disks fail, and adds and removes members. A seed fixes the random schedule. The effects depend on
-// timing too, so runs with one seed are similar but not equal.
+// Package nemesis injects and heals faults: it kills, pauses and partitions nodes, fails their disks, and adds and
+// removes members. A seed determines the schedule. The effects also depend on timing, so runs with the same seed are
+// similar but not identical.
 //
-// Clocks that jump, transfers of leadership and rolled back disks need no real process: package sim
-// has these faults. Files that are damaged or missing, and what operators do wrong, are in the tests
-// of cmd/node and of the packages that own the files.
+// Clock jumps, leadership transfers and disk rollbacks need no real process, so package sim injects them. Corrupt or
+// missing files and operator errors are covered by the tests of cmd/node and of the packages that own the files.
 //
-// Each fault is recorded with what shows its effect.
+// Each fault is recorded with evidence that it took effect.
 //
-// It needs namespaces and file systems that only Linux has.
+// The package requires Linux namespaces and file systems.
 package nemesis
 
 import (
@@ -16,14 +15,14 @@ import (
 	"strings"
 )
 
-// kind is a kind of faults.
+// kind is a fault type and its help text.
 type kind struct{ name, does string }
 
-// kinds returns all kinds of faults, in the order of the help.
+// kinds returns all fault types, in help order.
 func kinds() []kind {
 	return []kind{
 		{"kill", "kill -9 of one node, the leader, a minority, a majority or all at once"},
-		{"pause", "nodes are stopped (SIGSTOP) and continue"},
+		{"pause", "nodes are paused (SIGSTOP) and resumed"},
 		{"partition", "one-way, halves, overlapping majorities, a leader cut off from nodes or from clients"},
 		{"slow", "links are slow or lose packets"},
 		{"power", "nodes are killed and lose data that was not fsynced, as in a power failure (needs FUSE)"},
@@ -31,7 +30,7 @@ func kinds() []kind {
 		{"usurp", "the leader's disk hangs while it is cut off from the other nodes, not from clients (needs FUSE)"},
 		{"membership", "nodes are removed, replaced by empty ones, and added"},
 		{"install", "a node is down until the others have deleted the entries that it lacks, so that it needs a snapshot"},
-		{"archive", "the directory of the archive is away, and at the end it is restored and processes go on from an earlier moment; the nodes have one only with this"},
+		{"archive", "enables archiving and makes the archive unavailable; the run ends with a point-in-time restore that resumes processes"},
 		{"restart", "a rolling restart"},
 		{"upgrade", "nodes are upgraded one by one from the binary of an earlier commit (needs -upgrade-from)"},
 	}

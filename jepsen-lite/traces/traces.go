@@ -1,8 +1,8 @@
-// Package traces reads all data in the files below a directory, to search for data that must not be
-// there. It reads the bytes of each file. Of Pebble's tables, whose blocks are compressed, it also
-// reads all records, even old ones that no read returns, and of packed segments all events.
+// Package traces scans the files under a directory so that callers can search for data that should have been removed.
+// It reads the raw bytes of every file. It also decompresses all records in Pebble tables, including obsolete ones that
+// no read returns, and all events in compressed segments.
 //
-// It uses no code of the nodes, which must have stopped.
+// It shares no code with the nodes. The nodes must be stopped during the scan.
 package traces
 
 import (

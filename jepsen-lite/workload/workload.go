@@ -1,11 +1,10 @@
-// Package workload is the clients of a run. They use Cairn as programs of users do. Each workload
-// tests another promise, and records every operation with its result.
+// Package workload implements the clients of a test run, which use Cairn as applications do. Each workload tests a
+// different guarantee and records every operation with its result.
 //
-// A client sends each operation once, to one node, so that its outcome belongs to one request. A
-// retry is a new operation.
+// A client sends each operation once, to one node, so that each outcome belongs to exactly one request. A retry is a
+// new operation.
 //
-// All random choices come from Options.Seed. What clients do also depends on the responses they
-// get, and so on timing.
+// All random choices derive from Options.Seed. Client behaviour also depends on the responses, and therefore on timing.
 package workload
 
 import (
@@ -30,11 +29,11 @@ const attempt = 3 * time.Second
 // Node is what clients need to connect to a node.
 type Node struct{ Name, URL, Token string }
 
-// Options are what the workloads run against.
+// Options configures the workloads.
 type Options struct {
-	Names    []string // of the workloads to run, see All
+	Names    []string // workloads to run; see All
 	Nodes    []Node
-	Rate     float64 // operations a second, of all clients together
+	Rate     float64 // total operations per second across all clients
 	Seed     uint64
 	Recorder *history.Recorder
 	Dial     Dial   // nil = connect over the network
@@ -59,8 +58,8 @@ func (d Dial) Client(n Node, c client.Config) (*client.Client, error) {
 type load struct {
 	name, does string
 	clients    int
-	share      float64                             // of the rate, relative to the other workloads
-	begin      func(*actor, context.Context) error // runs once before the first step; nil = nothing
+	share      float64                             // weight of this workload in the total rate
+	begin      func(*actor, context.Context) error // optional setup that runs once before the first step
 	step       func(*actor, context.Context)
 }
 
@@ -72,19 +71,19 @@ func loads() []load {
 		{"retry", "appends of unknown outcome are sent again with the same ids", 4, 4, nil, (*actor).stepRetry},
 		{"readback", "events acknowledged by one node are read at another one with min_position", 3, 3, nil, (*actor).stepReadback},
 		{"big", "events and appends of the largest allowed size", 1, 0.02, nil, (*actor).stepBig},
-		{"streams", "every append begins a new stream", 2, 3, nil, (*actor).stepStreams},
-		{"bank-guarded", "transfers without conditions; a guard prevents debts", 6, 6, (*actor).beginBank, (*actor).stepBank},
+		{"streams", "every append creates a new stream", 2, 3, nil, (*actor).stepStreams},
+		{"bank-guarded", "transfers without conditions; a guard prevents overdrafts", 6, 6, (*actor).beginBank, (*actor).stepBank},
 		{"projection", "appends for six projections, of which one is replaced and one deleted repeatedly; reads of rows, now and in the past", 4, 5, (*actor).beginRows, (*actor).stepRows},
 		{"schema-change-under-load", "a type gets new schemas with upcasts, and a new name, while its events are appended, folded and read", 4, 4, (*actor).beginSchemas, (*actor).stepSchemas},
 		{Erasure, "personal data in events and rows is erased by tag, stream or position", 3, 3, (*actor).beginPersons, (*actor).stepErasure},
-		{Deletion, "streams are deleted, begun anew, read on from earlier versions, and written to by late retries", 4, 4, (*actor).beginVisits, (*actor).stepDeletion},
-		{"work", "workers share the events of a group; some die, sleep or repeat themselves; timers append events later", 6, 4, nil, (*actor).stepWork},
-		{"process", "workers run functions that survive crashes, in three versions of the program; some crash, and people cancel and end processes", 8, 4, nil, (*actor).stepProcess},
-		{Reuse, "names are freed by deleting their streams, and taken again at any node, also at a leader that was replaced", 1, 20, nil, (*actor).stepReuse},
+		{Deletion, "streams are deleted, recreated, read from earlier versions, and written to by late retries", 4, 4, (*actor).beginVisits, (*actor).stepDeletion},
+		{"work", "workers share a consumer group; some crash, stall or repeat requests; timers append events later", 6, 4, nil, (*actor).stepWork},
+		{"process", "workers run three versions of a durable workflow; some crash, and operators cancel and terminate processes", 8, 4, nil, (*actor).stepProcess},
+		{Reuse, "names are freed by deleting their streams, and claimed again at any node, including a deposed leader", 1, 20, nil, (*actor).stepReuse},
 	}
 }
 
-// follow is the workload of followers. It has no steps.
+// follow is the subscription workload. It has no steps.
 const follow = "follow"
 
 // All returns the names of all workloads.
@@ -105,7 +104,7 @@ func Describe() string {
 	for _, l := range loads() {
 		fmt.Fprintf(&text, "  %-24s %s\n", l.name, l.does)
 	}
-	fmt.Fprintf(&text, "  %-24s %s\n", follow, "followers over SSE and NDJSON that reconnect to other nodes every few seconds")
+	fmt.Fprintf(&text, "  %-24s %s\n", follow, "subscribers over SSE and NDJSON that reconnect to other nodes every few seconds")
 	return text.String()
 }
 
@@ -116,11 +115,11 @@ type Run struct {
 	stop      context.CancelFunc
 	loads     sync.WaitGroup
 	followers []*follower
-	runs      atomic.Int64  // calls of the functions of processes
-	hidden    atomic.Uint64 // position that has all acknowledged erasures and deletions
+	runs      atomic.Int64  // number of workflow function invocations
+	hidden    atomic.Uint64 // log position that covers all acknowledged erasures and deletions
 }
 
-// hide notes that the log had an erasure or a deletion as of a position.
+// hide records that an erasure or deletion took effect at or before position.
 func (r *Run) hide(position uint64) {
 	for known := r.hidden.Load(); known < position && !r.hidden.CompareAndSwap(known, position); {
 		known = r.hidden.Load()
@@ -163,7 +162,7 @@ func Start(ctx context.Context, o Options) (*Run, error) {
 			if i == 0 && l.begin != nil {
 				if err := l.begin(a, ctx); err != nil {
 					r.Stop()
-					return nil, fmt.Errorf("begin of workload %s: %w", l.name, err)
+					return nil, fmt.Errorf("set up workload %s: %w", l.name, err)
 				}
 			}
 			r.loads.Go(func() { a.run(running, pause, l.step) })
@@ -175,15 +174,15 @@ func Start(ctx context.Context, o Options) (*Run, error) {
 	return r, nil
 }
 
-// Stop ends the clients and waits for operations in flight. Followers continue.
+// Stop stops the clients and waits for in-flight operations. Subscribers keep running.
 func (r *Run) Stop() {
 	r.stop()
 	r.loads.Wait()
 }
 
-// Finish waits until every follower has all events up to position or ctx is done, and ends them.
+// Finish waits until every subscriber has reached position or ctx is done, and then stops them.
 func (r *Run) Finish(ctx context.Context, position uint64) []history.Follower {
-	for _, f := range r.followers { // all first, so that they catch up side by side
+	for _, f := range r.followers { // set all targets first, so that they catch up concurrently
 		f.wanted.Store(position)
 		if hangUp := f.hangUp.Load(); hangUp != nil {
 			(*hangUp)()
@@ -203,7 +202,7 @@ func (r *Run) Finish(ctx context.Context, position uint64) []history.Follower {
 type group struct {
 	mu     sync.Mutex
 	count  int // under mu
-	newest int // under mu; the newest form of the events' data that the clients know
+	newest int // under mu; the latest schema version known to the clients
 }
 
 // next returns 1, 2, 3, …
@@ -214,7 +213,7 @@ func (g *group) next() int {
 	return g.count
 }
 
-// last returns what next has returned last.
+// last returns the most recent result of next.
 func (g *group) last() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()

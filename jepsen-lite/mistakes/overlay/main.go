@@ -1,4 +1,4 @@
-// Command overlay writes the files that build all mistakes into a program, and prints the argument for -overlay:
+// Command overlay writes the patched files that inject all deliberate bugs into a build, and prints the argument for -overlay:
 //
 //	go build -overlay "$(go run ./jepsen-lite/mistakes/overlay bin/mistakes)" -o bin/wrong-node ./cmd/node
 package main
