@@ -1,7 +1,7 @@
-# Three nodes on one machine, to try Cairn or for tests: deploy/README.md.
+# Three nodes on one machine, for evaluation and tests. See deploy/README.md.
 x-node: &node
   image: cairn
-  pull_policy: never # it is in no registry: cairn-1 builds it
+  pull_policy: never # the image is not published; cairn-1 builds it
   depends_on: {secret: {condition: service_completed_successfully}}
   restart: unless-stopped
   read_only: true
@@ -32,7 +32,7 @@ services:
     ports: ["127.0.0.1:7030:7070"]
     volumes: ["cairn-3:/data", "secret:/run/secrets:ro"]
 
-  # Makes the cluster's secret at the first start, and ends.
+  # Generates the cluster secret on the first start, and exits.
   secret:
     image: busybox
     command: [sh, -c, "cd /secrets && { test -s cairn || { head -c 32 /dev/urandom | base64 > new && chown 65532 new && chmod 400 new && mv new cairn; }; }"]

@@ -1,5 +1,5 @@
-// Package clients has the packages with which programs in other languages use Cairn. Every node serves
-// them, so that nobody needs a registry.
+// Package clients embeds the client packages for other languages. Every node serves them, so they can be installed
+// without a package registry.
 package clients
 
 import (

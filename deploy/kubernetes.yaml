@@ -1,7 +1,7 @@
-# Three nodes on Kubernetes: deploy/README.md. Create the secret first:
+# Three nodes on Kubernetes; see deploy/README.md. Create the secret first:
 #   kubectl create secret generic cairn --from-literal=secret="$(head -c 32 /dev/urandom | base64)"
 
-# For clients: any node that is ready.
+# The Service for clients, which routes to any ready node.
 apiVersion: v1
 kind: Service
 metadata: {name: cairn, labels: {app: cairn}}
@@ -10,7 +10,7 @@ spec:
   ports:
     - {name: http, port: 7070, targetPort: http}
 ---
-# The names of the nodes. They must find each other before they are ready, or they never will be.
+# DNS names for the nodes, including unready ones, because nodes become ready only after they find each other.
 apiVersion: v1
 kind: Service
 metadata: {name: cairn-nodes, labels: {app: cairn}}
@@ -24,7 +24,7 @@ spec:
     - {name: gossip, port: 7072, targetPort: gossip}
     - {name: gossip-udp, port: 7072, targetPort: gossip-udp, protocol: UDP}
 ---
-# Three voters survive the failure of one, so only one pod may be moved at a time.
+# Three voters survive the failure of one, so only one pod may be evicted at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: cairn, labels: {app: cairn}}
@@ -38,14 +38,14 @@ metadata: {name: cairn, labels: {app: cairn}}
 spec:
   replicas: 3
   serviceName: cairn-nodes
-  podManagementPolicy: Parallel # a single node is never ready, and the next one would wait for it
+  podManagementPolicy: Parallel # an ordered start would deadlock, because one node alone never becomes ready
   selector: {matchLabels: {app: cairn}}
   template:
     metadata: {labels: {app: cairn}}
     spec:
-      enableServiceLinks: false # their variables also begin with CAIRN_
+      enableServiceLinks: false # service link variables would clash with the CAIRN_ settings
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 90 # after SIGTERM the node serves on for 5 s (CAIRN_DRAIN), hands over leadership and saves its state
+      terminationGracePeriodSeconds: 90 # after SIGTERM the node drains for 5 s (CAIRN_DRAIN), transfers leadership and saves its state
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -60,7 +60,7 @@ spec:
           labelSelector: {matchLabels: {app: cairn}}
       containers:
         - name: cairn
-          image: cairn # replace by the name of your image, in a registry that the cluster can reach
+          image: cairn # replace with the name of your image, in a registry that the cluster can reach
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
@@ -77,7 +77,7 @@ spec:
             - {name: raft, containerPort: 7071}
             - {name: gossip, containerPort: 7072}
             - {name: gossip-udp, containerPort: 7072, protocol: UDP}
-          startupProbe: # a node responds when it has read its log, which may take long after a crash
+          startupProbe: # a node responds only after it has read its log, which can be slow after a crash
             httpGet: {path: /healthz, port: http}
             periodSeconds: 2
             failureThreshold: 1800

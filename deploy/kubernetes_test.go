@@ -1,6 +1,5 @@
-// Package deploy holds manifests for Kubernetes. Its test reads them with the types of
-// Kubernetes, which refuse unknown fields, and checks what those don't see: whether the parts
-// find each other, and whether cairn-node takes what it is given.
+// Package deploy holds the Kubernetes manifests. Its test decodes them with the Kubernetes API types, rejecting unknown
+// fields. It also checks that the resources refer to each other correctly and that cairn-node accepts the settings.
 package deploy
 
 import (

@@ -1,17 +1,17 @@
-# Posts the events of the group shop to another system, beside the nodes of kubernetes.yaml:
-# docs/import.md. Create the secret that signs, and the group:
+# Delivers the events of the consumer group shop to a webhook. Deploy it with kubernetes.yaml; see
+# docs/import.md. Create the signing secret and the group first:
 #   kubectl create secret generic cairn-push-shop --from-literal=secret="whsec_$(head -c 32 /dev/urandom | base64)"
 #   kubectl exec cairn-0 -- /cairn group put shop --category order
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: cairn-push-shop, labels: {app: cairn-push-shop}}
 spec:
-  replicas: 2 # the group shares the events among them
+  replicas: 2 # the group distributes events across the replicas
   selector: {matchLabels: {app: cairn-push-shop}}
   template:
     metadata: {labels: {app: cairn-push-shop}}
     spec:
-      enableServiceLinks: false # their variables also begin with CAIRN_
+      enableServiceLinks: false # service link variables would clash with the CAIRN_ settings
       automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true

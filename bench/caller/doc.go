@@ -1,9 +1,10 @@
-// Command bench-caller is the application in the benchmark of package bench/peers: it loads streams, decides, appends and follows,
-// with Cairn's Go client or with pgx.
+// Command bench-caller is the application that bench/peers measures. It loads streams, handles commands, appends and
+// subscribes, using Cairn's Go client or pgx.
 //
-// It is a program of its own, so that it can be built with the client of an earlier version, too. For that it may use only what
-// released versions have. The folders python and typescript have the same program for loads and decisions in these languages.
+// It is a separate binary so that it can also be built with the client of an earlier release, so it may use only
+// released APIs. The python and typescript directories implement the load and command jobs in those languages.
 //
-// Each of them reads an order as JSON from its standard input. It prints the line "begin" when it has warmed up, "end" when the time is
-// over, and then its result as one line of JSON. It checks every event that it gets, and fails at the first wrong one.
+// Each implementation reads a job description as JSON from standard input. It prints "begin" after warming up, "end"
+// when the time is up, and then its result as one line of JSON. It verifies every event that it receives, and fails on
+// the first mismatch.
 package main

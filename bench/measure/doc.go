@@ -1,4 +1,4 @@
-// Package measure is what Cairn's benchmarks share: `cairn bench`, bench/peers and bench/scale.
-// Run has clients send requests and counts how long they take, Conn is a client that needs little
-// CPU time, Node is a server process on this machine, and Table shows the results.
+// Package measure contains the code shared by `cairn bench`, bench/peers and bench/scale. Run generates load and
+// records latencies, Conn is a client with low CPU overhead, Node is a local server process, and Table formats the
+// results.
 package measure

@@ -1,4 +1,4 @@
-// Command bench-peers measures Cairn beside Postgres, etcd and NATS JetStream: the same work for each, on the same machine and disk.
+// Command bench-peers compares Cairn with Postgres, etcd and NATS JetStream, using the same workload, machine and disk.
 //
 //	make bench-peers
 //	make bench-peers PEERSFLAGS='-jobs aged -streams 100000 -secret -https -repeat 3'
@@ -6,35 +6,38 @@
 //	make bench-languages bench-peers PEERSFLAGS='-jobs aged -languages python,asyncio,typescript'
 //	make bench-programs && bin/bench-peers -jobs load64 -only cairn -profile
 //
-// # Aged stores, beside Postgres
+// # Aged stores, compared with Postgres
 //
-// These jobs are what an application does: it loads a stream, decides, and appends at that version. A store has 10,000 streams of 20
-// events, with about 256 bytes of JSON each. The events of a stream lie far apart. Calls pick their stream at random, and check every event.
+// These jobs model a command handler: load a stream, make a decision, and append with the expected version. Each store
+// holds 10,000 streams of 20 events, with about 256 bytes of JSON per event. A stream's events are far apart in the
+// log. Each call picks a random stream and verifies every event.
 //
-//   - Cairn has three nodes. Its segments are so small that about eight are full, and the benchmark waits until every node has packed
-//     all aged events. The nodes don't look for damage in old files. Everything else has its default, also in the client.
+//   - Cairn has three nodes. Its segments are so small that about eight are full, and the benchmark waits until every node has compressed
+//     all aged events. Background corruption checks are disabled. All other node and client settings are the defaults.
 //   - Postgres must be installed: apt-get install postgresql. It has a primary and two standbys, and a commit waits for one of them. The
 //     table has a unique index on stream and version, and fits into the server's buffers. A client has up to 32 connections, and prepared
-//     statements. After a conflict it reads the new events at once. It always uses the primary. Under root it runs as the user postgres,
-//     who must be able to reach -data.
+//     statements. After a conflict it reads the new events immediately. It always uses the primary. Under root it runs as the user postgres,
+//     which needs access to -data.
 //
-// All stores run at the same time, and take turns at each job. A turn begins when all servers are idle. Decisions make streams longer,
-// so they come after the loads, and each job has its own streams. Keep their turns short: a fast store adds one event a second to each of
-// these. The callers on one stream begin with an empty one in each turn, so their rate falls with -seconds.
+// All stores run at the same time and take turns at each job. A turn starts when all servers are idle. Decision jobs
+// lengthen streams, so they run after the load jobs, and each has its own streams. Keep their turns short, because a
+// fast store adds one event per second to each of those streams. The single-stream job starts each turn with an empty
+// stream, so its rate falls as -seconds grows.
 //
-// Followers are spread evenly over Cairn's nodes. One event is appended at a time, and its delay counts from the call of Append.
+// Subscribers are spread evenly over Cairn's nodes. Events are appended one at a time, and delivery latency is measured
+// from the call to Append.
 //
-// The callers are a program of their own, bench/caller. With BEFORE, make builds it with the client of that checkout, too. So "Cairn
-// before" has both the nodes and the client of that version.
+// The callers are a separate binary, bench/caller. With BEFORE, make also builds it with the client of that checkout,
+// so "Cairn before" uses both the nodes and the client of that version.
 //
 // The callers in Python and TypeScript load and decide in the same way, and parse the data of each event. make bench-languages
 // installs their drivers for Postgres, and needs micromamba and npm.
 //
-// # Fresh stores, beside etcd and NATS
+// # Fresh stores, compared with etcd and NATS
 //
-// This is the job "fresh". With BEFORE it has the earlier nodes, but today's client.
+// This is the job "fresh". With BEFORE it uses the earlier nodes with the current client.
 //
-// The work: events of 256 bytes of JSON in 1,000 streams, written by 1, 64 and 256 writers that each send one event when the last
+// The workload: events of 256 bytes of JSON in 1,000 streams, written by 1, 64 and 256 writers that each send one event when the last
 // one is acknowledged, and by 8 writers with 100 events a request; then a scan, which reads the first events with their data.
 // Each store runs as three real servers with new data directories and default settings, except where named here. It is used by
 // its own client, connected to the leader:
@@ -45,14 +48,14 @@
 //     default, which acknowledges events before they are on disk.
 //   - Cairn: any HTTP/1.1 client, here Go's net/http, and package client.
 //
-// Each store first gets the events of the scan, and each figure warms up before it counts. With -repeat, every second round
-// measures the stores in the opposite order, and a figure is taken over all rounds.
+// Each store is first loaded with the events for the scan, and each measurement has a warm-up phase. With -repeat,
+// every second round measures the stores in reverse order, and results are aggregated over all rounds.
 //
 // # The report
 //
-// The report has the figures, what an event costs each side in processor time, and what the servers use without clients. The output
-// of the servers is in the directory of -out. Clients and servers share the processors, so figures of different runs can't be
-// compared, and the machine must do nothing else.
+// The report contains the results, the client and server CPU time per event, and the servers' idle resource use. Server
+// logs are written to the -out directory. Clients and servers share the CPUs, so results from different runs are not
+// comparable and the machine must be otherwise idle.
 //
-// All servers listen on loopback. At the end, also after Ctrl-C, they are stopped and their data is removed.
+// All servers listen on loopback. At the end, even after Ctrl-C, they are stopped and their data is removed.
 package main

@@ -1,14 +1,15 @@
-// Teams measures what a program that goes wild does to other teams on its cluster, without and with a limit on its token.
+// Teams measures how a runaway client (a noisy neighbour) affects other teams on a cluster, with and without a rate
+// limit on its token.
 //
 //	make build && go run ./bench/teams
 //
-// It starts three nodes that ask for tokens. Three teams use the leader, each with its own rights:
+// It starts three nodes that require tokens. Three teams use the leader, each with its own permissions:
 //
-//	orders    8 clients append one event each, and rest for 20 ms. Their appends are measured.
-//	reports   2 clients read a page of 100 events each, and rest for 20 ms.
+//	orders    8 clients append one event each, and sleep for 20 ms. Their appends are measured.
+//	reports   2 clients read a page of 100 events each, and sleep for 20 ms.
 //	wild      64 clients append 100 events each, as fast as they can. They ignore Retry-After.
 //
-// The wild team is away, has no limit, or has one. These turns repeat, because the speed of a machine changes.
+// The wild team is idle, unlimited and rate-limited in turn. The phases repeat because machine speed varies.
 package main
 
 import (

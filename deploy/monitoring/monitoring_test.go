@@ -1,5 +1,5 @@
-// Package monitoring holds alerts for Prometheus and a dashboard for Grafana. Its test reads
-// them with the code of both, and looks in /metrics of a running node for all that they ask for.
+// Package monitoring holds Prometheus alerts and a Grafana dashboard. Its test parses them with those projects'
+// libraries, and checks that a running node exports every metric that they query.
 package monitoring
 
 import (

@@ -1,8 +1,8 @@
-// Command packaging makes what a release consists of: archives of static binaries, Debian
-// packages, and their checksums. `make dist` calls it.
+// Command packaging builds the release artifacts: archives of static binaries, Debian packages and their checksums.
+// `make dist` runs it.
 //
-// The same commit gives the same bytes, wherever and whenever it is built with the Go that
-// go.mod names: all times are the commit's, and no path or user gets into a file.
+// Builds are reproducible with the Go version in go.mod: all timestamps are the commit's, and no file contains a build
+// path or user name.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// Package account has the test in Go of README.md.
+// Package account contains the Go test from README.md.
 package account
 
 import (

@@ -1,5 +1,5 @@
-// Command bank manages accounts that can't be overdrawn, however many programs withdraw at once. A
-// guard in the event store enforces that, not this program.
+// Command bank manages accounts that cannot be overdrawn, even by concurrent withdrawals. A guard in the event store,
+// rather than this application, enforces that invariant.
 package main
 
 import (

@@ -1,5 +1,5 @@
-// Command cart is a shop whose events changed their form twice. It writes them in all three forms, as
-// its three releases would, and reads only the newest.
+// Command cart demonstrates upcasting with a shop whose event schema changed twice. It writes all three schema
+// versions, as its three releases would, and reads only the latest.
 package main
 
 import (

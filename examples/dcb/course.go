@@ -1,10 +1,9 @@
-// Package dcb shows decisions that depend on events of several entities: the examples of
-// https://dcb.events (dynamic consistency boundary), solved with Cairn. Each file is one of them, and
-// explains its solution.
+// Package dcb implements the dynamic consistency boundary (DCB) examples from https://dcb.events, in which a decision
+// depends on the events of several entities. Each file implements and explains one example.
 //
-// The decisions look at types, tags and times, which are never erased. Only a course's capacity is in the data.
+// The decisions use types, tags and times, which are never erased. Only a course's capacity is in the data.
 //
-// Any number of programs may call these functions at once, with any nodes.
+// Any number of clients may call these functions concurrently, against any node.
 package dcb
 
 import (

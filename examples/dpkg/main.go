@@ -1,8 +1,8 @@
 // Command dpkg converts the log of a Debian machine's package manager to events for `cairn import`, with one stream for each
 // package.
 //
-// An event depends only on its line, and on how often the log had the same line before. So the log can be imported again when it
-// has grown: the old lines get the same ids as before.
+// An event depends only on its line and on the number of identical lines before it. Importing the log again after it
+// has grown is therefore idempotent: old lines get the same event IDs.
 package main
 
 import (

@@ -1,5 +1,5 @@
-// Command readmodel maintains a table of account balances in SQLite. It stores the effects of events
-// and its position in the log in one transaction, so each event counts exactly once, whatever crashes.
+// Command readmodel maintains a read model of account balances in SQLite. It commits the effects of events and its log
+// position in one transaction, so each event is applied exactly once, even after a crash.
 package main
 
 import (

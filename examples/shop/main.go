@@ -1,5 +1,6 @@
-// Command shop fulfils orders: it reserves stock, charges a deposit, waits for the payment and ships. If something fails, it undoes
-// what it did. Start it as often as you like, and kill it whenever you like.
+// Command shop fulfils orders with a durable workflow (saga): it reserves stock, charges a deposit, waits for payment
+// and ships. If a step fails, it compensates the completed steps. You can run any number of instances and kill them at
+// any time.
 package main
 
 import (

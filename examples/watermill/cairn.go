@@ -1,5 +1,5 @@
-// Package watermill lets programs of Watermill use Cairn. Copy this file: each topic is a stream, and each consumer
-// group of a topic a group.
+// Package watermill is a Cairn adapter for Watermill, meant to be copied into your application. Each topic maps to a
+// stream, and each of a topic's consumer groups to a Cairn consumer group.
 package watermill
 
 import (

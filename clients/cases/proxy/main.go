@@ -1,5 +1,6 @@
-// Command proxy runs the cases of clients/cases for any client. It serves a node in memory, with the real
-// state machine and HTTP API, through two addresses that fail as a case says. ../README.md has its use.
+// Command proxy runs the conformance cases in clients/cases for any client. It serves an in-memory node, with the real
+// state machine and HTTP API, at two addresses that inject the faults that a case specifies. See ../README.md for
+// usage.
 package main
 
 import (
