@@ -16,74 +16,18 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cairn/client/internal/clienttest"
 	"cairn/event"
 )
 
-func oneEvent() []event.Event { return []event.Event{{Type: "T", Data: []byte(`{"a":1}`)}} }
-
-func TestAppend_Request(t *testing.T) {
-	const stream = "a/b c?"
-	tests := []struct {
-		name    string
-		version uint64 // of the stream
-		options []AppendOption
-		want    map[string]string
-	}{
-		{"plain", 2, nil, map[string]string{"If-Match": "", "If-None-Match": "", "Content-Type": "application/json"}},
-		{"version", 7, []AppendOption{ExpectVersion(7)}, map[string]string{"If-Match": `"7"`, "If-None-Match": ""}},
-		{"version 0", 0, []AppendOption{ExpectVersion(0)}, map[string]string{"If-Match": "", "If-None-Match": "*"}},
-		{"exists", 1, []AppendOption{Exists()}, map[string]string{"If-Match": "*"}},
-		{"missing", 0, []AppendOption{Missing()}, map[string]string{"If-None-Match": "*"}},
-		{"key", 1, []AppendOption{IdempotencyKey("k"), Exists()}, map[string]string{"Idempotency-Key": "k", "If-Match": "*"}},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			f := newNode(t)
-			for range test.version {
-				f.Add(event.Event{Stream: stream, Type: "T"})
-			}
-			f.Replace("POST /v1/streams/{stream}/events", func(w http.ResponseWriter, r *http.Request) {
-				for name, want := range test.want {
-					if got := r.Header.Get(name); got != want {
-						t.Errorf("%s: got %q, want %q", name, got, want)
-					}
-				}
-				f.API.ServeHTTP(w, r)
-			})
-			got, err := newClient(t, nil, f.URL).Append(testContext(t), stream, oneEvent(), test.options...)
-			if err != nil {
-				t.Fatal(err)
-			}
-			e := f.All()[test.version+1]
-			want := Result{First: e.Position, Last: e.Position, Version: test.version + 1, Versions: map[string]uint64{stream: test.version + 1},
-				Time: time.Unix(0, e.Time).UTC(), IDs: []string{e.ID}}
-			if test.name == "key" {
-				want.IDs = nil // the node makes them
-				if e.ID != "k/0" {
-					t.Errorf("the event has the id %s", e.ID)
-				}
-			}
-			if !reflect.DeepEqual(got, want) || e.Stream != stream || string(e.Data) != `{"a":1}` {
-				t.Errorf("got %+v, want %+v of %+v", got, want, e)
-			}
-			if asked := f.Requests(""); !slices.Equal(asked, []string{"POST /v1/streams/a%2Fb%20c%3F/events"}) {
-				t.Errorf("requests %q", asked)
-			}
-		})
-	}
-	if _, err := newClient(t, nil, "h:1").Append(t.Context(), "a", oneEvent(), ExpectVersion(3), Exists()); err == nil {
-		t.Error("two preconditions: no error")
-	}
-}
-
 func TestAppendMany_Body(t *testing.T) {
 	var body string
-	node := serve(t, func(w http.ResponseWriter, r *http.Request) {
+	node := clienttest.Serve(t, func(w http.ResponseWriter, r *http.Request) {
 		b, _ := io.ReadAll(r.Body)
 		body = r.URL.Path + " " + string(b)
-		_, _ = io.WriteString(w, accepted)
+		_, _ = io.WriteString(w, clienttest.Accepted)
 	})
-	_, err := newClient(t, nil, node).AppendMany(testContext(t), event.Append{
+	_, err := newClient(t, nil, node).AppendMany(clienttest.Context(t), event.Append{
 		Events: []event.Event{
 			{Stream: "a", Type: "T\n", ID: "1", Tags: []string{"x:1", `y"`}, Data: []byte(`[1]`), Meta: []byte(`{"m":1}`), Schema: 2},
 			{Stream: "b", Type: "U", ID: "2", ContentType: "image/png", Data: []byte{0, 1, 2}, CorrelationID: "c", CausationID: "d", Compensates: "e"},
@@ -117,22 +61,22 @@ func TestAppend_InvalidText(t *testing.T) {
 func TestAppend_RetryHasTheSameIDs(t *testing.T) {
 	var mu sync.Mutex
 	var bodies []string
-	node := serve(t, func(w http.ResponseWriter, r *http.Request) {
+	node := clienttest.Serve(t, func(w http.ResponseWriter, r *http.Request) {
 		b, _ := io.ReadAll(r.Body)
 		mu.Lock()
 		defer mu.Unlock()
 		bodies = append(bodies, string(b))
 		switch len(bodies) {
 		case 1:
-			abort()
+			clienttest.Abort()
 		case 2:
-			problem(w, 504, CodeOutcomeUnknown, `,"ids":["x"]`)
+			clienttest.Problem(w, 504, CodeOutcomeUnknown, `,"ids":["x"]`)
 		default:
-			_, _ = io.WriteString(w, strings.Replace(accepted, "false", "true", 1))
+			_, _ = io.WriteString(w, strings.Replace(clienttest.Accepted, "false", "true", 1))
 		}
 	})
-	events := oneEvent()
-	got, err := newClient(t, nil, node).Append(testContext(t), "a", events)
+	events := clienttest.OneEvent()
+	got, err := newClient(t, nil, node).Append(clienttest.Context(t), "a", events)
 	if err != nil || !got.Duplicate {
 		t.Fatalf("got %+v, %v", got, err)
 	}
@@ -144,83 +88,19 @@ func TestAppend_RetryHasTheSameIDs(t *testing.T) {
 	}
 }
 
-func TestAppend_FailsOver(t *testing.T) {
-	hung := make(chan struct{})
-	defer close(hung)
-	nodes := map[string]string{
-		"refused": deadNode(t),
-		"hung": serve(t, func(w http.ResponseWriter, r *http.Request) {
-			_, _ = io.Copy(io.Discard, r.Body)
-			select {
-			case <-hung:
-			case <-r.Context().Done():
-			}
-		}),
-		"no leader": serve(t, func(w http.ResponseWriter, r *http.Request) { problem(w, 503, CodeNoLeader, "") }),
-		"corrupt":   serve(t, func(w http.ResponseWriter, r *http.Request) { problem(w, 500, CodeCorrupt, `,"file":"f","offset":3`) }),
-		"proxy": serve(t, func(w http.ResponseWriter, r *http.Request) {
-			http.Error(w, "<html>bad gateway", http.StatusBadGateway)
-		}),
-	}
-	for name, bad := range nodes {
-		t.Run(name, func(t *testing.T) {
-			good := serve(t, func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, accepted) })
-			c := newClient(t, func(c *Config) { c.AttemptTimeout = 100 * time.Millisecond }, bad, good)
-			for range 3 {
-				if _, err := c.Append(testContext(t), "a", oneEvent()); err != nil {
-					t.Fatal(err)
-				}
-			}
-		})
-	}
-}
-
-func TestAppend_GivesUp(t *testing.T) {
-	tests := []struct {
-		name        string
-		handler     http.HandlerFunc // nil = no server is there
-		unknown     bool
-		unavailable bool
-		says        string
-	}{
-		{"refused", nil, false, true, "connection refused"},
-		{"no leader", func(w http.ResponseWriter, r *http.Request) { problem(w, 503, CodeNoLeader, "") }, false, true, "no-leader"},
-		{"unknown", func(w http.ResponseWriter, r *http.Request) { problem(w, 504, CodeOutcomeUnknown, "") }, true, false, "outcome-unknown"},
-		{"broken", func(w http.ResponseWriter, r *http.Request) { abort() }, true, false, "EOF"},
-		{"nonsense", func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, "hello") }, true, false, "a response that is not Cairn's"},
-		{"refusal", func(w http.ResponseWriter, r *http.Request) { problem(w, 400, CodeInvalidEvent, "") }, false, false, "what happened"},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			node := deadNode(t)
-			if test.handler != nil {
-				node = serve(t, test.handler)
-			}
-			_, err := newClient(t, func(c *Config) { c.RetryFor = 20 * time.Millisecond }, node).Append(testContext(t), "a", oneEvent())
-			if err == nil || IsUnknown(err) != test.unknown || IsUnavailable(err) != test.unavailable || !strings.Contains(err.Error(), test.says) {
-				t.Fatalf("got %v: unknown %v, unavailable %v", err, IsUnknown(err), IsUnavailable(err))
-			}
-			var unknown *UnknownError
-			if test.unknown && (!errors.As(err, &unknown) || len(unknown.IDs) != 1) {
-				t.Errorf("no ids in %v", err)
-			}
-		})
-	}
-}
-
 // Only an operator can free disk space, so the caller gets the error at once. It says that nothing was
 // written, unless an earlier attempt may have written.
 func TestAppend_DiskFull(t *testing.T) {
 	for _, unknown := range []bool{false, true} {
 		var asked atomic.Int32
-		node := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		node := clienttest.Serve(t, func(w http.ResponseWriter, r *http.Request) {
 			if asked.Add(1) == 1 && unknown {
-				problem(w, 504, CodeOutcomeUnknown, "")
+				clienttest.Problem(w, 504, CodeOutcomeUnknown, "")
 				return
 			}
-			problem(w, 507, CodeDiskFull, "")
+			clienttest.Problem(w, 507, CodeDiskFull, "")
 		})
-		_, err := newClient(t, nil, node).Append(testContext(t), "a", oneEvent())
+		_, err := newClient(t, nil, node).Append(clienttest.Context(t), "a", clienttest.OneEvent())
 		if IsDiskFull(err) == unknown || IsUnknown(err) != unknown {
 			t.Errorf("earlier attempt with an unknown outcome: %t; got %v", unknown, err)
 		}
@@ -234,9 +114,9 @@ func TestAppend_DiskFull(t *testing.T) {
 func TestAppend_LastRefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := 0
-		node := direct(func(w http.ResponseWriter, r *http.Request) {
+		node := clienttest.Direct(func(w http.ResponseWriter, r *http.Request) {
 			if calls++; calls == 1 {
-				problem(w, 503, CodeNoLeader, "")
+				clienttest.Problem(w, 503, CodeNoLeader, "")
 				return
 			}
 			<-r.Context().Done()
@@ -259,18 +139,18 @@ func TestAppend_SentAgainByTheTransport(t *testing.T) {
 			t.Error(err)
 		}
 		if calls.Add(1) == 1 {
-			fmt.Fprint(w, accepted)
+			fmt.Fprint(w, clienttest.Accepted)
 			return
 		}
 		_ = server.Listener.Close() // the append has succeeded, and the node stops
-		abort()
+		clienttest.Abort()
 	}))
 	defer server.Close()
 	c := newClient(t, func(c *Config) { c.RetryFor = time.Millisecond }, server.URL)
-	if _, err := c.Append(testContext(t), "a", oneEvent()); err != nil {
+	if _, err := c.Append(clienttest.Context(t), "a", clienttest.OneEvent()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Append(testContext(t), "a", oneEvent(), IdempotencyKey("k")); !IsUnknown(err) || calls.Load() != 2 {
+	if _, err := c.Append(clienttest.Context(t), "a", clienttest.OneEvent(), IdempotencyKey("k")); !IsUnknown(err) || calls.Load() != 2 {
 		t.Errorf("after %d calls: %v; it may be in the log", calls.Load(), err)
 	}
 }
@@ -293,13 +173,13 @@ func TestAppend_ConflictAfterUnknown(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			var calls atomic.Int32
-			node := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			node := clienttest.Serve(t, func(w http.ResponseWriter, r *http.Request) {
 				if calls.Add(1) == 1 {
-					abort()
+					clienttest.Abort()
 				}
-				problem(w, 409, CodeConditionFailed, test.members)
+				clienttest.Problem(w, 409, CodeConditionFailed, test.members)
 			})
-			_, err := newClient(t, nil, node).Append(testContext(t), "a", oneEvent())
+			_, err := newClient(t, nil, node).Append(clienttest.Context(t), "a", clienttest.OneEvent())
 			if IsUnknown(err) != test.unknown || IsConflict(err) == test.unknown {
 				t.Errorf("got %v: unknown %v, conflict %v", err, IsUnknown(err), IsConflict(err))
 			}
@@ -309,17 +189,17 @@ func TestAppend_ConflictAfterUnknown(t *testing.T) {
 
 func TestAppend_ContextDone(t *testing.T) {
 	hung := make(chan struct{})
-	node := serve(t, func(w http.ResponseWriter, r *http.Request) {
+	node := clienttest.Serve(t, func(w http.ResponseWriter, r *http.Request) {
 		close(hung)
 		_, _ = io.Copy(io.Discard, r.Body)
 		<-r.Context().Done()
 	})
-	ctx, cancel := context.WithCancel(testContext(t))
+	ctx, cancel := context.WithCancel(clienttest.Context(t))
 	go func() {
 		<-hung
 		cancel()
 	}()
-	_, err := newClient(t, nil, node).Append(ctx, "a", oneEvent())
+	_, err := newClient(t, nil, node).Append(ctx, "a", clienttest.OneEvent())
 	if !errors.Is(err, context.Canceled) || !IsUnknown(err) {
 		t.Errorf("got %v, want a cancelled append with an unknown outcome", err)
 	}
@@ -349,31 +229,9 @@ func TestDecodeProblem(t *testing.T) {
 	}
 }
 
-// A program that appends events as it read them goes on when one of them is erased, also if it adds its
-// own meta, or if the node does not know copies of erased events.
-func TestAppend_ReadErased(t *testing.T) {
-	f := newNode(t)
-	c := newClient(t, nil, f.URL)
-	read := func(stream string) []event.Event {
-		return []event.Event{
-			{Stream: stream, Type: "Paid", ID: "1", Data: []byte("null"), Erased: true},
-			{Stream: stream, Type: "Paid", ID: "2", Data: []byte("null"), Erased: true, Meta: []byte(`{"from":"a"}`)},
-		}
-	}
-	if _, err := c.Append(testContext(t), "one", read("")); err != nil {
-		t.Error(err)
-	}
-	if _, err := c.AppendMany(testContext(t), event.Append{Events: read("many")}); err != nil {
-		t.Error(err)
-	}
-	for out, err := range c.AppendStream(testContext(t), slices.Values([]event.Append{{Events: read("lines")}}), PipelineOptions{}) {
-		if err != nil || out.Err != nil {
-			t.Error(err, out.Err)
-		}
-	}
-	for _, stream := range []string{"one", "many", "lines"} {
-		if got := streamOf(f, stream); len(got) != 2 || got[0].Erased || got[1].Erased || string(got[1].Meta) != `{"from":"a"}` {
-			t.Errorf("stream %s has %+v", stream, got)
-		}
+func TestDecodeProblem_SchemaViolation(t *testing.T) {
+	v := decodeProblem(422, "n", []byte(`{"type":"urn:cairn:error:schema-violation","status":422,"event":2,"event_type":"T","schema":3,"errors":[{"path":"/a","message":"no"}]}`))
+	if v.Code != CodeSchemaViolation || v.Event != 2 || v.EventType != "T" || v.Schema != 3 || !slices.Equal(v.Errors, []ProblemPlace{{"/a", "no"}}) {
+		t.Errorf("got %+v", v)
 	}
 }

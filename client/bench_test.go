@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"cairn/client/internal/clienttest"
 	"cairn/event"
 )
 
@@ -29,7 +30,7 @@ func BenchmarkAppend(b *testing.B) {
 }
 
 func benchmarkAppend(b *testing.B, callers int, alone bool) {
-	c, err := New(Config{Nodes: []string{serve(b, answerAtOnce)}, Fixed: true})
+	c, err := New(Config{Nodes: []string{clienttest.Serve(b, answerAtOnce)}, Fixed: true})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -37,7 +38,7 @@ func benchmarkAppend(b *testing.B, callers int, alone bool) {
 	if alone {
 		c.sharing.avoid(c.nodes.seeds[0], 1<<40)
 	} else {
-		share(b, c)
+		clienttest.ShareAppends(b, c)
 	}
 	data := []byte(`"` + strings.Repeat("0123456789abcdef", 16)[:254] + `"`)
 	b.ReportAllocs()
@@ -62,7 +63,7 @@ func benchmarkAppend(b *testing.B, callers int, alone bool) {
 
 // BenchmarkAppendStream measures the same for a line of AppendStream.
 func BenchmarkAppendStream(b *testing.B) {
-	c, err := New(Config{Nodes: []string{serve(b, answerAtOnce)}, Fixed: true})
+	c, err := New(Config{Nodes: []string{clienttest.Serve(b, answerAtOnce)}, Fixed: true})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -2,6 +2,8 @@ package client_test
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 
@@ -56,4 +58,61 @@ func ExampleClient_Follow() {
 			fmt.Println(e.Position, e.Stream, string(e.Data))
 		}
 	}
+}
+
+func ExampleDecide() {
+	ctx := context.Background()
+	c, err := client.New(client.Config{Nodes: []string{"http://127.0.0.1:7010"}})
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return
+	}
+	defer c.Close()
+
+	type account struct{ balance int }
+	made, err := client.Decide(ctx, c, client.Decider[account]{
+		Streams:      []string{"account-42"},
+		FailOnErased: true, // without all amounts the balance is not known
+		Fold: func(a *account, e *event.Event) error {
+			var data struct{ Amount int }
+			if err := json.Unmarshal(e.Data, &data); err != nil {
+				return err
+			}
+			if e.Type == "FundsWithdrawn" {
+				data.Amount = -data.Amount
+			}
+			a.balance += data.Amount
+			return nil
+		},
+		Decide: func(a *account) ([]event.Event, error) {
+			if a.balance < 30 {
+				return nil, errors.New("no funds")
+			}
+			return []event.Event{{Type: "FundsWithdrawn", Data: []byte(`{"amount":30}`)}}, nil
+		},
+	})
+	fmt.Println(made.Result.Version, err)
+}
+
+// Print each deposit once, even if the program restarts in between.
+func ExampleClient_Subscribe() {
+	ctx := context.Background()
+	c, err := client.New(client.Config{Nodes: []string{"http://127.0.0.1:7010"}})
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return
+	}
+	defer c.Close()
+
+	print := func(_ context.Context, events []event.Event) error {
+		for i := range events {
+			if !events[i].Erased {
+				fmt.Println(events[i].Stream, string(events[i].Data))
+			}
+		}
+		return nil
+	}
+	deposits := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: []string{"FundsDeposited"}}}}}
+	err = c.Subscribe(ctx, client.AtLeastOnce(client.CheckpointFile("deposits.checkpoint"), print), client.SubscribeOptions{Filter: deposits})
+	fmt.Fprintln(os.Stderr, err)
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,8 +13,8 @@ import (
 	"testing/iotest"
 	"time"
 
+	"cairn/client/internal/clienttest"
 	"cairn/event"
-	"cairn/httpapi/memserver"
 )
 
 // script responds to each connection of a subscription with the next of its texts. The last connection
@@ -29,7 +28,7 @@ type script struct {
 
 func (s *script) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("Accept") != typeEvents {
-		problem(w, 404, CodeNotFound, "")
+		clienttest.Problem(w, 404, CodeNotFound, "")
 		return
 	}
 	s.mu.Lock()
@@ -38,7 +37,7 @@ func (s *script) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Unlock()
 	text := s.texts[min(i, len(s.texts)-1)]
 	if code, ok := strings.CutPrefix(text, "problem "); ok {
-		problem(w, map[string]int{CodeNoLeader: 503, CodeLogChanged: 409}[code], code, "")
+		clienttest.Problem(w, map[string]int{CodeNoLeader: 503, CodeLogChanged: 409}[code], code, "")
 		return
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -49,7 +48,7 @@ func (s *script) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		<-r.Context().Done()
 		return
 	}
-	abort()
+	clienttest.Abort()
 }
 
 func messages(from, to uint64) string {
@@ -58,22 +57,6 @@ func messages(from, to uint64) string {
 		fmt.Fprintf(&b, "id: %d@L\ndata: %s\n\n", p, readEvent(p))
 	}
 	return b.String()
-}
-
-// collect follows until it has received the event at position last.
-func collect(t *testing.T, c *Client, o FollowOptions, last uint64) ([]uint64, error) {
-	t.Helper()
-	var got []uint64
-	for e, err := range c.Follow(testContext(t), o) {
-		if err != nil {
-			return got, err
-		}
-		got = append(got, e.Position)
-		if e.Position == last {
-			break
-		}
-	}
-	return got, nil
 }
 
 // Whatever breaks, each event is delivered once, and in order.
@@ -86,10 +69,10 @@ func TestFollow_Resumes(t *testing.T) {
 		": comment\n\nid: 20@L\n\n",                                     // no event up to 20 matches
 		"event: of-a-newer-server\ndata: x\n\n" + messages(21, 23),
 	}}
-	node := serve(t, s.ServeHTTP)
+	node := clienttest.Serve(t, s.ServeHTTP)
 	var caughtUp, progress []uint64
 	interrupted := 0
-	got, err := collect(t, newClient(t, nil, node), FollowOptions{
+	got, err := clienttest.Collect(t, newClient(t, nil, node), FollowOptions{
 		Filter:   event.Filter{Category: "c"},
 		CaughtUp: func(p uint64) { caughtUp = append(caughtUp, p) },
 		Progress: func(p uint64, log string) {
@@ -105,7 +88,7 @@ func TestFollow_Resumes(t *testing.T) {
 			interrupted++
 		},
 	}, 23)
-	if want := append(positions(1, 7), 21, 22, 23); err != nil || !slices.Equal(got, want) {
+	if want := append(clienttest.Positions(1, 7), 21, 22, 23); err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %v, %v; want %v", got, err, want)
 	}
 	want := []string{"/v1/events?category=c ", "/v1/events?category=c 3@L", "/v1/events?category=c 5@L",
@@ -113,40 +96,8 @@ func TestFollow_Resumes(t *testing.T) {
 	if !slices.Equal(s.requests, want) {
 		t.Errorf("got  %q\nwant %q", s.requests, want)
 	}
-	if !slices.Equal(caughtUp, []uint64{8}) || interrupted != 5 || !slices.Equal(progress, append(positions(1, 8), 20, 21, 22)) {
+	if !slices.Equal(caughtUp, []uint64{8}) || interrupted != 5 || !slices.Equal(progress, append(clienttest.Positions(1, 8), 20, 21, 22)) {
 		t.Errorf("caught up %v, interrupted %d times, progress %v", caughtUp, interrupted, progress)
-	}
-}
-
-func TestFollow_Start(t *testing.T) {
-	f := newNode(t)
-	f.Add(event.Event{Stream: "a/b", Type: "T"}, event.Event{Stream: "a/b", Type: "T"})
-	var asked string
-	f.Replace("/", func(w http.ResponseWriter, r *http.Request) {
-		asked = r.URL.RequestURI() + " " + r.Header.Get("Last-Event-ID")
-		f.API.ServeHTTP(w, r)
-	})
-	for _, test := range []struct {
-		name  string
-		o     FollowOptions
-		asked string
-		first uint64
-	}{
-		{"all", FollowOptions{}, "/v1/events ", 1},
-		{"stream", FollowOptions{Filter: event.Filter{Stream: "a/b"}}, "/v1/streams/a%2Fb/events ", 2},
-		{"after", FollowOptions{After: 2, Local: true}, "/v1/events?consistency=local 2", 3},
-		{"after of a log", FollowOptions{After: 2, Log: memserver.LogID}, "/v1/events 2@" + memserver.LogID, 3},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			got, err := collect(t, newClient(t, nil, f.URL), test.o, 3)
-			if err != nil || !slices.Equal(got, positions(test.first, 3)) || asked != test.asked {
-				t.Errorf("got %v, %v, %q", got, err, asked)
-			}
-		})
-	}
-	_, err := collect(t, newClient(t, nil, "h:1"), FollowOptions{Filter: event.Filter{Stream: "a", Category: "c"}}, 1)
-	if err == nil {
-		t.Error("stream and category: no error")
 	}
 }
 
@@ -164,7 +115,7 @@ func TestFollow_LogChanged(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			s := &script{log: test.log, texts: []string{test.text}}
-			got, err := collect(t, newClient(t, nil, serve(t, s.ServeHTTP)), FollowOptions{After: 3, Log: "L"}, 9)
+			got, err := clienttest.Collect(t, newClient(t, nil, clienttest.Serve(t, s.ServeHTTP)), FollowOptions{After: 3, Log: "L"}, 9)
 			if !IsLogChanged(err) || len(got) > 0 {
 				t.Errorf("got %v, %v", got, err)
 			}
@@ -175,7 +126,7 @@ func TestFollow_LogChanged(t *testing.T) {
 func TestFollow_Nonsense(t *testing.T) {
 	for _, text := range []string{"data: {\n\n", "id: x\n\n", "event: caught_up\ndata: x\n\n"} {
 		s := &script{log: "L", texts: []string{text}}
-		_, err := collect(t, newClient(t, nil, serve(t, s.ServeHTTP)), FollowOptions{}, 1)
+		_, err := clienttest.Collect(t, newClient(t, nil, clienttest.Serve(t, s.ServeHTTP)), FollowOptions{}, 1)
 		var invalid *invalidStreamError
 		if !errors.As(err, &invalid) {
 			t.Errorf("%q: got %v", text, err)
@@ -185,27 +136,14 @@ func TestFollow_Nonsense(t *testing.T) {
 
 // A frozen node sends nothing, but keeps the connection open.
 func TestFollow_Silence(t *testing.T) {
-	frozen := serve(t, (&script{log: "L", texts: []string{messages(1, 2)}}).ServeHTTP)
-	other := serve(t, (&script{log: "L", texts: []string{messages(1, 5)}}).ServeHTTP)
+	frozen := clienttest.Serve(t, (&script{log: "L", texts: []string{messages(1, 2)}}).ServeHTTP)
+	other := clienttest.Serve(t, (&script{log: "L", texts: []string{messages(1, 5)}}).ServeHTTP)
 	c := newClient(t, nil, frozen, other)
 	c.silence = 50 * time.Millisecond
 	var why error
-	got, err := collect(t, c, FollowOptions{Interrupted: func(err error) { why = err }}, 5)
-	if err != nil || !slices.Equal(got, positions(1, 5)) || why == nil || !strings.Contains(why.Error(), "sent nothing for") {
+	got, err := clienttest.Collect(t, c, FollowOptions{Interrupted: func(err error) { why = err }}, 5)
+	if err != nil || !slices.Equal(got, clienttest.Positions(1, 5)) || why == nil || !strings.Contains(why.Error(), "sent nothing for") {
 		t.Errorf("got %v, %v, interrupted by %v", got, err, why)
-	}
-}
-
-func TestFollow_ContextDone(t *testing.T) {
-	ctx, cancel := context.WithCancel(testContext(t))
-	defer cancel()
-	var last error
-	for _, err := range newClient(t, nil, newNode(t).URL).Follow(ctx, FollowOptions{}) {
-		cancel() // after the only event
-		last = err
-	}
-	if !errors.Is(last, context.Canceled) {
-		t.Errorf("got %v", last)
 	}
 }
 

@@ -7,13 +7,15 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"cairn/client/internal/clienttest"
 )
 
 // A request goes to a node that works, with its body and the escapes of its path. What may have been
 // written is not sent twice, and no answer is made up.
 func TestForward(t *testing.T) {
 	var seen []string
-	network := roundTripper(func(r *http.Request) (*http.Response, error) {
+	network := clienttest.RoundTripper(func(r *http.Request) (*http.Response, error) {
 		body := ""
 		if r.Body != nil {
 			b, _ := io.ReadAll(r.Body)

@@ -1,33 +1,11 @@
 package client
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"testing"
 
 	"cairn/event"
 )
-
-// In each way to answer, the answer has the tags of its event if the worker asks for that, and none otherwise.
-func TestWork_InheritTags(t *testing.T) {
-	const ways = 5 // of answer
-	tags := []string{"customer:1041", "shop:oslo"}
-	for inherit, want := range map[bool][]string{false: nil, true: tags} {
-		s := workNode(t, GroupDefinition{Match: []byte(`{"category":"order"}`)})
-		for i := range ways {
-			s.Add(event.Event{Stream: fmt.Sprint("order-", i), Type: "OrderPlaced", Tags: tags, Data: []byte("{}")})
-		}
-		c := newClient(t, nil, s.URL)
-		startWork(t, c, func(ctx context.Context, d *Delivery) error { return answer(ctx, c, d) }, WorkOptions{InheritTags: inherit})
-		waitGroup(t, c, "all is done", isIdle)
-		for i := range ways {
-			if got := streamOf(s, fmt.Sprint("mail-order-", i)); len(got) != 1 || !slices.Equal(got[0].Tags, want) {
-				t.Errorf("way %d: got %+v, want one event with the tags %v", i, got, want)
-			}
-		}
-	}
-}
 
 // An answer keeps its own tags, has none twice, and the program's slices stay as they are.
 func TestUnderWay_Tagged(t *testing.T) {

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"cairn/client/internal/clienttest"
 )
 
 // All nodes move, one after the other, faster than the client asks for the members. Through the
@@ -21,14 +23,14 @@ func TestClient_MovedNodes(t *testing.T) {
 	var mu sync.Mutex
 	var members []string // running nodes; under mu
 	node := func() string {
-		return serve(t, func(w http.ResponseWriter, r *http.Request) {
+		return clienttest.Serve(t, func(w http.ResponseWriter, r *http.Request) {
 			mu.Lock()
 			defer mu.Unlock()
 			if !slices.Contains(members, "http://"+r.Host) {
-				abort()
+				clienttest.Abort()
 			}
 			if r.URL.Path != "/v1/cluster" {
-				_, _ = io.WriteString(w, accepted)
+				_, _ = io.WriteString(w, clienttest.Accepted)
 				return
 			}
 			var list []string
@@ -48,7 +50,7 @@ func TestClient_MovedNodes(t *testing.T) {
 	c := newClient(t, func(c *Config) { c.Fixed = false }, members[0])
 	appendOne := func() {
 		t.Helper()
-		if _, err := c.Append(testContext(t), "a", oneEvent()); err != nil {
+		if _, err := c.Append(clienttest.Context(t), "a", clienttest.OneEvent()); err != nil {
 			t.Fatal(err)
 		}
 		c.nodes.mu.Lock()
@@ -95,7 +97,7 @@ func TestClient_LooksUpNamesAgain(t *testing.T) {
 	const callers = 50
 	var arrived atomic.Int32
 	all := make(chan struct{}) // closed when that many calls have arrived
-	old := serve(t, func(w http.ResponseWriter, r *http.Request) {
+	old := clienttest.Serve(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body) // otherwise the server does not notice that the connection ends
 		if silent.Load() {
 			asked.Add(1)
@@ -111,9 +113,9 @@ func TestClient_LooksUpNamesAgain(t *testing.T) {
 			case <-r.Context().Done():
 			}
 		}
-		_, _ = io.WriteString(w, accepted)
+		_, _ = io.WriteString(w, clienttest.Accepted)
 	})
-	now := serve(t, func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, accepted) })
+	now := clienttest.Serve(t, func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, clienttest.Accepted) })
 	transport := newTransport(false, nil)
 	transport.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
 		at := old
@@ -126,14 +128,14 @@ func TestClient_LooksUpNamesAgain(t *testing.T) {
 	var calls sync.WaitGroup
 	for range callers {
 		calls.Go(func() {
-			if _, err := c.Append(t.Context(), "a", oneEvent()); err != nil {
+			if _, err := c.Append(t.Context(), "a", clienttest.OneEvent()); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 	calls.Wait()
 	silent.Store(true)
-	if _, err := c.Append(testContext(t), "a", oneEvent()); err != nil || asked.Load() > 3 {
+	if _, err := c.Append(clienttest.Context(t), "a", clienttest.OneEvent()); err != nil || asked.Load() > 3 {
 		t.Errorf("%v after %d tries at the old address", err, asked.Load())
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"cairn/client/internal/clienttest"
 )
 
 // From one node, the client learns the others. It writes to the leader, and continues when that first
@@ -20,9 +22,9 @@ func TestClient_LearnsTheCluster(t *testing.T) {
 	var writes [3]atomic.Int32
 	var dead [3]atomic.Bool
 	for i := range nodes {
-		nodes[i] = serve(t, func(w http.ResponseWriter, r *http.Request) {
+		nodes[i] = clienttest.Serve(t, func(w http.ResponseWriter, r *http.Request) {
 			if dead[i].Load() {
-				abort()
+				clienttest.Abort()
 			}
 			w.Header().Set(headerLeader, *leader.Load())
 			if r.URL.Path == "/v1/cluster" {
@@ -37,7 +39,7 @@ func TestClient_LearnsTheCluster(t *testing.T) {
 				return
 			}
 			writes[i].Add(1)
-			_, _ = io.WriteString(w, accepted)
+			_, _ = io.WriteString(w, clienttest.Accepted)
 		})
 	}
 	leader.Store(&nodes[1])
@@ -45,7 +47,7 @@ func TestClient_LearnsTheCluster(t *testing.T) {
 	appendOne := func(want int) {
 		t.Helper()
 		before := writes[want].Load()
-		if _, err := c.Append(testContext(t), "a", oneEvent()); err != nil {
+		if _, err := c.Append(clienttest.Context(t), "a", clienttest.OneEvent()); err != nil {
 			t.Fatal(err)
 		}
 		if writes[want].Load() != before+1 {
@@ -60,7 +62,7 @@ func TestClient_LearnsTheCluster(t *testing.T) {
 	dead[2].Store(true)
 	leader.Store(&nodes[1])
 	appendOne(1)
-	if s, err := c.Cluster(testContext(t)); err != nil || s.LeaderHTTP() != nodes[1] || len(s.Members) != 3 || s.Term != 3 {
+	if s, err := c.Cluster(clienttest.Context(t)); err != nil || s.LeaderHTTP() != nodes[1] || len(s.Members) != 3 || s.Term != 3 {
 		t.Errorf("got %+v, %v", s, err)
 	}
 }
@@ -70,7 +72,7 @@ func TestClient_LearnsTheCluster(t *testing.T) {
 func TestClient_ReturnsToTheLeader(t *testing.T) {
 	var nodes [2]string
 	for i := range nodes {
-		nodes[i] = serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		nodes[i] = clienttest.Serve(t, func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(w, `{"log":"l","leader":"n1","term":3,"members":[{"id":"n0","http":%q},{"id":"n1","http":%q}]}`, nodes[0], nodes[1])
 		})
 	}
@@ -78,7 +80,7 @@ func TestClient_ReturnsToTheLeader(t *testing.T) {
 	for range 10 {
 		c.nodes.failed(nodes[1])
 	}
-	if _, err := c.Discover(testContext(t)); err != nil {
+	if _, err := c.Discover(clienttest.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 	c.probes.Wait()
@@ -131,7 +133,7 @@ func TestClient_SilentAddress(t *testing.T) {
 		silent.Store(true)
 		var mu sync.Mutex
 		took := map[string]int{} // under mu
-		network := roundTripper(func(r *http.Request) (*http.Response, error) {
+		network := clienttest.RoundTripper(func(r *http.Request) (*http.Response, error) {
 			if r.URL.Host == "leader" && silent.Load() {
 				select {
 				case <-time.After(silence):
@@ -139,7 +141,7 @@ func TestClient_SilentAddress(t *testing.T) {
 				}
 				return nil, errors.New("i/o timeout")
 			}
-			return direct(func(w http.ResponseWriter, r *http.Request) {
+			return clienttest.Direct(func(w http.ResponseWriter, r *http.Request) {
 				w.Header().Set(headerLeader, "http://leader")
 				if r.URL.Path == "/v1/cluster" {
 					_, _ = io.WriteString(w, `{"log":"l","leader":"a","members":[{"id":"a","http":"http://leader"},{"id":"b","http":"http://given"}]}`)
@@ -148,7 +150,7 @@ func TestClient_SilentAddress(t *testing.T) {
 				mu.Lock()
 				took[r.URL.Host]++
 				mu.Unlock()
-				_, _ = io.WriteString(w, accepted)
+				_, _ = io.WriteString(w, clienttest.Accepted)
 			})(r)
 		})
 		c := newClient(t, func(c *Config) { c.Fixed, c.Transport, c.Streaming = false, network, network }, "given")
@@ -156,7 +158,7 @@ func TestClient_SilentAddress(t *testing.T) {
 		calls := func() {
 			for range 100 {
 				start := time.Now()
-				if _, err := c.Append(t.Context(), "a", oneEvent()); err != nil {
+				if _, err := c.Append(t.Context(), "a", clienttest.OneEvent()); err != nil {
 					t.Fatal(err)
 				}
 				if time.Since(start) > silence/2 {
@@ -183,14 +185,14 @@ func TestClient_SilentAddress(t *testing.T) {
 
 func TestClient_Discover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		answers := direct(func(w http.ResponseWriter, r *http.Request) {
+		answers := clienttest.Direct(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Host == "silent" {
 				<-r.Context().Done()
 			}
 			_, _ = io.WriteString(w, `{"log":"l","members":[]}`)
 		})
 		network := func(c *Config) {
-			c.Transport = roundTripper(func(r *http.Request) (*http.Response, error) {
+			c.Transport = clienttest.RoundTripper(func(r *http.Request) (*http.Response, error) {
 				if r.URL.Host == "dead" {
 					return nil, errors.New("connection refused")
 				}
@@ -213,21 +215,6 @@ func TestClient_Discover(t *testing.T) {
 	})
 }
 
-// The client does not ask again for what Discover has found out.
-func TestClient_LearnsOnce(t *testing.T) {
-	f := newNode(t)
-	c := newClient(t, func(c *Config) { c.Fixed = false }, f.URL)
-	_, err := c.Discover(testContext(t))
-	for range 3 {
-		if err == nil {
-			_, err = c.Append(testContext(t), "a", oneEvent())
-		}
-	}
-	if asked := f.Requests("/v1/cluster"); err != nil || len(asked) != 1 {
-		t.Errorf("%d requests, %v", len(asked), err)
-	}
-}
-
 func TestNew_Config(t *testing.T) {
 	for _, cfg := range []Config{
 		{}, {Nodes: []string{"ftp://x"}}, {Nodes: []string{"http://x/path?query"}}, {Nodes: []string{"http://"}},
@@ -245,19 +232,19 @@ func TestNew_Config(t *testing.T) {
 
 func TestClient_Administration(t *testing.T) {
 	var got string
-	node := serve(t, func(w http.ResponseWriter, r *http.Request) {
+	node := clienttest.Serve(t, func(w http.ResponseWriter, r *http.Request) {
 		b, _ := io.ReadAll(r.Body)
 		got = fmt.Sprint(r.Method, " ", r.URL.EscapedPath(), " ", string(b))
 	})
 	c := newClient(t, nil, node)
 	for want, call := range map[string]func() error{
-		`POST /v1/cluster/transfer {"to":"n/2"}`: func() error { return c.Transfer(testContext(t), "n/2") },
-		`POST /v1/cluster/transfer {}`:           func() error { return c.Transfer(testContext(t), "") },
-		`DELETE /v1/cluster/members/n%2F2 `:      func() error { return c.Remove(testContext(t), "n/2") },
-		`PUT /v1/cluster/size {"size":5}`:        func() error { return c.Resize(testContext(t), 5) },
-		`POST /v1/cluster/upgrade {}`:            func() error { return c.Upgrade(testContext(t)) },
-		`POST /v1/cluster/upgrade {"hold":true}`: func() error { return c.HoldUpgrade(testContext(t)) },
-		`GET /readyz `:                           func() error { return c.Ready(testContext(t)) },
+		`POST /v1/cluster/transfer {"to":"n/2"}`: func() error { return c.Transfer(clienttest.Context(t), "n/2") },
+		`POST /v1/cluster/transfer {}`:           func() error { return c.Transfer(clienttest.Context(t), "") },
+		`DELETE /v1/cluster/members/n%2F2 `:      func() error { return c.Remove(clienttest.Context(t), "n/2") },
+		`PUT /v1/cluster/size {"size":5}`:        func() error { return c.Resize(clienttest.Context(t), 5) },
+		`POST /v1/cluster/upgrade {}`:            func() error { return c.Upgrade(clienttest.Context(t)) },
+		`POST /v1/cluster/upgrade {"hold":true}`: func() error { return c.HoldUpgrade(clienttest.Context(t)) },
+		`GET /readyz `:                           func() error { return c.Ready(clienttest.Context(t)) },
 	} {
 		if err := call(); err != nil || got != want {
 			t.Errorf("got %s, %v; want %s", got, err, want)

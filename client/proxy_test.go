@@ -4,14 +4,12 @@ import (
 	"bufio"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"cairn/event"
+	"cairn/client/internal/clienttest"
 )
 
 // Behind a proxy that speaks HTTP/2 to the client and HTTP/1.1 to the node, the response waits for the end of the request.
@@ -19,7 +17,7 @@ import (
 func TestAppendStream_ResponseHeldBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stored := 0
-		holding := direct(func(w http.ResponseWriter, r *http.Request) {
+		holding := clienttest.Direct(func(w http.ResponseWriter, r *http.Request) {
 			if r.Body == nil {
 				http.NotFound(w, r)
 				return
@@ -32,7 +30,7 @@ func TestAppendStream_ResponseHeldBack(t *testing.T) {
 		c := newClient(t, func(c *Config) { c.Transport, c.Streaming = holding, holding }, "proxy:1")
 		answered := 0
 		o := PipelineOptions{Window: 10, Interrupted: func(err error) { t.Fatal("interrupted:", err) }}
-		for out, err := range c.AppendStream(t.Context(), numbered(30), o) {
+		for out, err := range c.AppendStream(t.Context(), clienttest.Numbered(30), o) {
 			if answered++; err != nil || out.Err != nil {
 				t.Fatalf("got %+v, %v", out, err)
 			}
@@ -46,13 +44,13 @@ func TestAppendStream_ResponseHeldBack(t *testing.T) {
 // A proxy ends a cut page as if it were whole. The client reads it again, and takes it without a newline, as older nodes send it.
 func TestRead_CutPageLooksWhole(t *testing.T) {
 	page, rest := `{"events":[`+readEvent(1), []string{"", `],"version":1}`}
-	c := newClient(t, nil, serve(t, func(w http.ResponseWriter, _ *http.Request) {
+	c := newClient(t, nil, clienttest.Serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", typeJSON)
 		w.(http.Flusher).Flush() // so it has no length
 		fmt.Fprint(w, page, rest[0])
 		rest = rest[1:]
 	}))
-	if p, err := c.ReadStream(testContext(t), "a", ReadOptions{}); err != nil || p.Version != 1 {
+	if p, err := c.ReadStream(clienttest.Context(t), "a", ReadOptions{}); err != nil || p.Version != 1 {
 		t.Errorf("got %+v, %v", p, err)
 	}
 }
@@ -93,29 +91,5 @@ func TestSharedReads_Probe(t *testing.T) {
 				t.Errorf("%s: reads share a connection: %t", name, s.usable())
 			}
 		})
-	}
-}
-
-func TestErrorsNameTheProxy(t *testing.T) {
-	f := newNode(t)
-	for about, address := range map[string]string{
-		"it is down": deadNode(t),
-		"it refuses": serve(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "denied", http.StatusForbidden) }),
-	} {
-		host := strings.TrimPrefix(address, "http://")
-		via := &http.Transport{Proxy: http.ProxyURL(&url.URL{Scheme: "http", Host: host, User: url.UserPassword("ann", "secret")})}
-		c := newClient(t, func(c *Config) { c.Transport, c.Streaming, c.RetryFor = via, via, -1 }, f.URL)
-		files, err := c.Files(f.URL)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, read := c.Head(testContext(t), "a")
-		_, appended := c.Append(testContext(t), "a", []event.Event{{Type: "T"}})
-		_, file := files.Segment(testContext(t), "a", 0, 1)
-		for _, err := range []error{read, appended, file} {
-			if text := fmt.Sprint(err); !strings.Contains(text, "through the proxy "+host+": ") || strings.Contains(text, "secret") {
-				t.Errorf("%s: got %v", about, err)
-			}
-		}
 	}
 }

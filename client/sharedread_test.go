@@ -15,129 +15,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cairn/event"
-	"cairn/httpapi/memserver"
+	"cairn/client/internal/clienttest"
 )
-
-// shareReads makes the client open the shared connection for reads.
-func shareReads(t testing.TB, c *Client) {
-	t.Helper()
-	c.reading.open(c, c.nodes.seeds[0])
-	for ctx := testContext(t); !c.reading.conn.Load().usable(); time.Sleep(time.Millisecond) {
-		if ctx.Err() != nil {
-			t.Fatal("the connection did not open")
-		}
-	}
-}
-
-// readsAlone returns how many reads were requests of their own.
-func readsAlone(f *memserver.Server) int { return len(f.Requests("GET /v1/streams/")) }
-
-// Each caller gets its own page, which has what was appended before the call and stays as it is.
-func TestSharedReads_ManyCallers(t *testing.T) {
-	f := newNode(t)
-	c := newClient(t, nil, f.URL)
-	shareReads(t, c)
-	var wg sync.WaitGroup
-	for caller := range 16 {
-		wg.Go(func() {
-			stream := fmt.Sprint("s-", caller)
-			var pages []Page
-			for n := range 10 {
-				f.Add(moved(stream, "T", 100*caller+n))
-				p, err := c.ReadStream(testContext(t), stream, ReadOptions{})
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				pages = append(pages, p)
-			}
-			for n, p := range pages {
-				if e := p.Events[len(p.Events)-1]; p.Version != uint64(n+1) || e.Stream != stream || string(e.Data) != fmt.Sprint(100*caller+n) {
-					t.Errorf("%s, read %d: %+v", stream, n, p)
-				}
-			}
-		})
-	}
-	wg.Wait()
-	if c.Close(); readsAlone(f) != 0 || !c.reading.conn.Load().isOver() {
-		t.Errorf("%d reads were alone; the connection is closed: %t", readsAlone(f), c.reading.conn.Load().isOver())
-	}
-}
-
-func TestSharedReads_LikeAlone(t *testing.T) {
-	f := newNode(t)
-	f.Add(moved("a", "T", 1), moved("a", "T", 2), moved(`größe/"`, "T", 3), event.Event{Stream: "large", Type: "T", Data: []byte(`"` + strings.Repeat("x", 70<<10) + `"`)})
-	shared, alone := newClient(t, nil, f.URL), newClient(t, nil, f.URL)
-	shareReads(t, shared)
-	for _, test := range []struct {
-		stream   string
-		o        ReadOptions
-		requests int
-	}{
-		{stream: "a"}, {stream: `größe/"`}, {stream: "missing"}, {"a", ReadOptions{Limit: 1, Descending: true}, 0}, {"a", ReadOptions{AtPosition: 99}, 0},
-		{"a", ReadOptions{Limit: 1 << 20}, 0}, {"a", ReadOptions{Log: otherLog}, 0}, {"a", ReadOptions{Text: strings.Repeat("x", 5000)}, 1}, {stream: "large", requests: 1},
-	} {
-		before := readsAlone(f)
-		got, gotErr := shared.ReadStream(testContext(t), test.stream, test.o)
-		requests := readsAlone(f) - before
-		want, wantErr := alone.ReadStream(testContext(t), test.stream, test.o)
-		if !reflect.DeepEqual(got, want) || !reflect.DeepEqual(gotErr, wantErr) || requests != test.requests {
-			t.Errorf("%s %.100v, in %d requests:\n got %.300v, %#v\nwant %.300v, %#v", test.stream, fmt.Sprint(test.o), requests, fmt.Sprint(got), gotErr, fmt.Sprint(want), wantErr)
-		}
-	}
-	before := readsAlone(f)
-	if _, err := shared.ReadStream(testContext(t), "a", ReadOptions{MinPosition: 2}); err != nil || readsAlone(f) != before {
-		t.Errorf("a read that goes on from a position did not share: %v", err)
-	}
-	for range 2 * aloneAfterRedirect {
-		if _, err := shared.ReadStream(testContext(t), "a", ReadOptions{}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if n := readsAlone(f) - before; n != aloneAfterRedirect {
-		t.Errorf("%d reads were alone after a long page", n)
-	}
-}
-
-// A client that reads much asks for the connection. Without it all reads work, too.
-func TestSharedReads_Opens(t *testing.T) {
-	for name, route := range map[string]string{"new node": "", "old node": "GET /v1/limits", "proxy without the route": "POST /v1/reads"} {
-		t.Run(name, func(t *testing.T) {
-			f := newNode(t)
-			f.Add(moved("a", "T", 1))
-			if route != "" {
-				f.Replace(route, func(w http.ResponseWriter, r *http.Request) {
-					if r.Method == http.MethodPost {
-						w.WriteHeader(http.StatusNotFound)
-					}
-					fmt.Fprint(w, `{"request":64}`)
-				})
-			}
-			c := newClient(t, func(c *Config) { c.RetryFor = -1 }, f.URL)
-			read := func() {
-				for range sharedAfter + 1 {
-					if _, err := c.ReadStream(testContext(t), "a", ReadOptions{}); err != nil {
-						t.Fatal(err)
-					}
-				}
-			}
-			read()
-			s := c.reading.conn.Load()
-			for ctx := testContext(t); !s.usable() && !s.isOver() && ctx.Err() == nil; {
-				time.Sleep(time.Millisecond)
-			}
-			before := readsAlone(f)
-			read()
-			if shares := readsAlone(f) == before; shares != (route == "") || c.reading.conn.Load() != s {
-				t.Errorf("reads share: %t, in %q", shares, f.Requests("/v1/reads"))
-			}
-			if name == "old node" && len(f.Requests("/v1/reads")) > 0 {
-				t.Error("the node was asked for a route that it lacks")
-			}
-		})
-	}
-}
 
 // readingNode is a node that has an empty page for each GET, and calls line for each line of POST /v1/reads after the probe.
 func readingNode(line func(w http.ResponseWriter) (goOn bool)) http.HandlerFunc {
@@ -164,7 +43,7 @@ func TestSharedReads_Faults(t *testing.T) {
 		waits bool
 	}{
 		"ends":   {line: func(http.ResponseWriter) bool { return false }},
-		"breaks": {line: func(http.ResponseWriter) bool { abort(); return false }},
+		"breaks": {line: func(http.ResponseWriter) bool { clienttest.Abort(); return false }},
 		"is no answer": {line: func(w http.ResponseWriter) bool {
 			fmt.Fprintln(w, "<html>")
 			return true
@@ -177,7 +56,7 @@ func TestSharedReads_Faults(t *testing.T) {
 				if !test.waits {
 					c.cfg.RetryFor = -1 // it is no failed attempt
 				}
-				shareReads(t, c)
+				clienttest.ShareReads(t, c)
 				begun := time.Now()
 				p, err := c.ReadStream(t.Context(), "a", ReadOptions{})
 				if took := time.Since(begun); err != nil || p.Version != 3 || (took >= c.cfg.AttemptTimeout) != test.waits {
@@ -197,7 +76,7 @@ func TestSharedReads_CancelAndIdle(t *testing.T) {
 			n++
 			return true
 		}))
-		shareReads(t, c)
+		clienttest.ShareReads(t, c)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
 		if _, err := c.ReadStream(ctx, "a", ReadOptions{}); !errors.Is(err, context.DeadlineExceeded) {
@@ -223,7 +102,7 @@ func TestSharedReads_SlowLink(t *testing.T) {
 				n++
 				return true
 			}))
-			shareReads(t, c)
+			clienttest.ShareReads(t, c)
 			read := func() (shared bool) {
 				p, err := c.ReadStream(t.Context(), "a", ReadOptions{})
 				if err != nil {

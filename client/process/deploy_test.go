@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/client/internal/clienttest"
 	"cairn/event"
 )
 
@@ -27,7 +28,7 @@ func newDiary(t *testing.T, run func(*diary, *Process) error) *diary {
 	d := &diary{keys: map[string]bool{}}
 	d.test = newTest(t, func(p *Process) error { return run(d, p) })
 	d.begun = d.test.Now()
-	ok(t, d.test.Append(about("OrderPlaced")))
+	clienttest.NoError(t, d.test.Append(clienttest.OrderEvent("OrderPlaced")))
 	return d
 }
 
@@ -96,12 +97,12 @@ func TestDeploy_Loop(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			d := newDiary(t, every(30, "C"))
-			ok(t, d.test.Advance(70*day))
+			clienttest.NoError(t, d.test.Advance(70*day))
 			d.deploy(test.next)
 			if err := d.test.Advance(60 * day); test.parks == "" {
-				ok(t, err)
+				clienttest.NoError(t, err)
 			} else {
-				names(t, err, test.parks)
+				clienttest.ErrorContains(t, err, test.parks)
 			}
 			d.want(t, strings.TrimSpace(before+test.did))
 		})
@@ -111,9 +112,9 @@ func TestDeploy_Loop(t *testing.T) {
 // Steps go, and the sleeps between them stay.
 func TestDeploy_RemovedStep(t *testing.T) {
 	d := newDiary(t, every(30, "C", "Old"))
-	ok(t, d.test.Advance(40*day))
+	clienttest.NoError(t, d.test.Advance(40*day))
 	d.deploy(every(30, "C", "new Bonus"))
-	ok(t, d.test.Advance(60*day))
+	clienttest.NoError(t, d.test.Advance(60*day))
 	d.want(t, "C@0 Old@0 C@30 Old@30 C@60 Bonus@60 C@90 Bonus@90")
 }
 
@@ -121,11 +122,11 @@ func TestDeploy_RemovedStep(t *testing.T) {
 func TestDeploy_PersonAllows(t *testing.T) {
 	d := newDiary(t, every(30, "C"))
 	d.deploy(after(func(d *diary, p *Process) { d.do(p, "C") }, every(30, "C")))
-	names(t, d.test.Advance(30*day), "give the new step a type of its own")
+	clienttest.ErrorContains(t, d.test.Advance(30*day), "give the new step a type of its own")
 	all := d.test.Events("fulfil-7")
 	_ = d.test.Append(event.Event{Stream: "fulfil-7", Type: "fulfil.NotDone", Data: all[len(all)-1].Data})
-	ok(t, d.test.Retry())
-	ok(t, d.test.Advance(30*day))
+	clienttest.NoError(t, d.test.Retry())
+	clienttest.NoError(t, d.test.Advance(30*day))
 	d.want(t, "C@0 C@30 C@30 C@60")
 }
 
@@ -143,12 +144,12 @@ func TestNow(t *testing.T) {
 				}
 			})
 			for range 10 {
-				ok(t, d.test.Advance(10*day))
-				ok(t, d.test.Append(about("PaymentReceived"))) // so that it runs in between
+				clienttest.NoError(t, d.test.Advance(10*day))
+				clienttest.NoError(t, d.test.Append(clienttest.OrderEvent("PaymentReceived"))) // so that it runs in between
 			}
 			d.want(t, "C@0 C@30 C@60 C@90")
 			if n := len(d.test.Events("fulfil-7")); n != 12 {
-				t.Errorf("%d events: %s", n, story(d.test.Events("fulfil-7")))
+				t.Errorf("%d events: %s", n, clienttest.EventTypes(d.test.Events("fulfil-7")))
 			}
 		})
 	}
@@ -164,18 +165,18 @@ func TestDeploy_EarlierFailure(t *testing.T) {
 	}
 	d := newDiary(t, shop)
 	d.deploy(func(*diary, *Process) error { return Failure("out of stock") })
-	names(t, d.test.Append(about("OrderCancelled")), "fails before Charged, which the process has done")
+	clienttest.ErrorContains(t, d.test.Append(clienttest.OrderEvent("OrderCancelled")), "fails before Charged, which the process has done")
 	d.deploy(func(d *diary, p *Process) error { // so does one whose new wait is over
 		if p.WaitFor(time.Hour, "OrderPlaced") == nil {
 			return Failure("not confirmed")
 		}
 		return shop(d, p)
 	})
-	ok(t, d.test.Retry())
-	names(t, d.test.Advance(time.Hour), "fails before Charged")
+	clienttest.NoError(t, d.test.Retry())
+	clienttest.ErrorContains(t, d.test.Advance(time.Hour), "fails before Charged")
 	d.deploy(shop)
-	ok(t, d.test.Retry())
-	ok(t, d.test.Append(about("PaymentReceived")))
+	clienttest.NoError(t, d.test.Retry())
+	clienttest.NoError(t, d.test.Append(clienttest.OrderEvent("PaymentReceived")))
 	want(t, d.test, "Begun Charged Waiting Waiting Waited Waiting Waited Ended")
 }
 
@@ -186,9 +187,9 @@ func TestDeploy_WhileUndoing(t *testing.T) {
 		OnFailure(p, "Refunded", note(""))
 		return Failure("not paid")
 	})
-	names(t, test.Append(about("OrderPlaced")), "busy")
+	clienttest.ErrorContains(t, test.Append(clienttest.OrderEvent("OrderPlaced")), "busy")
 	test.replace(func(p *Process) error { _, err := Do(p, "Shipped", note("")); return err })
-	names(t, test.Retry(), "has done Refunded to undo a step")
+	clienttest.ErrorContains(t, test.Retry(), "has done Refunded to undo a step")
 }
 
 // A wait doesn't take the time of a removed one for its own.
@@ -210,11 +211,11 @@ func TestDeploy_RemovedWait(t *testing.T) {
 			}
 		}
 		d := newDiary(t, shop(true))
-		ok(t, d.test.Advance(day))
+		clienttest.NoError(t, d.test.Advance(day))
 		d.deploy(shop(false))
-		ok(t, d.test.Append(about("PaymentReceived")))
+		clienttest.NoError(t, d.test.Append(clienttest.OrderEvent("PaymentReceived")))
 		if !slices.Contains(d.did, "Shipped@1") {
-			t.Errorf("with invoices %v: %s", invoices, story(d.test.Events("fulfil-7")))
+			t.Errorf("with invoices %v: %s", invoices, clienttest.EventTypes(d.test.Events("fulfil-7")))
 		}
 	}
 }
@@ -230,16 +231,16 @@ func TestDeploy_AddedWait(t *testing.T) {
 	}
 	d := newDiary(t, shop)
 	d.deploy(after(confirms, shop))
-	ok(t, d.test.Append(about("OrderPlaced")))
-	ok(t, d.test.Advance(2*day))
-	ok(t, d.test.Append(about("OrderCancelled")))
-	ok(t, d.test.Advance(9*day))
+	clienttest.NoError(t, d.test.Append(clienttest.OrderEvent("OrderPlaced")))
+	clienttest.NoError(t, d.test.Advance(2*day))
+	clienttest.NoError(t, d.test.Append(clienttest.OrderEvent("OrderCancelled")))
+	clienttest.NoError(t, d.test.Advance(9*day))
 	d.want(t, "Charged@0 Closed@3")
 }
 
 // A cancellation counts before an event that came earlier, and after a deploy that adds a sleep.
 func TestCancel(t *testing.T) {
-	cancel := about("fulfil.Woken")
+	cancel := clienttest.OrderEvent("fulfil.Woken")
 	cancel.Stream, cancel.Data = "fulfil", []byte(`{"cancel":"she has called"}`)
 	shop := func(d *diary, p *Process) error {
 		if p.Begun.Type == "OrderPlaced" {
@@ -253,17 +254,17 @@ func TestCancel(t *testing.T) {
 		return nil
 	}
 	d := newDiary(t, shop)
-	ok(t, d.test.Append(about("PaymentReceived"), cancel))
+	clienttest.NoError(t, d.test.Append(clienttest.OrderEvent("PaymentReceived"), cancel))
 	d.want(t, "")
 	if all := d.test.Events("fulfil-7"); string(all[len(all)-1].Data) != `{"failure":"she has called"}` {
 		t.Errorf("it ended with %s", all[len(all)-1].Data)
 	}
 
 	d = newDiary(t, shop)
-	ok(t, d.test.Append(about("PaymentReceived")))
-	ok(t, d.test.Advance(time.Hour))
+	clienttest.NoError(t, d.test.Append(clienttest.OrderEvent("PaymentReceived")))
+	clienttest.NoError(t, d.test.Advance(time.Hour))
 	d.deploy(after(func(_ *diary, p *Process) { p.Sleep(time.Minute) }, shop))
-	ok(t, d.test.Append(cancel))
+	clienttest.NoError(t, d.test.Append(cancel))
 	d.want(t, "Charged@0 Refunded@0")
 }
 
@@ -271,12 +272,12 @@ func TestCancel(t *testing.T) {
 func TestCancel_RemovedStep(t *testing.T) {
 	for _, typ := range []string{"PaymentReceived", "OrderCancelled"} { // the wait at which it sleeps, and a new one
 		d := newDiary(t, func(d *diary, p *Process) error { d.do(p, "Old"); p.Wait("PaymentReceived"); return nil })
-		ok(t, d.test.Advance(day))
+		clienttest.NoError(t, d.test.Advance(day))
 		d.deploy(func(d *diary, p *Process) error { p.Wait(typ); d.do(p, "Shipped"); return nil })
-		cancel := about("fulfil.Woken")
+		cancel := clienttest.OrderEvent("fulfil.Woken")
 		cancel.Stream, cancel.Data = "fulfil", []byte(`{"cancel":"she has called"}`)
-		names(t, d.test.Append(cancel), "fails before Old")
-		names(t, d.test.Append(about(typ)), "fails before Old")
+		clienttest.ErrorContains(t, d.test.Append(cancel), "fails before Old")
+		clienttest.ErrorContains(t, d.test.Append(clienttest.OrderEvent(typ)), "fails before Old")
 		d.want(t, "Old@0")
 	}
 }
@@ -286,10 +287,10 @@ func TestWaitRow(t *testing.T) {
 		_, err := Do(p, "Seen", note(string(p.WaitRow("stock", "tea", "state.left > 0"))+string(p.WaitRowFor(time.Hour, "stock", "rum", "true"))))
 		return err
 	})
-	ok(t, test.Append(about("OrderPlaced")))
-	ok(t, test.SetRow("stock", "tea", 3))
-	ok(t, test.SetRow("stock", "tea", nil)) // what the wait has returned stays
-	ok(t, test.Advance(time.Hour))
+	clienttest.NoError(t, test.Append(clienttest.OrderEvent("OrderPlaced")))
+	clienttest.NoError(t, test.SetRow("stock", "tea", 3))
+	clienttest.NoError(t, test.SetRow("stock", "tea", nil)) // what the wait has returned stays
+	clienttest.NoError(t, test.Advance(time.Hour))
 	want(t, test, "Begun Waiting Waited Waiting Waited Seen Ended")
 	if got := string(test.Events("fulfil-7")[5].Data); got != `"3"` {
 		t.Errorf("it saw %s", got)
@@ -311,7 +312,7 @@ func TestProcess_Goroutines(t *testing.T) {
 		both.Wait()
 		return nil
 	})
-	names(t, test.Append(about("OrderPlaced")), "came to Hotel before the last step or wait had ended")
+	clienttest.ErrorContains(t, test.Append(clienttest.OrderEvent("OrderPlaced")), "came to Hotel before the last step or wait had ended")
 	want(t, test, "Begun Flight")
 }
 
@@ -323,7 +324,7 @@ func TestProcess_ManyEvents(t *testing.T) {
 			p.Wait("PaymentReceived")
 		}
 	})
-	ok(t, test.Append(append([]event.Event{about("OrderPlaced")}, slices.Repeat([]event.Event{about("PaymentReceived")}, 300)...)...))
+	clienttest.NoError(t, test.Append(append([]event.Event{clienttest.OrderEvent("OrderPlaced")}, slices.Repeat([]event.Event{clienttest.OrderEvent("PaymentReceived")}, 300)...)...))
 	if all := test.Events("fulfil-7"); len(all) != 302 || runs != 100 { // the worker of a test crashes after each of the first ones
 		t.Errorf("%d events in %d runs", len(all), runs)
 	}
@@ -369,22 +370,22 @@ func TestDeploy_Random(t *testing.T) {
 				d.deploy(version())
 			}
 			if paid && hour == pays {
-				_ = d.test.Append(about("PaymentReceived"))
+				_ = d.test.Append(clienttest.OrderEvent("PaymentReceived"))
 			}
 			if rng.IntN(20) == 0 {
-				_ = d.test.Append(about("OrderPlaced")) // so that it runs
+				_ = d.test.Append(clienttest.OrderEvent("OrderPlaced")) // so that it runs
 			}
 			err = d.test.Advance(time.Hour)
 		}
 		did := strings.Join(d.did, " ")
 		count := func(typ string) int { return strings.Count(did, typ) }
-		isOver := strings.HasSuffix(story(d.test.Events("fulfil-7")), "Ended")
+		isOver := strings.HasSuffix(clienttest.EventTypes(d.test.Events("fulfil-7")), "Ended")
 		switch {
 		case count("Charged") != 1 || paid && count("Refunded") > 0 || !paid && count("Shipped") > 0,
 			slices.ContainsFunc([]string{"Refunded@0", "Refunded@1", "Refunded@2", "Shipped@0", "Shipped@1"}, func(early string) bool { return slices.Contains(d.did, early) }),
 			isOver && count("Refunded")+count("Shipped") != 1,
 			!isOver && err == nil:
-			t.Fatalf("seed %d, paid %v: %s\n%s\n%v", seed, paid, did, story(d.test.Events("fulfil-7")), err)
+			t.Fatalf("seed %d, paid %v: %s\n%s\n%v", seed, paid, did, clienttest.EventTypes(d.test.Events("fulfil-7")), err)
 		case isOver:
 			ended++
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cairn/client"
+	"cairn/client/internal/clienttest"
 	"cairn/event"
 )
 
@@ -24,7 +25,7 @@ func TestEarlierRelease(t *testing.T) {
 		return nil
 	})
 	d.begun = d.test.Now()
-	placed := about("OrderPlaced")
+	placed := clienttest.OrderEvent("OrderPlaced")
 	placed.Stream, placed.ID = "order-7", "placed"
 	id := func(what string, n int) string { return client.ReactionID(&placed, "fulfil/"+what, n) }
 	own := func(typ, id, format string, args ...any) event.Event {
@@ -33,14 +34,14 @@ func TestEarlierRelease(t *testing.T) {
 	sleeps := func(n int, days time.Duration) event.Event {
 		return own("fulfil.Waiting", "", `{"id":%q,"for":[],"until":%q,"worker":"old"}`, id("wait/", n), dateText(d.begun.Add(days*day)))
 	}
-	ok(t, d.test.Append(placed, about("PaymentReceived"), about("OrderCancelled"),
+	clienttest.NoError(t, d.test.Append(placed, clienttest.OrderEvent("PaymentReceived"), clienttest.OrderEvent("OrderCancelled"),
 		own("fulfil.Begun", "", `{"after":1}`), sleeps(0, 0), own("fulfil.Waited", id("wait/", 0), `{}`), own("Charged", id("Charged", 0), `1`),
 		own("fulfil.Waited", id("wait/OrderCancelled", 0), `{}`), own("fulfil.Waited", id("wait/PaymentReceived", 0), `{"heard":2}`),
 		sleeps(1, 5), own("Late", id("Late", 0), `1`), sleeps(1, 5)))
-	ok(t, d.test.Advance(5*day))
-	woken := about("fulfil.Woken") // by its timer
+	clienttest.NoError(t, d.test.Advance(5*day))
+	woken := clienttest.OrderEvent("fulfil.Woken") // by its timer
 	woken.ID = id("wait/", 1)
-	ok(t, d.test.Append(woken))
+	clienttest.NoError(t, d.test.Append(woken))
 	d.want(t, "Shipped@5")
 	want(t, d.test, "Begun Waiting Waited Charged Waited Waited Waiting Late Waiting Waited Shipped Ended")
 	if got := d.test.Events("fulfil-7")[9].ID; got != woken.ID {

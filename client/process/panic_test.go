@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"cairn/client/internal/clienttest"
 )
 
 // A panic fails one attempt, wherever it happens. Nothing is undone for it.
@@ -25,11 +27,11 @@ func TestProcess_Panic(t *testing.T) {
 				_, _ = Do(p, "Reserved", step("step"))
 				return Failure("not paid")
 			})
-			err := test.Append(about("OrderPlaced"))
-			names(t, err, "panic_test.go:")
-			names(t, err, "no address")
+			err := test.Append(clienttest.OrderEvent("OrderPlaced"))
+			clienttest.ErrorContains(t, err, "panic_test.go:")
+			clienttest.ErrorContains(t, err, "no address")
 			broken = false
-			ok(t, test.Advance(time.Hour))
+			clienttest.NoError(t, test.Advance(time.Hour))
 			want(t, test, "Begun Reserved Released Ended")
 		})
 	}
@@ -45,8 +47,8 @@ func TestDoOnce_Panic(t *testing.T) {
 		})
 		return err
 	})
-	names(t, test.Append(about("OrderPlaced")), "nobody knows whether Booked has happened: panic at ")
-	names(t, test.Advance(time.Hour), "no seat")
+	clienttest.ErrorContains(t, test.Append(clienttest.OrderEvent("OrderPlaced")), "nobody knows whether Booked has happened: panic at ")
+	clienttest.ErrorContains(t, test.Advance(time.Hour), "no seat")
 	if calls != 1 {
 		t.Errorf("the step was done %d times", calls)
 	}

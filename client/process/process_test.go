@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cairn/client"
+	"cairn/client/internal/clienttest"
 	"cairn/event"
 	"cairn/feature/process/memory"
 )
@@ -88,37 +89,10 @@ func newTest(t *testing.T, run func(*Process) error) *Test {
 	return test
 }
 
-// about returns an event of the order 7.
-func about(typ string) event.Event { return event.Event{Type: typ, Tags: []string{"order:7"}} }
-
-// story returns what is in a stream, without the name of the definition.
-func story(events []event.Event) string {
-	var all []string
-	for _, e := range events {
-		all = append(all, strings.TrimPrefix(e.Type, "fulfil."))
-	}
-	return strings.Join(all, " ")
-}
-
 func want(t *testing.T, test *Test, events string) {
 	t.Helper()
-	if got := story(test.Events("fulfil-7")); got != events {
+	if got := clienttest.EventTypes(test.Events("fulfil-7")); got != events {
 		t.Errorf("got  %s\nwant %s", got, events)
-	}
-}
-
-func ok(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Error(err)
-	}
-}
-
-// names requires that an error names a mistake.
-func names(t *testing.T, err error, mistake string) {
-	t.Helper()
-	if err == nil || !strings.Contains(err.Error(), mistake) {
-		t.Errorf("got %v, want an error with %q", err, mistake)
 	}
 }
 
@@ -129,13 +103,17 @@ func TestProcess(t *testing.T) {
 		then        func(*Test) error
 		story, done string
 	}{
-		{"paid", bank{}, func(t *Test) error { return t.Append(about("PaymentReceived")) },
+		{"paid", bank{}, func(t *Test) error { return t.Append(clienttest.OrderEvent("PaymentReceived")) },
 			"Begun StockReserved DepositCharged Waiting Waited OrderShipped Ended", "charge ship"},
 		{"not paid", bank{}, func(t *Test) error { return t.Advance(15 * time.Minute) },
 			"Begun StockReserved DepositCharged Waiting Waited DepositRefunded StockReleased Ended", "charge refund charge! release"},
-		{"paid late", bank{}, func(t *Test) error { return errors.Join(t.Advance(15*time.Minute), t.Append(about("PaymentReceived"))) },
+		{"paid late", bank{}, func(t *Test) error {
+			return errors.Join(t.Advance(15*time.Minute), t.Append(clienttest.OrderEvent("PaymentReceived")))
+		},
 			"Begun StockReserved DepositCharged Waiting Waited DepositRefunded StockReleased Ended", "charge refund charge! release"},
-		{"cancelled, then paid", bank{}, func(t *Test) error { return t.Append(about("OrderCancelled"), about("PaymentReceived")) },
+		{"cancelled, then paid", bank{}, func(t *Test) error {
+			return t.Append(clienttest.OrderEvent("OrderCancelled"), clienttest.OrderEvent("PaymentReceived"))
+		},
 			"Begun StockReserved DepositCharged Waiting Waited DepositRefunded StockReleased Ended", "charge refund charge! release"},
 		{"blocked", bank{refuses: "charge"}, func(t *Test) error { return nil },
 			"Begun StockReserved Failed StockReleased Ended", "release"},
@@ -145,9 +123,9 @@ func TestProcess(t *testing.T) {
 				bank := test.bank
 				orders := newTest(t, bank.fulfil)
 				orders.Crash = func(string) bool { return crashes }
-				ok(t, orders.Append(about("OrderPlaced")))
-				ok(t, test.then(orders))
-				ok(t, orders.Advance(time.Hour))
+				clienttest.NoError(t, orders.Append(clienttest.OrderEvent("OrderPlaced")))
+				clienttest.NoError(t, test.then(orders))
+				clienttest.NoError(t, orders.Advance(time.Hour))
 				want(t, orders, test.story)
 				if got := bank.did(); got != test.done {
 					t.Errorf("the bank did %s, want %s", got, test.done)
@@ -169,30 +147,30 @@ func TestProcess_Attempts(t *testing.T) {
 	var attempts []int
 	test := newTest(t, func(p *Process) error {
 		_, err := Do(p, "Charged", bank.ask("charge"))
-		ok(t, err)
+		clienttest.NoError(t, err)
 		_, err = Do(p, "Shipped", func(_ context.Context, s *Step) (int, error) {
 			attempts = append(attempts, s.Attempt)
 			return s.Attempt, nil
 		})
 		return err
 	})
-	names(t, test.Append(about("OrderPlaced")), "Charged: busy")
-	names(t, test.Advance(time.Second), "busy")
-	names(t, test.Advance(2*time.Second), "busy")
-	ok(t, test.Advance(4*time.Second))
+	clienttest.ErrorContains(t, test.Append(clienttest.OrderEvent("OrderPlaced")), "Charged: busy")
+	clienttest.ErrorContains(t, test.Advance(time.Second), "busy")
+	clienttest.ErrorContains(t, test.Advance(2*time.Second), "busy")
+	clienttest.NoError(t, test.Advance(4*time.Second))
 	want(t, test, "Begun Charged Shipped Ended")
 	if bank.asked != 4 || !slices.Equal(attempts, []int{1}) {
 		t.Errorf("the bank was asked %d times; attempts of the next step: %v", bank.asked, attempts)
 	}
 	bank.busy = 1000
-	names(t, test.Append(event.Event{Type: "OrderPlaced", Tags: []string{"order:8"}}), "busy")
-	names(t, test.Advance(24*time.Hour), "busy")
+	clienttest.ErrorContains(t, test.Append(event.Event{Type: "OrderPlaced", Tags: []string{"order:8"}}), "busy")
+	clienttest.ErrorContains(t, test.Advance(24*time.Hour), "busy")
 	if bank.asked != 4+20 {
 		t.Errorf("the bank was asked %d times, and then no person", bank.asked)
 	}
 	bank.busy = 0
-	ok(t, test.Retry())
-	if got := story(test.Events("fulfil-8")); got != "Begun Charged Shipped Ended" {
+	clienttest.NoError(t, test.Retry())
+	if got := clienttest.EventTypes(test.Events("fulfil-8")); got != "Begun Charged Shipped Ended" {
 		t.Error(got)
 	}
 }
@@ -214,17 +192,17 @@ func TestProcess_WaitsGetEachEventOnce(t *testing.T) {
 		return nil
 	})
 	paid := func(n int) event.Event {
-		e := about("PaymentReceived")
+		e := clienttest.OrderEvent("PaymentReceived")
 		e.Data = fmt.Append(nil, n)
 		return e
 	}
-	ok(t, test.Append(paid(0)))
-	ok(t, test.Append(about("OrderPlaced"), about("OrderCancelled"), paid(1), paid(2)))
-	ok(t, test.Advance(59*time.Minute))
+	clienttest.NoError(t, test.Append(paid(0)))
+	clienttest.NoError(t, test.Append(clienttest.OrderEvent("OrderPlaced"), clienttest.OrderEvent("OrderCancelled"), paid(1), paid(2)))
+	clienttest.NoError(t, test.Advance(59*time.Minute))
 	if want(t, test, "Begun Waited Waited Waiting"); !slices.Equal(got, []string{"1", "2"}) {
 		t.Errorf("got %v", got)
 	}
-	ok(t, test.Advance(2*time.Minute))
+	clienttest.NoError(t, test.Advance(2*time.Minute))
 	want(t, test, "Begun Waited Waited Waiting Waited Waiting Waited Waited Ended")
 	if e := test.Events("fulfil-7"); string(e[len(e)-1].Data) != "{}" {
 		t.Errorf("it ended with %s", e[len(e)-1].Data)
@@ -253,13 +231,13 @@ func TestProcess_Restart(t *testing.T) {
 		_, err := Do(p, "Told", note(fmt.Sprint(n, " ", string(paid.Data), " ", string(p.Wait("OrderCancelled").Data))))
 		return err
 	})
-	placed, cancelled := about("OrderPlaced"), about("OrderCancelled")
+	placed, cancelled := clienttest.OrderEvent("OrderPlaced"), clienttest.OrderEvent("OrderCancelled")
 	placed.Data, cancelled.Data = []byte("0"), []byte(`"early"`)
-	ok(t, test.Append(placed, cancelled))
+	clienttest.NoError(t, test.Append(placed, cancelled))
 	for n := range 3 {
-		paid := about("PaymentReceived")
+		paid := clienttest.OrderEvent("PaymentReceived")
 		paid.Data = fmt.Append(nil, n)
-		ok(t, test.Append(paid))
+		clienttest.NoError(t, test.Append(paid))
 	}
 	want(t, test, "Begun Counted Counted Counted Waiting Waited Begun Counted Counted Counted Waiting Waited "+
 		"Begun Counted Counted Counted Waiting Waited Waited Told Ended")
@@ -288,25 +266,25 @@ func TestDoOnce(t *testing.T) {
 		return err
 	}
 	test := newTest(t, run)
-	ok(t, test.Append(about("OrderPlaced")))
+	clienttest.NoError(t, test.Append(clienttest.OrderEvent("OrderPlaced")))
 	want(t, test, "Begun Started Booked Told Ended")
 
 	fails = []error{client.RetryIn(time.Minute, "busy"), Failure("no seats")}
 	test = newTest(t, run)
-	names(t, test.Append(about("OrderPlaced")), "busy")
-	ok(t, test.Advance(time.Minute))
+	clienttest.ErrorContains(t, test.Append(clienttest.OrderEvent("OrderPlaced")), "busy")
+	clienttest.NoError(t, test.Advance(time.Minute))
 	want(t, test, "Begun Started NotDone Started Failed Ended")
 
 	// A worker crashes. A person finds out that there is a booking.
 	booked = 0
 	test = newTest(t, run)
 	test.Crash = func(step string) bool { return step == "Booked" }
-	names(t, test.Append(about("OrderPlaced")), "nobody knows whether Booked has happened")
-	names(t, test.Retry(), "nobody knows")
+	clienttest.ErrorContains(t, test.Append(clienttest.OrderEvent("OrderPlaced")), "nobody knows whether Booked has happened")
+	clienttest.ErrorContains(t, test.Retry(), "nobody knows")
 	var started struct{ ID string }
-	ok(t, json.Unmarshal(test.Events("fulfil-7")[1].Data, &started))
-	names(t, test.Append(event.Event{Stream: "fulfil-7", Type: "Booked", ID: started.ID, Data: []byte(`"15B"`)}), "nobody knows")
-	ok(t, test.Retry())
+	clienttest.NoError(t, json.Unmarshal(test.Events("fulfil-7")[1].Data, &started))
+	clienttest.ErrorContains(t, test.Append(event.Event{Stream: "fulfil-7", Type: "Booked", ID: started.ID, Data: []byte(`"15B"`)}), "nobody knows")
+	clienttest.NoError(t, test.Retry())
 	want(t, test, "Begun Started Booked Told Ended")
 	if all := test.Events("fulfil-7"); booked != 1 || string(all[3].Data) != `"15B"` {
 		t.Errorf("booked %d times, told %s", booked, all[3].Data)
@@ -315,10 +293,10 @@ func TestDoOnce(t *testing.T) {
 	// Here there is none.
 	fails = []error{errors.New("no answer")}
 	test = newTest(t, run)
-	names(t, test.Append(about("OrderPlaced")), "nobody knows whether Booked has happened: no answer")
-	ok(t, json.Unmarshal(test.Events("fulfil-7")[1].Data, &started))
-	names(t, test.Append(event.Event{Stream: "fulfil-7", Type: "fulfil.NotDone", Data: fmt.Appendf(nil, `{"id":%q}`, started.ID)}), "nobody knows")
-	ok(t, test.Retry())
+	clienttest.ErrorContains(t, test.Append(clienttest.OrderEvent("OrderPlaced")), "nobody knows whether Booked has happened: no answer")
+	clienttest.NoError(t, json.Unmarshal(test.Events("fulfil-7")[1].Data, &started))
+	clienttest.ErrorContains(t, test.Append(event.Event{Stream: "fulfil-7", Type: "fulfil.NotDone", Data: fmt.Appendf(nil, `{"id":%q}`, started.ID)}), "nobody knows")
+	clienttest.NoError(t, test.Retry())
 	want(t, test, "Begun Started NotDone Started Booked Told Ended")
 }
 
@@ -329,12 +307,12 @@ func TestOnFailure_Fails(t *testing.T) {
 		OnFailure(p, "Refunded", (&bank{refuses: "refund"}).ask("refund"))
 		return Failure("not paid")
 	})
-	err := test.Append(about("OrderPlaced"))
-	names(t, err, "Refunded was to undo a step, and failed: the card is blocked")
+	err := test.Append(clienttest.OrderEvent("OrderPlaced"))
+	clienttest.ErrorContains(t, err, "Refunded was to undo a step, and failed: the card is blocked")
 	var started struct{ ID string }
-	ok(t, json.Unmarshal(test.Events("fulfil-7")[1].Data, &started))
+	clienttest.NoError(t, json.Unmarshal(test.Events("fulfil-7")[1].Data, &started))
 	_ = test.Append(event.Event{Stream: "fulfil-7", Type: "Refunded", ID: started.ID})
-	ok(t, test.Retry())
+	clienttest.NoError(t, test.Retry())
 	want(t, test, "Begun Started Refunded Released Ended")
 }
 
@@ -347,8 +325,8 @@ func TestProcess_ChangedProgram(t *testing.T) {
 		p.Wait("OrderCancelled")
 		return nil
 	})
-	ok(t, test.Append(about("OrderPlaced"), about("OrderCancelled")))
-	ok(t, test.Advance(time.Hour))
+	clienttest.NoError(t, test.Append(clienttest.OrderEvent("OrderPlaced"), clienttest.OrderEvent("OrderCancelled")))
+	clienttest.NoError(t, test.Advance(time.Hour))
 	want(t, test, "Begun Reserved Dropped Waiting Waited Waited Ended")
 
 	var heard []string
@@ -359,8 +337,8 @@ func TestProcess_ChangedProgram(t *testing.T) {
 		p.Wait("PaymentReceived")
 		return nil
 	})
-	ok(t, test.Append(about("OrderPlaced"), about("OrderCancelled")))
-	ok(t, test.Advance(time.Hour))
+	clienttest.NoError(t, test.Append(clienttest.OrderEvent("OrderPlaced"), clienttest.OrderEvent("OrderCancelled")))
+	clienttest.NoError(t, test.Advance(time.Hour))
 	test.replace(func(p *Process) error {
 		_, _ = Do(p, "Checked", note("new"))
 		reserved, _ := Do(p, "Reserved", note("new"))
@@ -375,7 +353,7 @@ func TestProcess_ChangedProgram(t *testing.T) {
 		}
 		return nil
 	})
-	ok(t, test.Append(about("PaymentReceived")))
+	clienttest.NoError(t, test.Append(clienttest.OrderEvent("PaymentReceived")))
 	want(t, test, "Begun Reserved Dropped Waiting Waited Waiting Checked Waited Ended")
 	if !slices.Equal(heard, []string{"old", "OrderCancelled"}) {
 		t.Errorf("heard %v", heard)
@@ -387,26 +365,26 @@ func TestProcess_ChangedLimit(t *testing.T) {
 	limited := func(p *Process) error { p.WaitFor(time.Hour, "PaymentReceived"); return nil }
 	unlimited := func(p *Process) error { p.Wait("PaymentReceived"); return nil }
 	test := newTest(t, unlimited)
-	ok(t, test.Append(about("OrderPlaced")))
+	clienttest.NoError(t, test.Append(clienttest.OrderEvent("OrderPlaced")))
 	test.replace(limited)
-	ok(t, test.Append(about("OrderCancelled"))) // so that the process wakes
+	clienttest.NoError(t, test.Append(clienttest.OrderEvent("OrderCancelled"))) // so that the process wakes
 	want(t, test, "Begun Waiting Waiting")
-	ok(t, test.Advance(time.Hour))
+	clienttest.NoError(t, test.Advance(time.Hour))
 	want(t, test, "Begun Waiting Waiting Waited Ended")
 
 	test = newTest(t, limited)
-	ok(t, test.Append(about("OrderPlaced")))
+	clienttest.NoError(t, test.Append(clienttest.OrderEvent("OrderPlaced")))
 	test.replace(unlimited)
-	ok(t, test.Advance(time.Hour)) // the timer fires
+	clienttest.NoError(t, test.Advance(time.Hour)) // the timer fires
 	want(t, test, "Begun Waiting Waiting")
-	ok(t, test.Append(about("PaymentReceived")))
+	clienttest.NoError(t, test.Append(clienttest.OrderEvent("PaymentReceived")))
 	want(t, test, "Begun Waiting Waiting Waited Ended")
 
 	test = newTest(t, func(p *Process) error { p.WaitFor(time.Hour, "PaymentReceived"); p.Wait("OrderCancelled"); return nil })
-	ok(t, test.Append(about("OrderPlaced")))
-	ok(t, test.Advance(time.Hour))
+	clienttest.NoError(t, test.Append(clienttest.OrderEvent("OrderPlaced")))
+	clienttest.NoError(t, test.Advance(time.Hour))
 	test.replace(unlimited)
-	names(t, test.Append(about("OrderCancelled")), "was up, and now the program waits without a limit")
+	clienttest.ErrorContains(t, test.Append(clienttest.OrderEvent("OrderCancelled")), "was up, and now the program waits without a limit")
 }
 
 // During a deploy an old version of the program gets a process whose wait has returned an event that only the new one hears.
@@ -415,11 +393,11 @@ func TestProcess_OldVersion(t *testing.T) {
 		return func(p *Process) error { p.Wait(types...); p.Wait("PaymentReceived"); return nil }
 	}
 	test := newTest(t, hears("PaymentReceived", "OrderCancelled"))
-	ok(t, test.Append(about("OrderPlaced"), about("OrderCancelled")))
+	clienttest.NoError(t, test.Append(clienttest.OrderEvent("OrderPlaced"), clienttest.OrderEvent("OrderCancelled")))
 	test.replace(hears("PaymentReceived"))
-	names(t, test.Append(about("PaymentReceived")), "lacks its type")
+	clienttest.ErrorContains(t, test.Append(clienttest.OrderEvent("PaymentReceived")), "lacks its type")
 	test.replace(hears("PaymentReceived", "OrderCancelled"))
-	ok(t, test.Advance(time.Second))
+	clienttest.NoError(t, test.Advance(time.Second))
 	want(t, test, "Begun Waited Waiting Waited Ended")
 }
 
@@ -431,7 +409,7 @@ func (t *Test) replace(run func(*Process) error) {
 }
 
 func TestProcess_Mistakes(t *testing.T) {
-	two := about("PaymentReceived")
+	two := clienttest.OrderEvent("PaymentReceived")
 	two.Tags = append(two.Tags, "order:8")
 	waits := func(p *Process) error { p.Wait("PaymentReceived"); return nil }
 	for _, test := range []struct {
@@ -474,12 +452,12 @@ func TestProcess_Mistakes(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			orders := newTest(t, test.run)
-			err := orders.Append(about("OrderPlaced"))
+			err := orders.Append(clienttest.OrderEvent("OrderPlaced"))
 			if test.then.Type != "" {
-				ok(t, err)
+				clienttest.NoError(t, err)
 				err = orders.Append(test.then)
 			}
-			names(t, err, test.want)
+			clienttest.ErrorContains(t, err, test.want)
 		})
 	}
 	if _, err := NewTest(Definition{Name: "a-b"}); err == nil || strings.Count(err.Error(), "\n") != 3 {
@@ -516,25 +494,25 @@ func TestProcess_AnotherWay(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			before := true
 			orders := newTest(t, func(p *Process) error { return test.run(p, before) })
-			_ = orders.Append(about("OrderPlaced"))
+			_ = orders.Append(clienttest.OrderEvent("OrderPlaced"))
 			before = false
-			_ = orders.Append(about("PaymentReceived"))
+			_ = orders.Append(clienttest.OrderEvent("PaymentReceived"))
 			for range 2 { // also after a person has tried it again
-				names(t, orders.Retry(), test.want)
+				clienttest.ErrorContains(t, orders.Retry(), test.want)
 			}
 			before = true
 			orders.replace(func(p *Process) error { return nil }) // this is another program
-			ok(t, orders.Retry())
+			clienttest.NoError(t, orders.Retry())
 		})
 	}
 
 	// A worker that has forgotten the way still knows where the process waits.
 	typ := "PaymentReceived"
 	orders := newTest(t, func(p *Process) error { p.Wait(typ); return nil })
-	ok(t, orders.Append(about("OrderPlaced")))
+	clienttest.NoError(t, orders.Append(clienttest.OrderEvent("OrderPlaced")))
 	typ = "OrderCancelled"
 	clear(orders.worker.ways.of)
-	names(t, orders.Append(about("OrderCancelled")), `doesn't come to the wait for ["PaymentReceived"] again`)
+	clienttest.ErrorContains(t, orders.Append(clienttest.OrderEvent("OrderCancelled")), `doesn't come to the wait for ["PaymentReceived"] again`)
 }
 
 // After a restore, steps that the log has lost may have other results.
@@ -547,11 +525,11 @@ func TestProcess_Restored(t *testing.T) {
 		p.Wait("PaymentReceived")
 		return nil
 	})
-	ok(t, orders.Append(about("OrderPlaced")))
+	clienttest.NoError(t, orders.Append(clienttest.OrderEvent("OrderPlaced")))
 	want(t, orders, "Begun Charged Waiting")
 	placed := orders.cluster.Log[0]
 	orders.cluster = memory.New("fulfil", orders.worker.def.form())
-	ok(t, orders.cluster.Add(placed))
+	clienttest.NoError(t, orders.cluster.Add(placed))
 	bank.refuses = "charge"
 	for range 2 { // the worker crashes once
 		_ = orders.worker.handle(t.Context(), &client.Delivery{Event: placed, Group: "fulfil", Key: "order:7", Attempt: 1, Fence: 2, Log: "restored"})
@@ -596,12 +574,12 @@ func TestProcess_ErasedAndDeleted(t *testing.T) {
 	} {
 		t.Run(test.typ+" "+test.want, func(t *testing.T) {
 			orders := newTest(t, run)
-			ok(t, orders.Append(about("OrderPlaced"), about("PaymentReceived")))
+			clienttest.NoError(t, orders.Append(clienttest.OrderEvent("OrderPlaced"), clienttest.OrderEvent("PaymentReceived")))
 			want(t, orders, "Begun Asked Waited Waiting")
 			at := slices.IndexFunc(orders.cluster.Log, func(e event.Event) bool { return e.Type == test.typ })
 			test.change(&orders.cluster.Log[at])
 			orders.cluster.Forget()
-			names(t, orders.Append(about("PaymentReceived")), test.want)
+			clienttest.ErrorContains(t, orders.Append(clienttest.OrderEvent("PaymentReceived")), test.want)
 		})
 	}
 }

@@ -1,0 +1,23 @@
+package e2e
+
+import (
+	"testing"
+
+	"cairn/client"
+	"cairn/client/internal/clienttest"
+)
+
+// The client does not ask again for what Discover has found out.
+func TestClient_LearnsOnce(t *testing.T) {
+	f := newNode(t)
+	c := newClient(t, func(c *client.Config) { c.Fixed = false }, f.URL)
+	_, err := c.Discover(clienttest.Context(t))
+	for range 3 {
+		if err == nil {
+			_, err = c.Append(clienttest.Context(t), "a", clienttest.OneEvent())
+		}
+	}
+	if asked := f.Requests("/v1/cluster"); err != nil || len(asked) != 1 {
+		t.Errorf("%d requests, %v", len(asked), err)
+	}
+}
