@@ -16,6 +16,7 @@ import (
 // subscriber notices long before heartbeats are missing. The test runs itself in a network of its own,
 // which it cuts.
 func TestFollow_MachineIsGone(t *testing.T) {
+	t.Parallel() // waits for a timeout on real sockets
 	const inside = "CLIENT_TEST_OWN_NETWORK"
 	if os.Getenv(inside) == "" {
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestFollow_MachineIsGone$")

@@ -92,6 +92,7 @@ func TestNodes_AskAgainAfterAFailure(t *testing.T) {
 // The client looks up a host name again after its address has changed, although connections to the old
 // address are still open and no error says that they are dead.
 func TestClient_LooksUpNamesAgain(t *testing.T) {
+	t.Parallel() // waits for a timeout on real sockets
 	var silent atomic.Bool
 	var asked atomic.Int32 // requests to the old address while it is silent
 	const callers = 50

@@ -12,12 +12,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cairn/client"
 	"cairn/client/internal/clienttest"
 	"cairn/client/internal/testhook"
 	"cairn/event"
+	"cairn/httpapi/memserver"
 )
 
 // A proxy sends a response twice. The second one must not be taken for the response to the next
@@ -91,23 +93,24 @@ func TestFaults_ResponsesOfProxies(t *testing.T) {
 
 // A decision whose outcome stays unknown ends with that error, long before its context ends.
 func TestFaults_DecideEnds(t *testing.T) {
-	t.Parallel()
-	f := newNode(t)
-	f.Add(moved("a", "Deposited", 10))
-	var asked atomic.Int32
-	f.Replace("POST /v1/append", func(w http.ResponseWriter, r *http.Request) {
-		if asked.Add(1) == 1 {
-			clienttest.Abort()
+	synctest.Test(t, func(t *testing.T) {
+		f := memserver.Open(t, nil)
+		f.Add(moved("a", "Deposited", 10))
+		var asked atomic.Int32
+		f.Replace("POST /v1/append", func(w http.ResponseWriter, r *http.Request) {
+			if asked.Add(1) == 1 {
+				clienttest.Abort()
+			}
+			clienttest.Problem(w, 409, client.CodeGuardFailed, "")
+		})
+		c := newLinkedClient(t, func(c *client.Config) { c.RetryFor = 3 * time.Second }, f.ServeHTTP)
+		ctx := clienttest.Context(t)
+		_, err := client.Decide(ctx, c, withdraw("a"))
+		var unknown *client.UnknownError
+		if !errors.As(err, &unknown) || len(unknown.IDs) != 1 || ctx.Err() != nil || !strings.Contains(err.Error(), client.CodeGuardFailed) {
+			t.Errorf("got %v, context %v", err, ctx.Err())
 		}
-		clienttest.Problem(w, 409, client.CodeGuardFailed, "")
 	})
-	c := newClient(t, func(c *client.Config) { c.RetryFor = 3 * time.Second }, f.URL) // enough for a second attempt on a busy machine
-	ctx := clienttest.Context(t)
-	_, err := client.Decide(ctx, c, withdraw("a"))
-	var unknown *client.UnknownError
-	if !errors.As(err, &unknown) || len(unknown.IDs) != 1 || ctx.Err() != nil || !strings.Contains(err.Error(), client.CodeGuardFailed) {
-		t.Errorf("got %v, context %v", err, ctx.Err())
-	}
 }
 
 // Nodes of the first release ignore the log that a request names. If an address now belongs to another
@@ -194,18 +197,20 @@ func TestFaults_OrderOfAStreamAfterAReconnect(t *testing.T) {
 
 // If a proxy sends an answer twice, no line is acknowledged that never arrived.
 func TestFaults_RepeatedAnswer(t *testing.T) {
-	f := newNode(t)
-	var asked atomic.Bool
-	f.Replace("POST /v1/append", func(w http.ResponseWriter, r *http.Request) {
-		if asked.Swap(true) {
-			f.API.ServeHTTP(w, r)
-			return
-		}
-		line, _ := bufio.NewReader(r.Body).ReadBytes('\n')
-		answer := decideLine(f, r, line)
-		fmt.Fprintf(w, "%s\n%s\n", answer, answer)
-		_ = http.NewResponseController(w).Flush()
-		<-r.Context().Done()
+	synctest.Test(t, func(t *testing.T) {
+		f := memserver.Open(t, nil)
+		var asked atomic.Bool
+		f.Replace("POST /v1/append", func(w http.ResponseWriter, r *http.Request) {
+			if asked.Swap(true) {
+				f.API.ServeHTTP(w, r)
+				return
+			}
+			line, _ := bufio.NewReader(r.Body).ReadBytes('\n')
+			answer := decideLine(f, r, line)
+			fmt.Fprintf(w, "%s\n%s\n", answer, answer)
+			_ = http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+		})
+		checkAll(t, newLinkedClient(t, nil, f.ServeHTTP), f, 20, client.PipelineOptions{})
 	})
-	checkAll(t, newClient(t, nil, f.URL), f, 20, client.PipelineOptions{})
 }

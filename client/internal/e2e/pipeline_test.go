@@ -393,19 +393,21 @@ func TestAppendStream_GivesUp(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			node := deadNode(t)
-			if test.handler != nil {
-				node = clienttest.Serve(t, test.handler)
-			}
-			c := newClient(t, func(c *client.Config) { c.RetryFor = 20 * time.Millisecond }, node)
-			var last error
-			for out, err := range c.AppendStream(clienttest.Context(t), clienttest.Numbered(50), client.PipelineOptions{}) {
-				if last = err; err == nil {
-					t.Errorf("got %+v", out)
+			synctest.Test(t, func(t *testing.T) {
+				c := newClient(t, func(c *client.Config) { c.RetryFor = 20 * time.Millisecond }, node)
+				if test.handler != nil {
+					clienttest.Connect(t, c, test.handler)
 				}
-			}
-			if last == nil || !test.check(last) {
-				t.Errorf("got %v", last)
-			}
+				var last error
+				for out, err := range c.AppendStream(clienttest.Context(t), clienttest.Numbered(50), client.PipelineOptions{}) {
+					if last = err; err == nil {
+						t.Errorf("got %+v", out)
+					}
+				}
+				if last == nil || !test.check(last) {
+					t.Errorf("got %v", last)
+				}
+			})
 		})
 	}
 }

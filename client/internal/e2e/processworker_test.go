@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cairn/client"
@@ -245,22 +246,26 @@ func TestWork_TwoVersionsAtOnce(t *testing.T) {
 
 // During a deploy an old worker gives events back that only the new version hears.
 func TestWork_Deploy(t *testing.T) {
-	_, c := newProcessNode(t)
-	old := definition(func(p *process.Process) error { p.Wait("PaymentReceived"); return nil })
-	stopOld := startProcessWorker(t, c, old)
-	appendOrderEvent(t, c, 1, "OrderPlaced")
-	awaitProcess(t, c, 1, "Begun Waiting")
-	next := definition(func(p *process.Process) error { p.Wait("PaymentReceived", "OrderLost"); return nil })
-	next.Hears = append(next.Hears, "OrderLost")
-	startProcessWorker(t, c, next)()
-	appendOrderEvent(t, c, 1, "OrderLost")
-	eventually.True(t, "the old worker gives the event back", func() bool {
-		g, err := c.Group(t.Context(), "fulfil")
-		return err == nil && len(g.Delays) == 1 && strings.Contains(g.Delays[0].Reason, "doesn't hear OrderLost")
+	synctest.Test(t, func(t *testing.T) {
+		s := memserver.Open(t, nil)
+		s.Now = func() int64 { return time.Now().UnixNano() }
+		c := newLinkedClient(t, nil, s.ServeHTTP)
+		old := definition(func(p *process.Process) error { p.Wait("PaymentReceived"); return nil })
+		stopOld := startProcessWorker(t, c, old)
+		appendOrderEvent(t, c, 1, "OrderPlaced")
+		awaitProcess(t, c, 1, "Begun Waiting")
+		next := definition(func(p *process.Process) error { p.Wait("PaymentReceived", "OrderLost"); return nil })
+		next.Hears = append(next.Hears, "OrderLost")
+		startProcessWorker(t, c, next)()
+		appendOrderEvent(t, c, 1, "OrderLost")
+		eventually.True(t, "the old worker gives the event back", func() bool {
+			g, err := c.Group(t.Context(), "fulfil")
+			return err == nil && len(g.Delays) == 1 && strings.Contains(g.Delays[0].Reason, "doesn't hear OrderLost")
+		})
+		stopOld()
+		startProcessWorker(t, c, next)
+		awaitProcess(t, c, 1, "Begun Waiting Waited Ended")
 	})
-	stopOld()
-	startProcessWorker(t, c, next)
-	awaitProcess(t, c, 1, "Begun Waiting Waited Ended")
 }
 
 // The clock of the cluster decides when the time of a wait is up. That of the worker may be slow.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cairn/client"
@@ -39,28 +40,30 @@ func addNumbers(f *memserver.Server, stream string, data ...string) {
 }
 
 func TestProjection_Define(t *testing.T) {
-	f := newNode(t)
-	f.Paused.Store(true)
-	c := newClient(t, nil, f.URL)
-	for _, want := range []client.Defined{{Generation: 2, State: client.StateBuilding, Changed: true}, {Generation: 2, State: client.StateBuilding}} {
-		if got, err := c.DefineProjection(clienttest.Context(t), "p", []byte(sums)); err != nil || got != want {
-			t.Errorf("got %+v, %v", got, err)
+	synctest.Test(t, func(t *testing.T) {
+		f := memserver.Open(t, nil)
+		f.Paused.Store(true)
+		c := newLinkedClient(t, nil, f.ServeHTTP)
+		for _, want := range []client.Defined{{Generation: 2, State: client.StateBuilding, Changed: true}, {Generation: 2, State: client.StateBuilding}} {
+			if got, err := c.DefineProjection(clienttest.Context(t), "p", []byte(sums)); err != nil || got != want {
+				t.Errorf("got %+v, %v", got, err)
+			}
 		}
-	}
-	if p, err := c.Projection(clienttest.Context(t), "p"); err != nil || !strings.Contains(string(p.Definition), "state.n + event.data.n") {
-		t.Errorf("got %+v, %v", p, err)
-	}
-	_, err := c.DefineProjection(clienttest.Context(t), "p", []byte(`{"when":{"T":"event.data +\n sum("}}`))
-	p, _ := err.(*client.Problem)
-	if !client.IsBadDefinition(err) || p.Path != "when.T" || p.Line != 2 || p.Column == 0 || p.Message == "" {
-		t.Errorf("got %+v", err)
-	}
-	if err := c.DeleteProjection(clienttest.Context(t), "p"); err != nil {
-		t.Error(err)
-	}
-	if err := c.DeleteProjection(clienttest.Context(t), "p"); !client.IsNotFound(err) {
-		t.Errorf("got %v", err)
-	}
+		if p, err := c.Projection(clienttest.Context(t), "p"); err != nil || !strings.Contains(string(p.Definition), "state.n + event.data.n") {
+			t.Errorf("got %+v, %v", p, err)
+		}
+		_, err := c.DefineProjection(clienttest.Context(t), "p", []byte(`{"when":{"T":"event.data +\n sum("}}`))
+		p, _ := err.(*client.Problem)
+		if !client.IsBadDefinition(err) || p.Path != "when.T" || p.Line != 2 || p.Column == 0 || p.Message == "" {
+			t.Errorf("got %+v", err)
+		}
+		if err := c.DeleteProjection(clienttest.Context(t), "p"); err != nil {
+			t.Error(err)
+		}
+		if err := c.DeleteProjection(clienttest.Context(t), "p"); !client.IsNotFound(err) {
+			t.Errorf("got %v", err)
+		}
+	})
 }
 
 // The client repeats a definition that got no response, because that is safe. If there is never one,
@@ -85,63 +88,67 @@ func TestProjection_DefineBroken(t *testing.T) {
 }
 
 func TestProjection_Status(t *testing.T) {
-	f := newNode(t)
-	addNumbers(f, "a", `{"n":1}`, `{}`)
-	c := newClient(t, nil, f.URL)
-	const definition = `{"init":{"n":0},"when":{"*":"{'n': state.n + event.data.n, 'b': true && true}"}}`
-	generation := define(t, c, definition)
-	f.Paused.Store(true)
-	next, err := c.DefineProjection(clienttest.Context(t), "p", []byte(sums))
-	if err != nil {
-		t.Fatal(err)
-	}
-	p, err := c.Projection(clienttest.Context(t), "p")
-	if err != nil || p.Generation != generation || p.Since != generation+1 || p.Progress != 1 || p.Rows.Failed != 1 || !strings.HasPrefix(p.Failures[0].Reason, "when.*") ||
-		!strings.Contains(string(p.Definition), "true && true") || p.Next.Generation != next.Generation || p.Next.State != client.StateBuilding || p.Next.Next != nil {
-		t.Errorf("got %+v, %v", p, err)
-	}
-	if list, err := c.Projections(clienttest.Context(t)); err != nil || len(list) != 1 || list[0].Next.Generation != next.Generation {
-		t.Errorf("got %+v, %v", list, err)
-	}
-	if _, err := c.Projection(clienttest.Context(t), "none"); !client.IsNotFound(err) {
-		t.Errorf("got %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := memserver.Open(t, nil)
+		addNumbers(f, "a", `{"n":1}`, `{}`)
+		c := newLinkedClient(t, nil, f.ServeHTTP)
+		const definition = `{"init":{"n":0},"when":{"*":"{'n': state.n + event.data.n, 'b': true && true}"}}`
+		generation := define(t, c, definition)
+		f.Paused.Store(true)
+		next, err := c.DefineProjection(clienttest.Context(t), "p", []byte(sums))
+		if err != nil {
+			t.Fatal(err)
+		}
+		p, err := c.Projection(clienttest.Context(t), "p")
+		if err != nil || p.Generation != generation || p.Since != generation+1 || p.Progress != 1 || p.Rows.Failed != 1 || !strings.HasPrefix(p.Failures[0].Reason, "when.*") ||
+			!strings.Contains(string(p.Definition), "true && true") || p.Next.Generation != next.Generation || p.Next.State != client.StateBuilding || p.Next.Next != nil {
+			t.Errorf("got %+v, %v", p, err)
+		}
+		if list, err := c.Projections(clienttest.Context(t)); err != nil || len(list) != 1 || list[0].Next.Generation != next.Generation {
+			t.Errorf("got %+v, %v", list, err)
+		}
+		if _, err := c.Projection(clienttest.Context(t), "none"); !client.IsNotFound(err) {
+			t.Errorf("got %v", err)
+		}
+	})
 }
 
 // WaitLive finds the generation beside the live one, and as the only one.
 func TestProjection_WaitLive(t *testing.T) {
-	for _, beside := range []bool{true, false} {
-		f := newNode(t)
-		c := newClient(t, nil, f.URL)
-		if beside {
-			define(t, c, `{"when":{"*":"{}"}}`)
-		}
-		f.Paused.Store(true)
-		d, err := c.DefineProjection(clienttest.Context(t), "p", []byte(sums))
-		if err != nil {
-			t.Fatal(err)
-		}
-		ctx, cancel := context.WithCancel(clienttest.Context(t))
-		if err := c.WaitLive(ctx, "p", d.Generation, func(*client.Projection) { cancel() }); err == nil || !strings.Contains(err.Error(), `"p" is built to `) {
-			t.Errorf("got %v", err)
-		}
-		var seen []string
-		err = c.WaitLive(clienttest.Context(t), "p", d.Generation, func(p *client.Projection) {
-			if p.Generation != d.Generation {
-				t.Errorf("it waits for generation %d, not %d", p.Generation, d.Generation)
+	synctest.Test(t, func(t *testing.T) {
+		for _, beside := range []bool{true, false} {
+			f := memserver.Open(t, nil)
+			c := newLinkedClient(t, nil, f.ServeHTTP)
+			if beside {
+				define(t, c, `{"when":{"*":"{}"}}`)
 			}
-			if seen = append(seen, p.State); len(seen) == 2 {
-				f.Paused.Store(false)
+			f.Paused.Store(true)
+			d, err := c.DefineProjection(clienttest.Context(t), "p", []byte(sums))
+			if err != nil {
+				t.Fatal(err)
 			}
-		})
-		if err != nil || !slices.Equal(slices.Compact(seen), []string{client.StateBuilding, client.StateLive}) {
-			t.Errorf("got %v, %v", seen, err)
+			ctx, cancel := context.WithCancel(clienttest.Context(t))
+			if err := c.WaitLive(ctx, "p", d.Generation, func(*client.Projection) { cancel() }); err == nil || !strings.Contains(err.Error(), `"p" is built to `) {
+				t.Errorf("got %v", err)
+			}
+			var seen []string
+			err = c.WaitLive(clienttest.Context(t), "p", d.Generation, func(p *client.Projection) {
+				if p.Generation != d.Generation {
+					t.Errorf("it waits for generation %d, not %d", p.Generation, d.Generation)
+				}
+				if seen = append(seen, p.State); len(seen) == 2 {
+					f.Paused.Store(false)
+				}
+			})
+			if err != nil || !slices.Equal(slices.Compact(seen), []string{client.StateBuilding, client.StateLive}) {
+				t.Errorf("got %v, %v", seen, err)
+			}
+			want := fmt.Sprintf(`projection "p" has a new definition: its generation is %d now, not 1`, d.Generation)
+			if err := c.WaitLive(clienttest.Context(t), "p", 1, nil); err == nil || err.Error() != want {
+				t.Errorf("got %v", err)
+			}
 		}
-		want := fmt.Sprintf(`projection "p" has a new definition: its generation is %d now, not 1`, d.Generation)
-		if err := c.WaitLive(clienttest.Context(t), "p", 1, nil); err == nil || err.Error() != want {
-			t.Errorf("got %v", err)
-		}
-	}
+	})
 }
 
 func TestRow(t *testing.T) {
@@ -285,17 +292,19 @@ func TestRows_NewDefinition(t *testing.T) {
 
 // The client does not wait until a projection is built, as it would wait for a leader.
 func TestRow_Building(t *testing.T) {
-	f := newNode(t)
-	f.Paused.Store(true)
-	c := newClient(t, nil, f.URL)
-	if _, err := c.DefineProjection(clienttest.Context(t), "p", []byte(sums)); err != nil {
-		t.Fatal(err)
-	}
-	_, err := c.Row(clienttest.Context(t), "p", "k", client.StateOptions{})
-	p, _ := err.(*client.Problem)
-	if tries := len(f.Requests("/rows/k")); !client.IsBuilding(err) || p.Progress != 1 || tries != 1 {
-		t.Errorf("got %v after %d tries", err, tries)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := memserver.Open(t, nil)
+		f.Paused.Store(true)
+		c := newLinkedClient(t, nil, f.ServeHTTP)
+		if _, err := c.DefineProjection(clienttest.Context(t), "p", []byte(sums)); err != nil {
+			t.Fatal(err)
+		}
+		_, err := c.Row(clienttest.Context(t), "p", "k", client.StateOptions{})
+		p, _ := err.(*client.Problem)
+		if tries := len(f.Requests("/rows/k")); !client.IsBuilding(err) || p.Progress != 1 || tries != 1 {
+			t.Errorf("got %v after %d tries", err, tries)
+		}
+	})
 }
 
 // An append that a guard refuses was not written, unless an earlier attempt may still arrive: the

@@ -7,60 +7,64 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"cairn/client"
 	"cairn/client/internal/clienttest"
 	"cairn/event"
+	"cairn/httpapi/memserver"
 )
 
 func TestRegisterSchema(t *testing.T) {
-	f := newNode(t)
-	c := newClient(t, nil, f.URL)
-	register := func(number uint32, body string, want bool) {
-		t.Helper()
-		if created, err := c.RegisterSchema(clienttest.Context(t), "a/b", number, []byte(body)); err != nil || created != want {
-			t.Errorf("%s: %v, %v", body, created, err)
+	synctest.Test(t, func(t *testing.T) {
+		f := memserver.Open(t, nil)
+		c := newLinkedClient(t, nil, f.ServeHTTP)
+		register := func(number uint32, body string, want bool) {
+			t.Helper()
+			if created, err := c.RegisterSchema(clienttest.Context(t), "a/b", number, []byte(body)); err != nil || created != want {
+				t.Errorf("%s: %v, %v", body, created, err)
+			}
 		}
-	}
-	const second = `{"schema":{},"upcast":"{'n': data}","examples":[{"old":1,"new":{"n":1}}]}`
-	register(1, `{"schema":{"maximum":12345678901234567890}}`, true)
-	register(1, `{"schema":{"maximum":12345678901234567890}}`, false)
-	_, err := c.RegisterSchema(clienttest.Context(t), "a/b", 2, []byte(`{"schema":{},"upcast":"data","examples":[{"old":1,"new":2}]}`))
-	if p, ok := err.(*client.Problem); !ok || !client.IsBadDefinition(err) || p.Path != "examples[0].new" {
-		t.Errorf("a wrong schema: %#v", err)
-	}
-	_, err = c.RegisterSchema(clienttest.Context(t), "a/b", 9, []byte(second))
-	if p, ok := err.(*client.Problem); !ok || !client.IsSchemaConflict(err) || p.Newest != 1 || client.IsConflict(err) {
-		t.Errorf("a wrong number: %#v", err)
-	}
-	impatient := newClient(t, func(c *client.Config) { c.RetryFor = 1 }, clienttest.Serve(t, func(http.ResponseWriter, *http.Request) { clienttest.Abort() }))
-	if _, err := impatient.RegisterSchema(clienttest.Context(t), "a", 1, []byte(`{}`)); err == nil || !strings.Contains(err.Error(), "the schema was registered; it is safe to retry") {
-		t.Errorf("an unknown outcome: %v", err)
-	}
+		const second = `{"schema":{},"upcast":"{'n': data}","examples":[{"old":1,"new":{"n":1}}]}`
+		register(1, `{"schema":{"maximum":12345678901234567890}}`, true)
+		register(1, `{"schema":{"maximum":12345678901234567890}}`, false)
+		_, err := c.RegisterSchema(clienttest.Context(t), "a/b", 2, []byte(`{"schema":{},"upcast":"data","examples":[{"old":1,"new":2}]}`))
+		if p, ok := err.(*client.Problem); !ok || !client.IsBadDefinition(err) || p.Path != "examples[0].new" {
+			t.Errorf("a wrong schema: %#v", err)
+		}
+		_, err = c.RegisterSchema(clienttest.Context(t), "a/b", 9, []byte(second))
+		if p, ok := err.(*client.Problem); !ok || !client.IsSchemaConflict(err) || p.Newest != 1 || client.IsConflict(err) {
+			t.Errorf("a wrong number: %#v", err)
+		}
+		impatient := newLinkedClient(t, func(c *client.Config) { c.RetryFor = 1 }, func(http.ResponseWriter, *http.Request) { clienttest.Abort() })
+		if _, err := impatient.RegisterSchema(clienttest.Context(t), "a", 1, []byte(`{}`)); err == nil || !strings.Contains(err.Error(), "the schema was registered; it is safe to retry") {
+			t.Errorf("an unknown outcome: %v", err)
+		}
 
-	// A schema comes into force when the projections that use its type are built for it. RegisterSchema
-	// waits for that.
-	if _, err := c.DefineProjection(clienttest.Context(t), "p", []byte(`{"when":{"*":"{}"}}`)); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(clienttest.Context(t))
-	f.Replace("GET /v1/types", func(w http.ResponseWriter, r *http.Request) {
-		f.API.ServeHTTP(w, r)
-		if ctx.Err() != nil {
-			f.Paused.Store(false)
+		// A schema comes into force when the projections that use its type are built for it. RegisterSchema
+		// waits for that.
+		if _, err := c.DefineProjection(clienttest.Context(t), "p", []byte(`{"when":{"*":"{}"}}`)); err != nil {
+			t.Fatal(err)
 		}
-		cancel()
+		ctx, cancel := context.WithCancel(clienttest.Context(t))
+		f.Replace("GET /v1/types", func(w http.ResponseWriter, r *http.Request) {
+			f.API.ServeHTTP(w, r)
+			if ctx.Err() != nil {
+				f.Paused.Store(false)
+			}
+			cancel()
+		})
+		f.Paused.Store(true)
+		if created, err := c.RegisterSchema(ctx, "a/b", 2, []byte(second)); !created || !errors.Is(err, context.Canceled) {
+			t.Errorf("a pending schema: %v, %v", created, err)
+		}
+		register(2, second, false)
+		f.Paused.Store(true)
+		register(3, `{"schema":{},"upcast":"data","examples":[{"old":{"n":1},"new":{"n":1}}]}`, true)
+		if types, err := c.Types(clienttest.Context(t)); err != nil || len(types) != 1 || types[0].Newest != 3 {
+			t.Errorf("types %+v, %v", types, err)
+		}
 	})
-	f.Paused.Store(true)
-	if created, err := c.RegisterSchema(ctx, "a/b", 2, []byte(second)); !created || !errors.Is(err, context.Canceled) {
-		t.Errorf("a pending schema: %v, %v", created, err)
-	}
-	register(2, second, false)
-	f.Paused.Store(true)
-	register(3, `{"schema":{},"upcast":"data","examples":[{"old":{"n":1},"new":{"n":1}}]}`, true)
-	if types, err := c.Types(clienttest.Context(t)); err != nil || len(types) != 1 || types[0].Newest != 3 {
-		t.Errorf("types %+v, %v", types, err)
-	}
 }
 
 func TestTypes(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cairn/client"
@@ -25,9 +26,14 @@ import (
 // workNode returns a node whose leases follow the real time, with a group that selects all events.
 func workNode(t *testing.T, d client.GroupDefinition) *memserver.Server {
 	t.Helper()
-	s := newNode(t)
+	return withGroup(t, newNode(t), d)
+}
+
+// withGroup defines the consumer group "mailer" on s, makes its leases follow time.Now, and returns s.
+func withGroup(t *testing.T, s *memserver.Server, d client.GroupDefinition) *memserver.Server {
+	t.Helper()
 	s.Now = func() int64 { return time.Now().UnixNano() }
-	if _, err := newClient(t, nil, s.URL).DefineGroup(clienttest.Context(t), "mailer", d); err != nil {
+	if _, err := newLinkedClient(t, nil, s.ServeHTTP).DefineGroup(clienttest.Context(t), "mailer", d); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -342,68 +348,72 @@ func TestWork_StopsWhileAsking(t *testing.T) {
 
 // A handler that takes longer than the lease keeps its event.
 func TestWork_Extends(t *testing.T) {
-	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`), Lease: "4s"})
-	addOrders(s, 1, 2)
-	c := newClient(t, nil, s.URL)
-	attempts := make(chan int, 10)
-	for range 2 {
-		startWork(t, c, func(ctx context.Context, d *client.Delivery) error {
-			attempts <- d.Attempt
-			for before := len(s.Requests("/settle")); len(s.Requests("/settle")) < before+4; { // each after a third of the lease
-				time.Sleep(5 * time.Millisecond)
-				if err := context.Cause(ctx); err != nil {
-					return err
+	synctest.Test(t, func(t *testing.T) {
+		s := withGroup(t, memserver.Open(t, nil), client.GroupDefinition{Match: []byte(`{"category":"order"}`), Lease: "4s"})
+		addOrders(s, 1, 2)
+		c := newLinkedClient(t, nil, s.ServeHTTP)
+		attempts := make(chan int, 10)
+		for range 2 {
+			startWork(t, c, func(ctx context.Context, d *client.Delivery) error {
+				attempts <- d.Attempt
+				for before := len(s.Requests("/settle")); len(s.Requests("/settle")) < before+4; { // each after a third of the lease
+					time.Sleep(5 * time.Millisecond)
+					if err := context.Cause(ctx); err != nil {
+						return err
+					}
 				}
-			}
-			return nil
-		}, client.WorkOptions{Failed: func(d *client.Delivery, err error) { t.Errorf("event %d: %v", d.Event.Position, err) }})
-	}
-	waitGroup(t, c, "all is done", isIdle)
-	close(attempts)
-	for n := range attempts {
-		if n != 1 {
-			t.Errorf("an event was handed out for the %d. time", n)
+				return nil
+			}, client.WorkOptions{Failed: func(d *client.Delivery, err error) { t.Errorf("event %d: %v", d.Event.Position, err) }})
 		}
-	}
+		waitGroup(t, c, "all is done", isIdle)
+		close(attempts)
+		for n := range attempts {
+			if n != 1 {
+				t.Errorf("an event was handed out for the %d. time", n)
+			}
+		}
+	})
 }
 
 // A worker that could not lengthen its lease in time learns that another one has its event. Nothing that
 // it says counts.
 func TestWork_Overtaken(t *testing.T) {
-	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`), Lease: "1s"})
-	addOrders(s, 1, 1)
-	slow, fast := newClient(t, nil, s.URL), newClient(t, nil, s.URL)
-	s.Replace("POST /v1/groups/mailer/settle", func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		r.Body = io.NopCloser(bytes.NewReader(body))
-		if bytes.Contains(body, []byte(`"slow"`)) && len(streamOf(s, "mail")) == 0 {
-			clienttest.Problem(w, http.StatusServiceUnavailable, api.CodeOverloaded, "")
-			return
+	synctest.Test(t, func(t *testing.T) {
+		s := withGroup(t, memserver.Open(t, nil), client.GroupDefinition{Match: []byte(`{"category":"order"}`), Lease: "1s"})
+		addOrders(s, 1, 1)
+		slow, fast := newLinkedClient(t, nil, s.ServeHTTP), newLinkedClient(t, nil, s.ServeHTTP)
+		s.Replace("POST /v1/groups/mailer/settle", func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			r.Body = io.NopCloser(bytes.NewReader(body))
+			if bytes.Contains(body, []byte(`"slow"`)) && len(streamOf(s, "mail")) == 0 {
+				clienttest.Problem(w, http.StatusServiceUnavailable, api.CodeOverloaded, "")
+				return
+			}
+			s.API.ServeHTTP(w, r)
+		})
+		begun := make(chan bool)
+		told := make(chan error, 2)
+		startWork(t, slow, func(ctx context.Context, d *client.Delivery) error {
+			begun <- true
+			<-ctx.Done()
+			told <- context.Cause(ctx)
+			_, err := slow.Append(context.WithoutCancel(ctx), "mail", []event.Event{{Type: "MailSent"}}, client.Settles(d))
+			return err
+		}, client.WorkOptions{Worker: "slow", Failed: func(_ *client.Delivery, err error) { told <- err }})
+		<-begun
+		startWork(t, fast, func(ctx context.Context, d *client.Delivery) error {
+			_, err := fast.Append(ctx, "mail", []event.Event{{Type: "MailSent"}}, client.Settles(d))
+			return err
+		}, client.WorkOptions{Worker: "fast"})
+		for range 2 {
+			if err := <-told; !client.IsLeaseLost(err) && !client.IsAlreadySettled(err) {
+				t.Errorf("got %v", err)
+			}
 		}
-		s.API.ServeHTTP(w, r)
+		if sent := streamOf(s, "mail"); len(sent) != 1 {
+			t.Errorf("%d mails were sent", len(sent))
+		}
 	})
-	begun := make(chan bool)
-	told := make(chan error, 2)
-	startWork(t, slow, func(ctx context.Context, d *client.Delivery) error {
-		begun <- true
-		<-ctx.Done()
-		told <- context.Cause(ctx)
-		_, err := slow.Append(context.WithoutCancel(ctx), "mail", []event.Event{{Type: "MailSent"}}, client.Settles(d))
-		return err
-	}, client.WorkOptions{Worker: "slow", Failed: func(_ *client.Delivery, err error) { told <- err }})
-	<-begun
-	startWork(t, fast, func(ctx context.Context, d *client.Delivery) error {
-		_, err := fast.Append(ctx, "mail", []event.Event{{Type: "MailSent"}}, client.Settles(d))
-		return err
-	}, client.WorkOptions{Worker: "fast"})
-	for range 2 {
-		if err := <-told; !client.IsLeaseLost(err) && !client.IsAlreadySettled(err) {
-			t.Errorf("got %v", err)
-		}
-	}
-	if sent := streamOf(s, "mail"); len(sent) != 1 {
-		t.Errorf("%d mails were sent", len(sent))
-	}
 }
 
 // After a restore the group rests. Then the worker goes on by itself, also with what was done after the
