@@ -39,6 +39,9 @@ func (c *Client) setTimer(ctx context.Context, member, when string, a event.Appe
 	}
 	var w appendjson.Encoder
 	w.Append(&a)
+	if w.Err != nil {
+		return TimerSet{}, fmt.Errorf("encode append: %w", &encodingError{w.Err})
+	}
 	body := fmt.Appendf(w.B[:len(w.B)-1], `,%q:%q}`, member, when)
 	r := change(http.MethodPost, withQuery("/v1/append", c.cfg.readAs(nil, false)), nil)
 	r.body, r.header = body, map[string]string{headerIdempotencyKey: key}

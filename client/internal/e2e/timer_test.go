@@ -50,3 +50,17 @@ func TestAppendAt(t *testing.T) {
 		t.Errorf("in 900 years: %v", err)
 	}
 }
+
+// A scheduled append must reject invalid UTF-8, as an immediate one does, instead of storing U+FFFD in its place.
+func TestAppendAt_InvalidUTF8(t *testing.T) {
+	s := newNode(t)
+	c := newClient(t, nil, s.URL)
+	a := event.Append{Events: []event.Event{{Stream: "order-\xff", Type: "Late"}}}
+	_, err := c.AppendAt(t.Context(), time.Now().Add(time.Hour), a)
+	clienttest.ErrorContains(t, err, "invalid UTF-8")
+	_, err = c.AppendIn(t.Context(), time.Hour, a)
+	clienttest.ErrorContains(t, err, "invalid UTF-8")
+	if sent := s.Requests("/v1/append"); len(sent) > 0 {
+		t.Errorf("sent %q, want no request", sent)
+	}
+}
