@@ -227,9 +227,9 @@ func IsConflict(err error) bool {
 func IsIDReused(err error) bool { return isRefused(err, CodeIDReused) }
 
 // IsUnknown reports whether the outcome of an append is unknown, meaning that it may have committed. Retry it with the
-// same event IDs.
+// same event IDs. IsUnknown also applies to [Client.ReportProcess].
 func IsUnknown(err error) bool {
-	return errors.As(err, new(*UnknownError)) || codeOf(err) == CodeOutcomeUnknown
+	return errors.As(err, new(*UnknownError)) || errors.As(err, new(*unknownReportError)) || codeOf(err) == CodeOutcomeUnknown
 }
 
 // IsGuardFailed reports whether an append was rejected by a guard, an invariant that a projection enforces at append

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 
@@ -20,6 +21,8 @@ func (c *Client) DefineProcesses(ctx context.Context, name string, d api.Process
 
 // ReportProcess reports the step or wait that a workflow function has reached, and returns the node's instructions.
 // Applications use it through package [cairn/client/process].
+//
+// If the report may have been recorded, the error satisfies [IsUnknown], and it is safe to send the report again.
 func (c *Client) ReportProcess(ctx context.Context, d *Delivery, report *api.ProcessReport) (api.ProcessReply, error) {
 	r := change(http.MethodPost, withQuery(processesPath(d.Group)+"/report", c.cfg.readAs(nil, false)), report)
 	r.log, r.position = d.Log, max(d.Fence, report.Last)
@@ -27,5 +30,14 @@ func (c *Client) ReportProcess(ctx context.Context, d *Delivery, report *api.Pro
 	if reply.Leave != nil && reply.Leave.How == api.LeaveSettled {
 		c.underWay.noteSettled([]event.Settlement{d.Settlement()})
 	}
-	return reply, explainUnknown(err, "the report was recorded; it is safe to retry")
+	if errors.As(err, new(*unknownOutcomeError)) {
+		err = &unknownReportError{explainUnknown(err, "the report was recorded; it is safe to retry")}
+	}
+	return reply, err
 }
+
+// unknownReportError marks a workflow report whose outcome is unknown. It satisfies [IsUnknown], so that the worker
+// resends the report instead of running a completed step again.
+type unknownReportError struct{ error }
+
+func (e *unknownReportError) Unwrap() error { return e.error }

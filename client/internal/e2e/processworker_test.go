@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -381,3 +382,34 @@ func definition(run func(*process.Process) error) process.Definition {
 
 // emptyStep is a step that succeeds without side effects.
 func emptyStep(context.Context, *process.Step) (string, error) { return "", nil }
+
+// If the connection fails while a step's result is reported, the worker must resend the report and not rerun the step,
+// even after the client has exhausted its own retries.
+func TestWork_ReportOutcomeUnknown(t *testing.T) {
+	for name, recorded := range map[string]bool{"request lost": false, "response lost": true} {
+		t.Run(name, func(t *testing.T) {
+			s, c := newProcessNode(t)
+			var runs atomic.Int32
+			var dropped atomic.Bool
+			s.Replace("POST /v1/processes/fulfil/report", func(w http.ResponseWriter, r *http.Request) {
+				if runs.Load() > 0 && !dropped.Swap(true) {
+					if recorded {
+						ask(s, r)
+					}
+					clienttest.Abort()
+				}
+				s.API.ServeHTTP(w, r)
+			})
+			noRetries := newClient(t, func(c *client.Config) { c.RetryFor = -1 }, s.URL)
+			startProcessWorker(t, noRetries, definition(func(p *process.Process) error {
+				_, err := process.Do(p, "Charged", func(context.Context, *process.Step) (int32, error) { return runs.Add(1), nil })
+				return err
+			}))
+			appendOrderEvent(t, c, 1, "OrderPlaced")
+			awaitProcess(t, c, 1, "Begun Charged Ended")
+			if runs.Load() != 1 || !dropped.Load() {
+				t.Errorf("the step ran %d times, want 1; connection dropped: %t", runs.Load(), dropped.Load())
+			}
+		})
+	}
+}
