@@ -19,27 +19,27 @@ import (
 )
 
 const (
-	// mergeAt is how many files are merged into the next one.
+	// mergeAt is the number of recent files that putRecent merges into a new one.
 	mergeAt = 3
-	// worth is which part of a file must be freed before it is stored again because the node has packed it: a quarter.
+	// worth sets the re-upload threshold: an archived segment is replaced once the local file is smaller by 1/worth, a
+	// quarter.
 	worth = 4
 )
 
-// ErrHistory means that the store has another history under the id of this log. Either a disk was rolled
-// back, and other events replaced the lost ones, or a copy of a machine uses the same store. Nothing is changed
-// there.
-var ErrHistory = errors.New("the archive has another history under the same log id. Is this a copy of a machine, and the other one still runs? " +
-	"Then start the copy with another -archive. Were disks rolled back? Then the archive has the lost events: restore it, or start the nodes with another -archive")
+// ErrHistory means that the store holds a divergent history under this log's ID. Either a disk was rolled back and new
+// events replaced the lost ones, or a cloned machine uses the same store. The Archiver does not modify the store in
+// that case.
+var ErrHistory = errors.New("the archive has another history under the same log id. If this machine is a clone and the original is still running, " +
+	"start the clone with a different -archive. If disks were rolled back, the archive has the lost events: restore it, or start the nodes with a different -archive")
 
-// ErrNotRead means that it is not known what the store has. Upload finds out.
+// ErrNotRead means that the Archiver has no valid cached listing of the store. The next Upload reloads it.
 var ErrNotRead = errors.New("the archive was not read yet")
 
 // Log is the log of a running node; *fsm.Machine implements it.
 type Log interface {
 	LogID() string
-	Ancestors() []event.Ancestor // the logs that it continues
-	// Sealed returns the finished segments that end before the last applied position, and that
-	// position.
+	Ancestors() []event.Ancestor // the logs from which this one was restored or recovered
+	// Sealed returns the sealed segments that end before the last applied position, and that position.
 	Sealed() (segments []snapshot.Segment, position uint64, err error)
 	// Excerpt returns the events first to last of one segment: see eventlog.Log.Excerpt.
 	Excerpt(first, last uint64, whole bool) (*eventlog.Excerpt, error)
@@ -47,53 +47,57 @@ type Log interface {
 	Header(position uint64) ([]byte, error)
 }
 
-// Archiver stores a log. Its methods wait for each other, with one exception. StoreOld, StoreState, Audit, Remove and EraseEarlier
-// move large files that can wait, and the other methods may run meanwhile. So new events don't wait for these files.
+// Archiver uploads a log to a Store. Its methods are serialized, except that StoreOld, StoreState, Audit, Remove and
+// EraseEarlier let the other methods run while they transfer large files. Those transfers therefore do not delay the
+// upload of new events.
 type Archiver struct {
 	Log   Log
 	Store Store
-	// Late is how long an upload may still arrive after the connection was lost; 0 = 15 minutes, after
-	// which S3 accepts no signature any more.
+	// Late is how long an upload may still take effect after its connection was lost. Zero means 15 minutes, after
+	// which S3 rejects the request's signature.
 	Late time.Duration
-	// CutOff is when an earlier run of the node may last have left an upload without an answer; zero = it has not.
+	// CutOff is the last time at which a previous run of this node may have left an upload with an unknown outcome, or
+	// zero if there was none.
 	CutOff time.Time
 	// Sync returns nil when the log has all events that were acknowledged before the call.
 	Sync func(context.Context) error
-	// Inherited returns the last position before the log's restore or recovery; nil = the last one that it has in common with an ancestor.
-	// A recovery may keep later events, too, of which nobody knows whether they were committed.
+	// Inherited returns the last position before the log was restored or recovered. If it is nil, the Archiver uses the
+	// last position shared with an ancestor. The two can differ, because a recovery may also keep events that are not
+	// known to be committed.
 	Inherited func() (uint64, error)
-	// Removed reports whether the log does not have the payload of an event any more, or is removing it; nil = it has all.
+	// Removed reports whether an event's payload has been, or is being, removed from the log. Nil means that the log
+	// has all payloads.
 	Removed func(position uint64) bool
-	// Missing is called by Upload and Complete when they find that the store has lost something; nil = nobody cares.
+	// Missing, if not nil, is called by Upload and Complete when they find that the store has lost a file.
 	Missing func()
 	Logger  *slog.Logger
 
-	// otherDir is the directory of this log if another cluster has taken over the one with its id; nil = that
-	// one. It is set under mu.
+	// otherDir is this log's directory if another cluster has taken over the one named after the log ID, and nil
+	// otherwise. It is written under mu.
 	otherDir   atomic.Pointer[string]
-	cold       atomic.Int64 // how many files with events were in cold storage at the last look
-	unanswered sync.Map     // uploads that got no answer, and may still arrive: the time.Time of their end by the whole name of the file
+	cold       atomic.Int64 // number of event files in cold storage at the last listing
+	unanswered sync.Map     // uploads that got no response and may still take effect: full file name → time.Time of the failure
 
-	slow sync.Mutex      // held by the methods that move large files; it is locked before mu
-	sums map[File]string // MD5 of the contents of files, while an erasure is under way
+	slow sync.Mutex      // held by the methods that transfer large files; acquired before mu
+	sums map[File]string // caches the MD5 of downloaded files during an erasure
 
-	silences map[string]silence // of earlier logs, by directory; slow guards it
+	silences map[string]silence // last observed heartbeat of each earlier log, by directory; guarded by slow
 
 	mu       sync.Mutex
-	reads    int             // how often this process has begun to read what the store has
-	log      string          // of which the files are known; "" = nothing is known yet
-	matched  string          // log that the store had when this process looked first; "" = it had another history
-	writer   string          // what BACKUP says while no other node has begun to store
-	stored   map[part]int64  // sizes of files in the store; 0 = it is damaged, not needed, or it may have arrived although Put returned an error
-	looks    map[string]look // by the whole name of the file
+	reads    int             // counts calls of read, so that aside can detect a reload
+	log      string          // ID of the log whose listing is cached in stored; "" forces a reload
+	matched  string          // ID of the log whose archive this process has found to match; "" if it has only seen a divergent history
+	writer   string          // writer ID that this process put in BACKUP; the next node to upload overwrites it there
+	stored   map[part]int64  // sizes of archived files; 0 if the file is corrupt or redundant, or if its Put failed but may have taken effect
+	looks    map[string]look // audit results, by full file name
 	last     uint64          // last position in the store
-	head     []byte          // the signed tree head in the store; nil = this node has stored none
-	loan     *loan           // what the store says of old segments that it lacks; nil = this node has not looked
-	repaid   bool            // this node has deleted that note, because the store has all old segments
-	noDelete bool            // the store allows no deletion
+	head     []byte          // the signed tree head that this node last uploaded, or nil
+	loan     *loan           // contents of loanFile; nil until borrow has written it
+	repaid   bool            // this node has deleted loanFile, because all inherited segments are uploaded
+	noDelete bool            // the store has rejected a delete with ErrReadOnly
 }
 
-// lockSlow begins a method that moves large files.
+// lockSlow acquires slow and then mu, for a method that transfers large files.
 func (a *Archiver) lockSlow() (unlock func()) {
 	a.slow.Lock()
 	a.mu.Lock()
@@ -103,8 +107,9 @@ func (a *Archiver) lockSlow() (unlock func()) {
 	}
 }
 
-// aside lets Upload run while move does, which must not use what mu guards. If Upload has read the store again meanwhile, the error
-// is ErrNotRead: files may be gone, or the log may have another directory.
+// aside runs move with mu released, so that Upload can run concurrently; move must not use fields that mu guards. It
+// returns ErrNotRead if Upload reloaded the listing in the meantime, because files may be gone or the log's directory
+// may have changed.
 func (a *Archiver) aside(move func() error) error {
 	reads := a.reads
 	a.mu.Unlock()
@@ -131,29 +136,29 @@ func (a *Archiver) Probe(ctx context.Context) error {
 	return err
 }
 
-// Forget has the next Upload read what the store has. Call it when another node may have stored
-// files.
+// Forget invalidates the cached listing, so that the next Upload reloads it. Call it when another node may have
+// uploaded files.
 func (a *Archiver) Forget() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.log = ""
 }
 
-// WasRead reports whether it is known what the store has.
+// WasRead reports whether the Archiver has a cached listing of the store.
 func (a *Archiver) WasRead() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.log != ""
 }
 
-// Upload stores what the store lacks, up to the last applied position, which it returns. It leaves the segments from before a restore or
-// a recovery to StoreOld. After an error it can be called again.
+// Upload uploads the events that the store lacks, up to the last applied position, and returns that position. It leaves
+// segments that predate a restore or recovery to StoreOld. It is safe to retry after an error.
 func (a *Archiver) Upload(ctx context.Context) (position uint64, err error) {
 	return a.upload(ctx, true)
 }
 
-// UploadLast is Upload for a node that stops. It only adds events, and neither merges nor replaces files. That is faster, and it
-// can't bring payloads back which other nodes have erased already.
+// UploadLast is Upload for a node that is shutting down. It only adds events, without merging or replacing files. That
+// is faster, and cannot reintroduce payloads that other nodes have already erased.
 func (a *Archiver) UploadLast(ctx context.Context) (position uint64, err error) {
 	return a.upload(ctx, false)
 }
@@ -191,8 +196,8 @@ func (a *Archiver) upload(ctx context.Context, tidy bool) (position uint64, err 
 	if err != nil {
 		return 0, err
 	}
-	if a.last == 0 { // readers choose this log as soon as it has an event
-		if err := a.borrow(ctx, old, func() bool { return false }); err != nil { // new events don't wait for it; StoreOld tries again, and reports the error
+	if a.last == 0 { // borrow first, because a restore selects this log as soon as it has an event
+		if err := a.borrow(ctx, old, func() bool { return false }); err != nil { // do not delay new events; StoreOld retries and reports the error
 			a.Logger.Debug("old segments are not borrowed yet", "error", err)
 		}
 	}
@@ -224,9 +229,9 @@ func (a *Archiver) upload(ctx context.Context, tidy bool) (position uint64, err 
 	return position, nil
 }
 
-// putRecent stores the newest events. Few large files are faster to restore than many small ones. So a file takes
-// over the events of earlier ones as soon as there are mergeAt that are no larger: each event is stored a few times,
-// and few files are left. The result is the files that are needed.
+// putRecent uploads the newest events and returns the recent files that are still needed. A few large files restore
+// faster than many small ones, so the new file absorbs its predecessors whenever mergeAt of them are no larger than it
+// is. As in size-tiered compaction, each event is uploaded a few times and few files remain.
 func (a *Archiver) putRecent(ctx context.Context, recent []part, next part) ([]part, error) {
 	needed := len(recent)
 	for from := needed; from > 0 && !recent[from-1].finished && recent[from-1].events() <= next.events(); {
@@ -248,7 +253,8 @@ func (a *Archiver) StoreHead(ctx context.Context, signed []byte) error {
 	return err
 }
 
-// storedAfter returns files that have all events after a position, as far as the store has them.
+// storedAfter returns a gapless sequence of archived files that covers the events after position, as far as the store
+// has them.
 func (a *Archiver) storedAfter(position uint64) []part {
 	var parts []part
 	for p, size := range a.stored {
@@ -260,8 +266,8 @@ func (a *Archiver) storedAfter(position uint64) []part {
 	return chain(parts, position)
 }
 
-// put stores a file that the store lacks. Nodes pack segments some time after they are finished, and remove deleted data from
-// them. If that has made the node's file much smaller, it replaces the one in the store.
+// put uploads p if the store lacks it. Nodes compress segments some time after sealing them, and remove deleted data
+// from them. If that has made the local file much smaller (see worth), put replaces the archived file.
 func (a *Archiver) put(ctx context.Context, p part, send sender) error {
 	has := a.stored[p]
 	if has > 0 && !p.finished {
@@ -273,7 +279,7 @@ func (a *Archiver) put(ctx context.Context, p part, send sender) error {
 	}
 	a.stored[p] = has
 	size, err := e.Size(), send(ctx, p.name(), e, has == 0)
-	if errors.Is(err, fs.ErrExist) { // it was stored, and the answer was lost; or it is damaged; or another cluster has the same log
+	if errors.Is(err, fs.ErrExist) { // the response to an earlier Put was lost, the file is corrupt, or another cluster has the same log ID
 		size, err = a.replaceDamaged(ctx, p, e, send)
 	}
 	if err == nil {
@@ -283,7 +289,7 @@ func (a *Archiver) put(ctx context.Context, p part, send sender) error {
 	return err
 }
 
-// replaceDamaged stores a file again if the one in the store is damaged. It returns the size of the one that is there then.
+// replaceDamaged uploads p again if the archived file is corrupt. It returns the resulting size of the archived file.
 func (a *Archiver) replaceDamaged(ctx context.Context, p part, e *eventlog.Excerpt, send sender) (size int64, err error) {
 	has, err := a.list(ctx)
 	if err != nil {
@@ -305,13 +311,13 @@ func (a *Archiver) send(ctx context.Context, name string, data Contents, fresh b
 	return a.sendTo(ctx, a.dir()+"/"+name, data, fresh)
 }
 
-// sendAside is send for a file that new events must not wait for.
+// sendAside is like send, but releases mu during the transfer so that it does not delay new events.
 func (a *Archiver) sendAside(ctx context.Context, name string, data Contents, fresh bool) error {
 	name = a.dir() + "/" + name
 	return a.aside(func() error { return a.sendTo(ctx, name, data, fresh) })
 }
 
-// sendTo stores a file under its whole name. It needs no lock.
+// sendTo uploads a file under its full name, and records the upload if its outcome is unknown. It needs no lock.
 func (a *Archiver) sendTo(ctx context.Context, name string, data Contents, fresh bool) error {
 	err := a.Store.Put(ctx, name, data, fresh)
 	if errors.Is(err, ErrUnknown) {
@@ -323,7 +329,7 @@ func (a *Archiver) sendTo(ctx context.Context, name string, data Contents, fresh
 	return nil
 }
 
-// deleteUnneeded deletes recent files whose events are all in others. They do no harm if they stay.
+// deleteUnneeded deletes, on a best-effort basis, recent files whose events are all covered by other files.
 func (a *Archiver) deleteUnneeded(ctx context.Context, needed []part) {
 	for p := range a.stored {
 		if p.finished || p.last > a.last || slices.Contains(needed, p) {
@@ -334,18 +340,19 @@ func (a *Archiver) deleteUnneeded(ctx context.Context, needed []part) {
 	}
 }
 
-// discard deletes a file that does no harm if it stays.
+// discard deletes a redundant file. Failures are only logged, because keeping the file is harmless.
 func (a *Archiver) discard(ctx context.Context, name string) {
 	if a.noDelete {
 		return
 	}
 	if err := a.Store.Delete(ctx, a.dir()+"/"+name); err != nil {
 		a.noDelete = errors.Is(err, ErrReadOnly)
-		a.Logger.Debug("a file that is not needed stays in the archive", "file", name, "error", err)
+		a.Logger.Debug("cannot delete a redundant archive file", "file", name, "error", err)
 	}
 }
 
-// read reads what the store has of the log, perhaps from another node.
+// read reloads the listing of the log's directory, which another node may have written, and checks it against the local
+// log.
 func (a *Archiver) read(ctx context.Context) error {
 	a.reads++
 	log := a.Log.LogID()
@@ -367,7 +374,8 @@ func (a *Archiver) read(ctx context.Context) error {
 	return nil
 }
 
-// same returns false if a file in the store is damaged or was found to lack something, and ErrHistory if it has other events.
+// same reports whether an archived file matches the local log. It returns false if the file is corrupt or failed an
+// audit, and ErrHistory if it contains different events.
 func (a *Archiver) same(ctx context.Context, f File, p part) (bool, error) {
 	place := a.Store.String(f.Name)
 	has, err := check(ctx, a.Store, f, p)
@@ -376,7 +384,7 @@ func (a *Archiver) same(ctx context.Context, f File, p part) (bool, error) {
 	} else if err != nil {
 		return false, fmt.Errorf("read %s: %w", place, err)
 	}
-	other := fmt.Errorf("positions %d to %d in %s are other events than the cluster's: %w", p.first, p.last, place, ErrHistory)
+	other := fmt.Errorf("positions %d to %d in %s differ from the cluster's events: %w", p.first, p.last, place, ErrHistory)
 	own, err := a.Log.Excerpt(p.first, p.last, false)
 	switch {
 	case errors.Is(err, eventlog.ErrInsideFrame), errors.Is(err, eventlog.ErrNotFound):

@@ -15,22 +15,23 @@ import (
 	eventlog "cairn/log"
 )
 
-// A file can lose something while its size and its hash stay: the hash leaves payloads out, so that they can be erased. For
-// example, another cluster may have taken this log for a past one, and erased there. Only reading the file tells.
+// An archived file can lose payloads without changing its size or hash, because the hash excludes payloads to allow
+// erasure. For example, another cluster may have mistaken this log for a defunct one and erased events in its archive.
+// Only reading the file detects that.
 
-// look is what the Archiver knows of the contents of a file. It holds until the file changes.
+// look is the audit result for one archived file. It is valid until the file changes.
 type look struct {
 	file    File
 	read    bool
-	lacking bool // it is damaged, or lacks a payload that the log has
+	lacking bool // the file is corrupt, or lacks a payload that the local log has
 }
 
-// lacking reports whether a file was found to lack something.
+// lacking reports whether an audit found f to be corrupt or missing a payload.
 func (a *Archiver) lacking(f File) bool { return a.looks[f.Name] == look{f, true, true} }
 
-// Audit reads files of the last Upload. If one lacks something, Complete says so afterwards. It reads all that have changed since the
-// call before, or in which another cluster may have erased. Of the others it reads each once, the newest first: at least one in a
-// call, and no other after a deadline.
+// Audit checks the contents of uploaded files. If one is corrupt or lacks a payload, the next call of Complete returns
+// false. Audit always reads files that changed since the previous call, or in which another cluster may have erased
+// payloads. It reads every other file once, newest first: at least one per call, and more until the deadline.
 func (a *Archiver) Audit(ctx context.Context, deadline time.Time) error {
 	defer a.lockSlow()()
 	if a.log == "" || a.log != a.Log.LogID() {
@@ -38,7 +39,7 @@ func (a *Archiver) Audit(ctx context.Context, deadline time.Time) error {
 	}
 	m, err := a.readMark(ctx)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // Complete finds that
+		return nil // Complete reports the missing BACKUP file
 	} else if err != nil {
 		return err
 	}
@@ -67,7 +68,7 @@ func (a *Archiver) Audit(ctx context.Context, deadline time.Time) error {
 		switch err := a.lookAt(ctx, f, p); {
 		case errors.Is(err, ErrNotRead), ctx.Err() != nil:
 			return ctx.Err()
-		case err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, ErrReplaced): // an upload may delete or replace it
+		case err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, ErrReplaced): // a concurrent upload may delete or replace the file
 			failed = cmp.Or(failed, fmt.Errorf("read %s: %w", a.Store.String(f.Name), err))
 		}
 		whole = whole && !a.lacking(f)
@@ -78,18 +79,18 @@ func (a *Archiver) Audit(ctx context.Context, deadline time.Time) error {
 	if m, err = a.ownMark(ctx); err != nil {
 		return err
 	}
-	m.Erased = nil // the files have these payloads again
+	m.Erased = nil // the payloads that other logs erased here have been uploaded again
 	return a.putMark(ctx, a.dir(), m)
 }
 
-// changed reports whether somebody else has replaced a file since the last look.
+// changed reports whether another process has replaced f since the last audit.
 func (a *Archiver) changed(f File) bool {
 	l, seen := a.looks[f.Name]
 	return seen && l.file != f
 }
 
-// packedAlike reports whether a file has the size of the log's packed one. Then it has the same payloads, because each one that is
-// gone makes a packed file smaller.
+// packedAlike reports whether the local segment is compressed and has the same size as f. Both then have the same
+// payloads, because removing a payload always shrinks a compressed file.
 func (a *Archiver) packedAlike(f File, p part) bool {
 	own, err := a.Log.Excerpt(p.first, p.last, p.finished)
 	return err == nil && own.Packed() && own.Size() == f.Size
@@ -102,10 +103,10 @@ func (a *Archiver) noteLook(l look) {
 	a.looks[l.file.Name] = l
 }
 
-// wasRead reports whether it is known what a file lacks.
+// wasRead reports whether the current version of f has been audited.
 func (a *Archiver) wasRead(f File) bool { return a.looks[f.Name].read && !a.changed(f) }
 
-// lookAt finds out whether a file lacks something, unless that is known. The caller holds both locks.
+// lookAt audits f and caches the result, unless one is already cached. The caller must hold slow and mu.
 func (a *Archiver) lookAt(ctx context.Context, f File, p part) error {
 	if a.wasRead(f) {
 		return nil
@@ -121,13 +122,14 @@ func (a *Archiver) lookAt(ctx context.Context, f File, p part) error {
 	return err
 }
 
-// hasAll reports whether a file is intact, and has all payloads that the log has of its events. It needs no lock.
+// hasAll reports whether f is intact and has every payload that the local log has for the same events. It needs no
+// lock.
 func (a *Archiver) hasAll(ctx context.Context, f File, p part) (bool, error) {
 	own, err := a.Log.Excerpt(p.first, p.last, p.finished)
 	if err != nil {
 		return false, err
 	}
-	if f.MD5 != "" && f.Size == own.Size() { // this saves the download
+	if f.MD5 != "" && f.Size == own.Size() { // a matching checksum avoids the download
 		if sum, err := md5Of(ctx, own); err == nil && sum == f.MD5 {
 			return true, nil
 		}
@@ -137,7 +139,7 @@ func (a *Archiver) hasAll(ctx context.Context, f File, p part) (bool, error) {
 		return false, err
 	}
 	ends, synced := false, false
-	errLacking := errors.New("the file lacks something")
+	errLacking := errors.New("the file is corrupt or lacks a payload")
 	files, path := onlyFile(ctx, a.Store, f)
 	err = eventlog.Dump(files, path, func(piece eventlog.Piece) error {
 		r := piece.Record
@@ -150,7 +152,7 @@ func (a *Archiver) hasAll(ctx context.Context, f File, p part) (bool, error) {
 		if ends = bytes.Equal(r.Header, last); !r.Event.Erased || r.Event.ErasedCopy {
 			return nil
 		}
-		if !synced { // another node may be ahead with an erasure
+		if !synced { // another node may have applied an erasure that this one has not yet seen
 			if a.Sync(ctx) != nil {
 				return ErrNotRead
 			}

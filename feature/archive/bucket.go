@@ -23,39 +23,39 @@ import (
 	"cairn/internal/sleep"
 )
 
-// Bucket is a bucket of object storage as a Store. It needs only that a PUT counts completely or not
-// at all, and that the next GET and listing see it. Each file is one PUT, without multipart uploads
-// and trailing checksums, which many servers refuse.
+// Bucket is a Store backed by S3-compatible object storage. It requires only atomic PUTs and read-after-write
+// consistency for GETs and listings. Each file is a single PUT, because many servers reject multipart uploads and
+// trailing checksums.
 type Bucket struct {
 	client *minio.Client
-	http   *http.Client // for what the client can't read
+	http   *http.Client // for requests whose responses the MinIO client cannot parse
 	creds  *credentials.Credentials
 	bucket string
 	prefix string // "" or ends with '/'
 }
 
 const (
-	// bucketTries is how often a request is sent. A PUT is only repeated if the store has asked for that.
+	// bucketTries is the maximum number of attempts per request. A PUT is retried only if the store throttled it.
 	bucketTries = 3
-	// slowDown is the pause before such a PUT.
+	// slowDown is the delay before a throttled PUT is retried.
 	slowDown = 200 * time.Millisecond
 )
 
-// ErrCold means that a file can't be read until somebody has the store bring it back.
-var ErrCold = errors.New("the file is in cold storage: have the store bring it back, and end the rule of the bucket that moves files there")
+// ErrCold means that a file is in cold storage and cannot be read until an operator retrieves it.
+var ErrCold = errors.New("the file is in cold storage: retrieve it, and remove the bucket's lifecycle rule that moves files there")
 
-// The rights that requests need, as Amazon calls them. deploy/README.md lists them.
+// The IAM permissions that requests need. deploy/README.md lists them.
 const (
 	rightWrite          = "s3:PutObject"
-	rightRead           = "s3:GetObject and s3:ListBucket" // without the latter Amazon refuses to say that there is no such file
+	rightRead           = "s3:GetObject and s3:ListBucket" // without ListBucket, S3 reports a missing file as access denied
 	rightList           = "s3:ListBucket"
 	rightDelete         = "s3:DeleteObject"
 	rightListVersions   = "s3:ListBucketVersions"
 	rightDeleteVersions = "s3:DeleteObjectVersion"
 )
 
-// NewBucket returns the store at s3://BUCKET/PREFIX. The endpoint, the region and the credentials come
-// from where AWS's own tools look: see settings.go.
+// NewBucket returns the store at s3://BUCKET/PREFIX. It reads the endpoint, region and credentials from the same
+// sources as the AWS CLI; see settings.go.
 func NewBucket(place string) (*Bucket, error) {
 	name, prefix, _ := strings.Cut(strings.TrimPrefix(place, bucketScheme), "/")
 	if prefix = strings.Trim(prefix, "/"); prefix != "" {
@@ -84,7 +84,7 @@ func (b *Bucket) String(name string) string { return bucketScheme + b.bucket + "
 
 // Put implements Store.
 func (b *Bucket) Put(ctx context.Context, name string, data Contents, fresh bool) error {
-	sum := md5.New() // the server refuses what arrives otherwise
+	sum := md5.New() // the server rejects a body that does not match this checksum
 	if _, err := data.WriteTo(newPacedWriter(ctx, sum)); err != nil {
 		return err
 	}
@@ -93,9 +93,10 @@ func (b *Bucket) Put(ctx context.Context, name string, data Contents, fresh bool
 	put := func(fresh bool) error {
 		o := minio.PutObjectOptions{DisableContentSha256: true, ContentType: "application/octet-stream"}
 		if fresh {
-			o.SetMatchETagExcept("*") // servers that don't know it replace the file
+			o.SetMatchETagExcept("*") // servers without conditional writes overwrite the file
 		}
-		// The client would repeat a PUT whose body it can rewind, and not tell that the first one may still arrive.
+		// Hide Seek from the MinIO client. It would retry a PUT with a seekable body without reporting that the first
+		// attempt may still take effect.
 		body := struct{ io.Reader }{io.NewSectionReader(watchedContents{data, moved}, 0, data.Size())}
 		_, err := minio.Core{Client: b.client}.PutObject(ctx, b.bucket, b.prefix+name, body, data.Size(), base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", o)
 		return err
@@ -114,20 +115,20 @@ func (b *Bucket) Put(ctx context.Context, name string, data Contents, fresh bool
 	return b.explain(ctx, err, rightWrite)
 }
 
-// notImplemented reports whether the store doesn't know a part of a request.
+// notImplemented reports whether the store rejected a request as unsupported.
 func notImplemented(err error) bool {
 	r := minio.ToErrorResponse(err)
 	return r.StatusCode == http.StatusNotImplemented || r.Code == "NotImplemented"
 }
 
-// tooFast reports whether the store has refused a request because it gets too many.
+// tooFast reports whether the store throttled a request.
 func tooFast(err error) bool {
 	r := minio.ToErrorResponse(err)
 	return r.StatusCode == http.StatusTooManyRequests || strings.HasPrefix(r.Code, "SlowDown")
 }
 
-// mayArrive reports whether a PUT that has ended with an error may still take effect. A gateway that gives up answers with 502, 503
-// or 504, while the store behind it may go on.
+// mayArrive reports whether a failed PUT may still take effect. A gateway can respond with 502, 503 or 504 while the
+// store behind it continues to process the request.
 func mayArrive(err error) bool {
 	if op, ok := errors.AsType[*net.OpError](err); err == nil || ok && op.Op == "dial" {
 		return false
@@ -171,7 +172,7 @@ func (b *Bucket) GetSame(ctx context.Context, f File, offset, size int64) ([]byt
 	return data, errors.Join(b.explain(ctx, err, rightRead), body.Close())
 }
 
-// coldClasses are the storage classes whose files must be brought back before they can be read.
+// coldClasses are the storage classes whose objects must be retrieved before they can be read.
 var coldClasses = []string{"GLACIER", "DEEP_ARCHIVE"}
 
 // List implements Store.
@@ -187,7 +188,7 @@ func (b *Bucket) List(ctx context.Context, dir string) ([]File, error) {
 			files = append(files, File{Name: name, Size: o.Size, MD5: strings.Trim(o.ETag, `"`), Cold: slices.Contains(coldClasses, o.StorageClass)})
 		}
 	}
-	if ctx.Err() != nil { // the client ends the list without an error
+	if ctx.Err() != nil { // on cancellation, the MinIO client truncates the listing without an error
 		return nil, context.Cause(ctx)
 	}
 	return files, nil
@@ -200,8 +201,9 @@ func (b *Bucket) Delete(ctx context.Context, name string) error {
 	return b.refused(ctx, b.client.RemoveObject(ctx, b.bucket, b.prefix+name, minio.RemoveObjectOptions{}), rightDelete)
 }
 
-// explain gives errors of a request the meaning that Store promises. ctx is the request's: the client
-// does not say why it ended. right is what the request needs.
+// explain translates an S3 error into the errors that Store documents, and adds advice. ctx must be the request's
+// context, because the MinIO client does not report the cause of a cancellation. right is the permission that the
+// request needs.
 func (b *Bucket) explain(ctx context.Context, err error, right string) error {
 	if err == nil {
 		return nil
@@ -224,7 +226,7 @@ func (b *Bucket) explain(ctx context.Context, err error, right string) error {
 	return err
 }
 
-// advice says what to do about a refusal; "" = nothing is known.
+// advice returns a hint for the operator on how to fix a rejected request, or "" if there is none.
 func (b *Bucket) advice(code string, status int, right string) string {
 	has, err := b.creds.GetWithContext(nil)
 	switch {
@@ -238,7 +240,7 @@ func (b *Bucket) advice(code string, status int, right string) string {
 			return "the store refuses the credentials: put new ones into " + file + ", where nodes notice a change"
 		}
 	case code == "AccessDenied":
-		return "the credentials lack a right in bucket " + b.bucket + ": this needs " + right
+		return "the credentials lack a permission for bucket " + b.bucket + ": this needs " + right
 	case status == http.StatusInsufficientStorage, strings.Contains(code, "QuotaExceeded"), strings.Contains(code, "StorageFull"):
 		return "the object storage is full"
 	case code == "RequestTimeTooSkewed":
@@ -249,7 +251,8 @@ func (b *Bucket) advice(code string, status int, right string) string {
 	return ""
 }
 
-// refused is explain for a deletion. Unlike Amazon, Google calls it an error if there is no such file.
+// refused is like explain, but for delete requests. It ignores a missing file, which Google, unlike Amazon, reports as
+// an error.
 func (b *Bucket) refused(ctx context.Context, err error, right string) error {
 	r := minio.ToErrorResponse(err)
 	if r.Code == minio.NoSuchKey {
@@ -257,7 +260,7 @@ func (b *Bucket) refused(ctx context.Context, err error, right string) error {
 	}
 	switch r.StatusCode {
 	case http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusNotImplemented:
-		return fmt.Errorf("%w, which needs the right %s: %w", ErrReadOnly, right, err)
+		return fmt.Errorf("%w, which needs the permission %s: %w", ErrReadOnly, right, err)
 	}
 	return b.explain(ctx, err, right)
 }

@@ -16,19 +16,19 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// maxAnswer is far more than a page of a list takes.
+// maxAnswer limits the size of an XML response. It is far larger than one page of a listing.
 const maxAnswer = 16 << 20
 
-// version is a version of a file that is not the current one, or says that the file was deleted.
+// version is a noncurrent object version or a delete marker.
 type version struct {
 	key    string
 	id     string
-	marker bool // it says that the file was deleted
-	google bool // id is what Google calls a generation
+	marker bool // this is a delete marker
+	google bool // id is a Google Cloud Storage generation number
 }
 
-// Purge implements Store. What says that a file was deleted goes last, and only if no older version
-// stays: otherwise that one would be the file again.
+// Purge implements Store. It removes a delete marker last, and only if no older version remains, because that version
+// would become current again.
 func (b *Bucket) Purge(ctx context.Context, dir string, wanted func(name string) bool) error {
 	versions, err := b.versions(ctx, dir)
 	if err != nil {
@@ -60,7 +60,7 @@ func (b *Bucket) Purge(ctx context.Context, dir string, wanted func(name string)
 	return errs
 }
 
-// versions lists the versions in a directory.
+// versions lists the noncurrent versions and delete markers in a directory.
 func (b *Bucket) versions(ctx context.Context, dir string) (all []version, err error) {
 	ctx, moved, stop := withIdleTimeout(ctx)
 	defer stop()
@@ -71,20 +71,20 @@ func (b *Bucket) versions(ctx context.Context, dir string) (all []version, err e
 			all = append(all, version{key: o.Key, id: o.VersionID, marker: o.IsDeleteMarker})
 		case o.Err == nil:
 		case notImplemented(o.Err):
-			return nil, nil // a server without versions
-		case strings.HasPrefix(o.Err.Error(), "unrecognized option"): // the client has no type for it
+			return nil, nil // the server does not support versioning
+		case strings.HasPrefix(o.Err.Error(), "unrecognized option"): // the MinIO client cannot parse Google's listing, and has no typed error for that
 			return b.generations(ctx, dir, moved)
 		default:
 			return nil, b.explain(ctx, o.Err, rightListVersions)
 		}
 	}
-	if ctx.Err() != nil { // the client ends the list without an error
+	if ctx.Err() != nil { // on cancellation, the MinIO client truncates the listing without an error
 		return nil, context.Cause(ctx)
 	}
 	return all, nil
 }
 
-// generations is versions for Google Cloud Storage, which lists them in a form of its own.
+// generations implements versions for Google Cloud Storage, which uses its own listing format.
 func (b *Bucket) generations(ctx context.Context, dir string, moved func()) (all []version, err error) {
 	query := url.Values{"versions": {""}, "prefix": {b.prefix + dir}}
 	for {
@@ -98,10 +98,10 @@ func (b *Bucket) generations(ctx context.Context, dir string, moved func()) (all
 			return nil, b.explain(ctx, err, rightListVersions)
 		}
 		moved()
-		unknown := fmt.Errorf("the store lists the versions of %s in a form that is not known", b.String(dir))
+		unknown := fmt.Errorf("the store lists the versions of %s in an unknown format", b.String(dir))
 		for _, v := range slices.Concat(page.Version, page.Contents) {
 			switch older := v.IsLatest == "false" || v.IsLatest == "" && v.DeletedTime != ""; {
-			case older && v.Generation == "": // without it the current file would be deleted
+			case older && v.Generation == "": // a DELETE without a generation would delete the current version
 				return nil, unknown
 			case older:
 				all = append(all, version{key: v.Key, id: v.Generation, google: true})
@@ -120,7 +120,7 @@ func (b *Bucket) generations(ctx context.Context, dir string, moved func()) (all
 	}
 }
 
-// removeVersion removes a version of a file. If a lock keeps it, it returns until when.
+// removeVersion deletes an object version. If Object Lock prevents that, it returns the end of the retention period.
 func (b *Bucket) removeVersion(ctx context.Context, v version) (locked time.Time, err error) {
 	ctx, _, stop := withIdleTimeout(ctx)
 	defer stop()
@@ -133,7 +133,7 @@ func (b *Bucket) removeVersion(ctx context.Context, v version) (locked time.Time
 	}
 	if minio.ToErrorResponse(err).StatusCode != 0 { // Amazon refuses a locked version with 403, MinIO with 400
 		query.Set("retention", "")
-		var lock struct{ RetainUntilDate time.Time } // the client knows only one of the names that servers give to the answer
+		var lock struct{ RetainUntilDate time.Time } // servers name the root XML element differently, and the MinIO client accepts only one name
 		if b.ask(ctx, http.MethodGet, v.key, query, &lock) == nil && lock.RetainUntilDate.After(time.Now()) {
 			return lock.RetainUntilDate, nil
 		}
@@ -141,8 +141,8 @@ func (b *Bucket) removeVersion(ctx context.Context, v version) (locked time.Time
 	return time.Time{}, b.refused(ctx, err, rightDeleteVersions)
 }
 
-// ask sends a request that the client has no method for, and decodes the XML of the answer, unless that is nil. A refusal is a
-// minio.ErrorResponse.
+// ask sends a request that the MinIO client has no method for, and decodes the XML response into answer unless it is
+// nil. It returns an error status as a minio.ErrorResponse.
 func (b *Bucket) ask(ctx context.Context, method, key string, query url.Values, answer any) error {
 	to, err := b.client.Presign(ctx, method, b.bucket, key, idleTime, query)
 	if err != nil {
@@ -154,13 +154,13 @@ func (b *Bucket) ask(ctx context.Context, method, key string, query url.Values, 
 	}
 	resp, err := b.http.Do(r)
 	if err != nil {
-		return cmp.Or(errors.Unwrap(err), err) // without the URL, which has the signature
+		return cmp.Or(errors.Unwrap(err), err) // omit the URL, which contains the signature
 	}
 	defer resp.Body.Close()
 	body := xml.NewDecoder(io.LimitReader(resp.Body, maxAnswer))
 	if resp.StatusCode >= http.StatusMultipleChoices {
 		refusal := minio.ErrorResponse{StatusCode: resp.StatusCode, Message: resp.Status}
-		_ = body.Decode(&refusal) // a gateway answers without XML
+		_ = body.Decode(&refusal) // a gateway's error response may not be XML
 		return refusal
 	}
 	if answer == nil {

@@ -14,14 +14,14 @@ import (
 	"cairn/event"
 )
 
-// A log is live from its beginning until a later one replaces it. That is a related log which began after its last sign of life. Logs
-// that have run side by side don't replace each other: one is a copy, and only a person knows which.
+// A log is live from its start until it is replaced by a related log that started after its last event or heartbeat.
+// Logs that ran concurrently do not replace each other: one is a copy, and only the operator knows which.
 //
 //	A  ----------|                  A was lost, and B was restored from it. B replaces A.
-//	B              |-------------   C was restored from B while B went on. Before C began, B is the one. Afterwards both are live.
-//	C                    |---|      C may be a copy of B, so its erasures and revocations count neither for B nor for A.
+//	B              |-------------   C was restored from B while B kept running. Only B is live before C starts; afterwards both are.
+//	C                    |---|      C may be a copy of B, so its erasures and token revocations apply to neither B nor A.
 
-// relatives returns the other archives that have events of a log.
+// relatives returns the other archives that share events with l, excluding manual backups.
 func (s *Survey) relatives(l *Summary) []*Summary {
 	return slices.DeleteFunc(slices.Clone(s.Logs), func(other *Summary) bool { return other.Name == l.Name || other.ByHand || !related(l, other) })
 }
@@ -33,27 +33,27 @@ func mayHaveRelatives(ctx context.Context, store Store, l *Summary) (bool, error
 		return false, nil
 	}
 	return slices.ContainsFunc(all, func(a archived) bool {
-		unknown := a.Ancestors == nil // earlier versions didn't note them
+		unknown := a.Ancestors == nil // older releases did not record ancestors
 		return a.dir != l.Name && (unknown || l.History.Common(event.History{Log: a.Log, Ancestors: a.Ancestors}) > 0)
 	}), err
 }
 
-// earlier returns the relatives that began before a log, or have the same id.
+// earlier returns the relatives of l that started before it or have the same log ID.
 func (s *Survey) earlier(l *Summary) []*Summary {
 	return slices.DeleteFunc(s.relatives(l), func(other *Summary) bool { return other.Log != l.Log && !other.before(l) })
 }
 
-// before reports whether a log began before a related one.
+// before reports whether l started before the related log other.
 func (l *Summary) before(other *Summary) bool {
 	return other.continues(l) || l.Log != other.Log && !l.continues(other) && l.Began.Before(other.Began)
 }
 
-// follows reports whether a log began after the last sign of life of a related one.
+// follows reports whether l is related to other and started after other's last event or heartbeat.
 func (l *Summary) follows(other *Summary) bool {
 	return related(l, other) && other.before(l) && !l.Began.IsZero() && !other.Alive.After(l.Began)
 }
 
-// original returns a log of which l may be a copy, nil if all earlier logs had ended when l began.
+// original returns a log of which l may be a copy, or nil if all earlier logs had stopped when l started.
 func (s *Survey) original(l *Summary) *Summary {
 	for _, other := range s.earlier(l) {
 		if !l.follows(other) {
@@ -63,8 +63,9 @@ func (s *Survey) original(l *Summary) *Summary {
 	return nil
 }
 
-// replaces reports whether a restore may take a log for the only continuation of another one. If that loses events, the heartbeats of the
-// other log must have stopped well before. Otherwise it may have been alive, between two of them, when a copy began.
+// replaces reports whether a restore may treat l as the sole successor of other. If l lacks some of other's events,
+// other's heartbeats must have stopped well before l started. Otherwise l could be a copy that started between two
+// heartbeats.
 func (s *Survey) replaces(l, other *Summary) bool {
 	if !l.follows(other) {
 		return false
@@ -73,7 +74,8 @@ func (s *Survey) replaces(l, other *Summary) bool {
 	return stopped || s.Common(l, other) >= other.Stored
 }
 
-// covers reports whether a log makes another one superfluous: one of them is a backup by hand, and both have the same events, but l may have more.
+// covers reports whether l makes other redundant: one is a manual backup and the other an archive of the same log, and
+// l has all of other's events.
 func (s *Survey) covers(l, other *Summary) bool {
 	switch {
 	case !related(l, other) || s.Common(l, other) < other.Stored || l.Position < other.Stored:
@@ -84,10 +86,10 @@ func (s *Survey) covers(l, other *Summary) bool {
 	return l.ByHand && l.Log == other.Log && l.Position > other.Stored
 }
 
-// distinct returns the logs that have something of their own.
+// distinct returns the logs that are neither empty nor redundant, or all logs if none qualifies.
 func (s *Survey) distinct() []*Summary {
 	logs := slices.DeleteFunc(slices.Clone(s.Logs), func(l *Summary) bool {
-		empty := l.Stored <= l.inherited && !l.ByHand // its nodes were lost before their first upload
+		empty := l.Stored <= l.inherited && !l.ByHand // the log's nodes were lost before their first upload
 		return empty || slices.ContainsFunc(s.Logs, func(other *Summary) bool { return s.covers(other, l) })
 	})
 	if len(logs) == 0 {
@@ -96,7 +98,8 @@ func (s *Survey) distinct() []*Summary {
 	return logs
 }
 
-// live returns those of some logs that were live at a moment; zero = in the end.
+// live returns the subset of logs that were live at the given time. The zero time selects the logs that were never
+// replaced.
 func (s *Survey) live(logs []*Summary, at time.Time) []*Summary {
 	begun := slices.DeleteFunc(slices.Clone(logs), func(l *Summary) bool { return !at.IsZero() && l.Began.After(at) })
 	return slices.DeleteFunc(slices.Clone(begun), func(l *Summary) bool {
@@ -104,19 +107,19 @@ func (s *Survey) live(logs []*Summary, at time.Time) []*Summary {
 	})
 }
 
-// Wish is what somebody wants to restore. The zero value is everything.
+// Wish specifies a restore target. The zero value selects all events of the live log.
 type Wish struct {
-	Name     string    // of a log, as in Summary; "" = the survey chooses
-	Time     time.Time // of the last event
-	Position uint64    // of the last event
+	Name     string    // Summary.Name of the log to restore; "" lets Choose select it
+	Time     time.Time // restore events up to this time
+	Position uint64    // restore events up to this position
 	Log      string    // id of the log that Position belongs to
 }
 
-// SeveralError says that nothing tells which log is meant.
+// SeveralError means that Choose cannot determine which log to restore, so the operator must specify one.
 type SeveralError struct {
 	Place  string
-	Reason string     // a sentence without its end
-	Logs   []*Summary // from which to choose
+	Reason string     // why the choice is ambiguous, without final punctuation
+	Logs   []*Summary // the candidates
 }
 
 // Error lists the logs.
@@ -128,7 +131,8 @@ func (e *SeveralError) Error() string {
 	return fmt.Sprintf("%s: %s; name one: %s", e.Place, e.Reason, strings.Join(all, ", "))
 }
 
-// Choose returns the log that has what somebody wants. It never guesses: then the error is a *SeveralError.
+// Choose returns the log that contains the restore target w. If the choice is ambiguous, it returns a *SeveralError
+// rather than guess.
 func (s *Survey) Choose(ctx context.Context, w Wish) (*Summary, error) {
 	switch {
 	case s.Named != nil && (w.Name == "" || w.Name == s.Named.Name):
@@ -143,7 +147,7 @@ func (s *Survey) Choose(ctx context.Context, w Wish) (*Summary, error) {
 	}
 	logs := s.distinct()
 	if named := slices.DeleteFunc(slices.Clone(logs), func(l *Summary) bool { return l.Log != w.Log }); w.Log != "" && len(named) > 0 {
-		return s.only(named, "a copy of a machine has stored other events under the same log id")
+		return s.only(named, "a cloned machine has stored different events under the same log id")
 	}
 	having := slices.DeleteFunc(slices.Clone(logs), func(l *Summary) bool { return l.Stored < w.Position })
 	switch {
@@ -155,7 +159,7 @@ func (s *Survey) Choose(ctx context.Context, w Wish) (*Summary, error) {
 	return s.only(s.live(logs, time.Time{}), "it has several logs, and none of them has clearly replaced the others")
 }
 
-// only returns the log if there is just one.
+// only returns the single element of logs, or a *SeveralError if there is not exactly one.
 func (s *Survey) only(logs []*Summary, reason string) (*Summary, error) {
 	if len(logs) != 1 {
 		return nil, &SeveralError{s.Place, reason, logs}
@@ -163,7 +167,8 @@ func (s *Survey) only(logs []*Summary, reason string) (*Summary, error) {
 	return logs[0], nil
 }
 
-// chooseThrough chooses among logs that have a position. If they have the same events up to it, it takes the one that has appended them.
+// chooseThrough chooses among logs that contain position. They must have the same events up to it. It prefers the only
+// live log, and otherwise the earliest one, which appended those events.
 func (s *Survey) chooseThrough(logs []*Summary, position uint64) (*Summary, error) {
 	if slices.ContainsFunc(logs[1:], func(l *Summary) bool { return s.Common(logs[0], l) < position }) {
 		return nil, &SeveralError{s.Place, fmt.Sprintf("its logs have different events at position %d", position), logs}
@@ -171,23 +176,25 @@ func (s *Survey) chooseThrough(logs []*Summary, position uint64) (*Summary, erro
 	if live := s.live(logs, time.Time{}); len(live) == 1 {
 		return live[0], nil
 	}
-	return s.only(first(logs), fmt.Sprintf("several logs have position %d, and go on in different ways", position))
+	return s.only(first(logs), fmt.Sprintf("several logs have position %d, and diverge after it", position))
 }
 
-// first returns the logs before which none of the others began.
+// first returns the earliest logs: those that no other element of logs precedes.
 func first(logs []*Summary) []*Summary {
 	return slices.DeleteFunc(slices.Clone(logs), func(l *Summary) bool {
 		return slices.ContainsFunc(logs, func(other *Summary) bool { return other.before(l) })
 	})
 }
 
-// chooseAt chooses the log that was live at a moment. If its directory is gone or ends earlier, a later log may have its events.
+// chooseAt chooses the log that was live at the given time. If that log's archive is missing or ends too early, it may
+// choose a later log that inherited the events.
 func (s *Survey) chooseAt(ctx context.Context, logs []*Summary, at time.Time) (*Summary, error) {
 	live := s.live(logs, at)
 	if len(live) > 1 || len(live) == 1 && !at.After(live[0].Time) {
 		return s.only(live, "several logs may have been live at that time")
 	}
-	// These logs began later, with events that no earlier directory has, or from a log that has no directory.
+	// heirs are logs that started after the target time and whose parent's archive is missing or lacks some of the
+	// inherited events.
 	heirs := first(slices.DeleteFunc(slices.Clone(logs), func(l *Summary) bool {
 		return !l.Began.After(at) || slices.ContainsFunc(logs, func(other *Summary) bool { return s.isSource(other, l) })
 	}))
@@ -195,7 +202,7 @@ func (s *Survey) chooseAt(ctx context.Context, logs []*Summary, at time.Time) (*
 		return s.only(append(live, heirs...), "several logs have events of that time")
 	}
 	heir := heirs[0]
-	if len(heir.Ancestors) == 0 { // it was created later
+	if len(heir.Ancestors) == 0 { // heir is a new log, created after the target time
 		return append(live, heir)[0], nil
 	}
 	parent := heir.Ancestors[len(heir.Ancestors)-1].Log
@@ -210,7 +217,7 @@ func (s *Survey) chooseAt(ctx context.Context, logs []*Summary, at time.Time) (*
 	return nil, &SeveralError{s.Place, fmt.Sprintf("log %s may have been live at that time, but it is not there, and other logs may lack some of its events", parent), append(live, heir)}
 }
 
-// isSource reports whether l is the log that another one was restored from, and has all that the other one has got.
+// isSource reports whether other was restored from l, and l's archive has all events that other inherited.
 func (s *Survey) isSource(l, other *Summary) bool {
 	n := len(other.Ancestors)
 	return n > 0 && other.Ancestors[n-1].Log == l.Log && s.Common(l, other) >= other.Ancestors[n-1].Position
@@ -234,11 +241,11 @@ func (s *Survey) timeOf(ctx context.Context, l *Summary, position uint64) (at ti
 	return at, err
 }
 
-// Kin are the logs beside one that is restored which may have erased its events or revoked its tokens.
+// Kin classifies the logs related to one that is being restored. They may have erased its events or revoked its tokens.
 type Kin struct {
-	Later     []*Summary // they have gone on in its place, so what they have erased and revoked stays so
-	Ancestors []*Summary // it continues them, so what they have revoked stays so
-	Rivals    []*Summary // they have run beside it or beside another one, so they may be copies, and don't count
+	Later     []*Summary // successors; the restore applies their erasures and token revocations
+	Ancestors []*Summary // predecessors; the restore applies their token revocations
+	Rivals    []*Summary // logs that ran concurrently with a related log; they may be copies, so the restore ignores them
 }
 
 // Kin returns the logs that matter for a restore of l.
@@ -257,13 +264,14 @@ func (s *Survey) Kin(l *Summary) (k Kin) {
 	return k
 }
 
-// isSameCluster reports whether two logs have one id because 'cairn backup' has made one of them, and not because a machine was copied.
+// isSameCluster reports whether two logs share an ID because one is a manual backup of the other, rather than because a
+// machine was cloned.
 func (s *Survey) isSameCluster(l, other *Summary) bool {
 	noTwins := !s.hasTwin(l) && !s.hasTwin(other)
 	return other.Log == l.Log && (l.ByHand || other.ByHand) && noTwins
 }
 
-// isSuccessor reports whether a log has taken the place of an earlier one, and is no copy that runs beside its original.
+// isSuccessor reports whether l replaced earlier, as opposed to being a copy that runs concurrently with its original.
 func (s *Survey) isSuccessor(l, earlier *Summary) bool {
 	if !l.follows(earlier) || s.hasTwin(l) {
 		return false
@@ -271,7 +279,7 @@ func (s *Survey) isSuccessor(l, earlier *Summary) bool {
 	return s.original(l) == nil || slices.Contains(earlier.WipedBy, l.Log)
 }
 
-// Doubt says why a restore of the whole place would not simply give this log; "" = it would.
+// Doubt returns a warning if a restore without --log might not select this log, and "" otherwise.
 func (a *Archiver) Doubt(ctx context.Context) (string, error) {
 	s, err := SurveyStore(ctx, a.Store, "")
 	if err != nil {
@@ -286,11 +294,12 @@ func (a *Archiver) Doubt(ctx context.Context) (string, error) {
 	if len(others) == 0 {
 		return "", nil
 	}
-	return fmt.Sprintf("the archive has another log that may be taken for this cluster's, %s: a restore of this one needs '--log %s'. "+
-		"If the other one is a copy, give it another -archive; delete its files if nobody needs them", strings.Join(others, " and "), a.dir()), nil
+	return fmt.Sprintf("the archive has another log that may be mistaken for this cluster's, %s: a restore of this one needs '--log %s'. "+
+		"If the other one is a copy, give it a different -archive; delete its files if they are no longer needed", strings.Join(others, " and "), a.dir()), nil
 }
 
-// Neighbours returns a text that changes when another log appears at the place, or shows that it is alive. It costs less than Doubt.
+// Neighbours returns a fingerprint that changes when another log appears in the store or writes a heartbeat. It is
+// cheaper than Doubt.
 func (a *Archiver) Neighbours(ctx context.Context) (string, error) {
 	files, err := a.Store.List(ctx, "")
 	var text strings.Builder

@@ -10,10 +10,12 @@ import (
 	"cairn/snapshot"
 )
 
-// A rule of a bucket may move files to cold storage, where they are listed but can't be read. New events must still be stored. So
-// the Archiver takes such a file for what its name says. It doesn't replace it, because nothing tells whether it has other events.
+// A bucket lifecycle rule may move files to cold storage, where they are listed but unreadable. New events must still
+// be uploaded, so the Archiver assumes that such a file contains the events that its name indicates. It does not
+// overwrite the file, because it cannot rule out a divergent history.
 
-// list returns what the store has of this log. If the newest finished segment can't be read, the log says where that ends.
+// list lists this log's archived files. If the newest sealed segment is in cold storage, its last position is taken
+// from the local log.
 func (a *Archiver) list(ctx context.Context) (listing, error) {
 	has, cold := list(ctx, a.Store, a.dir())
 	if !errors.Is(cold, ErrCold) || len(has.finished) == 0 {
@@ -33,7 +35,7 @@ func (a *Archiver) list(ctx context.Context) (listing, error) {
 	return has, nil
 }
 
-// readMark reads BACKUP of this log. In cold storage it counts as missing, so that it is written again.
+// readMark reads this log's BACKUP file. It reports a file in cold storage as missing, so that the file is rewritten.
 func (a *Archiver) readMark(ctx context.Context) (mark, error) {
 	m, err := readMark(ctx, a.Store, a.dir())
 	if errors.Is(err, ErrCold) {
@@ -52,5 +54,5 @@ func (a *Archiver) noteCold(has listing) {
 	a.cold.Store(n)
 }
 
-// Cold returns how many files with events were in cold storage at the last look. It waits for nothing.
+// Cold returns the number of event files that were in cold storage at the last listing. It does not block.
 func (a *Archiver) Cold() int64 { return a.cold.Load() }

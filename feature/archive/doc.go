@@ -1,18 +1,20 @@
-// Package archive keeps the log of a running cluster in a store outside its nodes: a mounted
-// directory, or a bucket of object storage. Each log has its own directory there, which can be read
-// like a backup, also after any tool has copied it to a disk:
+// Package archive continuously copies the log of a running cluster to an external store: a mounted directory or an
+// object storage bucket. Each log has its own directory in the store. That directory can be read like a backup, even
+// after another tool has copied it to a disk:
 //
-//	LOG/BACKUP                       {"format":3,"log":"LOG","ancestors":[]}: the files say the rest
-//	LOG/log/<base>.seg               finished segments
-//	LOG/recent/<first>-<last>.seg    events of the newest segment: eventlog.Log.Excerpt
+//	LOG/BACKUP                       {"format":3,"log":"LOG","ancestors":[]}; the rest of the manifest is derived from the files
+//	LOG/log/<base>.seg               sealed segments
+//	LOG/recent/<first>-<last>.seg    "recent files": excerpts of the active segment (eventlog.Log.Excerpt)
 //	LOG/tree-head                    a signed tree head, which covers all but the newest events
-//	LOG/heartbeat                    when the cluster was last alive, and how far the archive went then: heartbeat.go
-//	LOG/borrowed                     where segments from before a restore are, until they are here, too: old.go
-//	LOG/state/                       the state of a snapshot, which makes a restore faster: state.go
+//	LOG/heartbeat                    when the cluster was last alive, and the archived position at that time (heartbeat.go)
+//	LOG/borrowed                     where to find segments that predate a restore, until they are uploaded here (old.go)
+//	LOG/state/                       the state files of a snapshot, which speed up a restore (state.go)
 //
-// Which events a file has follows from its name and the log. So it does not matter how often, how late
-// or by which node a file is stored, except for payloads that are gone: Archiver.Remove replaces files that
-// still have them. A finished segment is stored as the node has it, and again when the node has packed it. An Archiver writes, Open reads. Both may run at the same time.
+// A file's name and the log determine which events it contains. Uploads are therefore idempotent, and may arrive late
+// or from any node. Removed payloads are the exception: Archiver.Remove replaces the files that still contain them. A
+// sealed segment is uploaded as it is on the node, and again after the node has compressed it. An Archiver writes an
+// archive and Open reads it; they may run concurrently.
 //
-// A place can have several logs. A Survey says how they are related, and which of them counts.
+// One location (a "place" in this package) can hold several logs. A Survey determines how they are related and which
+// one to restore.
 package archive

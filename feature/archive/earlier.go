@@ -14,36 +14,42 @@ import (
 	eventlog "cairn/log"
 )
 
-// Earlier is an archive beside that of a log which has some of the log's events, too. Mostly it is that of a log which began before.
-// It may also be that of a copy, which began later or has the same log id (takeover.go).
+// Earlier describes another archive in the same store that shares events with this log. It usually belongs to an
+// ancestor, but may belong to a copy that started later or has the same log ID (see takeover.go).
 type Earlier struct {
 	Place string
 	Log   string
-	// Common is the last position that both logs have in common, and Last the last one there. This log never
-	// had the events between them, so nobody knows what of them to erase.
+	// Common is the last position that both logs share, and Last is the last position in the other archive. This log
+	// never had the events in between, so it cannot determine which of them to erase.
 	Common, Last uint64
-	Err          error // why erased payloads are still there; nil = none is
+	Err          error // why the other archive may still contain erased payloads; nil if it contains none
 }
 
-// ErrInUse means that another cluster goes on with a log, so the events in its archive are not changed.
-var ErrInUse = errors.New("another cluster goes on with that log: erase there, too, or delete the directory if nobody needs it")
+// ErrInUse means that another cluster still uses a log, so this cluster does not modify the events in that log's
+// archive.
+var ErrInUse = errors.New("another cluster still uses that log: erase there, too, or delete the directory if it is no longer needed")
 
-// errLater is ErrInUse for a log that began after this one. It may be a copy, or it may have replaced this one, so it never counts as past.
+// errLater wraps ErrInUse for a log that started after this one. That log may be a copy or a replacement, so it is
+// never considered defunct.
 var errLater = fmt.Errorf("a log that was restored later has these events, and perhaps %w", ErrInUse)
 
-// silentBeats is how many heartbeats a log must have missed before its events are changed.
+// silentBeats is the number of heartbeats that a log must miss before another cluster may erase payloads in its
+// archive.
 const silentBeats = 5
 
-// ErrNotSilent means that it is too early to say whether the cluster of an earlier log has ended.
-var ErrNotSilent = errors.New("it takes some minutes to make sure that no cluster goes on with an earlier log")
+// ErrNotSilent means that an earlier log has not yet missed enough heartbeats to conclude that its cluster has stopped.
+var ErrNotSilent = errors.New("waiting a few minutes to confirm that no cluster still uses an earlier log")
 
-// silence is a heartbeat that has not changed since a time. That is measured by this process, because the clock of a copy may be wrong.
+// silence records a heartbeat's timestamp and when this process first saw it. The elapsed time is measured locally,
+// because the clock of a copy may be wrong.
 type silence struct{ beat, since time.Time }
 
-// EraseEarlier removes payloads from the archives beside this one that have the same events. r has
-// all events that this log has erased, and names the newest erasure of them: what is done is
-// noted there. restoredAt is when this log began to continue another one. If this log may be a copy, no event of another one is changed.
-// Those of later logs are never changed, but the result says if they still have the payloads.
+// EraseEarlier removes erased payloads from the other archives in the store that share events with this log. r must
+// contain every event that this log has erased. r.Through is the newest erasure, and is recorded in each archive on
+// completion. restoredAt is when this log was restored or recovered.
+//
+// If this log may be a copy, no other log's events are modified. Events of later logs are never modified, but the
+// result reports whether they still have the payloads.
 func (a *Archiver) EraseEarlier(ctx context.Context, r Removal, restoredAt time.Time) ([]Earlier, error) {
 	a.slow.Lock()
 	defer a.slow.Unlock()
@@ -64,7 +70,7 @@ func (a *Archiver) EraseEarlier(ctx context.Context, r Removal, restoredAt time.
 		e := Earlier{Place: other.Place, Log: other.Log, Common: own.History.Common(other.History)}
 		hold := holdEarlier
 		if !slices.Contains(earlier, other) {
-			if r.Through <= e.Common { // that log has these erasures itself
+			if r.Through <= e.Common { // the other log inherited these erasures and applies them itself
 				continue
 			}
 			hold = errLater
@@ -79,7 +85,7 @@ func (a *Archiver) EraseEarlier(ctx context.Context, r Removal, restoredAt time.
 	return found, ctx.Err()
 }
 
-// hold returns why the events of earlier logs must stay as they are; nil = all these logs are past.
+// hold returns the reason why the events of earlier logs must not be modified, or nil if all those logs are defunct.
 func (a *Archiver) hold(s *Survey, own *Summary) (reason error) {
 	if a.silences == nil {
 		a.silences = map[string]silence{}
@@ -98,8 +104,9 @@ func (a *Archiver) hold(s *Survey, own *Summary) (reason error) {
 	return reason
 }
 
-// eraseOther removes payloads from another archive, unless that was done before. It returns the last position there.
-// Events after the position shared are not those of this log. If hold is not nil, that is the error for payloads that are there.
+// eraseOther removes payloads from another archive, unless its BACKUP file records that as done, and returns that
+// archive's last position. shared is the last position that both logs have in common. If hold is not nil, eraseOther
+// modifies no events, and returns hold if payloads remain.
 func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64, r Removal, hold error) (last uint64, err error) {
 	own := a.Log.LogID()
 	has, err := list(ctx, a.Store, other.dir)
@@ -111,7 +118,7 @@ func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64
 	}
 	inUse := hold != nil
 	s := &sweep{Removal{Events: r.Events, Through: allRows}, a.Store, other.dir, map[string]part{}}
-	if inUse { // its state stays as long as its segments have the payloads, which wipe reports
+	if inUse { // keep the other log's state while its segments still have the payloads, which wipe reports
 		s.Through = 0
 	}
 	for _, p := range slices.Concat(has.finished, has.damaged) { // damaged files may have payloads, too
@@ -121,7 +128,8 @@ func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64
 	first, some := r.Events.Next(0)
 	removesShared := some && first <= shared
 	if err == nil && inUse && removesShared {
-		// If that cluster has deleted the events, their rows may stay for long after the payloads. It stores its state again.
+		// If the other cluster deleted the events, rows derived from them may long outlive the payloads. Drop them;
+		// that cluster uploads its state again.
 		err = dropRows(ctx, a.Store, other.dir, allRows)
 	}
 	if err != nil || inUse {
@@ -137,7 +145,8 @@ func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64
 	return has.last, a.putMark(ctx, other.dir, other.mark)
 }
 
-// wipe replaces a file that still has payloads. If hold is not nil, it returns that instead.
+// wipe rewrites f without the erased payloads, if it has any. If hold is not nil, wipe returns hold instead of
+// rewriting the file.
 func (a *Archiver) wipe(ctx context.Context, f File, p part, erased *positions.Set, hold error) error {
 	b, err := a.Store.Get(ctx, f.Name, 0, maxFile)
 	if err != nil {
@@ -155,7 +164,7 @@ func (a *Archiver) wipe(ctx context.Context, f File, p part, erased *positions.S
 		}
 		own, err := a.Log.Header(position)
 		failed = errors.Join(failed, err)
-		return err == nil && bytes.Equal(own, header) // else it is another event, from after both logs parted
+		return err == nil && bytes.Equal(own, header) // a different header means a different event, appended after the logs diverged
 	})
 	if damage := (*eventlog.CorruptError)(nil); errors.As(err, &damage) {
 		err = fmt.Errorf("%w; it may still have erased data: delete the file", err)

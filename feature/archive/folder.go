@@ -20,24 +20,24 @@ import (
 )
 
 const (
-	// tempSuffix is that of files which are being written.
+	// tempSuffix marks files that are still being written.
 	tempSuffix = ".tmp"
-	// folderSync is how much is written before the disk begins with it. The disk may be a node's, whose
-	// appends would wait for more.
+	// folderSync is the number of bytes written between incremental syncs. The archive may share a disk with a node,
+	// whose appends would stall behind a larger flush.
 	folderSync = 512 << 10
-	// leftAfter is how long nobody has written to a file that counts as left over.
+	// leftAfter is how long a temporary file must be unmodified before it is considered abandoned.
 	leftAfter = 15 * time.Minute
 )
 
-// Folder is a directory as a Store. It must exist, and its disk must be mounted. Otherwise files would land on
-// the node's own disk.
+// Folder is a Store backed by a directory. The directory must exist and its disk must be mounted, because files would
+// otherwise be written to the node's own disk.
 type Folder struct {
 	fs     vfs.FS
 	path   string
-	mounts mountTables // zero = it is not on this machine's file system
+	mounts mountTables // zero for a virtual file system, which disables mount checks
 }
 
-// NewFolder returns the store in a directory of a file system; nil = that of the operating system.
+// NewFolder returns a store in the directory path of fs. A nil fs means the operating system's file system.
 func NewFolder(fs vfs.FS, path string) *Folder {
 	if fs == nil {
 		return &Folder{fs: vfs.Default, path: path, mounts: machineMounts}
@@ -55,8 +55,8 @@ func (f *Folder) Put(ctx context.Context, name string, data Contents, fresh bool
 	return explainFolder(f.put(ctx, name, data, fresh))
 }
 
-// explainFolder says that it is the archive that can't be written. Otherwise the error reads as if it were
-// the node's own disk.
+// explainFolder attributes a write error to the archive, so that it is not mistaken for a failure of the node's own
+// disk.
 func explainFolder(err error) error {
 	for _, known := range []struct {
 		err  error
@@ -74,8 +74,8 @@ func explainFolder(err error) error {
 	return err
 }
 
-// present returns an error if the directory is missing, or its disk is not mounted. That can happen at any moment,
-// so a file that is not found counts as gone only if the directory is present afterwards.
+// present returns an error if the directory is missing or its disk is not mounted. That can happen at any time, so
+// callers treat a missing file as deleted only if present succeeds afterwards.
 func (f *Folder) present() error {
 	if err := f.mounts.check(f.path); err != nil {
 		return err
@@ -92,7 +92,7 @@ func (f *Folder) put(ctx context.Context, name string, data Contents, fresh bool
 	}
 	path := f.String(name)
 	log, _, _ := strings.Cut(name, "/")
-	f.removeLeftovers(f.String(log)) // BACKUP and the tree head are here, which are rarely written
+	f.removeLeftovers(f.String(log)) // also clean the log's top directory, whose files (BACKUP, the tree head) are rarely written
 	f.removeLeftovers(f.fs.PathDir(path))
 	if _, err := f.fs.Stat(path); fresh && err == nil {
 		return fmt.Errorf("%s: %w", path, fs.ErrExist)
@@ -118,15 +118,15 @@ func (f *Folder) put(ctx context.Context, name string, data Contents, fresh bool
 	return snapshot.SyncDir(f.fs, f.fs.PathDir(path))
 }
 
-// makeDirs makes the directories of a file durably, one by one. So the archive's own directory is not made again
-// if it has gone away meanwhile.
+// makeDirs durably creates the parent directories of name. It creates them one at a time, so that it never recreates
+// the archive's root if that has disappeared.
 func (f *Folder) makeDirs(name string) error {
 	parent, parts := f.path, strings.Split(name, "/")
 	for _, part := range parts[:len(parts)-1] {
 		dir := f.fs.PathJoin(parent, part)
 		_, err := f.fs.Stat(dir)
 		if errors.Is(err, fs.ErrNotExist) {
-			if err = f.makeDir(parent, part); err == nil || errors.Is(err, fs.ErrExist) { // another node may be faster
+			if err = f.makeDir(parent, part); err == nil || errors.Is(err, fs.ErrExist) { // another node may have created it concurrently
 				err = snapshot.SyncDir(f.fs, parent)
 			}
 		}
@@ -138,8 +138,8 @@ func (f *Folder) makeDirs(name string) error {
 	return nil
 }
 
-// makeDir makes a directory in another one. That is opened before the mounts are checked, so the new one can't land
-// in the mount point of a disk that is being unmounted.
+// makeDir creates the directory name in parent. It opens parent before checking the mounts, so that a concurrent
+// unmount cannot cause the directory to be created in the bare mount point.
 func (f *Folder) makeDir(parent, name string) error {
 	if f.mounts == (mountTables{}) {
 		return f.fs.MkdirAll(f.fs.PathJoin(parent, name), 0o700)
@@ -155,10 +155,10 @@ func (f *Folder) makeDir(parent, name string) error {
 	return opened.Mkdir(name, 0o700)
 }
 
-// removeLeftovers removes files from a directory that killed nodes have left half written. If another node's clock is
-// so wrong that its file looks old, that node notices it when it renames the file, and writes it again.
+// removeLeftovers removes temporary files that crashed nodes left in dir. If clock skew makes another node's active
+// file look old, that node's rename fails and it retries the upload.
 func (f *Folder) removeLeftovers(dir string) {
-	names, _ := f.fs.List(dir) // what stays does no harm, and the next call finds it
+	names, _ := f.fs.List(dir) // leftovers are harmless, and the next call retries
 	for _, name := range names {
 		if !strings.HasSuffix(name, tempSuffix) {
 			continue
@@ -170,8 +170,8 @@ func (f *Folder) removeLeftovers(dir string) {
 	}
 }
 
-// copyingWriter writes a file as an io.Writer has to: a vfs.File may change the bytes that it is given, and whoever writes a
-// segment still verifies them.
+// copyingWriter copies each buffer before writing it. Unlike an io.Writer, a vfs.File may modify its argument, and the
+// caller still needs the bytes to verify the segment.
 type copyingWriter struct {
 	file vfs.File
 	copy []byte
@@ -187,7 +187,7 @@ func (f *Folder) Get(ctx context.Context, name string, offset, size int64) ([]by
 	return f.GetSame(ctx, File{Name: name, Size: -1}, offset, size)
 }
 
-// GetSame implements Store. Files are only replaced by others of the same size if these have the same events.
+// GetSame implements Store. Comparing sizes is sufficient, because a replacement of the same size has the same events.
 func (f *Folder) GetSame(_ context.Context, as File, offset, size int64) ([]byte, error) {
 	file, err := f.fs.Open(f.String(as.Name))
 	if err != nil {
@@ -220,7 +220,7 @@ func (f *Folder) List(_ context.Context, dir string) ([]File, error) {
 		info, serr := f.fs.Stat(f.String(dir + name))
 		switch {
 		case errors.Is(serr, fs.ErrNotExist) && dir == "" && f.isDangling(name):
-			return nil, fmt.Errorf("%s is a link to nothing: mount its disk, or remove the link", f.String(name))
+			return nil, fmt.Errorf("%s is a dangling symlink: mount its disk, or remove the link", f.String(name))
 		case errors.Is(serr, fs.ErrNotExist): // another node has removed it
 		case serr != nil:
 			return nil, serr
@@ -234,13 +234,14 @@ func (f *Folder) List(_ context.Context, dir string) ([]File, error) {
 	return files, cmp.Or(err, f.present())
 }
 
-// isDangling reports whether the name of a log's directory that was not found is still listed.
+// isDangling reports whether name, which Stat did not find, is a log directory that is still listed, and hence a
+// dangling symlink.
 func (f *Folder) isDangling(name string) bool {
-	names, _ := f.names("") // after an error it is not known
+	names, _ := f.names("") // report false if the listing fails
 	return uuid.Validate(name) == nil && slices.Contains(names, name)
 }
 
-// names returns what is in a directory, sorted.
+// names returns the sorted entries of a directory, or none if it does not exist.
 func (f *Folder) names(dir string) ([]string, error) {
 	names, err := f.fs.List(f.String(strings.TrimSuffix(dir, "/")))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -262,7 +263,7 @@ func (f *Folder) Delete(_ context.Context, name string) error {
 	return err
 }
 
-// Purge implements Store. A directory has no older versions.
+// Purge implements Store. A directory keeps no old versions, so Purge deletes only temporary files.
 func (f *Folder) Purge(ctx context.Context, dir string, wanted func(name string) bool) error {
 	names, err := f.names(dir)
 	for _, name := range names {

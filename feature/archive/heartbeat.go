@@ -13,27 +13,29 @@ import (
 	"cairn/event"
 )
 
-// A cluster without appends stores no events, so its directory looks like that of a lost one. The heartbeat tells them apart. Releases
-// up to 0.4 write none, and ignore it.
+// heartbeatFile is rewritten periodically to distinguish an idle cluster, which uploads no events, from a lost one.
+// Releases up to 0.4 neither write nor read it.
 const heartbeatFile = "heartbeat"
 
 // heartbeat is the contents of heartbeatFile.
 type heartbeat struct {
-	event.History               // as in BACKUP, which may be lost
+	event.History               // duplicated from the BACKUP file, in case that is lost
 	Time          time.Time     `json:"time"`
-	Every         time.Duration `json:"every"`          // nanoseconds until the next one
-	Position      uint64        `json:"position"`       // the directory had all events up to here
-	Began         time.Time     `json:"began,omitzero"` // when a restore or a recovery began the log
-	// Inherited is the last position before that. After a recovery it may be more than the ancestors say.
+	Every         time.Duration `json:"every"`          // interval between heartbeats, in nanoseconds
+	Position      uint64        `json:"position"`       // all events up to this position were archived
+	Began         time.Time     `json:"began,omitzero"` // when the log was restored or recovered
+	// Inherited is the last position before the restore or recovery. After a recovery it may exceed the positions in
+	// Ancestors.
 	Inherited uint64 `json:"inherited,omitzero"`
-	// Complete is a time before which all acknowledged events are among those up to Position. It may be long before Time: a node without
-	// a majority is alive, but doesn't know what the others have acknowledged.
+	// Complete is the recovery point: all events acknowledged before it are at or below Position. It may be long before
+	// Time, because a node without a quorum is alive but does not know what other nodes have acknowledged.
 	Complete time.Time `json:"complete,omitzero"`
 }
 
-// Beat notes in the store that the cluster is alive, and that the next call follows after a time. began is when a restore or a
-// recovery began the log, zero if none did. All events that were acknowledged before complete must have been uploaded. If it is zero, the
-// time in the last heartbeat stays. The error is ErrNotRead if another process has begun to store: Upload looks at that.
+// Beat writes a heartbeat, which records that the cluster is alive and that the next heartbeat is due after every.
+// began is when the log was restored or recovered, or zero. All events acknowledged before complete must have been
+// uploaded; a zero complete keeps the previous heartbeat's value. Beat returns ErrNotRead if another process has
+// started uploading; the next Upload handles that case.
 func (a *Archiver) Beat(ctx context.Context, every time.Duration, began, complete time.Time) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -51,7 +53,7 @@ func (a *Archiver) Beat(ctx context.Context, every time.Duration, began, complet
 		if err != nil {
 			return err
 		}
-		if last.Log == a.log && last.Position <= a.last { // otherwise events are lost
+		if last.Log == a.log && last.Position <= a.last { // otherwise the archive has lost events, and the previous recovery point is invalid
 			h.Complete = last.Complete
 		}
 	}
@@ -86,13 +88,15 @@ func readOptional(ctx context.Context, store Store, name string) ([]byte, error)
 	return b, err
 }
 
-// claims are the files that say how far a directory goes. They are stored after the events that they cover.
+// claims holds the heartbeat and tree head, which record the position that an archive reached. Both are uploaded after
+// the events they cover.
 type claims struct {
 	beat heartbeat
 	head []byte // the signed tree head
 }
 
-// readClaims must be called before the files are listed, so that the claims cover no more than that list.
+// readClaims reads the heartbeat and tree head. Call it before listing the files, so that the claims cannot be newer
+// than the listing.
 func readClaims(ctx context.Context, store Store, dir string) (c claims, err error) {
 	if c.beat, err = readHeartbeat(ctx, store, dir); err == nil {
 		c.head, err = readOptional(ctx, store, dir+"/"+HeadFile)
@@ -100,9 +104,9 @@ func readClaims(ctx context.Context, store Store, dir string) (c claims, err err
 	return c, err
 }
 
-// position returns the last position that the directory is said to have of a log.
+// position returns the highest position that the tree head or heartbeat records for log.
 func (c *claims) position(log string) (position uint64) {
-	if lines := strings.SplitN(string(c.head), "\n", 3); len(lines) == 3 && strings.HasSuffix(lines[0], "/"+log) { // name, size, and the rest
+	if lines := strings.SplitN(string(c.head), "\n", 3); len(lines) == 3 && strings.HasSuffix(lines[0], "/"+log) { // a tree head's first two lines are its name and tree size
 		if size, err := strconv.ParseUint(lines[1], 10, 64); err == nil {
 			position = size
 		}

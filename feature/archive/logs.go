@@ -18,36 +18,39 @@ import (
 	eventlog "cairn/log"
 )
 
-// TopName is the Name of a log whose files are in the place itself, such as a backup by hand.
+// TopName is the Summary.Name of a log whose files are in the root of the store, such as a manual backup.
 const TopName = "backup"
 
-// Summary describes one log at a place.
+// Summary describes one log in an archive location.
 type Summary struct {
-	// Ancestors are nil, and not empty, if only earlier versions have stored this archive, and it is the only one: they didn't note them.
+	// History.Ancestors is nil, rather than empty, if the ancestors are unknown: the archive was written only by older
+	// releases, which did not record them, and is the only one in the store.
 	event.History
-	Name   string // of its directory, or TopName
-	Place  string // of this log alone, as the commands take it
-	ByHand bool   // 'cairn backup' has made it
+	Name   string // name of the log's directory, or TopName
+	Place  string // path or URL of the log's directory, as CLI commands accept it
+	ByHand bool   // this is a manual backup, made by 'cairn backup'
 
-	Position uint64    // of the last event that follows the finished segments without a gap. Only a check reads all of these
-	Time     time.Time // of that event
-	Stored   uint64    // last position that the directory is known to have had. If that is more than Position, files are lost
+	Position uint64    // last position reachable from the sealed segments without a gap; those segments are not verified here
+	Time     time.Time // time of the event at Position
+	Stored   uint64    // highest position known to have been archived; if it exceeds Position, files have been lost
 
-	// Began is when the log was created, restored or recovered. It is zero if that can't be read, or doesn't matter.
+	// Began is when the log was created, restored or recovered. It is zero if that is unreadable, or is not needed to
+	// choose a log.
 	Began time.Time
-	Alive time.Time // its last event or heartbeat
-	// Complete is a time before which all acknowledged events are among those up to Stored; zero = no heartbeat says so.
+	Alive time.Time // time of the last event or heartbeat
+	// Complete is the recovery point: all events acknowledged before it are at or below Stored. It is zero if no
+	// heartbeat records it.
 	Complete time.Time
-	// WipedBy has the logs that have removed erased payloads here.
+	// WipedBy lists the IDs of other logs that have erased payloads in this archive.
 	WipedBy []string
 
 	archived  archived
-	beat      heartbeat // zero = there is none
-	inherited uint64    // last position before it began
+	beat      heartbeat // the last heartbeat, or zero
+	inherited uint64    // last position before the log was restored or recovered
 }
 
-// Logs returns the logs that have an archive at a place, the one with the latest event first. The place is the
-// directory of a log, or the one above. If there is none, the error is ErrNone.
+// Logs returns the logs archived at place, ordered by their latest event, newest first. place is a log's directory or
+// its parent. Logs returns ErrNone if there is no archive.
 func Logs(ctx context.Context, place string) (all []Summary, err error) {
 	s, err := SurveyPlace(ctx, place)
 	if err != nil {
@@ -61,8 +64,8 @@ func Logs(ctx context.Context, place string) (all []Summary, err error) {
 	return all, nil
 }
 
-// AnyLogs is Logs for a place that may have none, or only a backup by hand. A directory that is missing is an error, because its disk
-// may not be mounted yet.
+// AnyLogs is like Logs, but also accepts a location that has no logs or only a manual backup. A missing directory is an
+// error, because its disk may not be mounted yet.
 func AnyLogs(ctx context.Context, place string) ([]Summary, error) {
 	store, err := NewStore(place)
 	if err != nil {
@@ -82,9 +85,9 @@ func AnyLogs(ctx context.Context, place string) ([]Summary, error) {
 	return []Summary{*l}, err
 }
 
-// archived is a directory of a store with the archive of a log.
+// archived pairs a log's directory in the store with the contents of its BACKUP file.
 type archived struct {
-	dir string // "" = the top of the store
+	dir string // "" for the root of the store
 	mark
 }
 
@@ -113,10 +116,11 @@ func archives(ctx context.Context, store Store) (found []archived, err error) {
 	return found, nil
 }
 
-// maxManifest is the size of the largest BACKUP of a backup by hand.
+// maxManifest is the maximum size of a manual backup's BACKUP file.
 const maxManifest = 64 << 20
 
-// topLevel returns the log whose files are beside the directories of archives. If its BACKUP is damaged, it has no id.
+// topLevel returns the log stored in the root of the store, if there is one. Its ID is empty if its BACKUP file is
+// corrupt.
 func topLevel(ctx context.Context, store Store) (top archived, there bool, err error) {
 	b, err := store.Get(ctx, marker, 0, maxManifest)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -128,7 +132,8 @@ func topLevel(ctx context.Context, store Store) (top archived, there bool, err e
 	return top, err == nil, err
 }
 
-// summarize describes a log. When it began is only looked up if it has ancestors, or others are beside it.
+// summarize builds the Summary of a log. It searches for the log's start time only if the log has ancestors, or if
+// beside indicates that the store has other logs.
 func summarize(ctx context.Context, store Store, a archived, beside bool) (*Summary, error) {
 	l := &Summary{
 		History: event.History{Log: a.Log, Ancestors: a.Ancestors}, Name: a.dir, Place: store.String(a.dir), ByHand: a.Format != Format,
@@ -141,7 +146,7 @@ func summarize(ctx context.Context, store Store, a archived, beside bool) (*Summ
 		l.inherited = max(l.inherited, ancestor.Position)
 	}
 	err := l.findEnd(ctx, store)
-	for try := 1; errors.Is(err, fs.ErrNotExist) && try < readTries; try++ { // nodes have merged files meanwhile
+	for try := 1; errors.Is(err, fs.ErrNotExist) && try < readTries; try++ { // a node merged files after they were listed
 		err = l.findEnd(ctx, store)
 	}
 	needsBeginning := beside || len(l.Ancestors) > 0
@@ -154,7 +159,7 @@ func summarize(ctx context.Context, store Store, a archived, beside bool) (*Summ
 	return l, err
 }
 
-// findEnd finds out how far the log goes.
+// findEnd determines the log's last position and time from its files, heartbeat and tree head.
 func (l *Summary) findEnd(ctx context.Context, store Store) error {
 	if l.ByHand {
 		l.Position, l.Stored = l.archived.Position, l.archived.Position
@@ -186,17 +191,18 @@ func (l *Summary) findEnd(ctx context.Context, store Store) error {
 	return nil
 }
 
-// errFound ends a search.
+// errFound stops an iteration early.
 var errFound = errors.New("it was found")
 
-// findBeginning looks for the event that began the log. If the ancestors are not noted, it reads all events, and finds these, too.
+// findBeginning searches for the event that started the log. If the ancestors are not recorded, it scans from the first
+// event and derives them as well.
 func (l *Summary) findBeginning(ctx context.Context, store Store) error {
 	d, err := l.open(ctx, store)
 	if err != nil {
 		return err
 	}
 	noted, began := l.Ancestors != nil, false
-	var own []event.Event // of '$log'
+	var own []event.Event // events of the $log stream
 	err = d.Each(l.inherited+1, func(e *event.Event) error {
 		if l.ByHand && e.Position <= l.Position {
 			l.Time = time.Unix(0, e.Time)
@@ -243,17 +249,17 @@ func (d *Dir) log(through uint64) (*eventlog.Log, error) {
 	return eventlog.Open(eventlog.Options{FS: d, Dir: d.PathJoin(d.path, strings.TrimSuffix(finishedDir, "/")), Through: through})
 }
 
-// headers has the events of a log. Two events with the same header are the same: it has their time and a salted
-// digest of their data, also if these were erased.
+// headers provides the record headers of a log. Equal headers imply equal events, because a header contains the event's
+// time and a salted digest of its payload, which survives erasure.
 type headers interface {
 	Header(position uint64) ([]byte, error)
 }
 
-// common returns the last position, up to one that both logs have, at which they have the same event. They
-// have all events before it in common, too. It reads few events.
+// common uses binary search to find the last position, at most position, at which a and b have the same event. All
+// earlier events are then equal too. Both logs must contain position.
 func common(a, b headers, position uint64) (uint64, error) {
 	low, high := uint64(0), position
-	for try := high; low < high; try = high - (high-low)/2 { // first the end, because logs rarely part
+	for try := high; low < high; try = high - (high-low)/2 { // probe the end first, because logs rarely diverge
 		own, err := a.Header(try)
 		if err != nil {
 			return 0, err

@@ -56,7 +56,7 @@ func TestLogs(t *testing.T) {
 // A log that can't be read is never left out silently, because it may be the newest.
 func TestLogs_NoneIsSkipped(t *testing.T) {
 	for want, spoil := range map[string]func(dir string) error{
-		"is a link to nothing": func(dir string) error { return os.Symlink(dir+"-not-mounted", dir) },
+		"is a dangling symlink": func(dir string) error { return os.Symlink(dir+"-not-mounted", dir) },
 		"by a later release": func(dir string) error {
 			return errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(dir+"/BACKUP", []byte(`{"format":99,"log":"`+restoredID+`"}`), 0o600))
 		},

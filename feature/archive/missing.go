@@ -13,15 +13,15 @@ import (
 	"cairn/snapshot"
 )
 
-// Complete reports whether the store still has all files of the last Upload. If somebody has deleted or damaged
-// some, the next Upload stores them again. A tree head that is missing is back at once.
+// Complete reports whether the store still has all uploaded files. The next Upload replaces any that were deleted or
+// corrupted. Complete itself replaces a missing tree head.
 func (a *Archiver) Complete(ctx context.Context) (bool, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.log == "" || a.log != a.Log.LogID() {
-		return true, nil // the next Upload looks what there is
+		return true, nil // the next Upload reloads the listing anyway
 	}
-	a.loan = nil // the other directory may be gone
+	a.loan = nil // the directory that segments are borrowed from may have been deleted
 	missing, err := a.firstMissing(ctx)
 	if err != nil {
 		a.log = "" // some files were not inspected
@@ -36,7 +36,7 @@ func (a *Archiver) Complete(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-// Last returns the last position that the store has of this log, as far as the names of the files tell.
+// Last returns this log's last archived position according to the listing. It does not verify the files.
 func (a *Archiver) Last(ctx context.Context) (uint64, error) {
 	has, err := a.list(ctx)
 	return has.last, err
@@ -78,8 +78,9 @@ func (a *Archiver) restoreHead(ctx context.Context) error {
 	return a.send(ctx, HeadFile, bytes.NewReader(a.head), false)
 }
 
-// inspect finds out which files with events of this log the store has, and returns all files there. It reads those
-// that don't look like their events: they are damaged, or have other events, which is ErrHistory.
+// inspect rebuilds a.stored from a listing of the log's directory, and returns all listed files. It reads files whose
+// size or footer does not match the local log. Such a file is either corrupt or has different events, in which case
+// inspect returns ErrHistory.
 func (a *Archiver) inspect(ctx context.Context) (map[string]File, error) {
 	place := a.Place()
 	has, err := a.list(ctx)
@@ -100,7 +101,7 @@ func (a *Archiver) inspect(ctx context.Context) (map[string]File, error) {
 	}
 	before := a.stored
 	if a.log != a.Log.LogID() {
-		before = nil // of another directory
+		before = nil // the cached sizes may belong to another directory
 	}
 	a.stored, a.last = map[part]int64{}, 0
 	a.noteCold(has)
@@ -120,16 +121,16 @@ func (a *Archiver) inspect(ctx context.Context) (map[string]File, error) {
 			if err != nil {
 				return nil, err
 			}
-		case p.first == sealed+1: // the node does not count a segment as finished that ends with the last position
+		case p.first == sealed+1: // Log.Sealed omits a sealed segment that ends at the last applied position
 		default:
-			return nil, fmt.Errorf("%s/%s is another segment than the cluster's: %w", place, p.name(), ErrHistory)
+			return nil, fmt.Errorf("%s/%s matches no segment of the cluster: %w", place, p.name(), ErrHistory)
 		}
 		if err := a.inspectFile(ctx, has.files[p.name()], p, intact); err != nil {
 			return nil, err
 		}
 	}
 	for _, p := range has.recent {
-		if p.last <= has.sealed { // they can be many, if the store allows no deletion, and nobody needs them
+		if p.last <= has.sealed { // skip redundant files, which can be numerous if the store forbids deletes
 			a.stored[p] = 0
 			continue
 		}
@@ -148,8 +149,8 @@ func (a *Archiver) inspect(ctx context.Context) (map[string]File, error) {
 	return has.files, nil
 }
 
-// looksLike reports whether a file seems to be a segment of the log. Nodes may have packed it in different ways, or not yet: then
-// the footer tells.
+// looksLike reports whether f appears to be segment s. If the sizes differ, it compares the hash in the footer, because
+// nodes may have compressed the segment differently or not at all.
 func (a *Archiver) looksLike(ctx context.Context, f File, s snapshot.Segment) (bool, error) {
 	own, err := a.Log.Excerpt(s.Base, s.Last, true)
 	if err != nil || f.Size == own.Size() || f.Size == s.Size {
@@ -165,7 +166,8 @@ func (a *Archiver) looksLike(ctx context.Context, f File, s snapshot.Segment) (b
 	return hex.EncodeToString(info.Hash[:]) == s.Hash, err
 }
 
-// inspectFile notes whether a file is intact. It reads one that does not look so.
+// inspectFile records in a.stored whether f is intact. It reads the file if intact is false or the file failed an
+// audit.
 func (a *Archiver) inspectFile(ctx context.Context, f File, p part, intact bool) error {
 	if !intact || a.lacking(f) {
 		var err error
@@ -185,9 +187,9 @@ func (a *Archiver) warnDamaged(f File) {
 	a.Logger.Warn("a file of the archive is damaged, and is stored again if needed", "file", a.Store.String(f.Name))
 }
 
-// compareNewest checks that the newest file in the store has the events of this log. If these are the same, all
-// earlier ones are: an event depends on the time and on Raft's index and term. A damaged file counts as missing, so
-// that it is stored again.
+// compareNewest checks that the newest archived file matches the local log. If it does, all earlier events match too,
+// because an event depends on its timestamp and its Raft index and term. A corrupt file is marked as missing, so that
+// it is uploaded again.
 func (a *Archiver) compareNewest(ctx context.Context, files map[string]File) error {
 	for {
 		var newest part
@@ -201,7 +203,7 @@ func (a *Archiver) compareNewest(ctx context.Context, files map[string]File) err
 		}
 		f := files[newest.name()]
 		switch same, err := a.same(ctx, f, newest); {
-		case errors.Is(err, ErrCold): // the names of the files fit, and nothing else can be known
+		case errors.Is(err, ErrCold): // the file names match the log, and the contents cannot be checked
 			return nil
 		case same || err != nil:
 			return err

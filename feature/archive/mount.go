@@ -11,21 +11,22 @@ import (
 	"github.com/google/uuid"
 )
 
-// A mount point is an ordinary, empty directory while its disk is missing. Files would land on the machine's own disk, and be hidden
-// when the other one is back. Only the machine's list of file systems tells.
+// While its disk is unmounted, a mount point is an ordinary empty directory. Files written there would go to the
+// machine's own disk, and be hidden by the next mount. Only the mount tables reveal this situation.
 
-// mountTables names two files in the format of fstab. A file that can't be read lists nothing, and then nothing is refused.
+// mountTables holds the paths of two files in fstab format. If either is unreadable, every directory passes the check.
 type mountTables struct {
-	wanted  string // what should be mounted
-	mounted string // what is
+	wanted  string // lists the configured mounts
+	mounted string // lists the active mounts
 }
 
 var errNotMounted = errors.New("nothing is mounted")
 
 var machineMounts = mountTables{"/etc/fstab", "/proc/self/mounts"}
 
-// CheckMounted refuses a directory on a disk that is in /etc/fstab, but is not mounted. The directory may be missing. One that has a
-// backup or an archive is always accepted, because somebody may have copied it there after a disaster.
+// CheckMounted rejects a directory on a disk that is listed in /etc/fstab but not mounted. The directory need not
+// exist. A directory that contains a backup or archive is always accepted, because an operator may have copied it there
+// after a disaster.
 func CheckMounted(dir string) error { return machineMounts.check(dir) }
 
 func (t mountTables) check(dir string) error {
@@ -41,14 +42,14 @@ func (t mountTables) check(dir string) error {
 	if mounted := mountPoint(t.mounted, dir); mounted == "" || len(mounted) >= len(wanted) {
 		return nil
 	}
-	entries, _ := os.ReadDir(dir) // it may be missing
+	entries, _ := os.ReadDir(dir) // the directory may not exist
 	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == marker || uuid.Validate(e.Name()) == nil }) {
 		return nil
 	}
 	return fmt.Errorf("%w at %s: mount it, or remove its line from %s", errNotMounted, wanted, t.wanted)
 }
 
-// resolve follows the links in an absolute path, as far as it exists.
+// resolve resolves symlinks in the longest existing prefix of an absolute path.
 func resolve(path string) string {
 	if resolved, err := filepath.EvalSymlinks(path); err == nil {
 		return resolved
@@ -63,7 +64,7 @@ var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", 
 
 // mountPoint returns the longest mount point in a table that is dir or above it, "" if there is none.
 func mountPoint(table, dir string) (longest string) {
-	b, _ := os.ReadFile(table) // see mountTables
+	b, _ := os.ReadFile(table) // an unreadable table is treated as empty
 	for line := range strings.Lines(string(b)) {
 		fields := strings.Fields(line)
 		if len(fields) < 2 || strings.HasPrefix(fields[0], "#") {

@@ -18,28 +18,30 @@ import (
 	"cairn/snapshot"
 )
 
-// After a restore or a recovery the log has a new directory, and storing all of it again may take hours. New events must not
-// wait for that. So Upload leaves out the old segments, which have only events of an earlier log, and StoreOld stores them
-// while uploads go on. Until then readers take them from the directory of the earlier log, if the store has one.
+// After a restore or recovery, the log has a new archive directory, and uploading all of it may take hours. To avoid
+// delaying new events, Upload skips the inherited ("old") segments, which contain only events of an ancestor log, and
+// StoreOld uploads them concurrently. Until then, readers borrow them from the ancestor's directory, if the store has
+// it.
 
-// loanFile says which old segments are in another directory. It is deleted when they are in the log's own.
+// loanFile records which inherited segments must be read from an ancestor's directory. It is deleted once the log's own
+// directory has them all.
 const loanFile = "borrowed"
 
 // loan is the contents of loanFile.
 type loan struct {
 	Dir     string `json:"directory"`
-	Through uint64 `json:"through"` // the segments up to this position have the same events as the log's
-	// Rewritten says that they are other files, because a restore has written the events anew.
+	Through uint64 `json:"through"` // Dir's segments up to this position have the same events as this log's
+	// Rewritten indicates that the borrowed files differ from this log's, because the restore re-encoded the events.
 	Rewritten bool `json:"rewritten,omitempty"`
 }
 
-// Backlog says how far StoreOld is.
+// Backlog reports the progress of StoreOld.
 type Backlog struct {
-	Restorable bool // readers find all old segments, here or in the directory of an earlier log
-	Done       bool // all of them are here
+	Restorable bool // every inherited segment is in this log's directory or can be borrowed from an ancestor's
+	Done       bool // every inherited segment is in this log's directory
 }
 
-// splitOld separates the old segments from the others.
+// splitOld separates the segments inherited from an ancestor log from the rest.
 func (a *Archiver) splitOld(segments []snapshot.Segment) (old, own []snapshot.Segment, err error) {
 	inherited := uint64(0)
 	for _, ancestor := range a.Log.Ancestors() {
@@ -55,7 +57,7 @@ func (a *Archiver) splitOld(segments []snapshot.Segment) (old, own []snapshot.Se
 	return segments[:n], segments[n:], err
 }
 
-// oldSegments returns the old segments. The error is ErrNotRead if it is not known what the store has.
+// oldSegments returns the segments inherited from an ancestor log, or ErrNotRead if no listing of the store is cached.
 func (a *Archiver) oldSegments() (old []snapshot.Segment, err error) {
 	if a.log == "" || a.log != a.Log.LogID() {
 		return nil, ErrNotRead
@@ -67,7 +69,7 @@ func (a *Archiver) oldSegments() (old []snapshot.Segment, err error) {
 	return old, err
 }
 
-// lent returns how many of the old segments are in the directory of an earlier log.
+// lent returns how many leading segments of old are borrowed from an ancestor's directory.
 func (a *Archiver) lent(old []snapshot.Segment) (n int) {
 	for a.loan != nil && n < len(old) && old[n].Last <= a.loan.Through {
 		n++
@@ -75,7 +77,7 @@ func (a *Archiver) lent(old []snapshot.Segment) (n int) {
 	return n
 }
 
-// Restorable is Backlog.Restorable, as far as that is known. It asks the store nothing, and does not wait for StoreOld.
+// Restorable computes Backlog.Restorable from cached state. It neither accesses the store nor waits for StoreOld.
 func (a *Archiver) Restorable() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -87,8 +89,9 @@ func (a *Archiver) restorable(old []snapshot.Segment) bool {
 	return !slices.ContainsFunc(old[a.lent(old):], a.lacks)
 }
 
-// StoreOld stores old segments that the store lacks, first those that no other directory has. It stores or reads at least one, and begins
-// no other after a deadline. Upload must have succeeded before: otherwise the error is ErrNotRead. The Backlog is valid after an error, too.
+// StoreOld uploads the inherited segments that the store lacks, starting with those that cannot be borrowed. It uploads
+// or reads at least one, and starts no more after the deadline. It returns ErrNotRead unless an Upload has succeeded.
+// The Backlog is valid even on error.
 func (a *Archiver) StoreOld(ctx context.Context, deadline time.Time) (Backlog, error) {
 	defer a.lockSlow()()
 	old, err := a.oldSegments()
@@ -113,7 +116,7 @@ func (a *Archiver) StoreOld(ctx context.Context, deadline time.Time) (Backlog, e
 		}
 		sent = sent || a.stored[finishedPart(s)] != before
 	}
-	if !a.repaid { // also if another node has written it
+	if !a.repaid { // delete loanFile even if another node wrote it
 		a.loan, a.repaid = nil, true
 		a.discard(ctx, loanFile)
 	}
@@ -124,8 +127,9 @@ func finishedPart(s snapshot.Segment) part { return part{s.Base, s.Last, true} }
 
 func (a *Archiver) lacks(s snapshot.Segment) bool { return a.stored[finishedPart(s)] == 0 }
 
-// borrow finds the directory that has most of the old segments, and notes it for readers, unless that is done or none is missing.
-// It asks mayRead before it reads a whole file, for which the caller must hold both locks. After a no the error is errUnread.
+// borrow finds the ancestor directory with the most inherited segments and records it in loanFile. It does nothing if
+// that is already done or no segment is missing. Before reading a whole file, which requires both slow and mu, it calls
+// mayRead, and returns errUnread if the result is false.
 func (a *Archiver) borrow(ctx context.Context, old []snapshot.Segment, mayRead func() bool) error {
 	if a.loan != nil || !slices.ContainsFunc(old, a.lacks) {
 		return nil
@@ -175,11 +179,12 @@ func (a *Archiver) borrow(ctx context.Context, old []snapshot.Segment, mayRead f
 	return err
 }
 
-// errUnread means that more files must be read until it is known what can be borrowed.
+// errUnread means that borrow must read more files to determine which segments can be borrowed.
 var errUnread = errors.New("files of the earlier log are not read yet")
 
-// unwiped returns how many of the first n finished segments of an earlier log have all payloads that this log has. That log may have
-// deleted or erased some after both have parted, and another one that continues it may have erased there.
+// unwiped returns how many leading segments of an ancestor, at most n, still have every payload that this log has. The
+// ancestor may have deleted or erased payloads after the logs diverged, and another descendant may have erased some in
+// its archive.
 func (a *Archiver) unwiped(ctx context.Context, ancestor event.Ancestor, has listing, n int, mayRead func() bool) (int, error) {
 	m, err := readMark(ctx, a.Store, ancestor.Log)
 	if delete(m.Erased, a.Log.LogID()); err == nil && len(m.Erased) == 0 && has.last <= ancestor.Position {
@@ -202,8 +207,8 @@ func (a *Archiver) unwiped(ctx context.Context, ancestor event.Ancestor, has lis
 	return n, nil
 }
 
-// sameEnd reports whether a file ends with the same event as a segment of the log. Then all earlier events are the same, too. The
-// directory of an earlier log may have another history, if a copy of a machine has used it.
+// sameEnd reports whether f ends with the same event as segment s, which implies that all earlier events match too. An
+// ancestor's directory may hold a divergent history if a cloned machine wrote to it.
 func (a *Archiver) sameEnd(ctx context.Context, f File, s snapshot.Segment) (same, rewritten bool, err error) {
 	files, path := onlyFile(ctx, a.Store, f)
 	info, err := eventlog.SealedInfo(files, path)
@@ -221,16 +226,16 @@ func (a *Archiver) sameEnd(ctx context.Context, f File, s snapshot.Segment) (sam
 	return same, true, err
 }
 
-// listBorrowed is list for readers: it adds the old segments that are still in another directory.
+// listBorrowed is like list, but includes the inherited segments that are borrowed from an ancestor's directory.
 func listBorrowed(ctx context.Context, store Store, dir string, m mark) (listing, error) {
 	var l loan
-	if len(m.Ancestors) > 0 { // before the list, because the file is deleted when the list is complete
+	if len(m.Ancestors) > 0 { // read loanFile before listing, because it is deleted once all segments are uploaded
 		b, err := store.Get(ctx, dir+"/"+loanFile, 0, maxMarker)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return listing{}, err
 		}
 		if json.Unmarshal(b, &l) != nil || uuid.Validate(l.Dir) != nil {
-			l = loan{} // whoever needs the segments reports that they are missing
+			l = loan{} // ignore an invalid file; callers that need the segments report them as missing
 		}
 	}
 	if l.Through == 0 {

@@ -8,18 +8,18 @@ import (
 	"cairn/internal/sleep"
 )
 
-// The archive is rarely urgent. So a node that stores pauses most of the time, and appends hardly
-// notice it, also if the archive is on a node's own disk.
+// Archiving is rarely urgent, so uploads sleep most of the time. This limits their effect on append latency, even if
+// the archive shares a disk with a node.
 const (
-	// restShare is the ratio of the pauses to the work between two writes.
+	// restShare is the ratio of sleep time to working time.
 	restShare = 8
-	// mostWork is the most that counts as work: what took longer was waiting for others.
+	// mostWork caps the working time counted per write. Anything longer is assumed to be time spent blocked.
 	mostWork = 20 * time.Millisecond
-	// leastRest is the shortest pause; shorter ones are added up.
+	// leastRest is the minimum sleep. Shorter sleeps accumulate until they reach it.
 	leastRest = 5 * time.Millisecond
 )
 
-// pacedWriter is a writer that pauses, until ctx ends.
+// pacedWriter throttles a writer by sleeping between writes. Cancelling ctx interrupts a sleep and fails the write.
 type pacedWriter struct {
 	io.Writer
 	ctx   context.Context

@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// idleTime is how long a request may go on while no data moves. What the operating system has taken
-// but not sent yet counts as moved: a slow line needs most of this time for it.
+// idleTime is how long a request may run without transferring data. Data in the kernel's send buffer counts as
+// transferred, and a slow link needs most of this time to drain it.
 const idleTime = time.Minute
 
 var errIdle = fmt.Errorf("no data has moved for %s", idleTime)
 
-// withIdleTimeout returns a context that ends when moved was not called for idleTime.
+// withIdleTimeout returns a context that is cancelled if moved is not called for idleTime.
 func withIdleTimeout(ctx context.Context) (_ context.Context, moved onProgress, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(idleTime, func() { cancel(errIdle) })
@@ -23,7 +23,8 @@ func withIdleTimeout(ctx context.Context) (_ context.Context, moved onProgress, 
 	}
 }
 
-// onProgress is called whenever data moves. As a writer it is told of data that moves elsewhere.
+// onProgress is called whenever data is transferred. It implements io.Writer so that it can observe a stream through a
+// tee.
 type onProgress func()
 
 func (moved onProgress) Write(p []byte) (int, error) {
@@ -31,7 +32,7 @@ func (moved onProgress) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// watchedContents are Contents that tell when they are read.
+// watchedContents wraps Contents and calls moved on every read.
 type watchedContents struct {
 	Contents
 	moved onProgress
@@ -54,8 +55,8 @@ type watched struct {
 	moved onProgress
 }
 
-// Watch returns a store that calls moved whenever it has sent or received a part of a file. One file
-// may take long, and Upload may have all to store.
+// Watch returns a store that calls moved whenever part of a file is sent or received. Callers use it to tell a hang
+// from a slow transfer, because one file can take a long time and Upload may have to send the whole log.
 func Watch(store Store, moved func()) Store { return watched{store, moved} }
 
 // Put implements Store.

@@ -26,31 +26,32 @@ import (
 
 const (
 	maxMarker = 64 << 10
-	maxFile   = 4 << 30 // far more than any file
-	// readTries is how often an archive is listed again because files have vanished: the cluster
-	// goes on storing while it is read.
+	maxFile   = 4 << 30 // read limit that exceeds the size of any archived file
+	// readTries is the maximum number of attempts to read an archive whose files disappear or change, which happens
+	// because the cluster keeps uploading.
 	readTries = 10
 )
 
-// mark is the contents of BACKUP.
+// mark is the contents of the BACKUP file, which identifies the log in a directory.
 type mark struct {
 	Format int    `json:"format"`
 	Log    string `json:"log"`
-	// Ancestors are the logs that it continues. Earlier versions don't write them.
+	// Ancestors are the logs from which this one was restored or recovered. Older releases omit the field.
 	Ancestors []event.Ancestor `json:"ancestors"`
-	// Erased has the logs that continue this one, by id, each with its newest erasure that was done here,
-	// too.
+	// Erased maps the ID of each descendant log to the position of the newest erasure that it has applied to this
+	// archive.
 	Erased map[string]uint64 `json:"erased,omitempty"`
-	// Writer changes whenever another process begins to store here.
+	// Writer is a random ID that changes whenever another process starts uploading to this directory.
 	Writer string `json:"writer,omitempty"`
-	// Position is only in the BACKUP of a backup by hand: that of its last event.
+	// Position is the position of the last event. Only manual backups set it.
 	Position uint64 `json:"position,omitempty"`
 }
 
 // ErrNone means that there is no archive.
 var ErrNone = errors.New("there is no archive")
 
-// cutLast separates the last directory of a place; ok is false if that is a bucket.
+// cutLast splits a location into its parent and last element. ok is false if there is no parent, as for the root of a
+// bucket.
 func cutLast(place string) (above, last string, ok bool) {
 	cut := strings.LastIndexAny(place, "/"+string(os.PathSeparator))
 	if cut <= 0 || strings.HasSuffix(place[:cut], "s3:/") {
@@ -59,8 +60,8 @@ func cutLast(place string) (above, last string, ok bool) {
 	return place[:cut], place[cut+1:], true
 }
 
-// findMark is readMark for readers. If BACKUP is lost or damaged, but the directory has the name of a
-// log and a heartbeat or recent events, it is that log's archive: backups have no such files.
+// findMark is like readMark, but tolerates a missing or corrupt BACKUP file. A directory that is named like a log ID
+// and has a heartbeat or recent files must be an archive, because manual backups have neither.
 func findMark(ctx context.Context, store Store, dir string) (mark, error) {
 	m, lost := readMark(ctx, store, dir)
 	if !errors.Is(lost, fs.ErrNotExist) || uuid.Validate(dir) != nil {
@@ -77,35 +78,37 @@ func findMark(ctx context.Context, store Store, dir string) (mark, error) {
 
 func readMark(ctx context.Context, store Store, dir string) (m mark, err error) {
 	b, err := store.Get(ctx, dir+"/"+marker, 0, maxMarker)
-	if err == nil && len(b) < maxMarker && json.Unmarshal(b, &m) != nil { // only a backup's can be longer
+	if err == nil && len(b) < maxMarker && json.Unmarshal(b, &m) != nil { // only a manual backup's manifest can reach maxMarker
 		err = fmt.Errorf("%s is damaged: %w", store.String(dir+"/"+marker), fs.ErrNotExist)
 	}
 	return m, err
 }
 
-// Dir is the archive of a log as a file system, for reading. Its directory has the same files as
-// that of a backup, except for the manifest: finished segments, and a last one that is put together.
+// Dir presents a log's archive as a read-only file system. It has the layout of a manual backup without the manifest:
+// the sealed segments, and a final segment assembled from the recent files.
 type Dir struct {
-	vfs.FS // empty, for what nobody calls
+	vfs.FS // an empty file system that supplies the unused methods
 	ctx    context.Context
 	store  Store
-	dir    string // in the store
+	dir    string // the log's directory in the store
 	path   string
 	files  map[string]dirFile // by path
-	loose  []part             // recent files behind a gap or behind damage. No restore comes to them, but they may have erasures
+	loose  []part             // recent files after a gap or corruption; they cannot be restored, but may record erasures
 
 	Log      string   // id of the log
-	Finished []uint64 // positions of the first events of the finished segments
-	Sealed   uint64   // last position of them
-	Last     uint64   // last position of all, as the names of the files, the tree head and the heartbeat say
-	// Mixed says that some segments are those of an earlier log. They have the same events, but only the events fit together, not the files.
+	Finished []uint64 // first position of each sealed segment
+	Sealed   uint64   // last position in the sealed segments
+	Last     uint64   // highest position according to the file names, the tree head and the heartbeat
+	// Mixed indicates that some segments are borrowed from an ancestor whose files are encoded differently. The events
+	// form one log, but the files cannot be combined as they are.
 	Mixed bool
 
-	Ancestors []event.Ancestor // the logs that it continues, if the archive notes them
+	Ancestors []event.Ancestor // the logs from which this one was restored or recovered, if recorded
 
-	Joined string                 // path of the segment that is put together; "" = there is none
-	Damage *eventlog.CorruptError // of the first damaged or missing file after the finished segments; nil = there is none
-	// Stray has the paths of files that have a segment's name, but begin inside another segment. Whoever reads the footers sets it.
+	Joined string                 // path of the segment assembled from recent files, or ""
+	Damage *eventlog.CorruptError // the first corrupt or missing file after the sealed segments, or nil
+	// Stray lists files that are named like a segment but start inside another segment. It is set by the caller that
+	// reads the segment footers.
 	Stray []string
 }
 
@@ -123,12 +126,12 @@ func onlyFile(ctx context.Context, store Store, f File) (*Dir, string) {
 
 // dirFile is a file of a Dir.
 type dirFile struct {
-	File            // in the store; without a name, data is the file
-	finished bool   // it is a finished segment
-	data     []byte // nil = it is in the store
+	File            // the file in the store; Name is empty for an in-memory file
+	finished bool   // the file is a sealed segment
+	data     []byte // contents of an in-memory file; nil if the file is in the store
 }
 
-// Open reads the list of files, and those of the newest segment. ctx must last as long as the Dir.
+// Open lists the archive in dir and downloads its recent files. ctx must remain valid while the Dir is in use.
 func Open(ctx context.Context, store Store, dir string) (*Dir, error) {
 	for try := 1; ; try++ {
 		d, err := open(ctx, store, dir)
@@ -159,8 +162,8 @@ func open(ctx context.Context, store Store, dir string) (*Dir, error) {
 	return d, d.addNewest(has)
 }
 
-// listClaimed lists a log's directory for a reader. It looks again if events seem to be missing, because nodes may have finished a
-// segment between the two requests of a list.
+// listClaimed lists a log's directory and reads its heartbeat and tree head. It retries if events appear to be missing,
+// because a node may have sealed a segment between the listings of log/ and recent/.
 func listClaimed(ctx context.Context, store Store, dir string, m mark) (has listing, c claims, err error) {
 	for try := 1; ; try++ {
 		before := has.files
@@ -185,14 +188,14 @@ func (d *Dir) addFinished(p part, f File) {
 	d.addSegment(p, f)
 }
 
-// addSegment adds the file of a finished segment. A borrowed one can also be opened where it really is.
+// addSegment adds a sealed segment. A borrowed segment is also added under its real path in the ancestor's directory.
 func (d *Dir) addSegment(p part, f File) {
 	d.files[d.PathJoin(d.path, p.name())] = dirFile{File: f, finished: true}
 	d.files[d.SegmentPath(p.first)] = dirFile{File: f, finished: true}
 }
 
-// SegmentPath returns the path of the segment that begins at a position. That of a borrowed segment is in the directory of the earlier
-// log, so errors name a file that exists.
+// SegmentPath returns the path of the segment that starts at first. For a borrowed segment, the path is in the
+// ancestor's directory, so that errors refer to a file that exists.
 func (d *Dir) SegmentPath(first uint64) string {
 	name := part{first: first, finished: true}.name()
 	own := d.PathJoin(d.path, name)
@@ -202,7 +205,7 @@ func (d *Dir) SegmentPath(first uint64) string {
 	return own
 }
 
-// addNewest adds the segment after the finished ones, and notes what is wrong with it.
+// addNewest assembles the final segment from the recent files, and records any corruption or gap in d.Damage.
 func (d *Dir) addNewest(has listing) error {
 	path, reach := d.PathJoin(d.path, part{first: has.sealed + 1, finished: true}.name()), has.sealed
 	var parts [][]byte
@@ -228,7 +231,7 @@ func (d *Dir) addNewest(has listing) error {
 		d.Joined, d.files[path] = path, newDirFile(eventlog.JoinExcerpts(parts))
 	}
 	d.loose = slices.DeleteFunc(slices.Clone(has.recent), func(p part) bool { return p.last <= reach })
-	for _, p := range has.damaged { // such a file does not say where it ends, but its intact part is followed by an event
+	for _, p := range has.damaged { // the footer is unreadable, but at least one event must follow the intact prefix
 		f := has.files[p.name()]
 		files, place := onlyFile(d.ctx, d.store, f)
 		intact, err := eventlog.PrefixTo(files, place, math.MaxUint64)
@@ -250,7 +253,8 @@ func (d *Dir) addNewest(has listing) error {
 	return nil
 }
 
-// Each calls visit with the events from a position on, in order. It leaves out what is damaged or missing. visit must not keep the event.
+// Each calls visit for each event starting at position from, in order, skipping corrupt and missing events. visit must
+// not retain the event.
 func (d *Dir) Each(from uint64, visit func(*event.Event) error) error {
 	read := func(files vfs.FS, path string) error {
 		err := eventlog.Dump(files, path, func(p eventlog.Piece) error {
@@ -289,7 +293,7 @@ func (d *Dir) Each(from uint64, visit func(*event.Event) error) error {
 // Path returns the path of the log's directory.
 func (d *Dir) Path() string { return d.path }
 
-// Add adds a file that the store does not have.
+// Add adds an in-memory file to d without writing to the store.
 func (d *Dir) Add(name string, data []byte) { d.files[d.PathJoin(d.path, name)] = newDirFile(data) }
 
 func newDirFile(data []byte) dirFile { return dirFile{File: File{Size: int64(len(data))}, data: data} }
@@ -345,7 +349,7 @@ func (d *Dir) Open(path string, _ ...vfs.OpenOption) (vfs.File, error) {
 	return r, nil
 }
 
-// info describes a file.
+// info implements vfs.FileInfo.
 type info struct {
 	name string
 	size int64
@@ -360,35 +364,35 @@ func (i info) IsDir() bool            { return i.dir }
 func (i info) Sys() any               { return nil }
 func (i info) DeviceID() vfs.DeviceID { return vfs.DeviceID{} }
 
-// Sizes of what a reader asks for at once. It doubles while the file is read in order, or nearly so: blocks of packed segments are
-// read at the same time.
+// Read-ahead limits. The request size doubles while a file is read sequentially. Nearly sequential reads count too,
+// because the blocks of a compressed segment are read concurrently.
 const (
 	firstRead = 64 << 10
 	maxRead   = 8 << 20
-	maxChunks = 3 // that a reader keeps: the last two, and the table of a packed segment
+	maxChunks = 3 // chunks cached per reader: the last two, and the block table of a compressed segment
 )
 
-// chunk is a part of a file.
+// chunk is a cached byte range of a file.
 type chunk struct {
 	at   int64
 	data []byte
-	step int64 // what was asked for
+	step int64 // read-ahead size with which the chunk was fetched
 }
 
 func (c *chunk) end() int64 { return c.at + int64(len(c.data)) }
 
-// reader reads a file of the store.
+// reader reads a file from the store with read-ahead.
 type reader struct {
-	vfs.File // nil: nothing is written
+	vfs.File // nil, because the write methods are never called
 	ctx      context.Context
 	store    Store
 	file     File
-	same     bool // only parts of this very file may be read
+	same     bool // fail with ErrReplaced if the file has changed since it was listed
 	info     info
 
 	mu     sync.Mutex
-	chunks []chunk // the one that was used last at the end
-	next   int64   // of Read
+	chunks []chunk // LRU cache, most recently used last
+	next   int64   // offset of the next Read
 }
 
 func newReader(ctx context.Context, store Store, f File) *reader {
@@ -446,7 +450,8 @@ func (r *reader) readAt(p []byte, off int64) (n int, err error) {
 	return n, nil
 }
 
-// fetch reads a part of the file. If that is soon after a part that is known, it reads on from there.
+// fetch downloads and caches a byte range. If the range starts shortly after a cached chunk, fetch continues from that
+// chunk's end and doubles the read-ahead.
 func (r *reader) fetch(at, size int64) error {
 	next := chunk{at: at, step: firstRead}
 	for _, c := range r.chunks {

@@ -15,21 +15,23 @@ import (
 	"cairn/internal/positions"
 )
 
-// late is how long a signed request can be used.
+// late is how long a signed S3 request remains valid.
 const late = 15 * time.Minute
 
-// Removal says which payloads must leave an archive, because they were erased or deleted.
+// Removal specifies the erased or deleted payloads to remove from an archive.
 type Removal struct {
 	Events  *positions.Set
-	Through uint64 // position of the event that says so; the rows of states from before it are removed, too
-	// Erased says that nothing at all may stay: older versions of files are removed, too. Otherwise they stay until the store removes them.
+	Through uint64 // position of the event that released the payloads; rows of older archived states are removed too
+	// Erased marks an erasure, which must also purge noncurrent versions of files. After a deletion, they remain until
+	// the store expires them.
 	Erased bool
 }
 
-// Remove replaces all files that may have the payloads. The log must not have them any more.
+// Remove replaces every archived file that may contain the payloads. They must already have been removed from the local
+// log.
 //
-// For an erasure every node with an archive must call it. A node that was paused in the middle of an upload stores
-// the payloads again, and then removes them itself, because Remove waits for every upload that was begun before.
+// For an erasure, every node with an archive must call Remove. A node that was paused during an upload can reintroduce
+// the payloads. Its own call then removes them, because Remove waits for all uploads that started before it.
 func (a *Archiver) Remove(ctx context.Context, r Removal) error {
 	defer a.lockSlow()()
 	if r.Events.Len() == 0 {
@@ -39,11 +41,11 @@ func (a *Archiver) Remove(ctx context.Context, r Removal) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if a.log != a.Log.LogID() || m.Writer != a.writer { // another history must not be overwritten
+	if a.log != a.Log.LogID() || m.Writer != a.writer { // check the archive first, to avoid overwriting a divergent history
 		if err := a.takeOver(ctx); err != nil {
 			return err
 		}
-		defer func() { a.log = "" }() // it may be another node's turn
+		defer func() { a.log = "" }() // another node may be the active uploader
 	}
 	segments, _, err := a.Log.Sealed()
 	if err != nil {
@@ -53,7 +55,7 @@ func (a *Archiver) Remove(ctx context.Context, r Removal) error {
 	for _, segment := range segments {
 		s.finished[finishedDir+segment.Name] = finishedPart(segment)
 	}
-	begun := time.Now() // what arrives later may be missed
+	begun := time.Now() // the sweep may miss uploads that take effect after this
 	err = a.aside(func() error {
 		return s.replace(ctx, func(f File, p part) error { return a.storeAgain(ctx, f, p, r.Erased) })
 	})
@@ -70,8 +72,8 @@ func (a *Archiver) Remove(ctx context.Context, r Removal) error {
 	return nil
 }
 
-// lastArrival returns until when uploads that got no answer may bring payloads of a sweep back. It forgets those that
-// can't arrive after a time.
+// lastArrival returns the latest time at which an upload with an unknown outcome could reintroduce payloads that s
+// removes. It forgets uploads that expire by the time after.
 func (a *Archiver) lastArrival(s *sweep, after time.Time) (last time.Time) {
 	if !a.CutOff.IsZero() {
 		last = a.CutOff.Add(cmp.Or(a.Late, late))
@@ -88,7 +90,8 @@ func (a *Archiver) lastArrival(s *sweep, after time.Time) (last time.Time) {
 	return last
 }
 
-// LastCutOff returns when the last upload ended without an answer, zero if none may arrive any more. It is CutOff for the next start.
+// LastCutOff returns when the last upload with an unknown outcome failed, or zero if none can still take effect. Pass
+// it as CutOff at the next startup.
 func (a *Archiver) LastCutOff() time.Time {
 	last := a.CutOff
 	a.unanswered.Range(func(_, ended any) bool {
@@ -103,16 +106,16 @@ func (a *Archiver) LastCutOff() time.Time {
 	return last
 }
 
-// sweep is a Removal in the directory of one log.
+// sweep applies a Removal to one log's directory.
 type sweep struct {
 	Removal
 	store    Store
 	dir      string
-	finished map[string]part // the log's finished segments, by name
+	finished map[string]part // the log's sealed segments, by file name
 }
 
-// affected returns the events of a file, and whether the payload of one of them is removed. The file may be deleted, and have
-// older versions.
+// affected returns the range of events in the named file, and whether it includes a payload to remove. It uses only the
+// name, because the file may exist only as noncurrent versions.
 func (s *sweep) affected(name string) (p part, affected bool) {
 	p, known := parseName(strings.TrimPrefix(name, s.dir+"/"))
 	if p.finished {
@@ -122,7 +125,7 @@ func (s *sweep) affected(name string) (p part, affected bool) {
 	return p, known && some && next <= p.last
 }
 
-// mayHave reports whether a file may have one of the payloads, or rows that were made of them.
+// mayHave reports whether a file may contain a payload to remove, or projection rows derived from one.
 func (s *sweep) mayHave(name string) bool {
 	_, affected := s.affected(name)
 	return affected || hasOldRows(s.dir, name, s.Through)
@@ -149,7 +152,7 @@ func (s *sweep) replace(ctx context.Context, visit func(File, part) error) error
 	return nil
 }
 
-// purge removes older versions of these files.
+// purge deletes the noncurrent versions of all files that may contain the removed data.
 func (s *sweep) purge(ctx context.Context) error {
 	var kept error
 	for _, dir := range []string{s.dir + "/" + finishedDir, s.dir + "/" + recentDir, s.dir + "/" + stateDir} {
@@ -160,10 +163,10 @@ func (s *sweep) purge(ctx context.Context) error {
 	return kept
 }
 
-// storeAgain stores a file as it is now, unless the store has it like that. The caller does not hold mu.
+// storeAgain uploads the local version of f unless the archived one is identical. The caller must not hold mu.
 //
-// A payload begins with random bytes, so each one that is gone makes a packed file smaller. But another node's file may have the same
-// size by chance. So for an erasure the contents are always compared.
+// A payload starts with random bytes, so removing one always shrinks a compressed file, and deletions can rely on the
+// size. Another node's file could have the same size by chance, however, so erasures always compare contents.
 func (a *Archiver) storeAgain(ctx context.Context, f File, p part, erased bool) error {
 	now, err := a.Log.Excerpt(p.first, p.last, p.finished)
 	if err != nil {
@@ -193,8 +196,8 @@ func md5Of(ctx context.Context, data Contents) (string, error) {
 	return hex.EncodeToString(sum.Sum(nil)), err
 }
 
-// contents returns the MD5 of a file's contents, which is not f.MD5 if the store encrypts files: Amazon with
-// SSE-KMS, for example. It reads each file once. If that fails, it returns "".
+// contents downloads f and returns its MD5, or "" on failure. The result differs from f.MD5 if the store encrypts
+// files, as S3 does with SSE-KMS. It is cached for files that have an ETag.
 func (a *Archiver) contents(ctx context.Context, f File) string {
 	if known, ok := a.sums[f]; ok {
 		return known
@@ -204,7 +207,7 @@ func (a *Archiver) contents(ctx context.Context, f File) string {
 		return ""
 	}
 	is := hex.EncodeToString(sum.Sum(nil))
-	if f.MD5 != "" { // it changes with the contents
+	if f.MD5 != "" { // the ETag changes with the contents, so f is a valid cache key
 		if a.sums == nil {
 			a.sums = map[File]string{}
 		}
@@ -213,8 +216,8 @@ func (a *Archiver) contents(ctx context.Context, f File) string {
 	return is
 }
 
-// KeptUntil returns until when a store keeps erased payloads in spite of an error of Remove; zero =
-// that is not the reason.
+// KeptUntil returns the end of the retention period if Remove failed because of Object Lock, and zero for any other
+// error.
 func KeptUntil(err error) time.Time {
 	if locked, ok := errors.AsType[*LockedError](err); ok {
 		return locked.Until

@@ -10,10 +10,11 @@ import (
 )
 
 const (
-	// downloadTries is how often a reader sends a request that fails. The pause between two tries doubles.
+	// downloadTries is the maximum number of attempts per read request. The delay between attempts doubles.
 	downloadTries = 6
 	firstPause    = 50 * time.Millisecond
-	// retryFor is the time after which no other try is begun: a store that does not answer takes long to fail.
+	// retryFor is the time after which no further attempt starts, because each request to an unresponsive store takes a
+	// long time to fail.
 	retryFor = 2 * idleTime
 )
 
@@ -23,7 +24,7 @@ type retrying struct{ Store }
 // Retrying returns a store that tries again if reading fails, for example because a download was cut off.
 func Retrying(store Store) Store { return retrying{store} }
 
-// retry repeats a request, unless its error is an answer of the store.
+// retry retries request with exponential backoff, unless the error is a definitive response from the store.
 func retry[T any](ctx context.Context, request func() (T, error)) (T, error) {
 	begun := time.Now()
 	for try := 1; ; try++ {

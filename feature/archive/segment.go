@@ -13,16 +13,16 @@ import (
 	eventlog "cairn/log"
 )
 
-// segment reads a finished segment, whether or not its file is packed. While somebody reads an archive, nodes may replace the file
-// by a smaller one with the same segment. Then reading goes on there.
+// segment reads an archived sealed segment, compressed or not. If a node replaces the file with a smaller version of
+// the same segment, reading continues in the new file.
 type segment struct {
 	dir  *Dir
 	path string
 
-	mu   sync.RWMutex // held while a file is read, and locked to replace it
+	mu   sync.RWMutex // read-locked while reading, and write-locked to switch to a new file
 	file File
 	vfs.File
-	next int64 // of Read
+	next int64 // offset of the next Read
 }
 
 func openSegment(d *Dir, path string, f File) (vfs.File, error) {
@@ -57,7 +57,7 @@ type single struct {
 // Open returns the file.
 func (f single) Open(string, ...vfs.OpenOption) (vfs.File, error) { return f.file, nil }
 
-// refresh opens the file that is there now.
+// refresh opens the current version of the file.
 func (s *segment) refresh() error {
 	files, err := s.dir.store.List(s.dir.ctx, path.Dir(s.file.Name)+"/")
 	if err != nil {
@@ -68,7 +68,7 @@ func (s *segment) refresh() error {
 		return &fs.PathError{Op: "open", Path: s.path, Err: fs.ErrNotExist}
 	}
 	if files[i] == s.file {
-		files[i].MD5 = "" // the store names it in another way when it is read
+		files[i].MD5 = "" // the store uses different ETags in listings and GETs, so stop matching on it
 	}
 	s.file = files[i]
 	return s.open()
@@ -95,7 +95,7 @@ func (s *segment) ReadAt(b []byte, off int64) (int, error) {
 	}
 }
 
-// Unwrap returns the file that is there now.
+// Unwrap returns the currently open file.
 func (s *segment) Unwrap() vfs.File {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -18,9 +18,9 @@ import (
 // amazon is the endpoint if none is set. The client adds the region.
 const amazon = "https://s3.amazonaws.com"
 
-// readSettings returns the endpoint of the object storage and how to use it: environment variables
-// first, then the profile in AWS's configuration files. So each node has its own settings, and
-// nothing in the log can change where data goes.
+// readSettings returns the object storage endpoint and client options. Environment variables take precedence over the
+// profile in the AWS configuration files. The settings are local to each node, so nothing in the log can redirect the
+// data.
 func readSettings() (endpoint string, o *minio.Options, err error) {
 	file, profile, err := readProfile()
 	if err != nil {
@@ -33,7 +33,7 @@ func readSettings() (endpoint string, o *minio.Options, err error) {
 	u, err := url.Parse(address)
 	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
 	if !isHTTP || u.Host == "" {
-		address = address[strings.LastIndex(address, "@")+1:] // a password may stand before
+		address = address[strings.LastIndex(address, "@")+1:] // strip any password from the error message
 		return "", nil, fmt.Errorf("the endpoint %q must be a URL such as https://minio.example:9000", address)
 	}
 	if strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
@@ -50,8 +50,8 @@ func readSettings() (endpoint string, o *minio.Options, err error) {
 	}, err
 }
 
-// Settings returns the variables that choose the object storage and where its credentials are, by name. None of
-// them is a secret: an endpoint with a password is refused.
+// Settings returns the environment variables that select the object storage and locate its credentials. None is secret,
+// because an endpoint with a password is rejected.
 func Settings() map[string]string {
 	set := map[string]string{}
 	for _, name := range []string{
@@ -65,7 +65,7 @@ func Settings() map[string]string {
 	return set
 }
 
-// readEndpoint returns the URL of the object storage, in the order of AWS's tools.
+// readEndpoint returns the object storage URL, using the same order of precedence as the AWS CLI.
 func readEndpoint(file *ini.File, profile *ini.Section) (string, error) {
 	if cmp.Or(os.Getenv("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"), profile.Key("ignore_configured_endpoint_urls").String()) == "true" {
 		return amazon, nil
@@ -84,7 +84,7 @@ func readEndpoint(file *ini.File, profile *ini.Section) (string, error) {
 	return cmp.Or(own, profile.Key("endpoint_url").String(), amazon), nil
 }
 
-// nested returns a setting below another one: AWS's files indent these.
+// nested returns the indented setting name under key k of an AWS configuration file.
 func nested(k *ini.Key, name string) string {
 	for _, line := range k.NestedValues() {
 		if key, value, ok := strings.Cut(line, "="); ok && strings.TrimSpace(key) == name {
@@ -94,9 +94,9 @@ func nested(k *ini.Key, name string) string {
 	return ""
 }
 
-// fromMachine reports whether credentials may come from the platform: from a token file or a
-// container's address, which the environment names, or from the instance's metadata. The latter is
-// asked only if AWS_EC2_METADATA_DISABLED is "false", because elsewhere anybody may answer there.
+// fromMachine reports whether credentials may come from the platform: a token file or container endpoint specified in
+// the environment, or the instance metadata service. That service is used only if AWS_EC2_METADATA_DISABLED is "false",
+// because outside EC2 an untrusted host could respond at its address.
 func fromMachine() bool {
 	return os.Getenv("AWS_EC2_METADATA_DISABLED") == "false" ||
 		cmp.Or(os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"), os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI"), os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")) != ""

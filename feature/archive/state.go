@@ -23,14 +23,15 @@ import (
 	"cairn/snapshot"
 )
 
-// The state of a snapshot saves a restore the time to compute it. Nothing depends on it: a restore that can't use it computes it.
+// The archive stores a snapshot's state files so that a restore need not rebuild them. This is only an optimization: a
+// restore that cannot use them replays the log.
 //
-//	LOG/state/MANIFEST                 a line with State as JSON, and one with the SHA-256 of that line; written last
-//	LOG/state/index-<hash>.sst         a table without rows. It has nothing of any payload, so it stays as long as a state has it
+//	LOG/state/MANIFEST                 one line with State as JSON, and one with the SHA-256 of that line; written last
+//	LOG/state/index-<hash>.sst         a table without projection rows; it has no payload data, so it is kept while a state uses it
 //	LOG/state/rows-<wiped>-<hash>.sst  any other file, with its own extension
 //
-// Rows are made from payloads. <wiped> is State.Wiped. So every node can tell by the name which files an erasure must remove,
-// whoever has stored them, and whether or not a MANIFEST names them.
+// Rows are derived from payloads. <wiped> is State.Wiped, so any node can determine from the name which files an
+// erasure must remove, regardless of which node uploaded them and whether a MANIFEST lists them.
 const (
 	stateDir      = "state/"
 	stateManifest = stateDir + "MANIFEST"
@@ -39,26 +40,27 @@ const (
 	stateFormat   = 1
 )
 
-// State describes the state of a snapshot.
+// State is the manifest of a snapshot's archived state files.
 type State struct {
 	Format   int    `json:"format"`
 	Log      string `json:"log"`
-	Index    uint64 `json:"index"`    // of the last entry in it
-	Position uint64 `json:"position"` // of the last event in it
-	// Reach is the last event that its rows may have: those of projections without guards can be ahead of Position.
-	// It fits only a log that has this event. Leaf is the event's leaf in the tree, in hexadecimal.
+	Index    uint64 `json:"index"`    // Raft index of the last entry in the snapshot
+	Position uint64 `json:"position"` // position of the last event in the snapshot
+	// Reach is the last position that the rows may reflect, because projections without guards can be ahead of
+	// Position. The state is valid only for a log that contains that event. Leaf is the event's Merkle leaf hash, in
+	// hexadecimal.
 	Reach uint64 `json:"reach"`
 	Leaf  string `json:"leaf"`
-	// Wiped says that it has nothing of what was erased, or deleted and released, up to this position.
+	// Wiped is the position up to which the data of all erasures and released deletions is absent from the state.
 	Wiped uint64      `json:"wiped"`
-	Time  time.Time   `json:"time"` // when it was stored
+	Time  time.Time   `json:"time"` // when the state was uploaded
 	Files []StateFile `json:"files"`
 }
 
 // StateFile is a file of a state.
 type StateFile struct {
 	snapshot.File
-	Rows bool `json:"rows,omitempty"` // it may have rows
+	Rows bool `json:"rows,omitempty"` // the file may contain projection rows
 }
 
 // object returns the name under which a file is stored. Empty files are not stored.
@@ -69,7 +71,7 @@ func (s *State) object(f StateFile) string {
 	return indexPrefix + f.Hash + path.Ext(f.Name)
 }
 
-// Size returns the bytes of all files.
+// Size returns the total size of the state's files in bytes.
 func (s *State) Size() (size int64) {
 	for _, f := range s.Files {
 		size += f.Size
@@ -83,7 +85,7 @@ func (s *State) Encode() ([]byte, error) {
 	return fmt.Appendf(nil, "%s\n%x\n", b, sha256.Sum256(b)), err
 }
 
-// LeafText returns what State.Leaf has for the record header of an event.
+// LeafText returns the value of State.Leaf for an event's record header.
 func LeafText(header []byte) string {
 	leaf := eventlog.Leaf(header)
 	return hex.EncodeToString(leaf[:])
@@ -92,7 +94,7 @@ func LeafText(header []byte) string {
 // ErrState means that the state in an archive is damaged or incomplete, or has an unknown format.
 var ErrState = errors.New("the archive's state can't be used")
 
-// ErrStateDamaged is the ErrState for which neither an erasure nor a newer program is the reason.
+// ErrStateDamaged wraps ErrState when the cause is corruption, rather than an erasure or a newer format.
 var ErrStateDamaged = fmt.Errorf("%w", ErrState)
 
 // readState returns the state in a directory, nil if there is none.
@@ -113,7 +115,7 @@ func readState(ctx context.Context, store Store, dir string) (*State, error) {
 		return nil, fmt.Errorf("%w: %s: %w", ErrState, stateManifest, err)
 	}
 	if s.Format != stateFormat {
-		return nil, fmt.Errorf("%w: it has format %d, but this program knows only %d", ErrState, s.Format, stateFormat)
+		return nil, fmt.Errorf("%w: it has format %d, but this release supports only %d", ErrState, s.Format, stateFormat)
 	}
 	sizes, err := stateSizes(ctx, store, dir)
 	if err != nil {
@@ -162,9 +164,9 @@ func (a *Archiver) StoredState(ctx context.Context) (*State, error) {
 	return s, err
 }
 
-// StoreState stores those files of a state that the store lacks: at least one, and no other after a deadline. Call it
-// again until it is done. That needs an Upload of the event at s.Reach. Then the state has replaced the one before. StoreState sets
-// Format and Time. The caller must not go on with a state after a Remove of what it may have.
+// StoreState uploads the files of s that the store lacks: at least one, and more until the deadline. Call it repeatedly
+// until done is true, which also requires that Upload has reached s.Reach. At that point s has replaced the previous
+// state. StoreState sets s.Format and s.Time. The caller must abandon s after a Remove of data that s may contain.
 func (a *Archiver) StoreState(ctx context.Context, s *State, open func(name string) (vfs.File, error), deadline time.Time) (done bool, err error) {
 	defer a.lockSlow()()
 	if a.log != s.Log {
@@ -212,13 +214,13 @@ func (a *Archiver) StoreState(ctx context.Context, s *State, open func(name stri
 	return true, nil
 }
 
-// hashedFile is a file of a state as Contents.
+// hashedFile adapts a state file to Contents and verifies its hash.
 type hashedFile struct {
 	*io.SectionReader
 	want snapshot.File
 }
 
-// WriteTo implements Contents. Damage of the disk is an error.
+// WriteTo implements Contents. It returns an error if the file does not match its hash.
 func (f hashedFile) WriteTo(w io.Writer) (int64, error) {
 	sum := sha256.New()
 	n, err := io.Copy(io.MultiWriter(w, sum), io.NewSectionReader(f, 0, f.Size()))
@@ -228,10 +230,11 @@ func (f hashedFile) WriteTo(w io.Writer) (int64, error) {
 	return n, err
 }
 
-// allRows is the position that stands for the rows of every state.
+// allRows is a sentinel position that selects the rows of every archived state for removal.
 const allRows = math.MaxUint64
 
-// hasOldRows reports whether a file may have rows of payloads that were removed up to a position.
+// hasOldRows reports whether the named file may contain rows derived from payloads that were removed up to position
+// through.
 func hasOldRows(dir, name string, through uint64) bool {
 	rest, rows := strings.CutPrefix(name, dir+"/"+rowsPrefix)
 	digits, _, _ := strings.Cut(rest, "-")
@@ -239,7 +242,8 @@ func hasOldRows(dir, name string, through uint64) bool {
 	return rows && err == nil && wiped < through
 }
 
-// dropRows removes these files from a directory. If the store allows no deletion, they become empty.
+// dropRows deletes the state files in dir for which hasOldRows is true. If the store forbids deletes, it overwrites
+// them with empty files.
 func dropRows(ctx context.Context, store Store, dir string, through uint64) error {
 	files, err := store.List(ctx, dir+"/"+stateDir)
 	if err != nil {

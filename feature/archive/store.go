@@ -14,16 +14,17 @@ import (
 	eventlog "cairn/log"
 )
 
-// Format is the format in BACKUP.
+// Format is the format number in an archive's BACKUP file.
 const Format = 3
 
-// LastFormat is the highest format that this release knows. The others up to it are those of backups by hand.
+// LastFormat is the highest format number that this release supports. All numbers up to it except Format denote manual
+// backups.
 const LastFormat = 4
 
-// HeadFile is the file with a signed tree head, here and in other backups.
+// HeadFile is the name of the signed tree head in archives and manual backups.
 const HeadFile = "tree-head"
 
-// marker is the name of the file that says which log a directory has.
+// marker is the name of the file that identifies the log in a directory.
 const marker = "BACKUP"
 
 const (
@@ -35,28 +36,28 @@ const (
 // Store holds files by name; '/' separates directories. Its errors wrap fs.ErrNotExist if there is
 // no such file.
 type Store interface {
-	// Put stores a file completely or not at all. When it returns nil, the file is durable, and the next
-	// Get and List see it. After an error it may still appear later. It replaces an older file, but if
-	// fresh is true and the store notices one, the error is fs.ErrExist.
+	// Put stores a file atomically. When it returns nil, the file is durable and visible to Get and List. After an
+	// error, the file may still appear later. Put overwrites an existing file, unless fresh is true and the store
+	// detects the file, in which case it returns fs.ErrExist.
 	Put(ctx context.Context, name string, data Contents, fresh bool) error
 	// Get returns up to size bytes of a file from offset on.
 	Get(ctx context.Context, name string, offset, size int64) ([]byte, error)
-	// GetSame is Get for a file that List has described. If another one has replaced it since, the error is ErrReplaced.
+	// GetSame is like Get for a file returned by List. It returns ErrReplaced if the file has since been replaced.
 	GetSame(ctx context.Context, f File, offset, size int64) ([]byte, error)
-	// List returns the files in a directory, sorted by name. The names of directories in it end with
-	// '/'. There are none in a directory that does not exist. dir is "" or ends with '/'.
+	// List returns the entries of dir, sorted by name. Names of subdirectories end with '/'. A missing directory has no
+	// entries. dir must be "" or end with '/'.
 	List(ctx context.Context, dir string) ([]File, error)
-	// Delete removes a file. It is no error if there is none.
+	// Delete removes a file. A missing file is not an error.
 	Delete(ctx context.Context, name string) error
-	// Purge removes older versions of the wanted files in a directory, and what interrupted writers have
-	// left of them. If the store keeps some of that, the error is a *LockedError.
+	// Purge removes noncurrent versions and partial uploads of the files in dir that match wanted. It returns a
+	// *LockedError if a retention period prevents that.
 	Purge(ctx context.Context, dir string, wanted func(name string) bool) error
-	// String returns the place of a file, for messages.
+	// String returns the path or URL of a file, for messages.
 	String(name string) string
 }
 
-// Contents are those of a file to store: an *eventlog.Excerpt, or a *bytes.Reader. WriteTo is called
-// once, and says what they must be; ReadAt may read them again.
+// Contents is the data of a file to upload, such as an *eventlog.Excerpt or a *bytes.Reader. A Store calls WriteTo once
+// to get the authoritative bytes, and may read them again with ReadAt.
 type Contents interface {
 	io.WriterTo
 	io.ReaderAt
@@ -67,32 +68,32 @@ type Contents interface {
 type File struct {
 	Name string
 	Size int64
-	MD5  string // of its contents, in hexadecimal; "" or another value = the store does not say
+	MD5  string // the ETag, usually the hexadecimal MD5 of the contents; some stores return another value or none
 
-	Modified int64 // when it was written, in nanoseconds; 0 = MD5 tells when it changes
-	Cold     bool  // it is in cold storage, so reading it may end with ErrCold
+	Modified int64 // modification time in Unix nanoseconds; 0 if changes are detected through MD5
+	Cold     bool  // the file is in cold storage, so reads may fail with ErrCold
 }
 
 // ErrUnknown means that the outcome of a Put is not known: the file may still appear.
 var ErrUnknown = errors.New("the store did not answer")
 
-// ErrReplaced means that a file is not the one that was asked for any more.
+// ErrReplaced means that a file was replaced after it was listed.
 var ErrReplaced = errors.New("the file was replaced meanwhile")
 
-// ErrReadOnly means that a store does not allow to delete.
-var ErrReadOnly = errors.New("the store does not allow to delete")
+// ErrReadOnly means that a store does not allow deletes.
+var ErrReadOnly = errors.New("the store does not allow deletion")
 
-// LockedError says until when a store keeps old versions of files.
+// LockedError means that Object Lock retains old versions of files until the given time.
 type LockedError struct{ Until time.Time }
 
 func (e *LockedError) Error() string {
 	return "the store keeps old versions of files until " + e.Until.UTC().Format(time.RFC3339)
 }
 
-// part is a file with consecutive events of one segment. Its name follows from them.
+// part identifies an archived file by the range of events, all from one segment, that it contains.
 type part struct {
 	first, last uint64
-	finished    bool // it is a whole finished segment; the name does not say where that ends
+	finished    bool // the file is a whole sealed segment, whose name omits the last position
 }
 
 func (p part) name() string {
@@ -104,7 +105,7 @@ func (p part) name() string {
 
 func (p part) events() uint64 { return p.last - p.first + 1 }
 
-// parseName returns what a file's name says. Of a finished segment it returns no last position.
+// parseName is the inverse of part.name. For a sealed segment, p.last is zero.
 func parseName(name string) (p part, ok bool) {
 	digits := strings.TrimSuffix(name, suffix)
 	var first, last string
@@ -119,8 +120,8 @@ func parseName(name string) (p part, ok bool) {
 	return p, err == nil && lastErr == nil && (p.finished || p.first <= p.last) && name == p.name()
 }
 
-// chain returns parts that have all events after a position, as far as there are any without a gap. The parts
-// are sorted, and may overlap, because several nodes have stored them.
+// chain selects parts that cover the events after position, up to the first gap. parts must be sorted. They may
+// overlap, because different nodes may have uploaded them.
 func chain(parts []part, position uint64) []part {
 	var found []part
 	for i := 0; ; {
@@ -137,17 +138,17 @@ func chain(parts []part, position uint64) []part {
 	}
 }
 
-// listing is what a store has of a log.
+// listing describes the archived event files of one log.
 type listing struct {
-	files    map[string]File // by their names without the log's directory
-	finished []part          // sorted, up to the last one that is intact
-	damaged  []part          // finished segments after that
-	recent   []part          // sorted
-	sealed   uint64          // last position of the finished segments
-	last     uint64          // last position of all
+	files    map[string]File // by name relative to the log's directory
+	finished []part          // sealed segments in order, up to the last one with an intact footer
+	damaged  []part          // trailing sealed segments whose footers are corrupt
+	recent   []part          // excerpts of the active segment, sorted
+	sealed   uint64          // last position in the sealed segments
+	last     uint64          // last position in the sealed segments or recent files
 
-	sealedTime int64 // of the event at sealed
-	rewritten  bool  // some segments are borrowed, and are other files than the log's
+	sealedTime int64 // time of the event at position sealed
+	rewritten  bool  // some segments are borrowed from an ancestor whose files are encoded differently
 }
 
 // inLog returns the name of a file without the directory of its log.
@@ -156,7 +157,8 @@ func inLog(f File) string {
 	return name
 }
 
-// list reads what there is in a log's directory. It ignores files with other names. Borrowed files count where it has none.
+// list lists the event files in a log's directory, ignoring unrecognized names. It uses borrowed files for segments
+// that the directory lacks.
 func list(ctx context.Context, store Store, log string, borrowed ...File) (listing, error) {
 	l := listing{files: map[string]File{}}
 	for _, f := range borrowed {
@@ -182,7 +184,7 @@ func list(ctx context.Context, store Store, log string, borrowed ...File) (listi
 			if n > 0 {
 				l.finished[n-1].last = p.first - 1
 			}
-			p.last = math.MaxUint64 // until it is read
+			p.last = math.MaxUint64 // placeholder until the next segment or the footer provides the end
 			l.finished = append(l.finished, p)
 		}
 	}
@@ -203,7 +205,7 @@ func list(ctx context.Context, store Store, log string, borrowed ...File) (listi
 	return l, nil
 }
 
-// NewStore returns the store at a place: s3://BUCKET/PREFIX, or a directory.
+// NewStore returns the store at place, which is s3://BUCKET/PREFIX or a directory.
 func NewStore(place string) (Store, error) {
 	if IsBucket(place) {
 		return NewBucket(place)
@@ -213,11 +215,11 @@ func NewStore(place string) (Store, error) {
 
 const bucketScheme = "s3://"
 
-// IsBucket reports whether a place is in object storage.
+// IsBucket reports whether place is an s3:// URL.
 func IsBucket(place string) bool { return strings.HasPrefix(place, bucketScheme) }
 
-// IsRemote reports whether a place is written like a URL or like HOST:/PATH. The operating system would take that for a directory below
-// the working directory. A single letter is a drive.
+// IsRemote reports whether place looks like a URL or HOST:/PATH, which the operating system would treat as a relative
+// path. A single letter before the colon is a Windows drive.
 func IsRemote(place string) bool {
 	first, _, cut := strings.Cut(place, "/")
 	return cut && len(first) > 2 && strings.HasSuffix(first, ":")

@@ -15,22 +15,22 @@ import (
 	eventlog "cairn/log"
 )
 
-// Survey says which logs a place has, and how they are related. A place can have several: earlier logs, copies, and a backup by hand.
-// Whoever must know which of them counts asks the survey: see choose.go.
+// Survey describes the logs in an archive location and how they are related. A location can hold ancestors, copies and
+// a manual backup in addition to the live log. The methods in choose.go select among them.
 type Survey struct {
 	Place string
-	Logs  []*Summary // the one with the latest event first
-	// Named is the log whose own directory was given as the place; nil = the place is the directory above the logs.
+	Logs  []*Summary // ordered by latest event, newest first
+	// Named is the log whose directory the caller specified, or nil if the caller specified the parent directory.
 	Named *Summary
-	// Unseen says why logs beside the named one may be missing in Logs; nil = none is.
+	// Unseen is the reason why logs other than Named may be missing from Logs, or nil if Logs is complete.
 	Unseen error
 
 	store  Store
-	common map[[2]*Summary]uint64 // for pairs of which the ids don't tell it
+	common map[[2]*Summary]uint64 // last shared position, for pairs of logs whose IDs do not determine it
 }
 
-// SurveyPlace surveys a directory or s3://BUCKET/PREFIX. That is the place of the nodes' -archive, or the directory of one log in it.
-// If it has no archive, the error is ErrNone. Failed requests are tried again.
+// SurveyPlace surveys a directory or s3://BUCKET/PREFIX, which is either the nodes' -archive location or one log's
+// directory in it. It retries failed requests, and returns ErrNone if there is no archive.
 func SurveyPlace(ctx context.Context, place string) (*Survey, error) {
 	place = strings.TrimRight(place, "/")
 	store, err := NewStore(place)
@@ -45,14 +45,14 @@ func SurveyPlace(ctx context.Context, place string) (*Survey, error) {
 	if store, err = NewStore(above); err != nil {
 		return nil, err
 	}
-	if s, err = SurveyStore(ctx, Retrying(store), last); errors.Is(err, ErrNone) || errors.Is(err, errNotMounted) { // the place itself was accepted
+	if s, err = SurveyStore(ctx, Retrying(store), last); errors.Is(err, ErrNone) || errors.Is(err, errNotMounted) { // only the parent failed the mount check, so report ErrNone for place
 		err = none
 	}
 	return s, err
 }
 
-// SurveyStore surveys the logs in a store. If named is not "", it is the directory of the log that is meant. Then it is no error if
-// others can't be read.
+// SurveyStore surveys the logs in a store. If named is not empty, it selects a log's directory, and errors in reading
+// other logs are recorded in Unseen rather than returned.
 func SurveyStore(ctx context.Context, store Store, named string) (*Survey, error) {
 	s := &Survey{Place: strings.TrimRight(store.String(""), "/"), store: store, common: map[[2]*Summary]uint64{}}
 	found, err := s.find(ctx, named)
@@ -62,7 +62,7 @@ func SurveyStore(ctx context.Context, store Store, named string) (*Survey, error
 	for _, one := range found {
 		log, err := summarize(ctx, store, one, len(found) > 1)
 		if err != nil {
-			err = fmt.Errorf("look at the archive %s: %w", store.String(one.dir), err)
+			err = fmt.Errorf("inspect the archive %s: %w", store.String(one.dir), err)
 		}
 		switch {
 		case err != nil && (named == "" || one.dir == named):
@@ -96,7 +96,7 @@ func (s *Survey) find(ctx context.Context, named string) ([]archived, error) {
 			return nil, err
 		}
 		var others []archived
-		if uuid.Validate(named) == nil { // otherwise it is a copy, and what is beside it has nothing to do with it
+		if uuid.Validate(named) == nil { // any other name indicates a copied directory, whose siblings are unrelated
 			others, s.Unseen = archives(ctx, s.store)
 		}
 		return append(slices.DeleteFunc(others, func(a archived) bool { return a.dir == named }), archived{named, m}), nil
@@ -115,7 +115,7 @@ func (s *Survey) find(ctx context.Context, named string) ([]archived, error) {
 	return found, err
 }
 
-// Common returns the last position up to which two logs have the same events, as far as that is known; 0 = none.
+// Common returns the last position up to which two logs are known to have the same events, or 0 if they share none.
 func (s *Survey) Common(a, b *Summary) uint64 {
 	if position, compared := s.common[[2]*Summary{a, b}]; compared {
 		return position
@@ -126,17 +126,18 @@ func (s *Survey) Common(a, b *Summary) uint64 {
 // related reports whether two logs come from the same first event.
 func related(a, b *Summary) bool { return a.Log != "" && a.History.Common(b.History) > 0 }
 
-// continues reports whether a log has the id of another one among its ancestors.
+// continues reports whether other is an ancestor of l.
 func (l *Summary) continues(other *Summary) bool {
 	return slices.ContainsFunc(l.Ancestors, func(a event.Ancestor) bool { return a.Log == other.Log })
 }
 
-// hasTwin reports whether another archive has the same log id, because a copy of a machine has used the place.
+// hasTwin reports whether another archive has l's log ID, which happens when a cloned machine uses the same location.
 func (s *Survey) hasTwin(l *Summary) bool {
 	return slices.ContainsFunc(s.Logs, func(other *Summary) bool { return other != l && other.Log == l.Log && !other.ByHand && !l.ByHand })
 }
 
-// findPartings compares the events of those logs whose ids don't tell where they have parted.
+// findPartings compares events to find where two logs diverge, for each pair whose IDs and ancestry do not determine
+// that.
 func (s *Survey) findPartings(ctx context.Context) error {
 	var errs error
 	for i, a := range s.Logs {
@@ -145,7 +146,8 @@ func (s *Survey) findPartings(ctx context.Context) error {
 				continue
 			}
 			byID, last := a.History.Common(b.History), min(a.Position, b.Position)
-			// One id can stand for two histories. And a recovered log may have more of its ancestor than it is sure of.
+			// One ID can denote two histories. A recovered log may also share more events with its ancestor than its
+			// ancestry records.
 			unsure := a.Log == b.Log || s.hasTwin(a) || s.hasTwin(b) || a.ByHand || b.ByHand
 			recovered := byID < min(last, max(a.inherited, b.inherited)) && (a.continues(b) || b.continues(a))
 			if !unsure && !recovered {
@@ -163,7 +165,7 @@ func (s *Survey) findPartings(ctx context.Context) error {
 	return errs
 }
 
-// compare returns the last position, up to one that both logs have, at which they have the same event.
+// compare returns the last position, at most last, at which a and b have the same event. Both logs must contain last.
 func (s *Survey) compare(ctx context.Context, a, b *Summary, last uint64) (position uint64, err error) {
 	var logs []*eventlog.Log
 	for _, l := range []*Summary{a, b} {
@@ -175,7 +177,7 @@ func (s *Survey) compare(ctx context.Context, a, b *Summary, last uint64) (posit
 		if err != nil {
 			return 0, err
 		}
-		defer log.Close() // it was only read
+		defer log.Close() // read-only, so the error is irrelevant
 		logs = append(logs, log)
 	}
 	return common(logs[0], logs[1], last)
@@ -184,7 +186,8 @@ func (s *Survey) compare(ctx context.Context, a, b *Summary, last uint64) (posit
 // Open opens one of the logs. ctx must last as long as the Dir.
 func (s *Survey) Open(ctx context.Context, l *Summary) (*Dir, error) { return l.open(ctx, s.store) }
 
-// IsDamage reports whether an error says that a file is damaged or missing. After any other error nothing is known about the file.
+// IsDamage reports whether err means that a file is corrupt or missing. Any other error leaves the file's condition
+// unknown.
 func IsDamage(err error) bool {
 	return errors.As(err, new(*eventlog.CorruptError)) || errors.Is(err, fs.ErrNotExist)
 }

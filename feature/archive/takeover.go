@@ -11,15 +11,16 @@ import (
 	"cairn/event"
 )
 
-// A copy of a machine has the same log id. If it runs with the same store, two clusters store other events in
-// one directory. Neither can know which of them is the copy. So the one that comes second stores its log in
-// another directory, and both can be restored:
+// A cloned machine has the same log ID as its original. If it uses the same store, two clusters upload different events
+// to one directory, and neither can determine which is the clone. The cluster that detects the conflict moves to
+// another directory, so that both logs remain restorable:
 //
-//   - BACKUP names the process that stores. It reads that before each upload, so it notices another one.
-//   - Then it compares the archive with its log. If the other process is a node of its own cluster, these are
-//     the same, and it goes on.
-//   - Otherwise it moves to a directory of its own, if the archive had its log before. A process that has found
-//     another history from the start changes nothing: it may be the copy, or its disk was rolled back.
+//   - The BACKUP file identifies the uploading process, which reads it before each upload to detect another writer.
+//   - If the writer has changed, the process compares the archive with its log. They match if the writer was a node of
+//     the same cluster, and uploads continue.
+//   - Otherwise the process moves to a new directory, provided that the archive matched its log earlier. A process that
+//     has only ever seen a divergent history writes nothing, because it may be the clone, or its disk may have been
+//     rolled back.
 
 // dir returns the name of the directory that has this log.
 func (a *Archiver) dir() string {
@@ -29,22 +30,23 @@ func (a *Archiver) dir() string {
 	return a.Log.LogID()
 }
 
-// Place returns where the log is stored. It waits for nothing.
+// Place returns the path or URL of the log's archive directory. It does not block.
 func (a *Archiver) Place() string { return a.Store.String(a.dir()) }
 
-// OtherCluster is how a Notice begins.
+// OtherCluster is the prefix of a non-empty Notice. Other nodes match on it, so it must not change.
 const OtherCluster = "another cluster stores other events of the same log"
 
-// Notice says that another cluster stores the same log, "" if none is known. It waits for nothing.
+// Notice returns a warning if another cluster is known to archive under the same log ID, and "" otherwise. It does not
+// block.
 func (a *Archiver) Notice() string {
 	if a.otherDir.Load() == nil {
 		return ""
 	}
-	return fmt.Sprintf(OtherCluster+" in %s: perhaps a copy of a machine runs with the same -archive. Stop the copy, or give it another place. This cluster's log is in %s",
+	return fmt.Sprintf(OtherCluster+" in %s: perhaps a copy of a machine runs with the same -archive. Stop the copy, or give it a different -archive. This cluster's log is in %s",
 		a.Store.String(a.Log.LogID()), a.Place())
 }
 
-// takeOver finds the directory that has this log, and reads what is there.
+// takeOver finds the directory that matches this log's history and loads its listing.
 func (a *Archiver) takeOver(ctx context.Context) error {
 	log := a.Log.LogID()
 	a.otherDir.Store(nil)
@@ -82,7 +84,7 @@ func (a *Archiver) takeOver(ctx context.Context) error {
 	return a.read(ctx)
 }
 
-// ownMark returns what BACKUP must say of this log. It has the writer that the file names.
+// ownMark returns the stored BACKUP contents, updated with this log's format, ID and ancestors. Writer is unchanged.
 func (a *Archiver) ownMark(ctx context.Context) (mark, error) {
 	m, err := a.readMark(ctx)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -92,7 +94,7 @@ func (a *Archiver) ownMark(ctx context.Context) (mark, error) {
 	return m, err
 }
 
-// beginWriting notes in the store that this process stores the log.
+// beginWriting records this process as the writer in the BACKUP file.
 func (a *Archiver) beginWriting(ctx context.Context) error {
 	m, err := a.ownMark(ctx)
 	if err != nil || m.Writer != "" && m.Writer == a.writer {
@@ -105,7 +107,7 @@ func (a *Archiver) beginWriting(ctx context.Context) error {
 	return err
 }
 
-// checkWriter has the next step look what the store has, if another process has begun to store.
+// checkWriter invalidates the cached listing if the BACKUP file is missing or another process has become the writer.
 func (a *Archiver) checkWriter(ctx context.Context) error {
 	m, err := a.readMark(ctx)
 	switch {

@@ -8,11 +8,12 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// unsentBytes is how much the operating system takes before it is sent. It would take megabytes, and a
-// slow line would need longer for them than a request may go on without a move.
+// unsentBytes limits the unsent data in a socket's send buffer. By default the kernel buffers megabytes, which a slow
+// link could not drain within idleTime.
 const unsentBytes = 128 << 10
 
-// newTransport returns the client's own transport, with connections that keep little unsent.
+// newTransport returns the MinIO client's default transport, with each connection limited to unsentBytes of unsent data
+// on Linux.
 func newTransport(secure bool) (http.RoundTripper, error) {
 	t, err := minio.DefaultTransport(secure)
 	if err != nil {

@@ -20,77 +20,77 @@ import (
 )
 
 const (
-	// archiveEvery is Options.Every by default.
+	// archiveEvery is the default for Options.Every.
 	archiveEvery = 10 * time.Second
-	// archivePoll is how often a node looks for new events, and for whose turn it is.
+	// archivePoll is how often a node checks for new events and determines which node should upload.
 	archivePoll = time.Second
-	// archiveHeads is how many uploads there are for each signed tree head, which costs a request, too.
+	// archiveHeads is the number of upload intervals between signed tree heads, each of which costs an extra request.
 	archiveHeads = 6
-	// archiveChecks is how many uploads there could be for each check whether files are missing.
+	// archiveChecks is the number of upload intervals between checks for missing files.
 	archiveChecks = 60
-	// archiveTries is how often an upload fails until another node tries.
+	// archiveTries is the number of consecutive upload failures after which another node takes over.
 	archiveTries = 2
-	// archiveRest is the longest pause after a failure.
+	// archiveRest is the maximum backoff after a failure.
 	archiveRest = time.Minute
-	// archiveHang is how long no data may move until another node tries.
+	// archiveHang is how long a transfer may stall before another node takes over.
 	archiveHang = 2 * time.Minute
-	// archiveLeave is how long a stopping node waits for the work under way: a mounted directory may hang.
+	// archiveLeave is how long shutdown waits for work in flight. It is bounded because a mounted directory may hang.
 	archiveLeave = 3 * time.Second
 	// signTime is how long the nodes may take to sign a tree head.
 	signTime = 3 * time.Second
 )
 
-// Archiver keeps the log in the archive, if it is this node's turn. All nodes with an archive tell
-// each other how they are doing, and so agree on one of them, a follower if there is one. If two
-// nodes think that it is their turn, they store the same files.
+// Archiver keeps the archive up to date while this node is the active uploader. Nodes with an archive exchange their
+// status and use it to select the same uploader, preferably a follower. If two nodes both consider themselves active,
+// they upload the same files.
 type Archiver struct {
 	archive   *archive.Archiver
 	machine   *fsm.Machine
 	snapshots *snapshot.Store
 	cluster   Cluster // set by Start
 	id        string
-	place     string // as in Options
+	place     string // Options.Place
 	head      func(ctx context.Context, size uint64) ([]byte, error)
 	note      func(time.Time) // Options.OnRestorable
 	logger    *slog.Logger
-	every     time.Duration // between two uploads of new events
+	every     time.Duration // interval between uploads of new events
 
-	wanted     atomic.Pointer[cleaned]     // erasures up to here must reach the archive; nil = none
+	wanted     atomic.Pointer[cleaned]     // the position up to which erasures must be applied to the archive, or nil
 	erasedTo   atomic.Uint64               // newest erasure whose payloads are gone from the archive
-	eraseError atomic.Pointer[error]       // why they are not gone yet
+	eraseError atomic.Pointer[error]       // why the last attempt to erase payloads in the archive failed
 	again      atomic.Uint64               // counts the calls of ErasedAgain
-	earlier    atomic.Pointer[earlierLogs] // nil = not searched since the start
+	earlier    atomic.Pointer[earlierLogs] // result of the last erasure pass over other logs' archives; nil if none since startup
 
-	state atomic.Pointer[membership.Archive] // what Tell returns: a copy of the field own
-	begun atomic.Int64                       // when the work under way began or data last moved, in nanoseconds; 0 = there is none
+	state atomic.Pointer[membership.Archive] // immutable copy of the field own, for Tell
+	begun atomic.Int64                       // when the current step started or last transferred data, in Unix nanoseconds; 0 between steps
 
-	occupied atomic.Pointer[error]     // what MayFound returns; nil = it has not looked yet
-	ready    atomic.Bool               // the node has been up to date since it started
-	archived atomic.Uint64             // the events up to here can be restored, as this node or another one has said
-	safeAt   atomic.Pointer[time.Time] // the last moment that this node has announced, by its own clock; at first its start
+	occupied atomic.Pointer[error]     // result of MayFound; nil until the archive has been checked
+	ready    atomic.Bool               // the node has caught up at least once since startup
+	archived atomic.Uint64             // last restorable position, as announced by this node or another
+	safeAt   atomic.Pointer[time.Time] // this node's last announced recovery point, by its own clock; initially the startup time
 	stopped  atomic.Bool               // the node has left the cluster
-	hangs    bool                      // an upload has not ended in time; only the stop uses it
+	hangs    bool                      // an upload timed out during shutdown; used only by the shutdown methods
 
-	// Only the loop uses the rest.
-	own       membership.Archive // what the others learn of this node
-	through   uint64             // last position in the archive, while it is this node's turn
-	saved     int64              // bytes that packing had freed at the last upload
+	// The loop goroutine owns the remaining fields.
+	own       membership.Archive // the status that this node reports to its peers
+	through   uint64             // last archived position, while this node is the active uploader
+	saved     int64              // bytes saved by segment compression as of the last upload
 	uploaded  time.Time          // when the last upload began
 	nextLook  time.Time          // when to look for logs in the archive, while this node has no log
 	nextCheck time.Time          // when to check for missing files
-	headed    uint64             // events that the signed tree head in the archive covers
-	nextHead  time.Time          // when the nodes are asked for the next one
-	removed   uint64             // deletions that were released up to here have left the archive since the node's turn began
-	removedAt uint64             // fsm.Machine.Wiped at that time
-	nextSweep time.Time          // when more deleted data may leave the archive
+	headed    uint64             // number of events covered by the archived tree head
+	nextHead  time.Time          // when to request the next signed tree head
+	removed   uint64             // deletions released up to this position have been applied to the archive since this node became active
+	removedAt uint64             // value of fsm.Machine.Wiped when removed was set
+	nextSweep time.Time          // earliest time for the next removal of deleted data from the archive
 
-	unreadable error // of the last audit
+	unreadable error // error from the last audit
 	sharing    sharing
 	heartbeats heartbeats
-	lockedFor  uint64 // the erasures up to here wait for a lock of the store
+	lockedFor  uint64 // erasures up to this position are blocked by the store's Object Lock
 
-	backlog     archive.Backlog // how far the old segments are; after each upload they are looked at again
-	unfinished  bool            // some old segments were left at the last look
+	backlog     archive.Backlog // progress in uploading inherited segments; rechecked after each upload
+	unfinished  bool            // the last StoreOld left inherited segments to upload
 	stored      *archive.State  // the state in the archive; nil = none
 	storedKnown bool            // stored is up to date
 	sending     *stateUpload    // nil = no state is being stored
@@ -99,9 +99,9 @@ type Archiver struct {
 	*task.Loop
 }
 
-// retries says when to try something again that has failed.
+// retries tracks the exponential backoff of one operation.
 type retries struct {
-	failures int // in a row
+	failures int // consecutive failures
 	next     time.Time
 }
 
@@ -112,7 +112,8 @@ func (r *retries) failed() {
 	r.failures++
 }
 
-// New returns the archiver of a node, and notes the archive's place in the data directory. It stores nothing before Start.
+// New returns a node's archiver and records the archive location in the data directory. Nothing is uploaded before
+// Start.
 func New(o Options) (*Archiver, error) {
 	store, err := archive.NewStore(o.Place)
 	if err != nil {
@@ -141,14 +142,14 @@ func New(o Options) (*Archiver, error) {
 	a.publish()
 	if archive.IsBucket(o.Place) {
 		last := o.Dir.Archive()
-		if a.archive.CutOff = last.CutOff; last.Running { // it has crashed, perhaps in an upload
+		if a.archive.CutOff = last.CutOff; last.Running { // the previous run crashed, possibly during an upload
 			a.archive.CutOff = time.Now()
 		}
 	}
 	return a, noteArchive(o.Dir, o.Place)
 }
 
-// noteArchive notes in the data directory where the archive is, for 'cairn recover'.
+// noteArchive records the archive location in the data directory, for 'cairn recover'.
 func noteArchive(dir *datadir.Dir, place string) error {
 	if archive.IsBucket(place) {
 		return dir.SetArchive(datadir.Archive{Place: place, Settings: archive.Settings(), Running: true})
@@ -160,14 +161,15 @@ func noteArchive(dir *datadir.Dir, place string) error {
 	return dir.SetArchive(datadir.Archive{Place: whole})
 }
 
-// publish sets what Tell returns: a copy, which nobody writes any more.
+// publish stores an immutable copy of the current status for Tell.
 func (a *Archiver) publish() {
 	state := a.own
 	state.Notice = a.notice()
 	a.state.Store(&state)
 }
 
-// retract takes back what this node has said can be restored. The signed tree head may be lost, too.
+// retract withdraws the recovery point that this node announced. It also schedules a new signed tree head, because that
+// may be lost too.
 func (a *Archiver) retract() {
 	a.own.Moment, a.own.Position, a.headed = 0, 0, 0
 	a.archived.Store(0)
@@ -186,7 +188,7 @@ func (a *Archiver) Start(c Cluster) {
 	})
 }
 
-// Tell returns what the other nodes learn of this one; nil = it has no archive.
+// Tell returns the archive status that this node reports to its peers, or nil if it has no archive.
 func (a *Archiver) Tell() *membership.Archive {
 	if a == nil {
 		return nil
@@ -208,7 +210,7 @@ func (a *Archiver) Failing() float64 {
 	return 0
 }
 
-// step does what is due.
+// step runs one iteration of the loop, performing whatever work is due.
 func (a *Archiver) step(ctx context.Context) {
 	if a.machine.LogID() == "" {
 		a.lookForLogs(ctx)
@@ -222,7 +224,7 @@ func (a *Archiver) step(ctx context.Context) {
 		a.dropState()
 	}
 	a.removeErased(ctx)
-	if a.own.Reached { // it is known which directory has this log
+	if a.own.Reached { // the log's own archive directory has been identified
 		a.eraseEarlier(ctx)
 	}
 	keeper, turn := a.takeTurn(ctx)
@@ -236,9 +238,9 @@ func (a *Archiver) step(ctx context.Context) {
 	if a.own.Active {
 		a.archive.Forget()
 		a.through, a.headed, a.own.Active = 0, 0, false
-		a.own.Moment, a.own.Position = 0, 0 // this node would not notice any more if the archive lost something
+		a.own.Moment, a.own.Position = 0, 0 // this node no longer checks the archive, so it cannot vouch for a recovery point
 		a.removed, a.nextSweep = 0, time.Time{}
-		if a.storingOld.failures >= archiveTries { // after a pause, a probe ends the failure
+		if a.storingOld.failures >= archiveTries { // after the backoff, a successful probe clears the failure
 			a.storing, a.own.Reached = a.storingOld, false
 		}
 		a.backlog, a.storedKnown, a.storingOld = archive.Backlog{}, false, retries{}
@@ -255,12 +257,12 @@ func (a *Archiver) step(ctx context.Context) {
 	a.checkShared(ctx, keeper)
 }
 
-// takeTurn reports whether it is this node's turn. If it is another node's, keeper is that node.
+// takeTurn reports whether this node is the active uploader. If another node is, keeper is that node.
 func (a *Archiver) takeTurn(ctx context.Context) (keeper *membership.Member, turn bool) {
 	members := a.cluster.Status(ctx).Members
 	id := archivist(members)
 	if id == a.id {
-		a.own.Active = true // step clears it when the turn has passed to another node
+		a.own.Active = true // step clears this when another node takes over
 		return nil, true
 	}
 	if i := slices.IndexFunc(members, func(m membership.Member) bool { return m.ID == id }); i >= 0 {
@@ -274,7 +276,7 @@ func (a *Archiver) takeTurn(ctx context.Context) (keeper *membership.Member, tur
 // update brings the archive up to date.
 func (a *Archiver) update(ctx context.Context) error {
 	if at := time.Now(); a.through > 0 && at.After(a.nextCheck) && a.storing.due() {
-		var unreadable error // new events must be stored even so
+		var unreadable error // an audit error must not prevent the upload of new events
 		a.beside(ctx, func() { unreadable = a.archive.Audit(ctx, a.deadline()) })
 		a.unreadable = unreadable
 		complete, err := a.archive.Complete(ctx)
@@ -293,7 +295,7 @@ func (a *Archiver) update(ctx context.Context) error {
 		return err
 	}
 	told := a.own.Moment
-	a.storeOld(ctx) // if it takes long, a later moment is announced meanwhile
+	a.storeOld(ctx) // a long call may announce a newer recovery point while it runs
 	if current {
 		if err := a.announce(ctx, moment, upToDate && a.backlog.Restorable && a.own.Moment == told); err != nil {
 			return err
@@ -316,7 +318,7 @@ func (a *Archiver) catchUp(ctx context.Context) (moment int64, upToDate bool) {
 
 // upload stores the new events, if that is due. It reports whether the archive has all events that the node had at the call.
 func (a *Archiver) upload(ctx context.Context) (current bool, err error) {
-	saved, _ := a.machine.Packed() // packed segments replace those in the archive
+	saved, _ := a.machine.Packed() // newly compressed segments also require an upload
 	if _, position := a.machine.Applied(); position <= a.through && a.through > 0 && saved == a.saved {
 		return true, nil
 	}
@@ -333,7 +335,8 @@ func (a *Archiver) upload(ctx context.Context) (current bool, err error) {
 	return true, nil
 }
 
-// announce stores a heartbeat and a signed tree head, if they are due. If all that was acknowledged before a moment can be restored, it tells the others.
+// announce uploads a heartbeat and a signed tree head if they are due. If restorable is true, all events acknowledged
+// before moment can be restored, and announce publishes moment as the recovery point.
 func (a *Archiver) announce(ctx context.Context, moment int64, restorable bool) error {
 	if err := a.beat(ctx); err != nil {
 		return err
@@ -353,8 +356,9 @@ func (a *Archiver) announce(ctx context.Context, moment int64, restorable bool) 
 	return nil
 }
 
-// beside runs work that may take long on another goroutine, and goes on storing new events until it has ended. The work may use
-// only a.archive. Nothing else is begun meanwhile. So an erasure still comes after every upload that may have its payloads.
+// beside runs slow work on another goroutine, and keeps uploading new events until it returns. work may use only
+// a.archive. No other work starts in the meantime, so an erasure still runs after every upload that may contain its
+// payloads.
 func (a *Archiver) beside(ctx context.Context, work func()) {
 	ended := make(chan struct{})
 	go func() {
@@ -384,15 +388,15 @@ func (a *Archiver) beside(ctx context.Context, work func()) {
 	}
 }
 
-// storeHead has the nodes sign what is in the archive, so that `cairn verify` can check it. If they can't,
-// it is tried again soon.
+// storeHead uploads a signed tree head for the archived events, so that `cairn verify` can check them. If the nodes
+// cannot sign it, the next attempt is due after one upload interval.
 func (a *Archiver) storeHead(ctx context.Context) error {
 	begun := time.Now()
 	a.nextHead = begun.Add(a.every)
 	signing, cancel := context.WithTimeout(ctx, signTime)
 	head, err := a.head(signing, a.through)
 	if cancel(); err != nil {
-		a.logger.Debug("the archive gets no new tree head", "error", err)
+		a.logger.Debug("cannot sign a new tree head for the archive", "error", err)
 		return nil
 	}
 	if err = a.archive.StoreHead(ctx, head); err == nil {
@@ -401,7 +405,8 @@ func (a *Archiver) storeHead(ctx context.Context) error {
 	return err
 }
 
-// reached notes that the store can be used. A failure stays as long as old segments can't be stored.
+// reached records that the store is reachable. It clears the reported failure unless uploads of inherited segments are
+// still failing.
 func (a *Archiver) reached() {
 	if a.own.Failure != "" && a.storingOld.failures < archiveTries {
 		a.own.Failure = ""
@@ -412,13 +417,14 @@ func (a *Archiver) reached() {
 	a.publish()
 }
 
-// failed notes an error of the store. Other nodes learn of it when another one should try.
+// failed records a store error. It reports repeated failures or a divergent history to the other nodes, so that one of
+// them takes over.
 func (a *Archiver) failed(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
 	a.storing.failed()
-	a.uploaded, a.nextCheck, a.headed = time.Time{}, time.Time{}, 0 // another disk may be there afterwards
+	a.uploaded, a.nextCheck, a.headed = time.Time{}, time.Time{}, 0 // recheck everything, because the archive's disk may be replaced
 	if errors.Is(err, archive.ErrHistory) {
 		a.retract()
 	}
@@ -429,10 +435,10 @@ func (a *Archiver) failed(ctx context.Context, err error) {
 	a.publish()
 }
 
-// report notes a failure that lasts, and warns when it begins.
+// report records a persistent failure in the node's status, and logs a warning at its first occurrence.
 func (a *Archiver) report(err error) {
 	if a.own.Failure == "" {
-		a.logger.Warn("the archive can't be kept up to date; this is tried again", "place", a.archive.Place(), "error", err)
+		a.logger.Warn("cannot update the archive; retrying", "place", a.archive.Place(), "error", err)
 	}
 	a.own.Failure = err.Error()
 }

@@ -86,7 +86,7 @@ func TestArchive_StoreIsAway(t *testing.T) {
 	if !strings.Contains(s.Members[0].ArchiveError, dir) || !s.Archive.Restorable.IsZero() {
 		t.Errorf("%+v, %+v", s.Members[0], s.Archive)
 	}
-	w.Expect("the archive can't be kept up to date; this is tried again", 1)
+	w.Expect("cannot update the archive; retrying", 1)
 	w.Append(100)
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)

@@ -13,22 +13,25 @@ import (
 	"cairn/snapshot"
 )
 
-// Beside the uploads of new events the archiver stores what can wait: the old segments of a restored or recovered log, and the state.
+// The backlog is low-priority data that is uploaded concurrently with new events: the inherited segments of a restored
+// or recovered log, and the snapshot state.
 
 const (
-	// backlogShare limits that work to a quarter of the time between two uploads. Then the node looks for other work.
+	// backlogShare limits each round of backlog uploads to a quarter of the upload interval, after which the loop
+	// checks for other work.
 	backlogShare = 4
-	// stateGrowth has the state stored before a day is over, if the log has grown by this part: a quarter.
+	// stateGrowth triggers a state upload ahead of the daily one when the log has grown by 1/stateGrowth, a quarter.
 	stateGrowth = 4
 )
 
 // deadline returns the time after which no further file of the backlog is begun.
 func (a *Archiver) deadline() time.Time { return time.Now().Add(a.every / backlogShare) }
 
-// storeOld stores some old segments. If a restore can take the rest from the earlier log's directory, the state comes first.
-// Its failures are counted apart, because uploads of new events may succeed between them.
+// storeOld uploads some inherited segments. It yields to a state upload if a restore can borrow the rest from an
+// ancestor's directory. Its failures are counted separately, because uploads of new events may succeed in between.
 func (a *Archiver) storeOld(ctx context.Context) {
-	// The archive is asked, too: after a check it doesn't know which segments the earlier log has, until StoreOld looks again.
+	// a.backlog may be stale: after Complete, a.archive does not know which segments can be borrowed until StoreOld
+	// runs again.
 	stateFirst := a.backlog.Restorable && a.sending != nil && a.archive.Restorable()
 	due := a.through > 0 && a.storing.due() && a.storingOld.due()
 	if a.backlog.Done || stateFirst || !due {
@@ -39,7 +42,7 @@ func (a *Archiver) storeOld(ctx context.Context) {
 	uploaded, failures := a.uploaded, a.storing.failures
 	a.beside(ctx, func() { backlog, err = a.archive.StoreOld(ctx, a.deadline()) })
 	if errors.Is(err, archive.ErrNotRead) {
-		a.through = 0 // the next upload reads it
+		a.through = 0 // force an upload, which reloads the listing
 		return
 	}
 	if ctx.Err() != nil {
@@ -49,18 +52,18 @@ func (a *Archiver) storeOld(ctx context.Context) {
 		a.logger.Info("the archive has all segments from before the restore or recovery", "place", a.archive.Place())
 	}
 	if !backlog.Restorable {
-		if a.backlog.Restorable && err == nil { // the directory of the earlier log has lost them
+		if a.backlog.Restorable && err == nil { // borrowed segments have disappeared from the ancestor's directory
 			a.logger.Warn("files of the archive are missing or damaged, and are stored again", "place", a.archive.Place())
 		}
 		a.retract()
 	}
 	a.backlog, a.unfinished = backlog, !backlog.Done
-	a.backlog.Done = backlog.Done && a.uploaded.Equal(uploaded) // otherwise segments may have been packed meanwhile
+	a.backlog.Done = backlog.Done && a.uploaded.Equal(uploaded) // a concurrent upload may mean that segments were compressed and need replacing
 	if err != nil {
 		if a.storingOld.failed(); a.storingOld.failures >= archiveTries {
 			a.report(err)
 		}
-	} else if a.storing.failures > failures { // an upload of new events has failed meanwhile, and that failure stays
+	} else if a.storing.failures > failures { // a concurrent upload of new events failed, so do not clear that failure
 		a.storingOld = retries{}
 	} else if a.storing.failures > 0 || a.storingOld.failures > 0 {
 		a.storingOld = retries{}
@@ -69,14 +72,15 @@ func (a *Archiver) storeOld(ctx context.Context) {
 	a.publish()
 }
 
-// stateUpload is a state that is being stored.
+// stateUpload is an upload of snapshot state in progress.
 type stateUpload struct {
 	archive.State
 	snapshot *snapshot.Pin
 }
 
-// storeState goes on storing the state of the newest snapshot, if that is due. A failure only makes a restore slower.
-// A node that is not up to date may have missed an erasure, and older programs would leave erased data in a state.
+// storeState starts or continues uploading the newest snapshot's state, if that is due. A failure only slows down a
+// restore. The node must be up to date, or it could have missed an erasure. The cluster version must support archived
+// state, because older releases would leave erased data in it.
 func (a *Archiver) storeState(ctx context.Context, upToDate bool) {
 	allowed := upToDate && a.machine.ClusterVersion() >= event.ClusterVersionArchivedState
 	if !allowed || !a.backlog.Restorable || !a.storingState.due() {
@@ -88,14 +92,14 @@ func (a *Archiver) storeState(ctx context.Context, upToDate bool) {
 	}
 	a.dropState()
 	if errors.Is(err, archive.ErrNotRead) {
-		a.through = 0 // the next upload reads it
+		a.through = 0 // force an upload, which reloads the listing
 		return
 	}
 	if ctx.Err() != nil {
 		return
 	}
 	if a.storingState.failures == 0 {
-		a.logger.Warn("the archive gets no new state, so a restore takes longer; this is tried again", "error", err)
+		a.logger.Warn("cannot archive the snapshot state, so a restore will take longer; retrying", "error", err)
 	}
 	a.storingState.failed()
 }
@@ -122,7 +126,8 @@ func (a *Archiver) sendState(ctx context.Context) (err error) {
 	return err
 }
 
-// stateDue reports whether the state in the archive is missing, or a day older than the newest snapshot, or far behind it.
+// stateDue reports whether the archived state is missing, far behind the newest snapshot, or behind it and older than
+// archiveSweeps upload intervals (a day by default).
 func (a *Archiver) stateDue(ctx context.Context) (due bool, err error) {
 	_, newest, err := a.snapshots.Newest()
 	if err != nil || newest == nil || newest.Position == 0 {
@@ -143,7 +148,8 @@ func (a *Archiver) stateDue(ctx context.Context) (due bool, err error) {
 	return farBehind || old, nil
 }
 
-// beginState pins the newest snapshot, unless it may have rows of payloads that are being removed.
+// beginState pins the newest snapshot for upload, unless it may contain rows derived from payloads that are being
+// removed.
 func (a *Archiver) beginState() error {
 	wiped := a.wiped()
 	pin := a.snapshots.Pin()
@@ -153,7 +159,7 @@ func (a *Archiver) beginState() error {
 	m := pin.Manifest
 	applied, reach := a.machine.Applied()
 	a.sending = &stateUpload{archive.State{Log: m.LogID, Index: m.Index, Position: m.Position, Reach: reach, Wiped: wiped}, pin}
-	installing := applied < m.Index // the snapshot is another node's
+	installing := applied < m.Index // the snapshot came from another node and is not yet installed
 	if installing || a.stateOutdated() {
 		a.dropState()
 		return nil
@@ -177,14 +183,14 @@ func (a *Archiver) beginState() error {
 	return nil
 }
 
-// stateOutdated reports whether payloads are being removed, or were since the upload of a state began. The eraser waits for its
-// snapshot to be unpinned.
+// stateOutdated reports whether the state being uploaded may contain data that is being removed, or has been removed
+// since the upload started. The upload must then be dropped, because the eraser waits for the snapshot to be unpinned.
 func (a *Archiver) stateOutdated() bool {
 	through, _ := a.machine.Removable()
 	return a.sending != nil && (a.sending.Wiped < through || a.sending.Wiped != a.wiped())
 }
 
-// dropState ends the upload of a state, if there is one.
+// dropState discards the current state upload, if any, and unpins its snapshot.
 func (a *Archiver) dropState() {
 	if a.sending != nil {
 		a.sending.snapshot.Release()

@@ -149,7 +149,7 @@ func TestArchive_NotShared(t *testing.T) {
 	nodetest.Start(t, "n2", nodetest.Archiving(t.TempDir()), first.Gossip)
 	eventually.True(t, "the other node to take over", func() bool { return first.AwaitArchive().Archive.Node == "n2" })
 	first.Append(10)
-	first.AwaitStatus("n1 doesn't find in", noticeOf)
+	first.AwaitStatus("n1 cannot find in", noticeOf)
 }
 
 // After a disaster a node starts on an empty disk. It begins no new log while the archive is away, or has one. It also says so to

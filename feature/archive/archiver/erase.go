@@ -14,15 +14,17 @@ import (
 
 var errArchived = errors.New("the archive still has erased payloads")
 
-// cleaned says that the node's own files have no payloads of erasures and deletions up to a position. A snapshot of another node
-// makes a new image, and may bring them back.
+// cleaned records that the node's local files contain no payloads erased or deleted up to position through. It is valid
+// only for one image (set of local files), because installing another node's snapshot creates a new image and may
+// reintroduce them.
 type cleaned struct {
 	through uint64
 	image   string
 }
 
-// wiped returns up to which position removed payloads are gone from the node's own files. fsm.Machine.Wiped also waits for
-// the archive. A lock of the store may delay that for months, and the state and deletions must go on meanwhile.
+// wiped returns the position up to which removed payloads are gone from the node's local files. Unlike
+// fsm.Machine.Wiped, it does not depend on the archive, where Object Lock can delay an erasure for months. State
+// uploads and deletions must continue during that time.
 func (a *Archiver) wiped() uint64 {
 	noted := a.machine.Wiped()
 	if own := a.wanted.Load(); own != nil && own.image == a.snapshots.Image() {
@@ -39,11 +41,11 @@ func (a *Archiver) lacksPayload(position uint64) bool {
 	v := a.machine.View(0)
 	defer v.Close()
 	e, err := v.Stored(position)
-	return err != nil || e.Erased // what this node can't read, it can't store either
+	return err != nil || e.Erased // the node cannot upload a payload that it cannot read
 }
 
-// Erased returns nil when the payloads of erasures up to a position are gone from the archive. Otherwise it has them
-// removed. They must be gone from the node's own files, which are those of that image.
+// Erased returns nil if all erasures up to through have been applied to the archive. Otherwise it schedules them and
+// returns an error. The payloads must already be gone from the node's local files, which image identifies.
 func (a *Archiver) Erased(through uint64, image string) error {
 	if a.erasedTo.Load() >= through {
 		return nil
@@ -55,21 +57,21 @@ func (a *Archiver) Erased(through uint64, image string) error {
 	return errArchived
 }
 
-// ErasedAgain has the archive searched again at the next call of Erased.
+// ErasedAgain resets the erasure progress, so that the next call of Erased schedules a new pass over the archive.
 func (a *Archiver) ErasedAgain() {
 	a.again.Add(1)
 	a.wanted.Store(nil)
 	a.erasedTo.Store(0)
 }
 
-// earlierLogs is what a search has found in the archives of the logs that this one continues.
+// earlierLogs is the result of an erasure pass over the archives of related logs.
 type earlierLogs struct {
-	through uint64 // newest erasure that was searched for
+	through uint64 // position of the newest erasure that the pass covered
 	found   []archive.Earlier
 	err     error
 }
 
-// left returns why erased payloads may be left; nil = none are.
+// left returns the reason why erased payloads may remain, or nil if none do.
 func (b *earlierLogs) left() error {
 	err := b.err
 	for _, other := range b.found {
@@ -78,8 +80,8 @@ func (b *earlierLogs) left() error {
 	return err
 }
 
-// eraseEarlier removes erased payloads from the archives of the logs that this one continues: their events
-// are there, too, and no other cluster would do it. It also finds out whether the archives of copies have them.
+// eraseEarlier removes erased payloads from the archives of ancestor logs, which contain the same events and which no
+// other cluster maintains. It also checks whether the archives of copies contain the payloads.
 func (a *Archiver) eraseEarlier(ctx context.Context) {
 	released, _ := a.machine.Erasures().Released()
 	known := a.earlier.Load()
@@ -112,18 +114,18 @@ func (a *Archiver) eraseEarlier(ctx context.Context) {
 		a.erasingEarlier.failed()
 	}
 	if left := next.left(); left != nil && (known == nil || known.left() == nil) {
-		a.logger.Warn("archives of earlier logs keep erased payloads; removing them is tried again", "error", left)
+		a.logger.Warn("cannot remove erased payloads from the archives of earlier logs; retrying", "error", left)
 	}
 	a.earlier.Store(&next)
 }
 
-// continues reports whether it is known without a search that other archives have events of this log: those of logs
-// that it continues, or that of a copy of a machine.
+// continues reports whether other archives are known, without searching the store, to share events with this log: those
+// of its ancestors or of a cloned machine.
 func (a *Archiver) continues() bool {
 	return len(a.machine.Ancestors()) > 0 || a.archive.Notice() != ""
 }
 
-// restored returns where and when the log began to continue another one, zero if it never did.
+// restored returns the position and time of the log's latest restore or recovery, or zero values if there was none.
 func (a *Archiver) restored() (position uint64, at time.Time, err error) {
 	v := a.machine.View(0)
 	defer v.Close()
@@ -140,8 +142,8 @@ func (a *Archiver) restored() (position uint64, at time.Time, err error) {
 	return 0, at, events.Err()
 }
 
-// Erasure describes how far the archive is with the erasures up to a position. noted says that the
-// node has stored that they are complete.
+// Erasure reports the archive's progress on the erasures up to position. noted indicates that the node has durably
+// recorded them as complete.
 func (a *Archiver) Erasure(position uint64, noted bool) *api.ErasureArchive {
 	is := &api.ErasureArchive{Place: a.archive.Place(), Gone: noted || a.erasedTo.Load() >= position}
 	if reason := a.eraseError.Load(); !is.Gone && reason != nil {

@@ -8,18 +8,21 @@ import (
 	"cairn/feature/archive"
 )
 
-// archiveSurveys is after how many heartbeats the place is surveyed again, although nothing seems to have changed: an hour.
+// archiveSurveys is the number of heartbeats after which the archive location is surveyed even if nothing appears to
+// have changed: an hour by default.
 const archiveSurveys = 60
 
-// heartbeats is what the node whose turn it is knows of the other logs at the archive's place.
+// heartbeats holds the active uploader's heartbeat schedule and its last survey of the other logs in the archive
+// location.
 type heartbeats struct {
 	next       time.Time
-	neighbours string // as of the last survey
-	surveyIn   int    // heartbeats until the next one
-	doubt      string // why a restore would not simply take this log
+	neighbours string // result of Neighbours at the last survey
+	surveyIn   int    // heartbeats until the next survey
+	doubt      string // warning if a restore might not select this log by default
 }
 
-// beat tells the archive that the cluster is alive, if that is due. Otherwise a copy would take a quiet cluster for a lost one.
+// beat uploads a heartbeat if one is due. Without heartbeats, a restored copy would mistake an idle cluster for a lost
+// one.
 func (a *Archiver) beat(ctx context.Context) error {
 	h, every := &a.heartbeats, archiveHeads*a.every
 	if time.Now().Before(h.next) || a.through == 0 {
@@ -27,7 +30,7 @@ func (a *Archiver) beat(ctx context.Context) error {
 	}
 	err := a.storeBeat(ctx)
 	if errors.Is(err, archive.ErrNotRead) {
-		a.through = 0 // the next upload reads it
+		a.through = 0 // force an upload, which reloads the listing
 		return nil
 	}
 	if err != nil {
@@ -35,12 +38,12 @@ func (a *Archiver) beat(ctx context.Context) error {
 	}
 	h.next = time.Now().Add(every)
 	if err := h.survey(ctx, a.archive); err != nil {
-		a.logger.Debug("the other logs in the archive were not looked at", "error", err)
+		a.logger.Debug("cannot survey the other logs in the archive", "error", err)
 	}
 	return nil
 }
 
-// storeBeat stores a heartbeat. It calls the archive complete only up to the last moment that this node has announced.
+// storeBeat uploads a heartbeat with the last recovery point that this node announced.
 func (a *Archiver) storeBeat(ctx context.Context) error {
 	_, began, err := a.restored()
 	if err != nil {
@@ -53,7 +56,8 @@ func (a *Archiver) storeBeat(ctx context.Context) error {
 	return a.archive.Beat(ctx, archiveHeads*a.every, began, complete)
 }
 
-// survey finds out whether a restore would take this log, if the other logs have changed.
+// survey checks whether a restore would select this log. It skips the check if the other logs are unchanged and no
+// survey is due.
 func (h *heartbeats) survey(ctx context.Context, a *archive.Archiver) error {
 	neighbours, err := a.Neighbours(ctx)
 	if h.surveyIn--; err != nil || neighbours == h.neighbours && h.surveyIn > 0 {

@@ -35,7 +35,7 @@ func TestArchive_ARestoredCopy(t *testing.T) {
 	copied.Erase("customer:9")
 	eventually.True(t, "the copy to give up", func() bool {
 		left := copied.Parts().Archiver.LeftInEarlierLogs()
-		return left != nil && strings.Contains(left.Error(), "another cluster goes on with that log")
+		return left != nil && strings.Contains(left.Error(), "another cluster still uses that log")
 	})
 	if _, r := nodetest.Restore(t, "r2", filepath.Join(dir, log)); r.Lost > 0 {
 		t.Errorf("restored %+v", r)

@@ -12,7 +12,7 @@ import (
 	"cairn/internal/nodeid"
 )
 
-// notice returns what somebody should know about the archive, although new events are stored.
+// notice returns warnings for the operator about archive problems that do not prevent uploads.
 func (a *Archiver) notice() string {
 	all := []string{a.archive.Notice(), a.sharing.notice}
 	if reason := a.eraseError.Load(); reason != nil {
@@ -25,21 +25,22 @@ func (a *Archiver) notice() string {
 		all = append(all, "a restore may fail: "+a.unreadable.Error())
 	}
 	if n := a.archive.Cold(); a.own.Active && n > 0 {
-		all = append(all, fmt.Sprintf("%d files of the archive are in cold storage: a restore needs the store to bring them back first", n))
+		all = append(all, fmt.Sprintf("%d files of the archive are in cold storage: retrieve them before a restore", n))
 	}
 	return strings.Join(slices.DeleteFunc(all, func(text string) bool { return text == "" }), "; ")
 }
 
-// sharing tracks whether this node sees the files that the node whose turn it is has stored.
+// sharing tracks whether this node can see the files that the active uploader has stored.
 type sharing struct {
 	next   time.Time // when to look again
-	found  uint64    // position that was found there last
-	missed uint64    // position that was not there at the last look; 0 = none
+	found  uint64    // last position seen in the archive
+	missed uint64    // announced position that was missing at the last check, or 0
 	notice string
 }
 
-// checkShared looks for what another node has stored. Directories with one name need not be the same, and then each has a part of
-// the log. A mount may show new files late, so they are only missed at the second look.
+// checkShared verifies that this node can see keeper's uploads. The same path may refer to different directories on
+// different nodes, which would split the log among them. A network mount may show new files late, so it warns only
+// after two failed checks.
 func (a *Archiver) checkShared(ctx context.Context, keeper *membership.Member) {
 	s := &a.sharing
 	if keeper == nil || !a.own.Reached || time.Now().Before(s.next) {
@@ -48,7 +49,7 @@ func (a *Archiver) checkShared(ctx context.Context, keeper *membership.Member) {
 	if foundAll := keeper.Archive.Position <= s.found && s.missed == 0; foundAll {
 		return
 	}
-	if strings.HasPrefix(keeper.Archive.Notice, archive.OtherCluster) { // it has moved to a directory that this node doesn't know
+	if strings.HasPrefix(keeper.Archive.Notice, archive.OtherCluster) { // the uploader has moved to a directory that this node does not know
 		*s = sharing{}
 		return
 	}
@@ -63,14 +64,15 @@ func (a *Archiver) checkShared(ctx context.Context, keeper *membership.Member) {
 		if s.notice == "" {
 			a.logger.Warn("the archive lacks what another node has stored", "place", a.archive.Place(), "other", nodeid.Of(keeper.ID))
 		}
-		s.notice = fmt.Sprintf("%s doesn't find in %s what %s has stored: all nodes need the same place, such as a directory that is mounted on all",
+		s.notice = fmt.Sprintf("%s cannot find in %s the files that %s has stored: all nodes must use the same location, such as a shared mount",
 			nodeid.Of(a.id), a.archive.Place(), nodeid.Of(keeper.ID))
 	default:
 		*s = sharing{found: last, next: time.Now().Add(archiveChecks * a.every)}
 	}
 }
 
-// Age returns the seconds since the last moment that this node has made restorable, or since its start; 0 = it has no archive.
+// Age returns the seconds since this node's last announced recovery point, or since startup if there is none. It
+// returns 0 if the node has no archive.
 func (a *Archiver) Age() float64 {
 	if a == nil {
 		return 0

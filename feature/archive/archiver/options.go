@@ -12,10 +12,10 @@ import (
 	"cairn/snapshot/datadir"
 )
 
-// Options configures an Archiver. Only Every and Store may be missing.
+// Options configures an Archiver. All fields except Every and Store are required.
 type Options struct {
 	Place string        // a directory or s3://BUCKET/PREFIX
-	Every time.Duration // between two uploads of new events; 0 = 10 s
+	Every time.Duration // interval between uploads of new events; 0 means 10 s
 	Store archive.Store // replaces the store at Place, in tests
 
 	Machine   *fsm.Machine
@@ -29,14 +29,14 @@ type Options struct {
 	OnRestorable func(time.Time)
 }
 
-// Cluster is what an archiver needs of its cluster. It is a *cluster.Node.
+// Cluster is the subset of *cluster.Node that an Archiver uses.
 type Cluster interface {
 	// Ready returns nil if this node is up to date.
 	Ready() error
 	// ReadIndex returns nil when this node has applied everything that was acknowledged before the call.
 	ReadIndex(context.Context) error
-	// Status returns the members, with what each has told about its archive.
+	// Status returns the members, including the archive status that each has reported.
 	Status(context.Context) membership.Status
-	// Clock returns the time by the clocks of most voters, in nanoseconds; 0 = it is not known yet.
+	// Clock returns the time according to a majority of voters, in nanoseconds, or 0 if it is not yet known.
 	Clock() int64
 }

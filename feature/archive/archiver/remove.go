@@ -9,13 +9,14 @@ import (
 	"cairn/feature/archive"
 )
 
-// archiveSweeps is how many uploads there could be between two removals of deleted data: those of a day. Whole files are stored
-// again for that, and the rows of the state. If much of a file is deleted, it is replaced earlier, by the next upload.
+// archiveSweeps is the number of upload intervals between removals of deleted data: a day by default. A removal is
+// expensive, because it uploads whole files and the state's rows again. A file that has shrunk substantially is
+// replaced sooner, by the next upload.
 const archiveSweeps = 8640
 
-// remove removes payloads from the archive that this node does not have any more. stream is that of erasures or that of deletions,
-// and its events between after and through name the payloads. It returns how many they are. If done is false and failure is nil,
-// the work was interrupted, and the next step tries again.
+// remove removes payloads from the archive that are already gone from this node, and returns their number. stream is
+// the system stream of erasures or of deletions, whose events between after and through identify the payloads. If done
+// is false and failure is nil, the work was interrupted and the next step retries it.
 func (a *Archiver) remove(ctx context.Context, stream string, after, through uint64, tries *retries) (events uint64, done bool, failure error) {
 	gone, err := a.machine.Removals(ctx, stream, after, through)
 	if err == nil && gone.Len() > 0 {
@@ -37,18 +38,19 @@ func (a *Archiver) remove(ctx context.Context, stream string, after, through uin
 	return gone.Len(), true, nil
 }
 
-// removeErased removes erased payloads as soon as the eraser asks. Every node does that, not only the one whose turn it is, because
-// each may have been interrupted in an upload.
+// removeErased removes erased payloads from the archive as soon as the eraser requests it. It runs on every node, not
+// just the active uploader, because any node may have an interrupted upload.
 func (a *Archiver) removeErased(ctx context.Context) {
 	again, own := a.again.Load(), a.wanted.Load()
 	if own == nil || own.through <= a.erasedTo.Load() {
 		return
 	}
 	wanted := own.through
-	// wanted may be a later release of deletions. A state that another node has stored since the erasure must not go for that.
+	// wanted may be the position of a later release of deletions, which must not cause the removal of a state that
+	// another node uploaded after the erasure.
 	released, _ := a.machine.Erasures().Released()
 	through := min(wanted, released)
-	if a.lockedFor > 0 && a.lockedFor != through { // a new erasure doesn't wait for the lock of an earlier one
+	if a.lockedFor > 0 && a.lockedFor != through { // a new erasure does not wait for the Object Lock that blocks an earlier one
 		a.lockedFor, a.erasing = 0, retries{}
 	}
 	if !a.erasing.due() {
@@ -56,42 +58,43 @@ func (a *Archiver) removeErased(ctx context.Context) {
 	}
 	a.earlier.CompareAndSwap(nil, &earlierLogs{}) // from now on an erasure is complete only after a search of the other logs
 	_, done, err := a.remove(ctx, event.StreamErasures, a.machine.Wiped(), through, &a.erasing)
-	if until := archive.KeptUntil(err); !until.IsZero() { // each try reads all these files again
+	if until := archive.KeptUntil(err); !until.IsZero() { // back off for longer, because each attempt reads all affected files again
 		a.lockedFor, a.erasing.next = through, time.Now().Add(min(time.Until(until), archiveChecks*a.every))
 	}
 	if err != nil && a.eraseError.Swap(&err) == nil {
-		a.logger.Warn("the archive keeps erased payloads; removing them is tried again", "error", err)
+		a.logger.Warn("cannot remove erased payloads from the archive; retrying", "error", err)
 	}
 	if !done {
 		return
 	}
 	a.eraseError.Store(nil)
-	if a.again.Load() == again { // otherwise the node had payloads again meanwhile, and may have stored them
+	if a.again.Load() == again { // otherwise the payloads reappeared on this node during the pass, and may have been uploaded
 		a.erasedTo.Store(wanted)
 		a.logger.Info("erased payloads are gone from the archive", "through", wanted)
 	}
 }
 
-// removeDeleted removes the payloads of deleted events, at most once a day. Only the node whose turn it is does that.
+// removeDeleted removes the payloads of deleted events from the archive, by default at most once a day. Only the active
+// uploader calls it.
 func (a *Archiver) removeDeleted(ctx context.Context) {
 	noted, wiped := a.machine.Wiped(), a.wiped()
-	if noted < a.removedAt { // files of another node have brought payloads back, and this one may have uploaded them
+	if noted < a.removedAt { // another node's snapshot reintroduced payloads, which this node may have uploaded
 		a.removed, a.removedAt, a.nextSweep = 0, 0, time.Time{}
 	}
 	through, _ := a.machine.Removable()
-	pending := through > a.removed && wiped >= through // they are gone from the node, and may be in the archive
+	pending := through > a.removed && wiped >= through // the payloads are gone from the node, but may still be in the archive
 	due := !time.Now().Before(a.nextSweep) && a.removing.due()
 	if !pending || !due {
 		return
 	}
 	events, done, err := a.remove(ctx, event.StreamDeletions, a.removed, through, &a.removing)
 	if err != nil && a.removing.failures == 1 {
-		a.logger.Warn("the archive keeps deleted data; removing it is tried again", "error", err)
+		a.logger.Warn("cannot remove deleted data from the archive; retrying", "error", err)
 	}
 	if done {
 		a.removed, a.removedAt = through, noted
 	}
-	if events > 0 { // otherwise only erasures are new
+	if events > 0 { // zero means that there were only new erasures, so the next sweep is not postponed
 		a.nextSweep = time.Now().Add(archiveSweeps * a.every)
 		a.logger.Debug("deleted data is gone from the archive", "through", through, "events", events)
 	}

@@ -14,17 +14,18 @@ import (
 const (
 	// archiveLast is how long a stopping node may take for its last upload.
 	archiveLast = 15 * time.Second
-	// archiveLastTries is how often it tries: other nodes may stop at the same time, and store the same events.
+	// archiveLastTries is the number of attempts for the final upload, which can conflict with other nodes that shut
+	// down and upload the same events.
 	archiveLastTries = 3
 )
 
 // errStopped means that the archive has later events than this node, which can't catch up any more.
 var errStopped = errors.New("the node has left the cluster")
 
-// UnarchivedError says that a node has stopped with events that the archive may lack.
+// UnarchivedError means that a node shut down with events that the archive may lack.
 type UnarchivedError struct {
 	Place       string
-	First, Last uint64 // positions of these events
+	First, Last uint64 // range of positions that may be missing from the archive
 	Err         error
 }
 
@@ -34,7 +35,7 @@ func (e *UnarchivedError) Error() string {
 
 func (e *UnarchivedError) Unwrap() error { return e.Err }
 
-// Close ends the loop. It does not wait longer than archiveLeave.
+// Close stops the loop, waiting at most archiveLeave.
 func (a *Archiver) Close() {
 	if a == nil || a.Loop == nil {
 		return
@@ -48,7 +49,8 @@ func (a *Archiver) Close() {
 	})
 }
 
-// endsWithin runs work on another goroutine, and gives up waiting for it after a time: a mounted directory may hang.
+// endsWithin runs work on another goroutine and reports whether it returned within limit. It abandons the goroutine
+// otherwise, because a mounted directory may hang.
 func endsWithin(limit time.Duration, work func()) bool {
 	ended := make(chan struct{})
 	go func() {
@@ -63,9 +65,9 @@ func endsWithin(limit time.Duration, work func()) bool {
 	}
 }
 
-// Finish stores what the archive lacks. It is called after Close, when nothing is applied any more. Every node does that, because
-// none knows whether the others go on, and the leader has events that the node whose turn it is may never get. It also looks at an
-// archive that should have everything, because that may have lost files.
+// Finish performs the final upload. Call it after Close, once no more entries are applied. Every node does this,
+// because it cannot know whether the others will keep running, and the leader may have events that the active uploader
+// never receives. Finish also checks an archive that should be complete, in case it has lost files.
 func (a *Archiver) Finish() *UnarchivedError {
 	if a == nil || a.Loop == nil {
 		return nil
@@ -98,10 +100,11 @@ func (a *Archiver) Finish() *UnarchivedError {
 	case result.seen:
 		return &UnarchivedError{a.archive.Place(), 1, position, result.err}
 	}
-	return nil // it can't be reached now, and had everything at the last look
+	return nil // the archive is unreachable now, but was complete when last checked
 }
 
-// NoteStop tells the next start of the node which uploads may still arrive. It is called after Finish.
+// NoteStop records a clean shutdown in the data directory, with the time of the last upload that may still take effect.
+// Call it after Finish.
 func (a *Archiver) NoteStop(dir *datadir.Dir) error {
 	if a == nil || a.hangs {
 		return nil
@@ -114,9 +117,9 @@ func (a *Archiver) NoteStop(dir *datadir.Dir) error {
 	return dir.SetArchive(note)
 }
 
-// storeLast stores the events up to the last position. seen says that the archive could be read.
+// storeLast uploads the events up to position. seen reports whether the archive was readable.
 func (a *Archiver) storeLast(ctx context.Context, position uint64) (seen bool, err error) {
-	if !a.ready.Load() { // it may have missed an erasure, so it stores nothing
+	if !a.ready.Load() { // the node may have missed an erasure, so it must not upload
 		last, err := a.archive.Last(ctx)
 		if err == nil && last < position {
 			err = errors.New("the node has not been ready since its start")
@@ -132,13 +135,13 @@ func (a *Archiver) storeLast(ctx context.Context, position uint64) (seen bool, e
 			err = cmp.Or(err, ctx.Err())
 		}
 		switch {
-		case errors.Is(err, errStopped) && a.own.Failure != "": // these events may be another history
+		case errors.Is(err, errStopped) && a.own.Failure != "": // the archive's later events may belong to a divergent history
 			return seen, errors.New(a.own.Failure)
 		case errors.Is(err, errStopped):
 			return seen, nil
 		case err == nil:
-			if err := a.storeBeat(ctx); err != nil { // without it a check would not notice if the last file gets lost
-				a.logger.Debug("the archive gets no last heartbeat", "error", err)
+			if err := a.storeBeat(ctx); err != nil { // the heartbeat lets a check detect the loss of the last file
+				a.logger.Debug("cannot store the final heartbeat in the archive", "error", err)
 			}
 			return seen, nil
 		}

@@ -7,8 +7,8 @@ import (
 	"cairn/cluster/membership"
 )
 
-// archivist returns the server whose turn it is to keep the archive, "" if there is none. It prefers a server that can reach
-// the archive, then one that is no standby, then one that doesn't lead, and then the one that has the turn already.
+// archivist returns the ID of the server that should be the active uploader, or "" if there is none. In order of
+// priority, it prefers a server that can reach the archive, is not a standby, is not the leader, and is already active.
 func archivist(members []membership.Member) string {
 	members = slices.DeleteFunc(slices.Clone(members), func(m membership.Member) bool { return m.Archive == nil || !m.Alive })
 	if len(members) == 0 {
@@ -18,7 +18,7 @@ func archivist(members []membership.Member) string {
 		if m.Archive.Failure != "" {
 			rank += 8
 		}
-		if m.Standby { // it has the events later than the others
+		if m.Standby { // a standby receives events later than the other nodes
 			rank += 4
 		}
 		if m.Role == membership.RoleLeader {

@@ -1,4 +1,4 @@
-// Package archivetest has a log for tests of archives.
+// Package archivetest provides an in-memory log for archive tests.
 package archivetest
 
 import (
@@ -17,7 +17,7 @@ import (
 	"cairn/snapshot"
 )
 
-// ID is the id of the logs.
+// ID is the log ID of every log that New creates.
 const ID = "0190a5b6-7c00-7000-8000-0000000000b1"
 
 func must(t testing.TB, err error) {
@@ -32,9 +32,9 @@ type Log struct {
 	*eventlog.Log
 	t     testing.TB
 	index uint64
-	Time  int64 // of the last event
+	Time  int64 // time of the last event
 
-	ID        string // what LogID returns; the files have that of the constant
+	ID        string // returned by LogID; the segment files always use the constant ID
 	Continues []event.Ancestor
 }
 
@@ -49,7 +49,7 @@ func New(t testing.TB) *Log {
 	return &Log{Log: log, t: t, Time: 1_700_000_000_000_000_000, ID: ID}
 }
 
-// Add appends frames of some events with this text.
+// Add appends the given number of frames, each with the given number of events whose data contains text.
 func (n *Log) Add(frames, events int, text string) {
 	n.t.Helper()
 	var b eventlog.FrameBuilder
@@ -82,7 +82,7 @@ func (n *Log) Sealed() (segments []snapshot.Segment, position uint64, err error)
 	return segments, n.Last(), nil
 }
 
-// Erasure returns the removal of some events by an erasure at a position.
+// Erasure returns the Removal for an erasure of events at position through.
 func Erasure(events []uint64, through uint64) archive.Removal {
 	return archive.Removal{Events: (*positions.Set)(nil).With(events), Through: through, Erased: true}
 }
@@ -93,7 +93,7 @@ func Read(t testing.TB, store archive.Store, n *Log) uint64 {
 	return ReadDir(t, store, ID, n)
 }
 
-// ReadDir is Read for a directory with another name than the log's id.
+// ReadDir is like Read for a directory whose name is not the log ID.
 func ReadDir(t testing.TB, store archive.Store, dir string, n *Log) uint64 {
 	t.Helper()
 	d, err := archive.Open(t.Context(), store, dir)

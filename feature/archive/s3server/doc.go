@@ -1,3 +1,3 @@
-// Package s3server tests archives on a real server of object storage, versitygw, behind a proxy that
-// breaks connections. It is a module of its own, because Cairn itself needs no such server.
+// Package s3server tests archives against versitygw, a real object storage server, behind a proxy that breaks
+// connections. It is a separate module so that Cairn does not depend on that server.
 package s3server

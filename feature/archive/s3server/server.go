@@ -14,8 +14,9 @@ import (
 	"github.com/versity/versitygw/embedgw"
 )
 
-// Start starts a server that keeps its files in a directory, whose path must be absolute. It runs until the process ends, and
-// changes the working directory. So a process can have only one. Its access key is "test", and the secret key "test-secret".
+// Start starts an S3 server that stores its data under the absolute path files. The server changes the working
+// directory and runs until the process exits, so a process can start only one. Its access key is "test" and its secret
+// key is "test-secret".
 func Start(files, address string) (accounts auth.IAMService, err error) {
 	for _, name := range []string{"data", "versions", "meta", "accounts"} {
 		if err := os.MkdirAll(filepath.Join(files, name), 0o700); err != nil {
@@ -45,7 +46,7 @@ func Start(files, address string) (accounts auth.IAMService, err error) {
 	for range 200 {
 		select {
 		case err := <-ended:
-			return nil, fmt.Errorf("the server has ended: %w", err)
+			return nil, fmt.Errorf("the server exited: %w", err)
 		case <-time.After(50 * time.Millisecond):
 		}
 		if resp, err := http.Get("http://" + address + "/healthz"); err == nil {

@@ -1,5 +1,5 @@
-// Command serve runs the server of object storage that the tests use, with the bucket "archive", until it gets a signal.
-// bench/scale needs it.
+// Command serve runs the tests' object storage server, with the bucket "archive", until it receives a signal.
+// bench/scale uses it.
 package main
 
 import (
@@ -28,7 +28,7 @@ func run(args []string) error {
 	defer stop()
 	dir, err := filepath.Abs(args[0])
 	if err == nil {
-		err = os.MkdirAll(filepath.Join(dir, "data", "archive"), 0o700) // each directory there is a bucket
+		err = os.MkdirAll(filepath.Join(dir, "data", "archive"), 0o700) // each directory under data/ is a bucket
 	}
 	if err == nil {
 		_, err = s3server.Start(dir, args[1])
