@@ -22,10 +22,10 @@ import (
 type BeginOptions struct {
 	FS     vfs.FS
 	Data   string // data directory of the new node; must be missing or empty
-	NodeID string // of the new node; "" = a new one
+	NodeID string // ID of the new node; "" generates one
 	Raft   string // host:port for other nodes; may change later
 
-	SegmentSize int64 // of the log, bytes; 0 = 64 MiB
+	SegmentSize int64 // segment size in bytes; 0 means 64 MiB
 
 	// Build, SetTerm and Own are as in RestoreOptions.
 	Build   func(dir string) error
@@ -33,15 +33,15 @@ type BeginOptions struct {
 	Own     func(path string) error
 }
 
-// Past is an event with the time at which it happened. Events that registered a schema in another log register
-// it in the new one.
+// Past is a historical event to import, with its original time. A schema registration event from another log registers
+// that schema in the new log.
 type Past struct {
 	Event event.Event
-	Time  int64 // nanoseconds; not before that of the previous event
-	Line  int   // of its file, for errors
+	Time  int64 // Unix nanoseconds; must not precede the previous event's time
+	Line  int   // line number in the input file, for errors
 }
 
-// PastError means that an event can't be part of the new log.
+// PastError means that Begin rejected the event on the given input line.
 type PastError struct {
 	Line   int
 	Reason string
@@ -53,22 +53,22 @@ func (e *PastError) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e
 type Begun struct {
 	NodeID    string `json:"node"`
 	Log       string `json:"log"`       // id of the new log
-	Position  uint64 `json:"position"`  // of the last event
-	Events    int    `json:"events"`    // that were added
-	Duplicate int    `json:"duplicate"` // events that were in the file before, with the same id
+	Position  uint64 `json:"position"`  // position of the last event
+	Events    int    `json:"events"`    // number of events imported
+	Duplicate int    `json:"duplicate"` // number of events skipped as duplicates of earlier input
 	FirstTime string `json:"first_time"`
 	LastTime  string `json:"last_time"`
 }
 
 const defaultSegmentSize = 64 << 20
 
-// mostBegun is how many bytes of entries are applied at once.
+// mostBegun is the batch size, in bytes, at which Begin applies its pending entries.
 const mostBegun = 512 << 10
 
-// Begin creates the data of a node that is a new cluster, whose log begins with past events at their own
-// times. The state machine itself applies them, so the log is like any other. Other nodes join it with
-// empty directories. The directory appears when everything is done. Events are refused with a *PastError,
-// and then there is no new node.
+// Begin creates the data directory of a new single-node cluster whose log starts with historical events at their
+// original times. The state machine applies the events, so the result is an ordinary log. Other nodes join with empty
+// directories. The data is moved into place only on success. If an event is rejected, Begin returns a *PastError and
+// creates no node.
 func Begin(ctx context.Context, o BeginOptions, events iter.Seq2[Past, error]) (*Begun, error) {
 	r := RestoreOptions{FS: o.FS, Data: o.Data, NodeID: o.NodeID, Raft: o.Raft, Build: o.Build, SetTerm: o.SetTerm, Own: o.Own}
 	r.setDefaults()
@@ -87,19 +87,19 @@ func Begin(ctx context.Context, o BeginOptions, events iter.Seq2[Past, error]) (
 	return &b.done, nil
 }
 
-// begin is one call of Begin.
+// begin holds the state of one call of Begin.
 type begin struct {
 	segmentSize int64
 	machine     *fsm.Machine
 	done        Begun
 
-	index   uint64 // of the last entry
+	index   uint64 // Raft index of the last entry
 	last    int64  // time of the last event
 	entries []*raft.Log
-	lines   []int // of the events in entries
-	size    int   // bytes of entries
+	lines   []int // input line number of each pending event
+	size    int   // size of the pending commands in bytes
 
-	commands [][]byte // of the next entry; all have the time last
+	commands [][]byte // encoded commands for the next entry, all with the timestamp in last
 }
 
 // fill applies all events. Closing the machine makes them durable.
@@ -136,7 +136,7 @@ func (b *begin) fill(ctx context.Context, fs vfs.FS, d *datadir.Dir, images *sna
 	return nil
 }
 
-// add adds an event to the entries. Each entry has one time, so events with the same time share one.
+// add queues an event. A Raft entry has a single timestamp, so only events with the same time share an entry.
 func (b *begin) add(e *Past) error {
 	switch {
 	case b.index == 0:
@@ -193,7 +193,7 @@ func IsSchema(e *event.Event) bool {
 	return e.Stream == event.StreamTypes && e.Type == event.TypeSchemaRegistered
 }
 
-// register registers a schema. It is in force for the next event, because the new log has no projections.
+// register registers a schema. It is active for the next event, because the new log has no projections to wait for.
 func (b *begin) register(e *Past) error {
 	b.close()
 	c := event.Command{Kind: event.KindSystem, Append: event.Append{Events: []event.Event{e.Event}}, Seed: event.NewSeed()}
@@ -214,10 +214,10 @@ func (b *begin) create(time int64) error {
 	}
 	b.last, b.done.FirstTime = time, event.FormatTime(time)
 	b.enqueue(&c, 0)
-	return b.apply() // events are checked by the rules of its cluster version
+	return b.apply() // apply now, because validation depends on the cluster version that this event sets
 }
 
-// close ends the current entry.
+// close encodes the pending commands as a Raft entry.
 func (b *begin) close() {
 	if len(b.commands) > 0 {
 		b.index++
@@ -226,7 +226,7 @@ func (b *begin) close() {
 	}
 }
 
-// apply applies the entries.
+// apply applies the pending entries and checks their outcomes.
 func (b *begin) apply() error {
 	b.close()
 	at := 0
@@ -242,7 +242,7 @@ func (b *begin) apply() error {
 			case o.Code == event.Duplicate:
 				b.done.Duplicate++
 			case o.Code == event.IDReused:
-				return &PastError{line, "its stream has another event with this id before"}
+				return &PastError{line, "an earlier, different event in its stream has the same id"}
 			case !o.OK():
 				return &PastError{line, fmt.Sprintf("it was refused (%d): %s", o.Code, o.Reason)}
 			case line > 0:

@@ -19,7 +19,7 @@ import (
 // Finding is one problem in a backup.
 type Finding struct {
 	File   string `json:"file"`
-	Offset int64  `json:"offset"` // in the file; 0 = the start, or the whole file
+	Offset int64  `json:"offset"` // byte offset in File; 0 may also mean the whole file
 	What   string `json:"what"`
 }
 
@@ -27,25 +27,27 @@ type Finding struct {
 type Checked struct {
 	Dir      string    `json:"folder"`
 	Log      string    `json:"log"`
-	Position uint64    `json:"position"` // of the last event
+	Position uint64    `json:"position"` // position of the backup's last event
 	Taken    string    `json:"taken"`
-	Bytes    int64     `json:"bytes"`    // of all segments
-	Findings []Finding `json:"findings"` // none = the whole backup can be restored
-	// Restorable is the position up to which a restore has come, and RestorableTime the time of that event; 0 = it has failed.
+	Bytes    int64     `json:"bytes"`    // total size of the segments
+	Findings []Finding `json:"findings"` // empty if the whole backup can be restored
+	// Restorable is the last position that the trial restore reached, or 0 if it failed. RestorableTime is the time of
+	// that event.
 	Restorable     uint64 `json:"restorable_position"`
 	RestorableTime string `json:"restorable_time,omitzero"`
-	// StateUnused is as in Restored.
+	// StateUnused is the reason why the archived state was not used, if there is one.
 	StateUnused string `json:"state_unused,omitzero"`
-	// Others are the places of the other logs beside this one, which were not checked.
+	// Others lists the directories of the other logs in the same location, which were not checked.
 	Others []string `json:"other_logs,omitempty"`
 }
 
-// Check restores a backup, and keeps nothing. After damage it verifies the other files, too, and restores what comes before it. It uses
-// what Find has set, and FS, Data, Now and Progress. Data is a directory that Check creates and removes. It needs space for the state, and
-// for the events only if a restore must write them anew. Check may run at the same time as a Run into the same directory.
+// Check performs a trial restore and discards the result. If it finds corruption, it verifies the remaining files too,
+// and restores the events before the corruption. It uses the options that Find sets, plus FS, Data, Now and Progress.
+// Data is a scratch directory that Check creates and removes. It needs space for the state, and for the events only if
+// the restore must rewrite them. Check may run concurrently with a Run into the same backup directory.
 //
-// An error means that the check was not possible: there is no backup, a newer program made it, a
-// file can't be read, or ctx has ended.
+// An error means that the check could not be performed: there is no backup, a newer release wrote it, a file is
+// unreadable, or ctx was cancelled.
 func Check(ctx context.Context, o RestoreOptions) (*Checked, error) {
 	c := &Checked{Dir: o.From, Findings: []Finding{}}
 	r, err := rehearse(ctx, o)
@@ -56,7 +58,7 @@ func Check(ctx context.Context, o RestoreOptions) (*Checked, error) {
 		if err := r.verifyAll(ctx); err != nil {
 			return c, err
 		}
-		if len(r.damaged) == 0 { // each file is intact, but they don't fit together
+		if len(r.damaged) == 0 { // each file is intact, but the files are inconsistent with each other
 			r.noteDamage(o.From, damaged.Cause)
 		}
 		if c.add(r.damaged...); damaged.Position == 0 {
@@ -73,28 +75,28 @@ func Check(ctx context.Context, o RestoreOptions) (*Checked, error) {
 	case errors.As(err, new(*UncoveredError)), archive.IsDamage(err) && r.manifest != nil:
 		c.add(finding(o.From, err))
 		return c, nil
-	case err != nil && r.manifest == nil && len(c.Findings) > 0: // BACKUP is damaged, and the segments don't replace it
+	case err != nil && r.manifest == nil && len(c.Findings) > 0: // the manifest is corrupt and cannot be rebuilt from the segments
 		return c, nil
 	case err != nil:
 		return c, err
 	case r.lostData > 0:
-		c.add(Finding{File: o.From, What: fmt.Sprintf("the data of %d events is gone, and nothing says why", r.lostData)})
+		c.add(Finding{File: o.From, What: fmt.Sprintf("the data of %d events is gone, and no erasure or deletion explains it", r.lostData)})
 	}
 	c.Restorable, c.RestorableTime, c.StateUnused = r.last, event.FormatTime(r.lastTime), r.stateUnused
 	return c, nil
 }
 
-// Files returns the files of the findings that are there, and damaged. Other findings are about what is missing, or about the whole backup.
+// Files returns the paths of the corrupt files. It omits findings about missing files or the backup as a whole.
 func (c *Checked) Files() (files []string) {
 	for _, f := range c.Findings {
-		if f.File != c.Dir && f.What != isMissing && path.Base(f.File) != "recent" { // a directory in which a file is missing
+		if f.File != c.Dir && f.What != isMissing && path.Base(f.File) != "recent" { // a finding for the recent/ directory reports a missing file
 			files = append(files, f.File)
 		}
 	}
 	return files
 }
 
-// describe notes what a restore knows about the backup before it begins.
+// describe fills in the fields that come from the manifest and the survey.
 func (c *Checked) describe(r *restore) {
 	c.Log, c.Position, c.Taken = r.manifest.Log, r.manifest.Position, r.manifest.Taken
 	for _, s := range r.manifest.Segments {
@@ -110,7 +112,7 @@ func (c *Checked) describe(r *restore) {
 	}
 }
 
-// add adds findings, one for each file.
+// add appends findings, keeping at most one per file.
 func (c *Checked) add(findings ...Finding) {
 	for _, f := range findings {
 		if !slices.ContainsFunc(c.Findings, func(known Finding) bool { return known.File == f.File }) {
@@ -119,7 +121,8 @@ func (c *Checked) add(findings ...Finding) {
 	}
 }
 
-// rehearse is Restore without what makes a node of the log and the state. Finished segments are read where they are.
+// rehearse restores the log and state into a scratch directory, without creating a startable node. It reads sealed
+// segments in place rather than copying them.
 func rehearse(ctx context.Context, o RestoreOptions) (r *restore, err error) {
 	r = newRestore(o)
 	r.lent = &lentFS{FS: o.FS, from: r.FromFS, files: map[string]string{}}
@@ -143,7 +146,7 @@ func rehearse(ctx context.Context, o RestoreOptions) (r *restore, err error) {
 	return r, errors.Join(err, d.Close())
 }
 
-// verifyAll notes the damage in all segments after those that a restore has verified.
+// verifyAll verifies the segments beyond the point that the restore reached, and records any corruption.
 func (r *restore) verifyAll(ctx context.Context) error {
 	for _, s := range r.manifest.Segments {
 		if s.Last <= r.last {

@@ -13,34 +13,35 @@ import (
 	"cairn/internal/positions"
 )
 
-// The data of deleted events leaves the backup after their deletion was released. If the restored moment is before that, the new log
-// deletes these events, too, and gets their extracts. So it has the rows that the old cluster gives as of that moment. A deletion that
-// is later than the moment and was not released is undone.
+// The payloads of deleted events are removed from the backup once their deletion is released. If the restore point
+// precedes the release, the new log must delete those events too, and it receives their extracts (the fields that
+// projections still need). It then has the same rows that the old cluster returns as of the restore point. An
+// unreleased deletion after the restore point is undone.
 
-// deletions are all deletions in a backup.
+// deletions holds all stream deletions recorded in a backup.
 type deletions struct {
 	last     uint64                           // position of the last restored event
-	then     *projection.Catalog              // the projections of that moment
+	then     *projection.Catalog              // the projection definitions at the restore point
 	all      map[uint64]*event.StreamsDeleted // by position
-	released map[uint64]uint64                // position of the event that released a deletion
+	released map[uint64]uint64                // position of a deletion → position of the event that released it
 	releases []release
-	ended    map[string]end // streams of which later deletions that were released delete restored events
+	ended    map[string]end // streams that lose restored events to a released deletion after the restore point
 }
 
-// end is the last deletion of restored events of a stream.
+// end identifies the last released deletion that affects a stream's restored events.
 type end struct {
 	at    uint64
-	whole bool // no restored event is left
+	whole bool // all restored events of the stream are deleted
 }
 
-// release has the restored events that count as gone from a position on.
+// release lists the restored events whose payloads were released for removal by the event at position at.
 type release struct {
 	at     uint64
 	events *positions.Set
-	then   *projection.Catalog // their extracts are for these projections
+	then   *projection.Catalog // the projection definitions at the release, for which the events' extracts were made
 }
 
-// readDeletions looks for deletions in the events of the store's own streams.
+// readDeletions collects the deletions and releases from the system events in own. last is the last restored position.
 func readDeletions(own []event.Event, last uint64) (*deletions, error) {
 	d := &deletions{last: last, all: map[uint64]*event.StreamsDeleted{}, released: map[uint64]uint64{}, ended: map[string]end{}}
 	definitions := fsm.NewDefinitions()
@@ -59,7 +60,7 @@ func readDeletions(own []event.Event, last uint64) (*deletions, error) {
 			return nil, err
 		}
 		if err != nil {
-			break // events before it are damaged
+			break // past the restore point, an error means that earlier events were skipped as corrupt
 		}
 	}
 	if d.then == nil {
@@ -86,12 +87,12 @@ func readDeletions(own []event.Event, last uint64) (*deletions, error) {
 	return d, nil
 }
 
-// later returns the positions of the deletions that the restored events lack, ascending.
+// later returns the positions of the deletions after the restore point, in ascending order.
 func (d *deletions) later() []uint64 {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.all)), func(at uint64) bool { return at <= d.last })
 }
 
-// release notes which events count as gone from an event on.
+// release records the restored events whose payloads the release event e frees for removal.
 func (d *deletions) release(e *event.Event, now *projection.Catalog) error {
 	body, err := event.DecodeRelease(e)
 	if err != nil {
@@ -116,22 +117,22 @@ func (d *deletions) release(e *event.Event, now *projection.Catalog) error {
 	return nil
 }
 
-// restored returns the restored events that a deletion deletes of a stream, and the last version of them.
+// restored returns the positions of the restored events that s deletes, and the stream version of the last one.
 func (d *deletions) restored(s *event.DeletedStream) (version uint64, events []uint64, err error) {
 	all, err := s.Events()
 	n := sort.Search(len(all), func(i int) bool { return all[i] > d.last })
 	return s.Through - uint64(len(all)-n), all[:n], err
 }
 
-// isGone reports whether the data of an event was released with its deletion. If projections of the restored moment had counted the
-// event, but can't do so again, it is lost.
+// isGone reports whether e's payload was released by a deletion or is otherwise missing. If a projection at the restore
+// point applied e but cannot apply it again, isGone returns an *UncoveredError or, with WithoutLost, records e as lost.
 func (c *copying) isGone(e *event.Event) (gone bool, err error) {
 	d, uncovered := c.removed, ""
 	i := slices.IndexFunc(d.releases, func(r release) bool { return r.events.Has(e.Position) })
 	switch {
 	case i < 0 && !e.Erased:
 		return false, nil
-	case i < 0: // nothing says why
+	case i < 0: // the payload is missing, but no erasure or deletion explains it
 		uncovered = fold.Uncovered(d.then, projection.NewCatalog(), e, false)
 	case d.releases[i].at > d.last:
 		uncovered = fold.Uncovered(d.then, d.releases[i].then, e, d.ended[e.Stream].whole)
@@ -149,13 +150,15 @@ func (c *copying) isGone(e *event.Event) (gone bool, err error) {
 	return true, nil
 }
 
-// UncoveredError says that the rows of a projection can't be what they were at the restored moment.
+// UncoveredError means that a projection's rows cannot be rebuilt as of the restore point, because event payloads are
+// missing.
 type UncoveredError struct {
 	Projection string
-	Stream     string // an example
-	// Unexplained says that nothing in the backup tells why the data is gone.
+	Stream     string // one of the affected streams
+	// Unexplained indicates that no erasure or deletion in the backup accounts for the missing data.
 	Unexplained bool
-	// WipedBy is another log that has removed data here, and whose erasures don't count or are not there. Then Projection is "".
+	// WipedBy is the ID of another log that erased data in this archive, and whose erasure events are unavailable or
+	// ignored. If it is set, Projection is empty.
 	WipedBy string
 }
 
@@ -165,14 +168,15 @@ func (e *UncoveredError) Error() string {
 			"That log's archive is gone, or it may be a copy. If it is not, give its erasures with --erasures", e.Stream, e.WipedBy)
 	}
 	if e.Unexplained {
-		return fmt.Sprintf("the backup lacks the data of events of stream %s, which projection %s counts, and doesn't say why. "+
+		return fmt.Sprintf("the backup lacks the data of events of stream %s, which projection %s needs, and doesn't say why. "+
 			"They were probably erased or deleted while it was made: make another one if you can", e.Stream, e.Projection)
 	}
-	return fmt.Sprintf("projection %s has changed after that moment. Before, it had counted events of streams that were deleted later, such as %s. "+
-		"Their data is gone, so its rows can't be made again", e.Projection, e.Stream)
+	return fmt.Sprintf("projection %s has changed after that moment. Its earlier definition applied events of streams that were deleted later, such as %s. "+
+		"Their data is gone, so its rows cannot be rebuilt", e.Projection, e.Stream)
 }
 
-// appendDeletions appends the deletions that the restored events lack, and their releases.
+// appendDeletions appends to the new log the deletions and releases from after the restore point that must remain in
+// effect.
 func (c *copying) appendDeletions(history event.History) error {
 	d, free := c.removed, []uint64(nil)
 	for at, by := range d.released {
@@ -189,7 +193,8 @@ func (c *copying) appendDeletions(history event.History) error {
 			if err != nil {
 				return err
 			}
-			// One that was not released may come before a released one. It stays, because only first versions can be deleted.
+			// Keep an unreleased deletion if a released one follows it, because only a prefix of a stream can be
+			// deleted.
 			if last := d.ended[s.Stream]; len(events) > 0 && at <= last.at {
 				body.Streams = append(body.Streams, event.DeletedStream{
 					Stream: s.Stream, Through: version, Whole: at == last.at && last.whole, Positions: event.DeletedPositions(events),
@@ -201,7 +206,7 @@ func (c *copying) appendDeletions(history event.History) error {
 		}
 		needs := uint32(event.ClusterVersionDeletions)
 		if slices.ContainsFunc(body.Streams, func(s event.DeletedStream) bool { return !s.Whole }) {
-			needs = event.ClusterVersionRestoredDeletions // perhaps no other versions were restored
+			needs = event.ClusterVersionRestoredDeletions // a partial deletion may cover every restored version of the stream
 		}
 		if err := c.raise(needs); err != nil {
 			return err

@@ -1,26 +1,24 @@
-// Package backup copies the log of a running cluster, or of a stopped node, into a directory, and
-// creates the data of a new node from such a directory.
+// Package backup copies the log of a running cluster or a stopped node into a directory, and restores a new node from
+// such a directory.
 //
-// A backup contains only the event log: all other data of a node are derived from it. Run can be
-// repeated into the same directory. It copies sealed segments once: only erased and deleted payloads leave
-// them later. When Run returns nil, the backup is complete, verified and durable, and contains every event
-// that was committed before Run began. After a crash there is either the previous backup or the new one.
-// Restore creates a new history: it has a new log id, so that positions of the old log are refused,
-// and an event that names the old log.
+// A backup contains only the event log, from which all other state is derived. Repeated calls of Run into the same
+// directory are incremental: a sealed segment is copied once, and afterwards loses only erased and deleted payloads.
+// When Run returns nil, the backup is complete, verified and durable, and contains every event committed before Run
+// began. A crash leaves either the previous backup or the new one. Restore starts a new history: the log gets a new ID,
+// so that positions of the old log are rejected, and an event that identifies the old log.
 //
-// An archive, which running nodes keep, has the same finished segments. Nodes push its files whole into a store that may
-// only know PUT and GET; see cairn/feature/archive. A backup is pulled: a download continues where it was interrupted,
-// or with another node, and the last segment grows. Up to cluster version 4 it has a format that every released cairn can
-// restore and continue, for example after a node went back to its old program. From version 5 on its segments are packed, as
-// those of nodes are. Open reads both.
+// An archive (see cairn/feature/archive) has the same sealed segments, but running nodes push whole files to a store
+// that may support only PUT and GET. A backup is pulled: an interrupted download resumes, possibly from another node,
+// and the last segment grows. Up to cluster version 4, a backup uses a format that every release can restore and
+// update, for example after a downgrade. From version 5, its segments are compressed like those of nodes. Open reads
+// both backups and archives.
 //
-// Find chooses among the logs at a place, by asking its archive.Survey. Check is a Restore that keeps nothing.
+// Find uses an archive.Survey to choose among the logs in a location. Check performs a trial restore. Begin creates a
+// new node from events exported by other systems.
 //
-// Begin creates the data of a new node, too, from events of other systems.
+// Run and Restore verify every segment completely, as a node does when it installs a snapshot. They do not copy a
+// node's identity, the Raft log or the cluster membership.
 //
-// Run and Restore verify every segment completely, as a node does when it installs a snapshot. They
-// copy neither a node's identity nor Raft's log nor the members of the cluster.
-//
-// The command line calls this package. Locks allow one Run per directory at a time, and one Restore
-// per data directory. A Run and a Restore of the same backup don't disturb each other.
+// The CLI calls this package. File locks allow one Run per backup directory and one Restore per data directory at a
+// time. A Run and a Restore of the same backup may run concurrently.
 package backup

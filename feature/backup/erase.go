@@ -13,8 +13,8 @@ import (
 	"cairn/feature/archive"
 )
 
-// findRemoved collects the erasures in the backup and those given in addition, and the deletions. It ignores damage:
-// findEnd has checked everything that will be restored.
+// findRemoved collects the backup's erasures, deletions and token revocations, and the erasures from later logs and
+// RestoreOptions.Erasures. It ignores corruption, because findEnd has verified everything that will be restored.
 func (r *restore) findRemoved(ctx context.Context) error {
 	own, err := readOwn(ctx, r.FromFS, r.From, r.manifest,
 		event.StreamLog, event.StreamErasures, event.StreamDeletions, event.StreamProjections, event.StreamTypes, event.StreamAccess)
@@ -51,7 +51,7 @@ func (r *restore) findRemoved(ctx context.Context) error {
 	if r.history.Ancestors, err = event.Ancestors(r.log); err != nil {
 		return err
 	}
-	if from, archived := r.FromFS.(*archive.Dir); archived && len(from.Ancestors) > 0 { // the events that tell them may be damaged
+	if from, archived := r.FromFS.(*archive.Dir); archived && len(from.Ancestors) > 0 { // prefer the archive's list, because the $log events may be corrupt
 		r.history.Ancestors = from.Ancestors
 	}
 	for i := range r.erasedLater {
@@ -62,18 +62,17 @@ func (r *restore) findRemoved(ctx context.Context) error {
 	return r.addErasures()
 }
 
-// addErasures adds the erasures that were given in addition. The same position can be another event
-// in another log. So each erasure must say which log it is of, and only those positions count up to
-// which that log and the backup have the same events.
+// addErasures adds RestoreOptions.Erasures to the known erasures. A position can denote different events in different
+// logs, so each erasure must identify its log, and applies only to positions that this log shares with the backup.
 func (r *restore) addErasures() error {
-	ancestors := map[string][]event.Ancestor{} // by log. Older programs left them out when they erased extracts
+	ancestors := map[string][]event.Ancestor{} // by log ID; older releases omitted the ancestors when they erased extracts
 	for _, e := range r.Erasures {
-		if body, err := event.DecodeErasure(&e); err == nil && len(body.Ancestors) > 0 { // an error is found again below
+		if body, err := event.DecodeErasure(&e); err == nil && len(body.Ancestors) > 0 { // the loop below reports decoding errors
 			ancestors[body.Log] = body.Ancestors
 		}
 	}
 	of := event.History{Log: r.ErasuresLog}
-	before := uint64(math.MaxUint64) // erasures before this position are of the same log
+	before := uint64(math.MaxUint64) // an erasure without a log ID that precedes this position belongs to the same log as the one after it
 	for i, e := range slices.Backward(r.Erasures) {
 		if !event.IsErasure(&e) {
 			continue
@@ -88,11 +87,11 @@ func (r *restore) addErasures() error {
 			of, before = event.History{Log: r.ErasuresLog}, math.MaxUint64
 		}
 		if of.Log == "" {
-			return fmt.Errorf("erasure %d, at position %d, does not say which log it is of: %w", i+1, e.Position, ErrUnnamedErasures)
+			return fmt.Errorf("erasure %d, at position %d, does not specify its log: %w", i+1, e.Position, ErrUnnamedErasures)
 		}
 		common := of.Common(r.history)
 		if common == 0 {
-			return fmt.Errorf("erasure %d, at position %d, is of log %s, which has no event in common with log %s of the backup", i+1, e.Position, of.Log, r.history.Log)
+			return fmt.Errorf("erasure %d, at position %d, belongs to log %s, which has no event in common with log %s of the backup", i+1, e.Position, of.Log, r.history.Log)
 		}
 		all := len(body.Positions)
 		body.Positions = slices.DeleteFunc(body.Positions, func(p uint64) bool { return p > common })
@@ -107,11 +106,11 @@ func (r *restore) addErasures() error {
 	return nil
 }
 
-// ErrUnnamedErasures says that RestoreOptions.ErasuresLog is missing.
+// ErrUnnamedErasures means that an erasure does not identify its log and RestoreOptions.ErasuresLog is empty.
 var ErrUnnamedErasures = errors.New("the log must be given")
 
-// appendErasures appends events for the payloads that were left out, or that are lost. It leaves out those that the restored events
-// already declare as gone.
+// appendErasures appends erasure events for the payloads that the restore omitted or found missing, except those
+// already covered by a released erasure among the restored events.
 func (c *copying) appendErasures(history event.History) error {
 	released, _ := c.restoredErasures.Released()
 	positions := slices.DeleteFunc(c.erased.Positions(), func(p uint64) bool { return p > c.last || c.restoredErasures.ErasedBy(p, released) })
@@ -149,14 +148,14 @@ func (c *copying) raise(version uint32) error {
 	return err
 }
 
-// appendEvent appends an internal event. Its time is not before that of the last event.
+// appendEvent appends a system event, with a timestamp no earlier than the previous event's.
 func (c *copying) appendEvent(stream, typ string, version uint64, body any) (*event.Event, error) {
 	data, err := json.Marshal(body)
 	if err != nil {
 		return nil, fmt.Errorf("encode %s: %w", typ, err)
 	}
 	var salt [16]byte
-	_, _ = rand.Read(salt[:]) // never fails: crypto/rand ends the process instead
+	_, _ = rand.Read(salt[:]) // never returns an error; crypto/rand crashes the process instead
 	c.lastTime = max(c.Now().UnixNano(), c.lastTime)
 	e := event.Event{
 		Stream: stream, Type: typ, ID: event.NewID(), Data: data, Version: version,

@@ -169,7 +169,7 @@ func TestRestore_ErasuresOfAnotherLog(t *testing.T) {
 		"a child in a backup of its parent": {testDir, []event.Event{inB}, "", []uint64{parted - 2}, 1, ""},
 		"one of them without ancestors":     {testDir, []event.Event{inB, orphan}, "", []uint64{parted - 2}, 2, ""},
 		"a log in a backup of its own":      {"/mnt/b", []event.Event{inB}, "", []uint64{parted - 2, parted + 2}, 0, ""},
-		"unnamed":                           {testDir, []event.Event{unnamed}, "", nil, 0, "does not say which log"},
+		"unnamed":                           {testDir, []event.Event{unnamed}, "", nil, 0, "does not specify its log"},
 		"unnamed, before one with a name":   {testDir, []event.Event{before(unnamed), inA}, "", []uint64{parted - 1}, 0, ""},
 		"named beside it":                   {"/mnt/b", []event.Event{unnamed}, testLogID, []uint64{parted - 1}, 2, ""},
 		"foreign":                           {testDir, []event.Event{foreign}, "", nil, 0, "no event in common"},

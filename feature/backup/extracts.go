@@ -15,8 +15,9 @@ func (c *copying) isErased(position uint64) bool {
 	return lost || c.erased.Erased(position)
 }
 
-// appendExtracts appends the extracts of deleted events that are in no restored event any more. An erasure removes all extracts that stand
-// beside one of an erased event. The others were written again, which may have been after the restored moment, or after the backup.
+// appendExtracts appends the extracts of deleted events (the fields that projections still need) that no restored event
+// contains. Erasing an event also erases all extracts stored in the same batch as its own. The cluster rewrites the
+// unaffected ones, but may have done so after the restore point or after the backup.
 func (c *copying) appendExtracts(ctx context.Context) error {
 	if !c.lacksExtracts {
 		return nil

@@ -11,7 +11,8 @@ import (
 	"cairn/feature/archive"
 )
 
-// readKin collects what the other logs at the place have erased and revoked since they parted from the one that is restored.
+// readKin collects the erasures and token revocations that related logs in the same location recorded after they
+// diverged from the log being restored.
 func (r *restore) readKin(ctx context.Context) error {
 	if r.survey == nil {
 		return nil
@@ -51,7 +52,7 @@ func (r *restore) readKin(ctx context.Context) error {
 			return fmt.Errorf("look for erasures and revoked tokens in %s: %w", l.Place, err)
 		}
 		r.addRevocations(revoked, common)
-		if i < len(kin.Later) { // the restored log began with the bans of its ancestors, and may have lifted or erased them
+		if i < len(kin.Later) { // skip ancestors: the restored log inherited their user bans, and may have lifted or erased them
 			later[l] = revoked
 		}
 		if common+read < l.Stored {
@@ -62,7 +63,7 @@ func (r *restore) readKin(ctx context.Context) error {
 	return nil
 }
 
-// noteErased notes an erasure of a later log, which has the same events up to a position.
+// noteErased records an erasure from a later log, limited to the positions up to common, which both logs share.
 func (r *restore) noteErased(e event.Event, common uint64) error {
 	body, err := event.DecodeErasure(&e)
 	if err != nil {

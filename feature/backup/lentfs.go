@@ -6,13 +6,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// lentFS is a file system in which some files are those of a backup, for reading. So a check needs no space for them.
+// lentFS overlays a backup's files, read-only, on another file system, so that Check needs no space to copy them.
 type lentFS struct {
 	vfs.FS
 	from vfs.FS
 
 	mu    sync.Mutex
-	files map[string]string // paths in from, by those here
+	files map[string]string // overlay path → path in from
 }
 
 func (l *lentFS) add(path, source string) {
@@ -21,7 +21,7 @@ func (l *lentFS) add(path, source string) {
 	l.files[path] = source
 }
 
-// clear forgets all files of the backup. l may be nil.
+// clear removes all overlaid files. l may be nil.
 func (l *lentFS) clear() {
 	if l == nil {
 		return
@@ -31,7 +31,7 @@ func (l *lentFS) clear() {
 	clear(l.files)
 }
 
-// find returns where a file is.
+// find resolves path to the underlying file system and path.
 func (l *lentFS) find(path string) (vfs.FS, string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 type Log struct {
 	*eventlog.Log
 	ID       string
-	Position uint64 // of the last event
+	Position uint64 // position of the last event
 }
 
 // OpenLog opens the log of the backup in a directory.

@@ -32,17 +32,16 @@ const (
 	partSuffix   = ".part"
 
 	manifestFormat = 1
-	// successionFormat is the format for a log whose files have several log ids, because it was
-	// recovered. Older programs would consider such a backup damaged.
+	// successionFormat is the format for a recovered log, whose segments have different log IDs. Older releases would
+	// report such a backup as corrupt.
 	successionFormat = 2
-	// packedFormat is the format for a log of which nodes pack segments, so that this directory has packed ones, too.
-	// 3 is that of an archive.
+	// packedFormat is the format for a backup with compressed segments. Format 3 is used by archives.
 	packedFormat = 4
 	maxManifest  = 64 << 20
 )
 
-// Paths returns the lock of the backup in a directory, which stays from its first run on, and all that later runs replace or add to.
-// The directory may have other files, too.
+// Paths returns the path of a backup's lock file, which persists from the first run, and the paths that later runs
+// write to. The directory may contain other files too.
 func Paths(dir string) (lock string, written []string) {
 	for _, name := range []string{manifestName, archive.HeadFile, logName, incomingName} {
 		written = append(written, filepath.Join(dir, name))
@@ -62,20 +61,21 @@ var ErrHistory = errors.New("another history than the cluster")
 
 var errArchive = errors.New("is an archive that running nodes keep (-archive): use another directory")
 
-// Manifest is the contents of BACKUP.
+// Manifest is the contents of the BACKUP file.
 type Manifest struct {
 	Format   int       `json:"format"`   // 1, 2 or 4
 	Log      string    `json:"log"`      // log id
-	Position uint64    `json:"position"` // of the last event
+	Position uint64    `json:"position"` // position of the last event
 	Taken    string    `json:"taken"`    // time of the backup, RFC 3339, by the clock of the machine that made it
 	Segments []Segment `json:"segments"` // ascending, without gaps
 }
 
-// Segment is one file of a backup. The last one has no hash if it was not sealed; then Size is that up to and with Last.
+// Segment describes one file of a backup. If the last segment is unsealed, it has no hash, and Size covers the events
+// through Last.
 type Segment = snapshot.Segment
 
-// Read returns the manifest of the backup in a directory, ErrNone if there is none. A
-// damaged one is a *eventlog.CorruptError.
+// Read returns the manifest of the backup in dir. It returns ErrNone if there is none, and an *eventlog.CorruptError if
+// it is corrupt.
 func Read(fs vfs.FS, dir string) (*Manifest, error) {
 	path := fs.PathJoin(dir, manifestName)
 	f, err := fs.Open(path)
@@ -90,7 +90,7 @@ func Read(fs vfs.FS, dir string) (*Manifest, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
-	// The format comes first: a later one may have other fields.
+	// Decode the format number first, because a newer format may have different fields.
 	var form struct {
 		Format int `json:"format"`
 	}
@@ -116,8 +116,7 @@ func Read(fs vfs.FS, dir string) (*Manifest, error) {
 	return m, nil
 }
 
-// check refuses a manifest that can't be that of a backup, or that names a file outside the
-// directory.
+// check rejects a manifest that is inconsistent or refers to a file outside the directory.
 func (m *Manifest) check() error {
 	if err := uuid.Validate(m.Log); err != nil {
 		return fmt.Errorf("%q is not the id of a log", m.Log)
@@ -149,7 +148,7 @@ func (m *Manifest) write(fs vfs.FS, dir string) error {
 	return snapshot.ReplaceFile(fs, fs.PathJoin(dir, manifestName), append(b, '\n'))
 }
 
-// lock locks a directory.
+// lock acquires the backup directory's file lock, and fails if another process holds it.
 func lock(fs vfs.FS, dir string) (io.Closer, error) {
 	l, inUse, err := datadir.Lock(fs, fs.PathJoin(dir, lockName))
 	if inUse {

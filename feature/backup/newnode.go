@@ -15,9 +15,9 @@ import (
 // firstTerm is the first Raft term of a new node.
 const firstTerm = 1
 
-// create creates the data of a node that is the only member of its cluster. fill writes the log, the state and a
-// savepoint, and returns the savepoint's index. The directory appears when everything is done. Remains of an earlier
-// attempt are removed, except for the files in o.copied. These also stay after an *InterruptedError.
+// create creates the data directory of a single-node cluster. fill writes the log, the state and a savepoint, and
+// returns the savepoint's Raft index. The data is moved into place only on success. Leftovers of an earlier attempt are
+// removed, except for the downloads in o.copied, which are also kept after an *InterruptedError.
 func (o *RestoreOptions) create(ctx context.Context, fill func(*datadir.Dir, *snapshot.Images) (index uint64, err error)) (node string, err error) {
 	if o.Data, err = datadir.Canonical(o.FS, o.Data); err != nil {
 		return "", err
@@ -31,7 +31,7 @@ func (o *RestoreOptions) create(ctx context.Context, fill func(*datadir.Dir, *sn
 	if site.Made {
 		made = o.Data
 	}
-	err = errors.Join(ctx.Err(), o.Own(made)) // immediately, because it stays if the process ends
+	err = errors.Join(ctx.Err(), o.Own(made)) // set the owner now, because this path remains if the process is killed
 	if err == nil {
 		node, err = o.build(site.Staged(), fill)
 	}
@@ -47,11 +47,12 @@ func (o *RestoreOptions) create(ctx context.Context, fill func(*datadir.Dir, *sn
 	if err != nil {
 		return "", errors.Join(err, site.Abandon())
 	}
-	_ = site.Close() // an error of the lock does not affect the data
+	_ = site.Close() // failing to release the lock does not affect the data
 	return node, nil
 }
 
-// build writes the term last, because a node refuses to start without one.
+// build writes a node's data into dir. It writes the Raft term last, so that a node refuses to start from an incomplete
+// directory.
 func (o *RestoreOptions) build(dir string, fill func(*datadir.Dir, *snapshot.Images) (uint64, error)) (node string, err error) {
 	d, err := datadir.Open(o.FS, dir, datadir.Options{ID: o.NodeID, Version: fsm.SupportedVersion, Build: o.Build})
 	if err != nil {

@@ -19,20 +19,21 @@ import (
 	eventlog "cairn/log"
 )
 
-// Open returns the directory of a backup, and the file system that it is in. It is Find for those who only read the newest events.
+// Open returns the file system and directory of the backup or archive at place. It is a shorthand for Find without a
+// restore point.
 func Open(ctx context.Context, place string) (fs vfs.FS, dir string, err error) {
 	var o RestoreOptions
 	err = o.Find(ctx, place, "")
 	return o.FromFS, o.From, err
 }
 
-// Find sets From and FromFS to the log at a place that has what Time and Position ask for. The place is the directory of a backup, or an
-// archive that running nodes keep (-archive): a directory or s3://BUCKET/PREFIX, with or without the id of the log. name chooses one of
-// several logs. If it is "" and there is more than one answer, the error is an *archive.SeveralError. An archive can only be read, and ctx
-// must last as long.
+// Find sets From and FromFS to the log at place that contains the requested Time and Position. place is a backup
+// directory, or the nodes' -archive location (a directory or s3://BUCKET/PREFIX), optionally followed by a log ID. name
+// selects one of several logs. If it is empty and the choice is ambiguous, Find returns an *archive.SeveralError. An
+// archive is opened read-only, and ctx must remain valid while it is in use.
 func (o *RestoreOptions) Find(ctx context.Context, place, name string) (err error) {
 	if !archive.IsBucket(place) {
-		if _, err := os.Stat(place); err != nil && archive.IsRemote(place) { // earlier releases have made such directories
+		if _, err := os.Stat(place); err != nil && archive.IsRemote(place) { // accept an existing URL-like directory, because older releases created those
 			return fmt.Errorf("%s is neither a directory nor s3://BUCKET/PREFIX: mount or copy it, and name that directory", place)
 		}
 		if place, err = filepath.Abs(place); err != nil {
@@ -42,11 +43,11 @@ func (o *RestoreOptions) Find(ctx context.Context, place, name string) (err erro
 	o.FromFS, o.From = eventlog.Disk, place
 	wantsTop := name == "" || name == archive.TopName
 	s, err := archive.SurveyPlace(ctx, place)
-	if err != nil && !wantsTop { // the log can be restored although others can't be read
+	if err != nil && !wantsTop { // the named log may be restorable even if other logs are unreadable
 		s, err = archive.SurveyPlace(ctx, strings.TrimRight(place, "/")+"/"+name)
 	}
 	if errors.Is(err, archive.ErrNone) && !archive.IsBucket(place) && wantsTop {
-		return nil // an ordinary backup; whoever reads it says what is missing
+		return nil // assume a manual backup; reading it reports any missing files
 	}
 	if err != nil {
 		return err
@@ -54,7 +55,7 @@ func (o *RestoreOptions) Find(ctx context.Context, place, name string) (err erro
 	return o.choose(ctx, s, name)
 }
 
-// choose is Find in a survey. FromFS must be the file system that a backup by hand is in.
+// choose implements Find for an existing survey. FromFS must be the file system that holds the manual backup, if any.
 func (o *RestoreOptions) choose(ctx context.Context, s *archive.Survey, name string) (err error) {
 	if o.chosen, err = s.Choose(ctx, archive.Wish{Name: name, Time: o.Time, Position: o.Position, Log: o.PositionLog}); err != nil {
 		return err
@@ -69,10 +70,11 @@ func (o *RestoreOptions) choose(ctx context.Context, s *archive.Survey, name str
 	return err
 }
 
-// describeAtOnce is how many footers are read at the same time.
+// describeAtOnce is the number of segment footers that describe reads concurrently.
 const describeAtOnce = 16
 
-// describe adds the manifest of an archive, which has none: it would be out of date all the time.
+// describe synthesizes a manifest for an archive and adds it to files. Archives store no manifest, because it would
+// always be out of date.
 func describe(ctx context.Context, files *archive.Dir) (vfs.FS, string, error) {
 	dir := files.Path()
 	m := Manifest{Format: successionFormat, Log: files.Log, Position: max(files.Sealed, files.Last)}
@@ -93,12 +95,12 @@ func describe(ctx context.Context, files *archive.Dir) (vfs.FS, string, error) {
 			path := files.SegmentPath(base)
 			info, err := eventlog.SealedInfo(files, path)
 			if damage := (*eventlog.CorruptError)(nil); errors.As(err, &damage) {
-				err = nil // whoever reads the file reports it
+				err = nil // the corruption is reported when the segment is read
 			} else if err == nil {
 				s.Last, s.Hash, s.Size, times[i] = info.Last, hex.EncodeToString(info.Hash[:]), info.Size, info.LastTime
 			}
 			if st, serr := files.Stat(path); serr == nil && s.Size == 0 {
-				s.Size = max(st.Size(), 1) // an empty file is damaged, but the list is not
+				s.Size = max(st.Size(), 1) // a zero size would invalidate the manifest, although only this file is corrupt
 			}
 			return err
 		})
@@ -130,7 +132,7 @@ func describe(ctx context.Context, files *archive.Dir) (vfs.FS, string, error) {
 	return files, dir, nil
 }
 
-// damagedHash is the hash of a segment whose footer can't be read: no segment has it.
+// damagedHash is the placeholder hash of a segment with an unreadable footer. It matches no real segment.
 const damagedHash = "unknown"
 
 // dropStray removes the segments that begin inside an earlier one, and returns their first positions.
@@ -147,8 +149,8 @@ func (m *Manifest) dropStray() (stray []uint64) {
 	return stray
 }
 
-// addMissing adds the segments between those that are there, so that a check names them, and a
-// restore can end before them.
+// addMissing fills gaps in the segment list with placeholders, so that a check reports the missing segments and a
+// restore can stop before them.
 func (m *Manifest) addMissing() {
 	var all []Segment
 	next := uint64(1)

@@ -29,49 +29,52 @@ type RestoreOptions struct {
 	FromFS vfs.FS
 	Data   string // data directory of the new node; must be missing, empty, or that of a node without a log
 
-	// Position and Time are the last position and time to restore. Zero values mean everything.
+	// Position and Time set the restore point: the last position and time to restore. Zero values restore everything.
 	// An append is restored completely or not at all.
 	Position uint64
 	// PositionLog is the id of the log that Position belongs to; "" = that of the backup.
 	PositionLog string
 	Time        time.Time
 
-	// KeepTokens keeps the tokens of the old log valid. By default they are not: an old backup
-	// would revive tokens that were revoked since, and a copy for tests would accept those of
-	// production. Tokens that the place knows to be revoked later stay revoked.
+	// KeepTokens keeps the old log's access tokens valid. By default they are invalidated, because an old backup would
+	// revive revoked tokens, and a test copy would accept production tokens. Tokens whose later revocation is recorded
+	// in the backup location stay revoked.
 	KeepTokens bool
 
-	// Erasures are events of '$erasures' that are newer than the backup, in their order. The data that
-	// they erase are left out as well. The error is ErrUnnamedErasures if they don't name their log, as
-	// those from before event.ClusterVersionNamedErasures, and ErasuresLog does not either.
+	// Erasures are $erasures events that are newer than the backup, in log order. The restore omits the payloads that
+	// they erase. Events from before event.ClusterVersionNamedErasures do not identify their log, so ErasuresLog must;
+	// otherwise Restore returns ErrUnnamedErasures.
 	Erasures    []event.Event
 	ErasuresLog string
 
-	// WithoutLost restores also if projections can't have the rows that they had at that moment, because they have changed since
-	// and the data of events that they had counted is gone. The rows then lack these events. Otherwise the error is an *UncoveredError.
+	// WithoutLost allows a restore even if a projection's rows cannot be rebuilt as of the restore point, because its
+	// definition changed later and payloads that it needs are gone. The rows then omit those events. Without this
+	// option, Restore returns an *UncoveredError.
 	WithoutLost bool
 
-	NodeID string // of the new node; "" = a new one
+	NodeID string // ID of the new node; "" generates one
 	Raft   string // host:port for other nodes; may change later
 	// Build creates raft/stable.db and an empty log in raft/wal. SetTerm stores a term in the
 	// former. nil = raft-boltdb and raft-wal, which need the operating system's file system.
 	Build   func(dir string) error
 	SetTerm func(stableDB string, term uint64) error
 
-	// Own is called with each file and directory created in Data, or with Data itself, before it is
-	// used. It gives them to the user that will run the node. nil = the current user.
+	// Own changes the owner of a path to the user that will run the node. It is called for Data or the files and
+	// directories created in it, before they are used. Nil keeps the current user.
 	Own func(path string) error
 
 	Now func() time.Time
-	// Progress is called with the last position copied or folded, and the last one of all. May be
-	// nil.
+	// Progress, if not nil, is called with the current step, the position it has reached, and the position at which it
+	// ends.
 	Progress func(step string, position, last uint64)
-	// Announce is called before the work begins, and again if it turns out to be more. May be nil.
+	// Announce, if not nil, is called with an estimate before the work starts, and again if more work turns out to be
+	// needed.
 	Announce func(Plan)
 
 	copied string // directory for fetched files; create sets it
 
-	// survey is that of the place, and chosen the log of From in it. Find sets them; nil = the backup stands alone.
+	// survey describes the logs in the archive location, and chosen is the one at From. Find sets both. They are nil
+	// for a standalone backup.
 	survey *archive.Survey
 	chosen *archive.Summary
 }
@@ -80,84 +83,89 @@ type RestoreOptions struct {
 type Restored struct {
 	NodeID   string `json:"node"`
 	Log      string `json:"log"`       // the new log id
-	From     string `json:"from"`      // id of the log that the backup is of
-	Position uint64 `json:"position"`  // of the last event that was restored
-	Left     uint64 `json:"left"`      // events of the backup that come after it
-	LastTime string `json:"last_time"` // of the last event that was restored, RFC 3339
-	// CompleteUntil is the moment up to which the backup is known to have all events, RFC 3339: its last event, or what a heartbeat says. The cluster
-	// may have acknowledged more after it. It is "" if the backup is known to have all that was asked for.
+	From     string `json:"from"`      // ID of the backed-up log
+	Position uint64 `json:"position"`  // position of the last restored event
+	Left     uint64 `json:"left"`      // number of events in the backup after Position
+	LastTime string `json:"last_time"` // time of the last restored event, RFC 3339
+	// CompleteUntil is the time (RFC 3339) up to which the backup is known to have all events, according to its last
+	// event or a heartbeat. The cluster may have acknowledged more events afterwards. It is empty if the backup is
+	// known to cover the requested restore point.
 	CompleteUntil string `json:"complete_until,omitzero"`
 	// EndsEarly is true if a time or position was asked for, and the backup is not known to reach it.
 	EndsEarly bool `json:"ends_early,omitzero"`
-	// HistoryLost is true if damage hides where the backup's log has parted from earlier ones. Then positions of all these logs mean
-	// nothing in the new one.
+	// HistoryLost is true if corruption hides where the backup's log diverged from its ancestors. Positions from any of
+	// those logs are then invalid in the new log.
 	HistoryLost bool `json:"history_lost,omitzero"`
-	// Foreign is the number of positions in RestoreOptions.Erasures that are other events in the
-	// backup's log, because the two logs parted before. These events stay.
+	// Foreign is the number of positions in RestoreOptions.Erasures that denote different events in the backup's log,
+	// because the logs diverged earlier. Those events are not erased.
 	Foreign int `json:"foreign_erasures,omitzero"`
-	// Deleted is the number of streams of which events stay deleted although that happened later: the backup lacks their data.
+	// Deleted is the number of streams whose events were deleted after the restore point but stay deleted, because the
+	// backup no longer has their data.
 	Deleted int `json:"deleted_streams,omitzero"`
-	// Lost is the number of events that count as erased, because projections could not count them again. See WithoutLost.
+	// Lost is the number of events marked as erased because their payloads are missing and projections cannot apply
+	// them again. See WithoutLost.
 	Lost int `json:"deleted_data,omitzero"`
-	// VoidTokens is true if the old log had tokens and they are void in the new one.
+	// VoidTokens is true if the old log had access tokens and they are invalid in the new one.
 	VoidTokens bool `json:"void_tokens,omitzero"`
-	// Revoked is the number of tokens that stay revoked although that happened later.
+	// Revoked is the number of tokens that were revoked after the restore point and stay revoked.
 	Revoked int `json:"revoked_tokens,omitzero"`
-	// Rivals are the places of logs that have run beside this one or a later one. Their erasures and revocations were not looked at.
+	// Rivals lists the directories of logs that ran concurrently with this one or a successor. The restore ignored
+	// their erasures and revocations.
 	Rivals []string `json:"rival_logs,omitempty"`
-	// Unseen says why other logs at the place could not be looked at, if that is so.
+	// Unseen is the reason why other logs in the location could not be read, or empty.
 	Unseen string `json:"unseen_logs,omitzero"`
-	// State is the position of the archive's state that the restore began with; 0 = it has computed the state. Then nodes build the
-	// rows of projections without guards after their start. StateUnused says why, if the archive has a state.
+	// State is the position of the archived state from which the restore started, or 0 if it rebuilt the state from the
+	// log. In that case, nodes build the rows of unguarded projections after startup. StateUnused is the reason why an
+	// existing archived state was not used.
 	State       uint64 `json:"state_position,omitzero"`
 	StateUnused string `json:"state_unused,omitzero"`
-	// Damaged is damage in the backup that did not affect the restored events.
+	// Damaged lists corruption in the backup that did not affect the restored events.
 	Damaged []Finding `json:"damaged,omitempty"`
 }
 
-// restore is one call of Restore.
+// restore holds the state of one call of Restore.
 type restore struct {
 	RestoreOptions
 	manifest *Manifest
-	until    int64  // Time, nanoseconds
-	id       string // of the new log
-	wanted   uint64 // Position as it was asked for, which may be beyond the end
+	until    int64  // RestoreOptions.Time in Unix nanoseconds
+	id       string // ID of the new log
+	wanted   uint64 // the requested position, which may be beyond the end of the backup
 
 	last     uint64 // position of the last event to restore
 	lastTime int64
 	damaged  []Finding
 
-	state       *archive.State // to begin with; nil = none
-	stateUnused string         // as in Restored
-	stateDamage *Finding       // nil = none was found
-	wiped       *positions.Set // events without a payload in the files that are kept
-	lent        *lentFS        // FS of a check; nil = this is a real restore
+	state       *archive.State // the archived state to start from, or nil
+	stateUnused string         // why the archived state was not used
+	stateDamage *Finding       // corruption found in the archived state, or nil
+	wiped       *positions.Set // positions whose payloads are absent from the copied segment files
+	lent        *lentFS        // overlay file system used by Check; nil in a real restore
 
-	erasedLater     []event.Event     // erasures in later logs, with the positions that the backup has, too
-	revoked         revocations       // after the last event to restore
-	bannedElsewhere []event.UserAdded // users that only later logs have, and have revoked
-	stillRevoked    int               // as Revoked in Restored
-	rivals          []string          // as in Restored
-	unseen          error             // as in Restored
-	wipedBy         string            // as in UncoveredError
+	erasedLater     []event.Event     // erasures from later logs, limited to the positions shared with the backup
+	revoked         revocations       // token revocations after the restore point
+	bannedElsewhere []event.UserAdded // users that later logs both added and revoked
+	stillRevoked    int               // reported as Restored.Revoked
+	rivals          []string          // reported as Restored.Rivals
+	unseen          error             // reported as Restored.Unseen
+	wipedBy         string            // reported as UncoveredError.WipedBy
 
-	log                        []event.Event     // of stream '$log' in the backup
-	history                    event.History     // of the backup's log
-	historyLost                bool              // as in Restored
+	log                        []event.Event     // the backup's $log events
+	history                    event.History     // ID and ancestors of the backup's log
+	historyLost                bool              // reported as Restored.HistoryLost
 	erased                     *removed.Erasures // all known erasures
 	restoredErasures           *removed.Erasures // erasures in the restored events
 	erasures                   uint64            // version of stream '$erasures' in the restored events
 	removed                    *deletions
-	foreign, deleted, lostData int  // as in Restored
+	foreign, deleted, lostData int  // reported as Restored.Foreign, Deleted and Lost
 	tokens                     bool // there are tokens in the restored events
 
-	frames   uint64 // written so far; the last one's Raft index
-	position uint64 // written so far
+	frames   uint64 // number of frames written, which is also the last frame's Raft index
+	position uint64 // last position written to the new log
 }
 
-// Restore creates the data of a node that is a new cluster, with the events of a backup and a last
-// one of type log-restored. Other nodes join it with empty directories. The directory appears when
-// everything is done. After an *InterruptedError or a crash, the next call uses the files that were fetched.
+// Restore creates the data directory of a new single-node cluster from a backup's events, followed by a log-restored
+// event. Other nodes join with empty directories. The data is moved into place only on success. After an
+// *InterruptedError or a crash, the next call reuses the downloaded files.
 func Restore(ctx context.Context, o RestoreOptions) (*Restored, error) {
 	r := newRestore(o)
 	if err := r.prepare(ctx); err != nil {
@@ -196,7 +204,7 @@ func newRestore(o RestoreOptions) *restore {
 	return r
 }
 
-// prepare reads the list of the backup's files, and what other logs say about its events.
+// prepare reads the backup's manifest, and the erasures and revocations in related logs.
 func (r *restore) prepare(ctx context.Context) (err error) {
 	var damage *eventlog.CorruptError
 	if r.manifest, damage, err = load(r.FromFS, r.From); damage != nil {
@@ -220,7 +228,8 @@ func (r *restore) prepare(ctx context.Context) (err error) {
 	return r.readKin(ctx)
 }
 
-// fill finds out what to restore, and writes it.
+// fill determines the restore point and writes the log and state. It copies whole files if possible, and otherwise
+// rewrites the events.
 func (r *restore) fill(ctx context.Context, d *datadir.Dir, images *snapshot.Images) (index uint64, err error) {
 	if r.keepsFiles() {
 		if index, ok, err := r.fillWithFiles(ctx, d, images); ok || err != nil {
@@ -272,7 +281,7 @@ func (o *RestoreOptions) setDefaults() {
 	}
 }
 
-// write writes log, state and savepoint.
+// write rewrites the events into a new log, builds the state from it, and writes the savepoint.
 func (r *restore) write(ctx context.Context, d *datadir.Dir, images *snapshot.Images) error {
 	if err := r.copyLog(ctx, images.LogDir()); err != nil {
 		return err

@@ -12,8 +12,9 @@ import (
 	eventlog "cairn/log"
 )
 
-// A restore of an earlier moment keeps the files, too, and cuts the last one. That is not enough if later events take payloads of the
-// restored ones away, or give the log another id. Then the new log needs more events, which copyEvents writes.
+// A point-in-time restore also copies whole files, and truncates the last one. That is insufficient if later events
+// remove payloads of restored events or change the log ID. The new log then needs additional events, which copyEvents
+// writes.
 
 // findCut finds the last event to restore. Unlike findEnd it reads only a few footers and one segment.
 func (r *restore) findCut() error {
@@ -37,10 +38,10 @@ func (r *restore) findCut() error {
 	if _, err := r.endIn(s); err != nil || r.last > 0 {
 		return err
 	}
-	return errCopyEvents // which says that nothing is left
+	return errCopyEvents // the fallback path reports that there is nothing to restore
 }
 
-// checkLater verifies the events that are left out, and returns errCopyEvents if they change the restored ones.
+// checkLater verifies the events after the restore point, and returns errCopyEvents if they affect the restored events.
 func (r *restore) checkLater(ctx context.Context) error {
 	var mu sync.Mutex
 	var later []event.Event
@@ -78,9 +79,10 @@ func (r *restore) checkLater(ctx context.Context) error {
 	return nil
 }
 
-// changesEarlier reports whether events of the store's own streams give the log another id, or take away payloads up to a position.
+// changesEarlier reports whether the system events in later change the log ID, or remove payloads at or before position
+// last.
 func changesEarlier(later []event.Event, last uint64) (bool, error) {
-	harmless := map[uint64]bool{} // deletions that have only later events
+	harmless := map[uint64]bool{} // deletions that affect only events after the restore point
 	for i := range later {
 		switch e := &later[i]; {
 		case e.Type == event.TypeLogRestored:
@@ -109,8 +111,8 @@ func changesEarlier(later []event.Event, last uint64) (bool, error) {
 	return false, nil
 }
 
-// cutLog makes the new log end with the last event to restore, which is in segment s, and returns that event's frame. If the frame
-// has later appends, it is written again without them.
+// cutLog truncates the new log after the last event to restore, which is in segment s, and returns that event's frame.
+// If the frame contains later appends, cutLog rewrites it without them.
 func (r *restore) cutLog(dir string, s Segment) (last eventlog.Frame, err error) {
 	var shorter eventlog.FrameBuilder
 	err = eventlog.Dump(r.FS, r.FS.PathJoin(dir, s.Name), func(p eventlog.Piece) error {
@@ -126,7 +128,7 @@ func (r *restore) cutLog(dir string, s Segment) (last eventlog.Frame, err error)
 		case e.Erased:
 			shorter.AddErased(p.Record)
 		case shorter.Add(e, p.Record.Salt) != eventlog.Leaf(p.Record.Header):
-			return errCopyEvents // which says that this program is too old
+			return errCopyEvents // the fallback path reports that this release is too old to re-encode the event
 		}
 		if p.Record.Event.Position == r.last {
 			return errEnough

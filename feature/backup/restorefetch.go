@@ -19,25 +19,27 @@ import (
 	"cairn/snapshot"
 )
 
-// Files are fetched into a directory that outlasts an interruption, and linked from there. A file gets its name there when it is
-// complete and durable. It is verified by every restore that uses it, because that may be one of another backup.
+// Files are downloaded into a directory that survives an interruption, and hard-linked from there. A file is renamed to
+// its final name once it is complete and durable. Every restore verifies the files that it reuses, because they may
+// come from a different backup.
 
 const (
-	// copyTries is how often a file is copied because another one has replaced it meanwhile.
+	// copyTries is the maximum number of attempts to download a file that is replaced during the download.
 	copyTries = 10
-	// copyBytes is how much of a file is asked for at once.
+	// copyBytes is the size of each read during a download.
 	copyBytes = 8 << 20
 	// maxFilesAtOnce limits filesAtOnce on machines with many processors.
 	maxFilesAtOnce = 12
 )
 
-// InterruptedError says that a restore has ended early, and that the next one goes on with the files that it has copied.
+// InterruptedError means that a restore stopped early, and that the next attempt can reuse the downloaded files.
 type InterruptedError struct{ Cause error }
 
 func (e *InterruptedError) Error() string { return e.Cause.Error() }
 func (e *InterruptedError) Unwrap() error { return e.Cause }
 
-// interrupted makes an error of reading the backup an *InterruptedError, unless the next try would end in the same way.
+// interrupted wraps an error from reading the backup in an *InterruptedError, unless a retry would fail in the same
+// way.
 func interrupted(err error) error {
 	if err == nil || mustCopyEvents(err) || isAny(err, eventlog.ErrFormat, syscall.ENOSPC) {
 		return err
@@ -66,7 +68,8 @@ func each[T any](ctx context.Context, files []T, do func(T) error) error {
 	return ctx.Err()
 }
 
-// keptBefore removes what an earlier restore has fetched and this one can't use. It returns the size of the rest.
+// keptBefore removes the downloads of an earlier attempt that this restore cannot use, and returns the size of the
+// rest.
 func (r *restore) keptBefore(segments []Segment) (size int64, err error) {
 	if err := snapshot.MakeDir(r.FS, r.copied, 0o700); err != nil {
 		return 0, err
@@ -92,9 +95,9 @@ func (r *restore) keptBefore(segments []Segment) (size int64, err error) {
 	return size, err
 }
 
-// storedSize returns how much space a file takes, which may be packed; unknown if that can't be found out.
+// storedSize returns the on-disk size of a possibly compressed file, or the fallback value unknown if Stat fails.
 func storedSize(fs vfs.FS, path string, unknown int64) int64 {
-	if stored := fs.Unwrap(); stored != nil { // an archive has the stored sizes itself
+	if stored := fs.Unwrap(); stored != nil { // bypass the decompressing wrapper; an archive has none and already reports stored sizes
 		fs = stored
 	}
 	if st, err := fs.Stat(path); err == nil {
@@ -103,7 +106,8 @@ func storedSize(fs vfs.FS, path string, unknown int64) int64 {
 	return unknown
 }
 
-// fetchSegments puts segments into the directory of the new log, and notes which of the restored events lack their payloads.
+// fetchSegments downloads segments into the new log's directory, and records in r.wiped the restored events that lack
+// payloads.
 func (r *restore) fetchSegments(ctx context.Context, segments []Segment, dir string) error {
 	var mu sync.Mutex
 	done := uint64(0)
@@ -125,7 +129,8 @@ func (r *restore) fetchSegments(ctx context.Context, segments []Segment, dir str
 	return snapshot.SyncDir(r.FS, dir)
 }
 
-// placeSegment makes a verified segment a file of the new log. It returns the events that lack their payloads.
+// placeSegment verifies a segment and installs it at path to in the new log. It returns the positions that lack
+// payloads.
 func (r *restore) placeSegment(s Segment, to string) (wiped []uint64, err error) {
 	if r.lent != nil && s.Hash != "" && s.Last < r.last {
 		r.lent.add(to, r.path(s))
@@ -135,13 +140,13 @@ func (r *restore) placeSegment(s Segment, to string) (wiped []uint64, err error)
 	if wiped, err = r.fetchSegment(s, path); err != nil {
 		return nil, err
 	}
-	if s.Hash == "" || s.Last > r.last { // it will be changed
+	if s.Hash == "" || s.Last > r.last { // copy rather than link, because the restore modifies this segment
 		return wiped, snapshot.CopyPrefix(r.FS, path, to, s.Size)
 	}
 	return wiped, snapshot.LinkOrCopy(r.FS, path, to)
 }
 
-// verifyWiped verifies that a file is a segment of the backup. It returns the events that lack their payloads.
+// verifyWiped verifies that the file at path is segment s. It returns the positions that lack payloads.
 func (r *restore) verifyWiped(fs vfs.FS, path string, s Segment) ([]uint64, error) {
 	has, wiped, err := eventlog.VerifyWiped(fs, path, s.Last, s.Hash != "")
 	if err == nil && s.Hash != "" && hex.EncodeToString(has[:]) != s.Hash {
@@ -150,14 +155,14 @@ func (r *restore) verifyWiped(fs vfs.FS, path string, s Segment) ([]uint64, erro
 	return wiped, err
 }
 
-// fetchSegment copies a segment as it is stored, unless it is there already, and verifies it.
+// fetchSegment downloads a segment in its stored encoding, unless an earlier attempt did, and verifies it.
 func (r *restore) fetchSegment(s Segment, to string) (wiped []uint64, err error) {
 	verified := func() ([]uint64, error) { return r.verifyWiped(r.FS, to, s) }
-	if wiped, err = verified(); !mustCopyEvents(err) { // otherwise it is missing, or another one
+	if wiped, err = verified(); !mustCopyEvents(err) { // otherwise the file is missing, corrupt or from another backup
 		return wiped, err
 	}
 	err = r.fetchStored(r.path(s), to)
-	for try := 1; errors.Is(err, archive.ErrReplaced) && try < copyTries; try++ { // nodes go on packing segments there
+	for try := 1; errors.Is(err, archive.ErrReplaced) && try < copyTries; try++ { // running nodes replace archived segments with compressed ones
 		err = r.fetchStored(r.path(s), to)
 	}
 	if err != nil {
@@ -166,7 +171,7 @@ func (r *restore) fetchSegment(s Segment, to string) (wiped []uint64, err error)
 	return verified()
 }
 
-// fetchStored copies a file of the backup as it is stored: packed segments stay packed.
+// fetchStored copies a file of the backup without decompressing it.
 func (r *restore) fetchStored(from, to string) error {
 	f, err := r.FromFS.Open(from, vfs.SequentialReadsOption)
 	if err != nil {
@@ -183,7 +188,7 @@ func (r *restore) fetchStored(from, to string) error {
 	return r.fetch(io.NewSectionReader(f, 0, info.Size()), to)
 }
 
-// fetch writes a file, which gets its name when it is complete and durable.
+// fetch copies from into a temporary file, syncs it, and renames it to the path to.
 func (r *restore) fetch(from *io.SectionReader, to string) error {
 	w, err := r.FS.Create(to+partSuffix, vfs.WriteCategoryUnspecified)
 	if err != nil {

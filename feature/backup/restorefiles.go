@@ -18,14 +18,14 @@ import (
 	"cairn/snapshot/datadir"
 )
 
-// If it can, a restore keeps the files of the log as they are. Only the event that begins the new log is added, as by
-// 'cairn recover'. The files may still have data that was erased or deleted. The log says so, so nobody gets it, and the node removes it
-// after its start.
+// When possible, a restore copies the segment files unchanged and only appends the event that starts the new log, as
+// 'cairn recover' does. The files may still contain erased or deleted data. The log records those removals, so the node
+// never serves the data, and removes it after startup.
 
-// errCopyEvents says that files can't stay as they are.
+// errCopyEvents means that the segment files cannot be used unchanged, so the restore must rewrite the events.
 var errCopyEvents = errors.New("the events must be copied one by one")
 
-// mustCopyEvents reports whether an error only means that the files can't stay. Copying events reports what is damaged.
+// mustCopyEvents reports whether err calls for falling back to rewriting the events. That path reports any corruption.
 func mustCopyEvents(err error) bool {
 	return errors.As(err, new(*eventlog.CorruptError)) || isAny(err, os.ErrNotExist, errCopyEvents, fsm.ErrOverwritten)
 }
@@ -34,13 +34,14 @@ func isAny(err error, targets ...error) bool {
 	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
-// keepsFiles reports whether the files of the log may stay as they are.
+// keepsFiles reports whether the restore may try to use the segment files unchanged.
 func (r *restore) keepsFiles() bool {
 	from, archived := r.FromFS.(*archive.Dir)
 	return len(r.Erasures) == 0 && len(r.damaged) == 0 && (!archived || !from.Mixed)
 }
 
-// fillWithFiles is fill for a restore that keeps the files. If they can't stay, ok is false and nothing is left.
+// fillWithFiles implements fill by copying whole segment files. If they cannot be used unchanged, it discards its
+// output and returns false for ok.
 func (r *restore) fillWithFiles(ctx context.Context, d *datadir.Dir, images *snapshot.Images) (index uint64, ok bool, err error) {
 	index, err = r.keepFiles(ctx, d, images)
 	switch {
@@ -90,7 +91,7 @@ func (r *restore) keepFiles(ctx context.Context, d *datadir.Dir, images *snapsho
 	if err != nil {
 		return 0, err
 	}
-	if folded.Version < event.ClusterVersionRecovery { // its programs need one log id in all files
+	if folded.Version < event.ClusterVersionRecovery { // releases of that cluster version require the same log ID in all segments
 		return 0, errCopyEvents
 	}
 	if err := snapshot.WriteSavepoint(r.FS, images.Dir(), index, r.last); err != nil {
@@ -102,7 +103,8 @@ func (r *restore) keepFiles(ctx context.Context, d *datadir.Dir, images *snapsho
 	return index, errors.Join(d.RaiseMinVersion(folded.Version), d.SetLogID(r.id))
 }
 
-// checkStoredSpace is checkSpace for files that stay as they are, many of them packed. kept bytes are on the disk already.
+// checkStoredSpace is like checkSpace for segments that are copied unchanged, and may be compressed. kept is the number
+// of bytes already downloaded.
 func (r *restore) checkStoredSpace(segments []Segment, kept int64) error {
 	state := int64(0)
 	for _, s := range segments {
@@ -117,7 +119,8 @@ func (r *restore) checkStoredSpace(segments []Segment, kept int64) error {
 	return snapshot.CheckSpace(r.FS, r.Data, r.storedBytes(segments)+state-kept)
 }
 
-// begin appends the event that begins the new log, as the entry with an index, and then revocations. It returns the last index.
+// begin appends the event that starts the new log at the given Raft index, followed by any token revocations. It
+// returns the last index.
 func (r *restore) begin(images *snapshot.Images, index uint64) (uint64, error) {
 	failed := make(chan error, 1)
 	m, err := fsm.Open(fsm.Options{FS: r.FS, Images: images, Logger: slog.New(slog.DiscardHandler), OnFatal: func(err error) { failed <- err }})

@@ -57,7 +57,7 @@ func (r *restore) copyEvents(ctx context.Context, to *eventlog.Log) error {
 			}
 			return failed == nil && r.position < r.last
 		})
-		// The segments end where those of the backup do, so that the new log's archive can borrow these.
+		// Keep the backup's segment boundaries, so that the new log's archive can borrow the old log's segments.
 		if err = errors.Join(failed, err); err == nil && s.Last < r.last {
 			err = to.Succeed(eventlog.LogID(uuid.MustParse(r.id)))
 		}
@@ -76,15 +76,16 @@ type copying struct {
 	*restore
 	to       *eventlog.Log
 	frame    eventlog.FrameBuilder
-	lastTime int64 // of the last event
-	// lost are more events that count as erased: the backup lacks their payloads, and projections need these, or they have extracts
-	// of erased events.
+	lastTime int64 // time of the last event written
+	// lost lists additional positions to mark as erased: events whose payloads are missing although projections need
+	// them, and events that contain extracts of erased events.
 	lost []uint64
-	// clusterVersion is that of the new log, and logVersion the version of its stream '$log'.
+	// clusterVersion is the new log's cluster version, and logVersion is the stream version of $log.
 	clusterVersion uint32
 	logVersion     uint64
-	// deletions and extracts are the versions of streams '$deletions' and '$extracts'. lacksExtracts says that the restored events
-	// lack some: they stood beside one of an erased event, or were written later.
+	// deletions and extracts are the stream versions of $deletions and $extracts. lacksExtracts indicates that some
+	// extracts are missing from the restored events, because they were batched with an erased event's extract or
+	// written after the restore point.
 	deletions, extracts uint64
 	lacksExtracts       bool
 	access              uint64 // version of stream '$access'
@@ -164,17 +165,18 @@ func (c *copying) append(last uint64) error {
 	return nil
 }
 
-// finish appends the event that begins the new log, and those of revocations, releases and erasures that the restored events lack.
+// finish appends the event that starts the new log, and then the revocations, deletions and erasures that are not among
+// the restored events.
 func (c *copying) finish(ctx context.Context) error {
 	n, _ := slices.BinarySearchFunc(c.log, c.last+1, func(e event.Event, position uint64) int { return cmp.Compare(e.Position, position) })
-	log := slices.Clip(c.log[:n]) // of the restored events
+	log := slices.Clip(c.log[:n]) // the $log events up to the restore point
 	id, clusterVersion, err := identity(log)
 	if err != nil {
 		return err
 	}
-	// A recovered log has uncertain events between the last common position and the event that records the recovery.
-	// If the restore ends among them, the log still has its older id there; the history then shows how it got the id of
-	// the backup. If that is damaged, only the first event is certainly common.
+	// In a recovered log, the events between the last common position and the recovery event may not have been
+	// committed. If the restore point is among them, the log still has its previous ID there, and the history relates
+	// that ID to the backup's. If the history is corrupt, only the first event is known to be shared.
 	common := min(c.last, c.history.Common(event.History{Log: id}))
 	if common == 0 {
 		common, c.historyLost = 1, true
@@ -199,8 +201,7 @@ func (c *copying) finish(ctx context.Context) error {
 	return c.appendErasures(history)
 }
 
-// checkRemoved refuses the id of a node that was removed from the cluster for good. Such a node
-// would not start.
+// checkRemoved rejects r.NodeID if e permanently removed that node from the cluster, because the node would not start.
 func (r *restore) checkRemoved(e *event.Event) error {
 	var removal event.MemberRemoved
 	if err := json.Unmarshal(e.Data, &removal); err != nil {

@@ -7,22 +7,22 @@ import (
 
 // Plan is the work that a restore is about to do.
 type Plan struct {
-	Fetched   int64  // bytes that are read from the backup
-	Kept      int64  // bytes that an interrupted restore has fetched before
-	Verified  uint64 // events that are verified, on several processors
-	Rewritten uint64 // events that are written anew
-	Computed  uint64 // events from which the state is computed
+	Fetched   int64  // bytes to read from the backup
+	Kept      int64  // bytes already downloaded by an interrupted restore
+	Verified  uint64 // number of events to verify, in parallel
+	Rewritten uint64 // number of events to re-encode
+	Computed  uint64 // number of events to replay to build the state
 }
 
-// What a second is good for. These are rough figures for events of some hundred bytes.
+// Approximate throughput per second, for events of a few hundred bytes.
 const (
 	fetchedBytes    = 100e6
-	verifiedEvents  = 500e3 // on each processor
+	verifiedEvents  = 500e3 // per CPU
 	rewrittenEvents = 100e3
 	computedEvents  = 200e3
 )
 
-// Duration returns about how long the work takes.
+// Duration estimates how long the work takes.
 func (p Plan) Duration() time.Duration {
 	processors := float64(min(filesAtOnce(), runtime.GOMAXPROCS(0)))
 	seconds := max(float64(p.Fetched)/fetchedBytes, float64(p.Verified)/verifiedEvents/processors) +
@@ -38,7 +38,7 @@ func (r *restore) storedBytes(segments []Segment) (size int64) {
 	return size
 }
 
-// planFiles returns the plan of a restore that keeps these segments.
+// planFiles returns the plan of a restore that copies the given segments unchanged.
 func (r *restore) planFiles(segments []Segment, kept int64) Plan {
 	all := r.manifest.Segments
 	p := Plan{Fetched: r.storedBytes(segments) + 2*r.storedBytes(all[len(segments):]) - kept, Kept: kept, Verified: r.manifest.Position, Computed: r.last}
@@ -49,8 +49,8 @@ func (r *restore) planFiles(segments []Segment, kept int64) Plan {
 	return p
 }
 
-// planEvents returns the plan of a restore that copies events. It reads the backup three times, and does not know yet where a
-// time ends.
+// planEvents returns the plan of a restore that rewrites events, which reads the backup three times. It ignores the
+// target time, whose position is not yet known.
 func (r *restore) planEvents() Plan {
 	return Plan{Fetched: 3 * r.storedBytes(r.manifest.Segments), Rewritten: r.Position, Computed: r.Position}
 }

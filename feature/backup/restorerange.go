@@ -18,8 +18,8 @@ import (
 // A restore may end in the middle of a segment, and what follows may be damaged, even in the same
 // frame. So that segment is read record by record. Each record has its own checksums.
 
-// findEnd finds the last event to restore, which ends an append, and verifies everything up to
-// there. Damage after it is only recorded.
+// findEnd finds the last event to restore, which must be the last of its append, and verifies all events up to it.
+// Later corruption is recorded but is not an error.
 func (r *restore) findEnd(ctx context.Context) error {
 	ended := false
 	for _, s := range r.manifest.Segments {
@@ -54,10 +54,11 @@ func (r *restore) findEnd(ctx context.Context) error {
 	return nil
 }
 
-// openEnd reports whether the cluster may have acknowledged events that were asked for, and that the backup lacks. It returns the time
-// up to which there were none. That a cluster was stopped proves nothing: it may have gone on without its archive.
+// openEnd reports whether the cluster may have acknowledged events before the requested restore point that the backup
+// lacks. It also returns the time up to which the backup is known to be complete. A clean shutdown proves nothing,
+// because the cluster may have restarted without its archive.
 func (r *restore) openEnd() (until int64, open bool) {
-	// The first event of a later log says nothing about how long the earlier one went on.
+	// A successor log's first event does not show how long the earlier log kept running.
 	replaced := slices.ContainsFunc(r.log, func(e event.Event) bool { return e.Position == r.last+1 && e.Type == event.TypeLogRestored })
 	if r.wanted == r.last || r.last < r.manifest.Position && !replaced {
 		return 0, false
@@ -74,12 +75,13 @@ func (r *restore) openEnd() (until int64, open bool) {
 	return until, until < r.until
 }
 
-// unreadable returns the error for a file that could not be read. It may well be intact.
+// unreadable wraps an I/O error to make clear that the file is not necessarily corrupt.
 func unreadable(err error) error {
 	return fmt.Errorf("the backup can't be read at the moment, which does not mean that it is damaged: %w", err)
 }
 
-// explain returns what is wrong with the files of an archive from which a damaged segment is put together.
+// explain replaces a corruption error in an archive's assembled final segment with the error of the underlying archived
+// file.
 func (r *restore) explain(s Segment, err error) error {
 	from, archived := r.FromFS.(*archive.Dir)
 	isPutTogether := archived && s.Base > from.Sealed
@@ -89,7 +91,7 @@ func (r *restore) explain(s Segment, err error) error {
 	return err
 }
 
-// noteDamage notes a damaged file, once.
+// noteDamage records a finding for a corrupt file, unless the file already has one.
 func (r *restore) noteDamage(path string, err error) {
 	if damage, ok := errors.AsType[*eventlog.CorruptError](err); ok {
 		path = damage.File
@@ -99,14 +101,14 @@ func (r *restore) noteDamage(path string, err error) {
 	}
 }
 
-// DamagedError says that events which were asked for are damaged or missing.
+// DamagedError means that requested events are corrupt or missing.
 type DamagedError struct {
 	Cause    error
-	Position uint64 // a restore can end here; 0 = none can
-	Name     string // of the log, if its place has others; see Find
+	Position uint64 // last restorable position, or 0 if there is none
+	Name     string // name of the log, if its location has several; see Find
 }
 
-// Error says how far a restore can come.
+// Error describes the corruption and the last restorable position.
 func (e *DamagedError) Error() string {
 	if e.Position == 0 {
 		return fmt.Sprintf("the backup is damaged: %v", e.Cause)
@@ -129,7 +131,7 @@ func (r *restore) damageBefore(err error) error {
 	if !archive.IsDamage(err) {
 		return unreadable(err)
 	}
-	if from, archived := r.FromFS.(*archive.Dir); archived && len(from.Ancestors) > 0 && !inBorrowed(from, err) { // its old segments may not have arrived
+	if from, archived := r.FromFS.(*archive.Dir); archived && len(from.Ancestors) > 0 && !inBorrowed(from, err) { // the log's inherited segments may not have been uploaded yet
 		earlier := from.Ancestors[len(from.Ancestors)-1]
 		err = fmt.Errorf("%w; up to position %d the events are also in log %s: if that has an archive, you can restore its directory instead", err, earlier.Position, earlier.Log)
 	}
@@ -140,7 +142,8 @@ func (r *restore) damageBefore(err error) error {
 	return damaged
 }
 
-// inBorrowed reports whether an error is about damage in a file of an earlier log. A restore of that log would meet it, too.
+// inBorrowed reports whether err is corruption in a segment borrowed from an ancestor's archive. Restoring that
+// ancestor would fail too.
 func inBorrowed(from *archive.Dir, err error) bool {
 	damage, ok := errors.AsType[*eventlog.CorruptError](err)
 	return ok && !strings.HasPrefix(damage.File, from.Path())
@@ -157,11 +160,11 @@ func (r *restore) endIn(s Segment) (ended bool, err error) {
 	})
 }
 
-// errEnough ends a Dump.
+// errEnough stops eventlog.Dump early.
 var errEnough = errors.New("enough was read")
 
-// read calls visit with the requested events of a segment until it returns false or they end. These
-// events are intact and in order. Damage before the end is the error.
+// read calls visit for each event of s up to the restore point, in order, until visit returns false. Every visited
+// event is intact. Corruption before the restore point is returned as an error.
 func (r *restore) read(s Segment, visit func(*eventlog.Frame, *eventlog.DumpedRecord) bool) (ended bool, err error) {
 	path, next := r.path(s), s.Base
 	var frame eventlog.Frame
@@ -186,7 +189,7 @@ func (r *restore) read(s Segment, visit func(*eventlog.Frame, *eventlog.DumpedRe
 			}
 		case p.Damage != nil:
 			damage = p.Damage
-			ended = frame.Time > r.until // all events of a frame have its time
+			ended = frame.Time > r.until // all events of a frame share its timestamp, so the corrupt ones may be past the restore point
 		}
 		if ended {
 			return errEnough
@@ -208,12 +211,12 @@ func (r *restore) read(s Segment, visit func(*eventlog.Frame, *eventlog.DumpedRe
 	return false, err
 }
 
-// damageFound carries damage out of Dump, which would otherwise continue.
+// damageFound wraps a corruption error so that eventlog.Dump returns it rather than continuing.
 type damageFound struct{ damage error }
 
 func (*damageFound) Error() string { return "damage was found" }
 
-// checkHeader refuses a segment of another log.
+// checkHeader rejects a segment that has the wrong base position or belongs to another log.
 func (r *restore) checkHeader(s Segment, h *eventlog.SegmentHeader) error {
 	log := uuid.UUID(h.LogID).String()
 	if h.Base == s.Base && (log == r.manifest.Log || r.manifest.Format != manifestFormat) { // a recovered log has segments of earlier logs

@@ -39,14 +39,16 @@ func (r *restore) findState() error {
 	return nil
 }
 
-// noteState notes why the state is not used, if that is damage. It is none if an erasure has removed its rows, or nodes have replaced it.
+// noteState records a finding if err means that the archived state is corrupt. A state whose rows were removed by an
+// erasure, or that a node replaced, is not corrupt.
 func (r *restore) noteState(err error) {
 	if errors.As(err, new(*snapshot.CorruptError)) || errors.Is(err, archive.ErrStateDamaged) {
 		r.stateDamage = &Finding{File: r.FromFS.PathJoin(r.From, "state"), What: "a restore must compute the state, which takes longer: " + err.Error()}
 	}
 }
 
-// stateUnusable reports whether an error of fetching the state would come again. Otherwise another try is faster than computing it.
+// stateUnusable reports whether an error in downloading the state is permanent. After a transient error, retrying is
+// faster than rebuilding the state.
 func stateUnusable(err error) bool {
 	return errors.As(err, new(*snapshot.CorruptError)) || isAny(err, archive.ErrState, os.ErrNotExist, os.ErrPermission, syscall.ENOSPC)
 }
@@ -56,8 +58,8 @@ func (r *restore) stateInterrupted(err error) error {
 		err, r.FromFS.PathJoin(r.From, "state"))}
 }
 
-// makeState builds the state of the restored events, whose last frame has an index, and returns the index of its savepoint. It begins with
-// the archive's state. If anything is wrong with that, it computes all of it.
+// makeState builds the state for the restored events and returns the Raft index of its savepoint. index is the Raft
+// index of the last restored frame. It starts from the archived state, and replays the whole log if that is unusable.
 func (r *restore) makeState(ctx context.Context, images *snapshot.Images, index uint64) (uint64, fsm.Folded, error) {
 	fold := func(index uint64) (fsm.Folded, error) {
 		return fsm.Fold(ctx, fsm.FoldOptions{
@@ -130,10 +132,12 @@ func (r *restore) fetchState(ctx context.Context, images *snapshot.Images) error
 	return errors.Join(err, has.Close())
 }
 
-// keptName is the name of a table among the fetched files. Two tables of a state can have the same contents.
+// keptName returns a table's name in the download directory. The hash alone is not unique, because two tables of a
+// state can have the same contents.
 func keptName(f archive.StateFile) string { return f.Hash + "-" + f.Name }
 
-// fetchStateFile copies and verifies a file of the state. Only tables are kept for a later restore, because the others change.
+// fetchStateFile downloads and verifies a state file. Only tables are cached for a later attempt, because the other
+// files are mutable.
 func (r *restore) fetchStateFile(f archive.StateFile, to string) error {
 	path := to
 	if index.IsTable(f.Name) {

@@ -13,15 +13,15 @@ import (
 	"cairn/fsm"
 )
 
-// A token is revoked because somebody must not use it any more. That does not change when the log goes back in time. So if a restore
-// keeps tokens, the new log begins with the revocations that came later. A user who came later and was revoked is added for that,
-// because it could sign in as a new one otherwise.
+// A revoked token must stay revoked after a point-in-time restore. If the restore keeps tokens, the new log therefore
+// starts with the revocations from after the restore point. A user who was both added and revoked after that point is
+// added and revoked again, because they could otherwise sign in as a new user.
 
-// revocations are what one log says about tokens after some position.
+// revocations holds the token revocations and added users that one log records after some position.
 type revocations struct {
-	numbers map[uint64]bool            // of the revoked tokens
-	users   map[uint64]event.UserAdded // by number; those that were added after the position
-	erased  map[uint64]bool            // the numbers of those users whose events are erased
+	numbers map[uint64]bool            // revoked tokens, by number (the position of the event that created the token)
+	users   map[uint64]event.UserAdded // added users, by token number
+	erased  map[uint64]bool            // token numbers of the added users whose events were erased
 }
 
 func newRevocations() revocations {
@@ -37,7 +37,7 @@ func revokedToken(e *event.Event) (uint64, error) {
 	return body.Number, nil
 }
 
-// note looks at an event, if it comes after a position.
+// note records e if it comes after position and revokes a token, adds a user or erases one.
 func (v revocations) note(e *event.Event, position uint64) error {
 	switch {
 	case e.Position <= position:
@@ -84,7 +84,8 @@ func (v revocations) banned() (users []event.UserAdded) {
 	return users
 }
 
-// addRevocations takes those of another log, which has the same events up to a position.
+// addRevocations merges another log's revocations of tokens created up to common, the last position that both logs
+// share.
 func (r *restore) addRevocations(other revocations, common uint64) {
 	for number := range other.numbers {
 		if number <= common {
@@ -93,7 +94,7 @@ func (r *restore) addRevocations(other revocations, common uint64) {
 	}
 }
 
-// addBans takes the revoked users of later logs, except those that one of them has erased.
+// addBans collects the users that later logs revoked, except users that any of those logs erased.
 func (r *restore) addBans(logs []*archive.Summary, found map[*archive.Summary]revocations) {
 	for _, l := range logs {
 		for other, revoked := range found {
@@ -126,14 +127,15 @@ func (r *restore) toBan(clusterVersion uint32) []event.UserAdded {
 	})
 }
 
-// applyRevocations revokes these tokens and users in a log whose files were kept, in entries after an index. It returns the last index.
+// applyRevocations revokes the tokens from toRevoke and the users from toBan, in a restore that copies whole files. It
+// applies Raft entries starting after index, and returns the last index.
 func (r *restore) applyRevocations(m *fsm.Machine, index uint64) (uint64, error) {
 	apply := func(typ string, body any) (any, error) {
 		c, err := event.SystemCommand(event.StreamAccess, typ, body)
 		if err != nil {
 			return nil, err
 		}
-		if m.Access().Required() { // then somebody must ask for it
+		if m.Access().Required() { // with authentication enabled, the command needs an author
 			c.Append.ByNumber = event.ByOperator
 		}
 		index++
@@ -156,7 +158,7 @@ func (r *restore) applyRevocations(m *fsm.Machine, index uint64) (uint64, error)
 			return 0, err
 		}
 	}
-	for i := range r.erasedLater { // r.erased has them only if events are written anew
+	for i := range r.erasedLater { // r.erased includes these erasures only in a restore that rewrites events
 		if err := r.revoked.note(&r.erasedLater[i], 0); err != nil {
 			return 0, err
 		}
@@ -181,7 +183,7 @@ func (r *restore) applyRevocations(m *fsm.Machine, index uint64) (uint64, error)
 	return index, nil
 }
 
-// appendRevocations does the same in a log whose events are written anew.
+// appendRevocations is the counterpart of applyRevocations for a restore that rewrites events.
 func (c *copying) appendRevocations() error {
 	numbers := c.toRevoke()
 	for _, user := range c.toBan(c.clusterVersion) {

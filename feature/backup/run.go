@@ -40,47 +40,47 @@ type Node interface {
 // Options are the options of Run.
 type Options struct {
 	FS    vfs.FS
-	Dir   string // of the backup; created if missing
-	Nodes []Node // of one cluster, at least one; if one fails, the next is asked
+	Dir   string // backup directory; created if missing
+	Nodes []Node // one or more nodes of the same cluster, tried in order
 	Now   func() time.Time
-	// Progress counts the bytes of all segments. Fetched includes those that were already there.
-	// May be nil.
+	// Progress, if not nil, tracks the bytes of all segments. Its Fetched count includes segments that the backup
+	// already had.
 	Progress *snapshot.Progress
 
-	// Stopped says that Nodes are data directories of stopped nodes, which may lack committed events.
+	// Stopped indicates that Nodes are data directories of stopped nodes, which may lack committed events.
 	Stopped bool
 	// Patience is how long to keep trying while no node responds; 0 = a few attempts.
 	Patience time.Duration
-	// Final reports whether all nodes would return an error, such as that of a missing right; nil = there is none.
+	// Final reports whether an error is not worth retrying because every node would return it, such as a missing
+	// permission. If Final is nil, all errors are retried.
 	Final func(error) bool
 
-	parallel int // defaultParallel except in tests
+	parallel int // number of concurrent downloads; defaultParallel except in tests
 }
 
 // Summary is the result of Run.
 type Summary struct {
 	Manifest
-	Copied       int    // number of segments copied, also in part
+	Copied       int    // number of segments copied in whole or in part
 	CopiedBytes  int64  // received from the nodes
 	Kept         int    // number of segments that were already there
 	EventsBefore uint64 // last position of the previous backup
 }
 
-// run is one call of Run.
+// run holds the state of one call of Run.
 type run struct {
 	Options
 	before   *Manifest // the previous backup; empty = there is none
 	incoming string    // directory for segments that are being copied
 	endHash  string    // hash of the last, unsealed segment; "" from an older node
 
-	copied      []bool // of each segment: whether this run has copied it
+	copied      []bool // whether this run copied each segment, by index
 	copiedBytes atomic.Int64
 }
 
-// Run updates the backup in a directory to everything that is committed now. It reads all segments
-// that are there, and copies damaged and missing ones again. It refuses a directory with a backup
-// of another log or of another history. After an error the previous backup is still valid, or the
-// new one already is. The next run continues from there.
+// Run updates the backup in o.Dir to include all committed events. It verifies the existing segments, and copies
+// corrupt and missing ones again. It rejects a directory that holds a backup of another log or a divergent history.
+// After an error, either the previous backup or the new one is valid, and the next run resumes from there.
 func Run(ctx context.Context, o Options) (*Summary, error) {
 	if len(o.Nodes) == 0 {
 		return nil, errors.New("no node to copy from is given")
@@ -94,7 +94,7 @@ func Run(ctx context.Context, o Options) (*Summary, error) {
 	if err := snapshot.MakeDir(o.FS, o.FS.PathJoin(o.Dir, logName), 0o700); err != nil {
 		return nil, err
 	}
-	if vfs.Root(o.FS) == vfs.Default { // an older program has left it readable by others; not every file system has permissions
+	if vfs.Root(o.FS) == vfs.Default { // older releases left the directory world-readable; best effort, because some file systems have no permissions
 		_ = os.Chmod(o.FS.PathJoin(o.Dir, logName), 0o700)
 	}
 	l, err := lock(o.FS, o.Dir)
@@ -105,21 +105,22 @@ func Run(ctx context.Context, o Options) (*Summary, error) {
 	return s, errors.Join(err, l.Close())
 }
 
-// checkOwn refuses a directory with something else in the place of what a backup removes at its end, the place of an archive, and a node's own log.
+// checkOwn rejects a directory that is unsafe as a backup target: a node's own log, an archive location, or one with
+// unrelated files in incoming/, which Run deletes.
 func checkOwn(fs vfs.FS, dir string) error {
 	if isImage(fs, dir) {
 		return fmt.Errorf("%s has the log of a node, which a backup would overwrite: use a directory outside of the data directory", dir)
 	}
-	names, _ := fs.List(fs.PathJoin(dir, incomingName)) // usually there is none
+	names, _ := fs.List(fs.PathJoin(dir, incomingName)) // incoming/ usually does not exist
 	for _, name := range names {
 		if uuid.Validate(name) != nil {
-			return fmt.Errorf("%s has files that are no backup's, such as %s: use another directory", dir, fs.PathJoin(incomingName, name))
+			return fmt.Errorf("%s has files that do not belong to a backup, such as %s: use another directory", dir, fs.PathJoin(incomingName, name))
 		}
 	}
-	if _, err := fs.Stat(fs.PathJoin(dir, manifestName)); err == nil { // it goes on, and a restore sees both
+	if _, err := fs.Stat(fs.PathJoin(dir, manifestName)); err == nil { // an existing backup may share its directory with an archive; a restore considers both
 		return nil
 	}
-	names, _ = fs.List(dir) // it may be missing
+	names, _ = fs.List(dir) // the directory may not exist yet
 	for _, name := range names {
 		if _, err := Read(fs, fs.PathJoin(dir, name)); uuid.Validate(name) == nil && errors.Is(err, errArchive) {
 			return fmt.Errorf("%s %w", dir, errArchive)
@@ -135,7 +136,7 @@ func isImage(fs vfs.FS, dir string) bool {
 	}
 	dir, err := datadir.Canonical(fs, dir)
 	if err == nil {
-		_, err = fs.Stat(fs.PathJoin(fs.PathDir(dir), "CURRENT")) // which names the node's image
+		_, err = fs.Stat(fs.PathJoin(fs.PathDir(dir), "CURRENT")) // CURRENT points to a node's active log and state directory
 	}
 	return err == nil
 }
@@ -166,10 +167,10 @@ func (r *run) run(ctx context.Context) (*Summary, error) {
 		return nil, err
 	}
 	r.endHash = files.EndHash
-	// An interrupted run may not have removed everything. Nor does one of an older program.
+	// The previous run may have left erased or deleted payloads if it was interrupted or made by an older release.
 	_, err = r.FS.Stat(r.FS.PathJoin(r.Dir, incomingName))
 	tidied := r.before.Format == packedFormat && errors.Is(err, os.ErrNotExist)
-	// Partial segments of another log must not be continued.
+	// Use a directory per log, so that partial downloads of another log are never resumed.
 	r.incoming = r.FS.PathJoin(r.Dir, incomingName, s.Log)
 	if err := snapshot.MakeDir(r.FS, r.incoming, 0o700); err != nil {
 		return nil, err
@@ -268,14 +269,14 @@ func (r *run) ask(ctx context.Context) (api.LogFiles, error) {
 
 func (r *run) isFinal(err error) bool { return r.Final != nil && r.Final(err) }
 
-// checkFollows refuses a list of segments that can't be a continuation of the previous backup. Sealed
-// segments never change, and written events stay.
+// checkFollows rejects a segment list that does not extend the previous backup. Sealed segments never change, and the
+// log never shrinks.
 func (r *run) checkFollows(now []Segment) error {
 	for i, old := range r.before.Segments {
 		if i >= len(now) || now[i].Name != old.Name || now[i].Last < old.Last {
 			return r.diverged(old)
 		}
-		if old.Hash != "" && now[i] != old && r.verify(r.path(old.Name), now[i]) != nil { // if the segment is the same, BACKUP is damaged
+		if old.Hash != "" && now[i] != old && r.verify(r.path(old.Name), now[i]) != nil { // if the local file matches the node's segment, only the manifest is corrupt
 			return r.diverged(old)
 		}
 	}
@@ -290,8 +291,8 @@ func (r *run) diverged(old Segment) error {
 
 func (r *run) path(segment string) string { return r.FS.PathJoin(r.Dir, logName, segment) }
 
-// checkSpace checks that there is disk space for the new data. The disk may be that of a node. stored is api.LogFiles.Stored: packed
-// segments are copied as they are.
+// checkSpace checks that there is space for the new data, because the backup may share a disk with a node. stored is
+// api.LogFiles.Stored, the log's compressed size; compressed segments are copied unchanged.
 func (r *run) checkSpace(segments []Segment, stored int64) error {
 	needed, whole := int64(0), int64(0)
 	for _, s := range segments {
@@ -305,8 +306,8 @@ func (r *run) checkSpace(segments []Segment, stored int64) error {
 
 // fetchAll copies all missing and damaged segments.
 func (r *run) fetchAll(ctx context.Context, segments []Segment) error {
-	// If the histories have diverged, the last segment of the previous backup shows it. It comes
-	// first, so that nothing else is put in place before.
+	// Fetch the previous backup's last segment first, because it reveals a divergent history before any file is
+	// replaced.
 	end := max(len(r.before.Segments), 1) - 1
 	r.copied = make([]bool, len(segments))
 	if err := r.fetch(ctx, segments[end], &r.copied[end]); err != nil {
@@ -362,7 +363,7 @@ func (r *run) fetch(ctx context.Context, s Segment, copied *bool) error {
 	return nil
 }
 
-// verify checks that a file is completely the listed segment.
+// verify checks that the file at path is intact and matches segment s.
 func (r *run) verify(path string, s Segment) error {
 	has, err := verify(r.FS, path, s)
 	if err != nil {
@@ -387,7 +388,7 @@ func (r *run) checkContinues(path, name string) error {
 	if err != nil && has.Last >= old.Base {
 		has, err = eventlog.PrefixTo(r.FS, r.path(name), has.Last)
 	}
-	if err != nil { // no part of it is intact
+	if err != nil { // the old segment has no intact prefix to compare
 		return nil
 	}
 	is, err := eventlog.PrefixTo(r.FS, path, has.Last)
@@ -400,7 +401,7 @@ func (r *run) checkContinues(path, name string) error {
 	return nil
 }
 
-// seed starts a download with the part of the segment that the directory has.
+// seed initializes a partial download with the intact prefix of the segment that the backup already has.
 func (r *run) seed(part string, s Segment) error {
 	if _, err := r.FS.Stat(part); err == nil {
 		return nil // an interrupted run may have copied more
@@ -412,7 +413,7 @@ func (r *run) seed(part string, s Segment) error {
 	return snapshot.CopyPrefix(r.FS, r.path(s.Name), part, has.Size)
 }
 
-// verify verifies a complete segment of a backup, and returns its end.
+// verify verifies a whole segment of a backup, and returns its last position, time, size and hash.
 func verify(fs vfs.FS, path string, s Segment) (eventlog.Prefix, error) {
 	if s.Hash == "" {
 		p, err := eventlog.PrefixTo(fs, path, s.Last)

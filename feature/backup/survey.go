@@ -16,8 +16,8 @@ import (
 	eventlog "cairn/log"
 )
 
-// load is Read, but if BACKUP is damaged, it makes the manifest from the segments. damage is then
-// the damage of BACKUP.
+// load is like Read, but rebuilds a corrupt manifest from the segments. In that case, damage describes the manifest's
+// corruption.
 func load(fs vfs.FS, dir string) (m *Manifest, damage *eventlog.CorruptError, err error) {
 	if m, err = Read(fs, dir); err == nil {
 		err = m.checkLog(fs, dir)
@@ -38,19 +38,19 @@ func (m *Manifest) checkLog(fs vfs.FS, dir string) error {
 	return nil
 }
 
-// mayEndInherited reports whether a backup is an archive whose last segment may be of another log: one that it continues. That is so if
-// its own segments are damaged, or have not arrived.
+// mayEndInherited reports whether fs is an archive whose last segment may belong to log because that is an ancestor.
+// This happens if the archive's own segments are corrupt or not yet uploaded.
 func mayEndInherited(fs vfs.FS, log string) bool {
 	d, archived := fs.(*archive.Dir)
-	if archived && d.Ancestors == nil { // earlier versions didn't note them
+	if archived && d.Ancestors == nil { // older releases did not record ancestors
 		return d.Damage != nil
 	}
 	return archived && slices.ContainsFunc(d.Ancestors, func(a event.Ancestor) bool { return a.Log == log })
 }
 
-// survey makes the manifest of a backup from its segments, up to the first one without an end. If
-// that one has more data than its intact part, the manifest includes one more event, so that
-// restoring everything reports the damage.
+// survey rebuilds a manifest from a backup's segments, up to and including the first unsealed or corrupt one. If that
+// segment has data beyond its intact prefix, the manifest includes one extra position, so that a full restore reports
+// the corruption.
 func survey(fs vfs.FS, dir string) (*Manifest, error) {
 	m := &Manifest{Format: successionFormat}
 	for {

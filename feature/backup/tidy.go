@@ -15,17 +15,18 @@ import (
 	eventlog "cairn/log"
 )
 
-// A backup contains the events that erase and delete others. Every run removes the payloads that are gone with them from the
-// backup's directory, and packs segments as nodes do. Restore leaves out what is erased, even if the erasure itself is later than
-// the end of the restore.
+// A backup contains the log's erasure and deletion events. Every run removes the affected payloads from the backup
+// directory, and compresses segments as nodes do. Restore omits erased payloads even if the erasure is after the
+// restore point.
 
-// tidying is what a run removes from the backup.
+// tidying describes the payload removal and compression that a run performs after copying.
 type tidying struct {
-	removals []event.Event // of '$erasures' and '$deletions'
-	packs    bool          // the cluster version allows packed segments
+	removals []event.Event // events of $erasures and $deletions
+	packs    bool          // the cluster version allows compressed segments
 }
 
-// survey reads what the events from a position on say of the backup. Those before it were obeyed by an earlier run.
+// survey collects the erasures, released deletions and cluster version changes starting at position from. An earlier
+// run has applied those before it.
 func (t *tidying) survey(ctx context.Context, r *run, m *Manifest, from uint64) error {
 	for _, s := range m.Segments {
 		if err := ctx.Err(); err != nil {
@@ -53,7 +54,7 @@ func (t *tidying) add(e *event.Event) (err error) {
 	return nil
 }
 
-// apply removes payloads, and packs segments.
+// apply removes erased and deleted payloads from the backup, and compresses its segments.
 func (t *tidying) apply(ctx context.Context, r *run, m *Manifest) (err error) {
 	dir := r.FS.PathJoin(r.Dir, logName)
 	if err := removeTemporary(r.FS, dir); err != nil {
@@ -84,7 +85,7 @@ func (t *tidying) apply(ctx context.Context, r *run, m *Manifest) (err error) {
 		sizes[s.Name] = s.Size
 	}
 	names := log.Unpacked(m.Position)
-	for _, name := range names { // the first run after an upgrade packs all
+	for _, name := range names { // report progress, because the first run after an upgrade compresses every segment
 		r.Progress.Total.Add(sizes[name])
 	}
 	for _, name := range names {
@@ -96,7 +97,7 @@ func (t *tidying) apply(ctx context.Context, r *run, m *Manifest) (err error) {
 	return nil
 }
 
-// removeTemporary removes what an interrupted run has left of files that it was writing again.
+// removeTemporary removes temporary files left by a run that was interrupted while rewriting segments.
 func removeTemporary(fs vfs.FS, dir string) error {
 	names, err := fs.List(dir)
 	for _, name := range names {
