@@ -23,7 +23,7 @@ import (
 // Finding is one problem in a data directory.
 type Finding struct {
 	File   string `json:"file"`
-	Offset int64  `json:"offset"` // in the file; 0 = the start, or the whole file
+	Offset int64  `json:"offset"` // byte offset in File; 0 may also mean the whole file
 	What   string `json:"what"`
 	Do     string `json:"do"` // remedy
 }
@@ -31,19 +31,19 @@ type Finding struct {
 // Remedies. The caller replaces DIRECTORY by the directory that was checked.
 const (
 	doRepair = "get the segment from another node: cairn repair --data DIRECTORY --from URL"
-	// It needs an intact log, so it comes after a repair.
+	// A rebuild needs an intact log, so it comes after a repair.
 	doRebuild = "rebuild the state from the log: cairn rebuild --data DIRECTORY"
 	doRejoin  = "move the directory elsewhere and start the node as usual, with an empty one: it gets everything from the others"
 	doNext    = "nothing: the next snapshot of the running node replaces this one"
 )
 
-// CheckOptions says what Check reads.
+// CheckOptions configures Check.
 type CheckOptions struct {
 	FS       vfs.FS
 	Dir      string         // the data directory of a node
 	Progress func(Progress) // called regularly on the caller's goroutine; may be nil
-	// VerifyEntry reports whether an entry of Raft's log is unchanged. Raft's log is not checked if
-	// it is nil, or if FS is not the operating system's.
+	// VerifyEntry returns an error if a Raft log entry is corrupt. The Raft log is not checked if VerifyEntry is nil or
+	// FS is not the operating system's file system.
 	VerifyEntry func(*raft.Log) error
 }
 
@@ -51,11 +51,11 @@ type CheckOptions struct {
 type Checked struct {
 	NodeID   string    `json:"node_id"`
 	LogID    string    `json:"log_id"`
-	Index    uint64    `json:"index"`    // A of the savepoint
-	Position uint64    `json:"position"` // P of the savepoint, up to which the data must be intact
+	Index    uint64    `json:"index"`    // Raft index of the savepoint (the local durable checkpoint)
+	Position uint64    `json:"position"` // event position of the savepoint, up to which the data must be intact
 	Bytes    int64     `json:"bytes"`    // size of the segments that were read
-	Findings []Finding `json:"findings"` // all problems
-	Skipped  []string  `json:"skipped"`  // what could not be checked because of earlier findings
+	Findings []Finding `json:"findings"`
+	Skipped  []string  `json:"skipped"` // what could not be checked because of earlier findings
 }
 
 // Remedies returns the remedies of all findings, each once, in the order in which to apply them.
@@ -69,15 +69,14 @@ func (c *Checked) Remedies() []string {
 	return all
 }
 
-// Check reads a data directory completely: node.json, CURRENT, SAVEPOINT and the manifests; every
-// frame, header, digest, payload and footer of the log up to the savepoint; every record of the
-// state and the rows of projections, compared with the log (fsm.StateCheck); the files of the
-// newest snapshot, by their hashes; and every entry of Raft's log. After damage it continues as far
-// as the rest can be checked.
+// Check verifies a whole data directory: node.json, CURRENT, SAVEPOINT and the manifests; every frame, header, digest,
+// payload and footer of the log up to the savepoint; every state record and projection row, against the log
+// (fsm.StateCheck); the hashes of the newest snapshot's files; and every Raft log entry. After finding corruption, it
+// continues with whatever can still be checked.
 //
-// An error means that the check was not possible: the node is running, a file can't be read, a newer
-// program has written here, or ctx has ended. Check changes nothing in the directory except that it
-// creates its lock file. It folds projections in a temporary directory, which it removes.
+// An error means that the check could not be performed: the node is running, a file is unreadable, a newer release
+// wrote the data, or ctx was cancelled. Check modifies nothing in the directory except to create the lock file. It
+// rebuilds projections in a temporary directory, which it removes.
 func Check(ctx context.Context, o CheckOptions) (c Checked, err error) {
 	if o.Progress == nil {
 		o.Progress = func(Progress) {}
@@ -103,7 +102,7 @@ func Check(ctx context.Context, o CheckOptions) (c Checked, err error) {
 	return c, k.image()
 }
 
-// check is one call of Check.
+// check holds the state of one call of Check.
 type check struct {
 	*Checked
 	ctx   context.Context
@@ -120,7 +119,7 @@ func (k *check) add(file string, offset int64, what, do string) {
 
 func (k *check) skip(what string) { k.Skipped = append(k.Skipped, what) }
 
-// fault adds a finding of package datadir.
+// fault converts an error from package datadir into a finding.
 func (k *check) fault(err error) {
 	var missing *datadir.MissingPartError
 	var damage *datadir.DamageError
@@ -132,7 +131,7 @@ func (k *check) fault(err error) {
 	}
 }
 
-// corrupt adds a finding if err is damage, and reports whether it is.
+// corrupt adds a finding and returns true if err indicates a corrupt or missing file.
 func (k *check) corrupt(err error, do string) bool {
 	var segment *eventlog.CorruptError
 	var file *snapshot.CorruptError
@@ -150,7 +149,7 @@ func (k *check) corrupt(err error, do string) bool {
 	return true
 }
 
-// image checks the image that the next start will use.
+// image checks the image (the log and state directory) that the node will use at its next startup.
 func (k *check) image() error {
 	fs := k.o.FS
 	index, position, err := snapshot.ReadSavepoint(fs, k.found.Image)
@@ -205,7 +204,7 @@ func (k *check) openState() (*fsm.StateCheck, error) {
 	return nil, k.ctx.Err()
 }
 
-// log checks the segments up to P.
+// log checks the segments up to the savepoint's position.
 func (k *check) log() error {
 	var total uint64
 	fs := k.o.FS
@@ -278,7 +277,7 @@ func (k *check) state(state *fsm.StateCheck) error {
 	if len(differences) == 0 {
 		scratch := k.o.FS.PathJoin(os.TempDir(), "cairn-check-"+event.NewID())
 		if differences, err = state.CompareRows(k.ctx, k.found.LogDir, scratch, progress); err != nil {
-			return fmt.Errorf("fold the projections in %s (TMPDIR sets the place): %w", scratch, err)
+			return fmt.Errorf("rebuild the projections in %s (set TMPDIR to use another directory): %w", scratch, err)
 		}
 	}
 	for _, what := range differences {

@@ -1,14 +1,12 @@
-// Package offline works on the data directory of a stopped node. It checks all data, repairs the
-// log with segments of another node, rebuilds the state from the log, shows the contents of a
-// segment, reads the events of the log, and makes the node a new cluster when the others are lost, with
-// what only an archive has.
+// Package offline implements tools for the data directory of a stopped node. They check all data, repair the log with
+// segments from another node, rebuild the state from the log, dump a segment, and read events. When the other nodes are
+// lost, a Recovery turns the node into a new cluster, including events that only an archive has.
 //
-// The lock of the data directory ensures that neither the node nor a second tool uses it meanwhile.
-// Check, Dump and OpenLog change nothing. After a crash of Rebuild, the next start or the next
-// Rebuild continues with the old state or the new one. Repair puts a segment in place only when it
-// is verified and durable. A Recovery leaves the node as it was until a single rename changes it.
-// Except for that, Raft's files and the snapshots are never written to.
+// The data directory's lock excludes the node and other tools. Check, Dump and OpenLog are read-only. If Rebuild
+// crashes, the next startup or Rebuild finds either the old state or the new one. Repair installs a segment only once
+// it is verified and durable. A Recovery takes effect through a single rename. No other operation writes Raft's files
+// or the snapshots.
 //
-// The command line calls this package. Calls for one directory exclude each other, even between
-// processes. Calls for different directories may run at the same time.
+// The CLI calls this package. Calls for one directory are mutually exclusive, even across processes. Calls for
+// different directories may run concurrently.
 package offline

@@ -13,12 +13,12 @@ import (
 	eventlog "cairn/log"
 )
 
-// Part is a part of a segment file: the header, a frame, a record, the footer, or damage. Kind says
+// Part is one element of a segment file: the header, a frame, a record, the footer, or a corrupt range. Kind determines
 // which fields are set.
 type Part struct {
 	Kind   PartKind `json:"part"`
 	Offset int64    `json:"offset"`
-	Size   int64    `json:"size"` // in bytes; a frame includes its records, damage the skipped part
+	Size   int64    `json:"size"` // in bytes; includes a frame's records, and for corruption covers the skipped range
 
 	// Set for the segment header and the footer.
 	LogID       string `json:"log_id,omitempty"`
@@ -30,7 +30,7 @@ type Part struct {
 	Term     uint64 `json:"term,omitempty"`
 	First    uint64 `json:"first,omitempty"`
 	Last     uint64 `json:"last,omitempty"`
-	Time     string `json:"time,omitempty"` // in the footer: of the first event
+	Time     string `json:"time,omitempty"` // for the footer, the time of the segment's first event
 	LastTime string `json:"last_time,omitempty"`
 	Hash     string `json:"hash,omitempty"`
 
@@ -55,10 +55,9 @@ const (
 	PartDamage  PartKind = "damage"
 )
 
-// Dump reads one segment file and calls visit with each part in order. It leaves out frames and
-// records before position from. After damage it continues where possible (eventlog.Dump). It
-// reports whether there was damage. Event is valid until visit returns. The events have the name of
-// their token only if the event of that token is in the same file.
+// Dump calls visit for each part of a segment file, in order, skipping frames and records before position from. It
+// continues after corruption where possible (see eventlog.Dump), and reports whether it found any. Part.Event is valid
+// only until visit returns. An event includes its author's token name only if the token was created in the same file.
 func Dump(fs vfs.FS, path string, from uint64, visit func(*Part) error) (damaged bool, err error) {
 	names := access.NewRegistry()
 	err = eventlog.Dump(fs, path, func(p eventlog.Piece) error {
@@ -77,7 +76,7 @@ func Dump(fs vfs.FS, path string, from uint64, visit func(*Part) error) (damaged
 			damaged = damaged || p.Record.Payload != nil
 			e := &p.Record.Event
 			if e.Stream == event.StreamAccess && p.Record.Payload == nil {
-				_ = names.Apply(e) // without a readable event the token has no name
+				_ = names.Apply(e) // on error, the token's name is simply omitted
 			}
 			e.By = names.Name(e.ByNumber)
 			if e.Position < from {
@@ -111,7 +110,7 @@ func (p *Part) record(r *eventlog.DumpedRecord) {
 	}
 }
 
-// reason returns an error's text without file and offset, which the part has.
+// reason returns an error's text without the file and offset, which the caller already reports.
 func reason(err error) string {
 	if c, ok := errors.AsType[*eventlog.CorruptError](err); ok {
 		return c.Reason

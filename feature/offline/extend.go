@@ -19,14 +19,14 @@ import (
 // Archived is a copy of the log outside of its nodes, such as an archive.
 type Archived struct {
 	FS       vfs.FS
-	Dir      string             // of the segments
+	Dir      string             // directory that contains the segments
 	Segments []snapshot.Segment // from position 1 on, without gaps; at least one
 }
 
-// PartedError says that a node and an archive have different events in the same log.
+// PartedError means that a node and an archive have divergent histories under the same log ID.
 type PartedError struct {
-	Common  uint64 // last position that both have the same event at
-	Several bool   // each of several archives could continue the node's events
+	Common  uint64 // last position at which both have the same event
+	Several bool   // several archives extend the node's log in different ways
 }
 
 // Error returns the message.
@@ -34,13 +34,13 @@ func (e *PartedError) Error() string {
 	return fmt.Sprintf("this node and the archive have different events after position %d", e.Common)
 }
 
-// Extend adds the events that only archives of the log have. They were committed. There are several archives if a
-// copy of a machine has used the same place: then those count that have the node's events. If none has, or several
-// continue them in different ways, the error is a *PartedError. After damage of an archive, a *eventlog.CorruptError,
-// the events before it were added. After any other error only Close may be called.
+// Extend adds the committed events that the log's archives have and the node lacks. There are several archives if a
+// cloned machine used the same location; Extend uses those that match the node's events. It returns a *PartedError if
+// none matches, or if several extend the log differently. If an archive is corrupt, Extend adds the events before the
+// corruption and returns an *eventlog.CorruptError. After any other error, only Close may be called.
 func (r *Recovery) Extend(ctx context.Context, archives ...Archived) error {
 	applied, fits := r.Applied, false
-	var other *PartedError // of the first archive with a different history
+	var other *PartedError // error from the first archive with a divergent history
 	var damage *eventlog.CorruptError
 	for _, a := range archives {
 		err := r.extend(ctx, a)
@@ -72,7 +72,7 @@ func (r *Recovery) extend(ctx context.Context, a Archived) error {
 	if err := r.closeMachine(); err != nil {
 		return err
 	}
-	certain := uint64(0) // last position that was committed, because the archive has it
+	certain := uint64(0) // last position known to be committed, because the archive has it
 	common, err := r.compare(ctx, a)
 	if _, parted := errors.AsType[*PartedError](err); parted {
 		if oerr := r.openMachine(); oerr != nil {
@@ -106,9 +106,9 @@ func (r *Recovery) extend(ctx context.Context, a Archived) error {
 	return nil
 }
 
-// compare checks that the node and the archive have the same events as far as both have any, and
-// returns the last such position. An event depends on the index and the term of its entry, so all before it
-// are the same if one is. Only if the last one differs, earlier segments are read to find where they parted.
+// compare checks that the node and the archive agree on all positions that both have, and returns the last such
+// position. An event depends on its entry's Raft index and term, so one match implies that all earlier events match.
+// Earlier segments are read only after a mismatch, to find where the logs diverged.
 func (r *Recovery) compare(ctx context.Context, a Archived) (common uint64, err error) {
 	own, err := eventlog.Open(eventlog.Options{FS: r.o.FS, Dir: r.staged.LogDir(), Through: r.Position})
 	if err != nil {
@@ -143,10 +143,10 @@ func (r *Recovery) compare(ctx context.Context, a Archived) (common uint64, err 
 	return 0, &PartedError{}
 }
 
-// errEnough ends a Dump.
+// errEnough stops eventlog.Dump early.
 var errEnough = errors.New("enough was read")
 
-const missing = "it is missing" // a segment of the archive
+const missing = "it is missing" // reason reported for a missing archive segment
 
 // compareSegment compares the events of a segment up to a position.
 func compareSegment(ctx context.Context, own *eventlog.Log, a Archived, s snapshot.Segment, until uint64) error {
@@ -180,9 +180,8 @@ func compareSegment(ctx context.Context, own *eventlog.Log, a Archived, s snapsh
 	return &eventlog.CorruptError{File: a.FS.PathJoin(a.Dir, s.Name), Reason: fmt.Sprintf("it ends before position %d", until)}
 }
 
-// copyArchived replaces the last segment of the staged log by that of the archive, if that has more,
-// and adds the later ones. It returns the last position that the archive has; after damage, the last
-// one before that.
+// copyArchived copies archived segments into the staged log if the archive is ahead, replacing the node's last segment.
+// It returns the archive's last position or, on corruption, the last intact one.
 func (r *Recovery) copyArchived(ctx context.Context, a Archived, common uint64) (position uint64, err error) {
 	fs, dir, position := r.o.FS, r.staged.LogDir(), common
 	incoming := fs.PathJoin(r.staged.Dir(), "incoming")
@@ -198,8 +197,8 @@ func (r *Recovery) copyArchived(ctx context.Context, a Archived, common uint64) 
 	if err := snapshot.CheckSpace(fs, dir, needed); err != nil {
 		return 0, err
 	}
-	// The archive may still have erased payloads. No staged log counts as free of them, so the node removes them
-	// after its next start.
+	// The archive may still contain erased payloads. A staged log is never marked as wiped, so the node removes them
+	// after its next startup.
 	if err := snapshot.MakeDir(fs, incoming, 0o700); err != nil {
 		return 0, err
 	}
@@ -220,7 +219,8 @@ func (r *Recovery) copyArchived(ctx context.Context, a Archived, common uint64) 
 	return position, nil
 }
 
-// copySegment copies a segment, or its part before damage if that has events after a position.
+// copySegment copies an archived segment into the staged log. If it is corrupt, its intact prefix is copied, provided
+// that this extends beyond position.
 func (r *Recovery) copySegment(a Archived, s snapshot.Segment, dir string, position uint64) (last uint64, err error) {
 	fs, from, incoming := r.o.FS, a.FS.PathJoin(a.Dir, s.Name), r.o.FS.PathJoin(dir, s.Name)
 	err = snapshot.CopyIn(a.FS, from, fs, incoming, s.Size)
@@ -249,14 +249,14 @@ func (r *Recovery) copySegment(a Archived, s snapshot.Segment, dir string, posit
 	return whole.Last, damage
 }
 
-// foldArchived brings the staged state up to a position of the staged log.
+// foldArchived applies the staged log's events up to position to the staged state.
 func (r *Recovery) foldArchived(ctx context.Context, position uint64) error {
 	fs, logDir, stateDir := r.o.FS, r.staged.LogDir(), r.staged.StateDir()
 	log, err := eventlog.Open(eventlog.Options{FS: fs, Dir: logDir, Through: position})
 	if err != nil {
 		return err
 	}
-	var first, last eventlog.Frame // of the new events
+	var first, last eventlog.Frame // first and last frames copied from the archive
 	s := log.ScanFrames(r.Position + 1)
 	for s.Next() {
 		if last = s.Frame(); first.Index == 0 {
@@ -269,7 +269,8 @@ func (r *Recovery) foldArchived(ctx context.Context, position uint64) error {
 		return err
 	}
 	if first.Index <= r.last {
-		// After its last event the node has entries that the others never committed. The state counts them.
+		// After its last event, the node has Raft entries that were never committed. The state includes them, so
+		// rebuild it from scratch.
 		if err := fs.RemoveAll(stateDir); err != nil {
 			return err
 		}

@@ -21,17 +21,15 @@ import (
 	"cairn/snapshot/datadir"
 )
 
-// Log is the log of a stopped node: all events that the node had applied, so they were committed.
-// It leaves out events that are only in Raft's log, because they may not have been committed. After
-// a power failure, the last committed events may be among those. Raft's files and the state may be
-// damaged.
+// Log is the event log of a stopped node. It contains all events that the node applied, which are therefore committed.
+// It omits events that are only in the Raft log, because they may be uncommitted. After a power failure, those may
+// include the last committed events. Log works even if Raft's files or the state are corrupt.
 //
-// A backup reads it like the log of a running node. Only one goroutine may range over Events at a
-// time.
+// A backup reads it like the log of a running node. Only one goroutine may range over Events at a time.
 type Log struct {
 	fs       vfs.FS
 	dir      *datadir.Dir
-	segments string // their directory
+	segments string // directory that contains the segments
 	log      *eventlog.Log
 	deleted  *removed.Deletions
 }
@@ -68,18 +66,18 @@ func (l *Log) open() error {
 	return nil
 }
 
-// hide hides the data that a node would hide, and finds out which events are deleted.
+// hide masks erased and deleted payloads as a running node would, and records which events are deleted.
 func (l *Log) hide() error {
 	removals, err := removed.ReadRemovals(l.log)
 	l.log.Hide(removals.Hidden)
 	l.deleted = removals.Deletions
 	if damage := (*eventlog.CorruptError)(nil); errors.As(err, &damage) {
-		return nil // reading the log reports it
+		return nil // the corruption is reported when the log is read
 	}
 	return err
 }
 
-// Log describes the files.
+// Log lists the segment files. It implements backup.Node.
 func (l *Log) Log(context.Context) (api.LogFiles, error) {
 	last := l.log.Last()
 	id, _, _ := l.log.Identity()
@@ -100,7 +98,7 @@ func (l *Log) Log(context.Context) (api.LogFiles, error) {
 	return files, err
 }
 
-// Segment reads a file of the log from offset to before end.
+// Segment returns a reader for the byte range [offset, end) of a segment.
 func (l *Log) Segment(_ context.Context, name string, offset, end int64) (io.ReadCloser, error) {
 	f, err := l.openSegment(name)
 	if err != nil {
@@ -109,7 +107,8 @@ func (l *Log) Segment(_ context.Context, name string, offset, end int64) (io.Rea
 	return section{io.NewSectionReader(f, offset, end-offset), f}, nil
 }
 
-// StoredSegment reads a whole file of a given size, packed if it is stored so.
+// StoredSegment returns a reader for a whole segment as it is stored, and reports whether it is compressed. size is the
+// uncompressed size.
 func (l *Log) StoredSegment(_ context.Context, name string, size int64) (body io.ReadCloser, packed bool, err error) {
 	f, err := l.openSegment(name)
 	if err != nil {

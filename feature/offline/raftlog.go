@@ -65,8 +65,8 @@ func openEntries(path string) (*raftwal.WAL, error) {
 		raftwal.WithSegmentFiler(segment.NewFiler(path, readOnly{})))
 }
 
-// raftEntries reads and checks all entries, and returns the term of the last one. It fails only if
-// ctx ends.
+// raftEntries checks all entries and returns the term of the last valid one. It returns an error only if ctx is
+// cancelled.
 func (k *check) raftEntries(log *raftwal.WAL, first, last uint64) (term uint64, err error) {
 	var l raft.Log
 	for i := first; i <= last; i++ {
@@ -118,7 +118,7 @@ func (k *check) raftBounds(first, last uint64) {
 func (k *check) raftTerm(newest uint64) error {
 	path, term := k.dir.StableDB(), uint64(0)
 	err := readBolt(path, func(tx *bbolt.Tx) error {
-		if b := tx.Bucket([]byte("conf")); b != nil { // names and encoding of raft and raft-boltdb
+		if b := tx.Bucket([]byte("conf")); b != nil { // bucket, key and encoding are defined by raft and raft-boltdb
 			if v := b.Get([]byte("CurrentTerm")); len(v) == 8 {
 				term = binary.BigEndian.Uint64(v)
 			}
@@ -164,7 +164,7 @@ type savedMeta struct{}
 
 var _ types.MetaStore = (*savedMeta)(nil)
 
-// Load reads the list.
+// Load reads raft-wal's segment list.
 func (*savedMeta) Load(dir string) (state types.PersistentState, err error) {
 	err = readBolt(filepath.Join(dir, metadb.FileName), func(tx *bbolt.Tx) error {
 		b := tx.Bucket([]byte(metadb.MetaBucket))
@@ -185,7 +185,7 @@ func (*savedMeta) CommitState(types.PersistentState) error { return nil }
 // GetStable is not used by a log that is only read.
 func (*savedMeta) GetStable([]byte) ([]byte, error) { return nil, errReadOnly }
 
-// SetStable is refused.
+// SetStable returns errReadOnly.
 func (*savedMeta) SetStable(_, _ []byte) error { return errReadOnly }
 
 // Close does nothing.
@@ -193,8 +193,8 @@ func (*savedMeta) Close() error { return nil }
 
 var errReadOnly = errors.New("opened read-only")
 
-// readOnly gives raft-wal the operating system's files. It pretends that changes succeed, and makes
-// none.
+// readOnly gives raft-wal read-only access to the operating system's files. Creates and deletes report success but have
+// no effect.
 type readOnly struct{}
 
 var _ types.VFS = readOnly{}
@@ -209,8 +209,7 @@ func (readOnly) ListDir(dir string) ([]string, error) {
 	return names, err
 }
 
-// Create returns an empty file that does not exist. raft-wal creates the next segment when it opens
-// a log without one.
+// Create returns a stub without creating a file. raft-wal calls it when it opens a log that has no tail segment.
 func (readOnly) Create(string, string, uint64) (types.WritableFile, error) { return emptyFile{}, nil }
 
 // Delete does nothing.
@@ -236,7 +235,7 @@ type readFileOnly struct{ *os.File }
 // Sync does nothing.
 func (readFileOnly) Sync() error { return nil }
 
-// emptyFile is an empty file that does not exist.
+// emptyFile is an empty, read-only stub with no file on disk.
 type emptyFile struct{}
 
 func (emptyFile) ReadAt([]byte, int64) (int, error)  { return 0, io.EOF }

@@ -15,8 +15,8 @@ import (
 
 // Progress is the progress of an operation.
 type Progress struct {
-	Stage       string // what is being done, for people
-	Done, Total uint64 // in Unit; Total 0 = unknown
+	Stage       string // human-readable description of the current step
+	Done, Total uint64 // measured in Unit; Total is 0 if unknown
 	Unit        string // "bytes", "events", "records", "files" or "entries"
 }
 
@@ -29,18 +29,18 @@ type RebuildOptions struct {
 
 // Rebuilt is the result of Rebuild.
 type Rebuilt struct {
-	Index    uint64 `json:"index"`    // A: of the last command in the state
-	Position uint64 `json:"position"` // P: of the last event in it
+	Index    uint64 `json:"index"`    // Raft index of the last command in the state
+	Position uint64 `json:"position"` // position of the last event in the state
 	LogID    string `json:"log_id"`   // "" if the log does not exist yet
 	Version  uint32 `json:"cluster_version"`
 }
 
-// Rebuild builds a node's state from its log, up to the savepoint in SAVEPOINT, and replaces the
-// old state, which may be missing. It needs disk space for both. Log entries after the savepoint
-// stay, and the next start removes them as after any crash.
+// Rebuild builds a node's state from its log, up to the position in the SAVEPOINT file, and replaces the old state,
+// which may be missing. It needs disk space for both. Events after the savepoint are left for the next startup to
+// truncate, as after any crash.
 //
-// The log must be intact up to the savepoint. Damage is an *eventlog.CorruptError. All errors and
-// crashes before the new state is complete and durable leave everything as it was.
+// The log must be intact up to the savepoint; otherwise Rebuild returns an *eventlog.CorruptError. An error or crash
+// before the new state is complete and durable leaves the node unchanged.
 func Rebuild(ctx context.Context, o RebuildOptions) (r Rebuilt, err error) {
 	d, err := datadir.Open(o.FS, o.Dir, datadir.Options{Version: fsm.SupportedVersion})
 	if err != nil {
@@ -70,15 +70,15 @@ func Rebuild(ctx context.Context, o RebuildOptions) (r Rebuilt, err error) {
 		err = &datadir.IdentityError{Dir: o.Dir, What: "log", Has: d.LogID(), Asked: folded.LogID}
 	}
 	if err != nil {
-		// The next start would remove the rest, but a full disk needs the space now.
+		// The next startup would remove the partial state, but a full disk needs the space now.
 		return r, errors.Join(fmt.Errorf("rebuild the state: %w", err), o.FS.RemoveAll(images.NewStateDir()))
 	}
 	r.LogID, r.Version = folded.LogID, folded.Version
 	return r, images.ReplaceState()
 }
 
-// savepoint returns (A, P) from SAVEPOINT. The file may only be missing if there was never a
-// savepoint; a snapshot is also one.
+// savepoint returns the Raft index and event position in the SAVEPOINT file. A missing file is an error if there is a
+// snapshot, because every snapshot implies a savepoint.
 func savepoint(fs vfs.FS, d *datadir.Dir, g *snapshot.Images) (index, position uint64, err error) {
 	index, position, err = snapshot.ReadSavepoint(fs, g.Dir())
 	if !errors.Is(err, os.ErrNotExist) {

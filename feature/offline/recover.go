@@ -23,10 +23,10 @@ import (
 type RecoverOptions struct {
 	FS  vfs.FS
 	Dir string // the data directory of a node
-	// Ask finds out whether another server of the log's cluster is alive; nil means that it is
-	// lost. It is called for all servers at the same time and has its own timeout.
+	// Ask probes another server of the cluster, and returns nil if that server is lost. It is called concurrently for
+	// all servers, and must enforce its own timeout.
 	Ask func(ctx context.Context, logID string, s raft.Server) *Survivor
-	// VerifyEntry reports whether an entry of Raft's log is the one that was stored.
+	// VerifyEntry returns an error if a Raft log entry is corrupt.
 	VerifyEntry func(*raft.Log) error
 	// Raft opens Raft's files; nil = those in Dir, which must be in the operating system's file
 	// system.
@@ -35,31 +35,30 @@ type RecoverOptions struct {
 	Progress func(Progress) // called regularly on the caller's goroutine; may be nil
 }
 
-// Recovery is a stopped node that can become a new cluster. Its entries were applied to a copy
-// beside the node's data: until Finish the node remains the member of the old cluster that it was.
-// One goroutine uses it.
+// Recovery turns a stopped node into a new single-node cluster. It applies the node's Raft entries to a staged copy of
+// the data, so the node remains a member of the old cluster until Finish. It is not safe for concurrent use.
 type Recovery struct {
 	NodeID   string
-	LogID    string          // of the old log
-	Applied  uint64          // last position that the node had applied; up to here both logs are certainly the same
-	Position uint64          // of the last event, including those that were only in Raft's log
-	LastTime string          // of that event, RFC 3339
-	NodeTime string          // of the last event that the node itself has, RFC 3339
-	Others   []raft.Server   // of the old cluster
-	NonVoter bool            // the node had no vote there, so no append has waited for it
+	LogID    string          // ID of the old log
+	Applied  uint64          // last position known to be committed, up to which the old and new logs are identical
+	Position uint64          // position of the last event, including events that were only in the Raft log
+	LastTime string          // time of the event at Position, RFC 3339
+	NodeTime string          // time of the node's last event before Extend, RFC 3339
+	Others   []raft.Server   // the other members of the old cluster
+	NonVoter bool            // the node was a non-voter, so appends were acknowledged without it
 	Archived uint64          // number of events that Extend has added
-	Archive  datadir.Archive // that the node last kept
+	Archive  datadir.Archive // the archive that the node last used
 
 	o       RecoverOptions
 	dir     *datadir.Dir
 	raft    RaftFiles
 	store   *snapshot.Store
 	current *snapshot.Images
-	staged  *snapshot.Images // image with the new log; nil = nothing to discard
-	machine *fsm.Machine     // of staged; nil = closed
+	staged  *snapshot.Images // staged copy of the log and state; nil if Close has nothing to discard
+	machine *fsm.Machine     // state machine of the staged copy; nil while closed
 	failed  chan error       // receives the reason if the machine stops
 
-	own        raft.Server // this node in the list of servers
+	own        raft.Server // this node's entry in the Raft configuration
 	covered    uint64      // index of the newest snapshot
 	applied    uint64      // index up to which the node had applied entries
 	term, last uint64      // the newest term and the last index in any file
@@ -68,16 +67,15 @@ type Recovery struct {
 // Recovered is the result of Finish.
 type Recovered struct {
 	NodeID   string `json:"node"`
-	LogID    string `json:"log"`             // the new one
-	From     string `json:"from"`            // the old one
+	LogID    string `json:"log"`             // ID of the new log
+	From     string `json:"from"`            // ID of the old log
 	Common   uint64 `json:"common_position"` // last position that is certainly the same in both logs
-	Position uint64 `json:"position"`        // of the last recovered event
-	LastTime string `json:"last_time"`       // of that event, RFC 3339
+	Position uint64 `json:"position"`        // position of the last recovered event
+	LastTime string `json:"last_time"`       // time of the last recovered event, RFC 3339
 	Archived uint64 `json:"from_archive"`    // number of events that came from the archive
 }
 
-// AloneError says that a node is the only member of its cluster: there is nothing
-// to recover.
+// AloneError means that a node is already the only member of its cluster, so there is nothing to recover.
 type AloneError struct{ NodeID, LogID string }
 
 // Error returns the message.
@@ -108,9 +106,8 @@ func BeginRecovery(ctx context.Context, o RecoverOptions) (*Recovery, error) {
 	return r, nil
 }
 
-// Finish makes the node the only member of a new cluster. The log gets a new id, and an event that
-// says so. Raft starts again in a later term. After a crash the node is either as before or
-// completely changed.
+// Finish makes the node the only member of a new cluster. The log gets a new ID and an event that records the recovery,
+// and Raft restarts in a later term. The change is atomic with respect to crashes.
 func (r *Recovery) Finish(ctx context.Context) (Recovered, error) {
 	done := Recovered{NodeID: r.NodeID, LogID: uuid.NewString(), From: r.LogID, Common: r.Applied, Position: r.Position, LastTime: r.LastTime, Archived: r.Archived}
 	parting := event.LogRestored{LogID: done.LogID, From: done.From, Position: done.Common, Recovered: true}
@@ -128,25 +125,25 @@ func (r *Recovery) Finish(ctx context.Context) (Recovered, error) {
 	if err != nil {
 		return done, err
 	}
-	// One may have been started while the operator was deciding.
+	// Check again, because another node may have started while the operator was deciding.
 	if err := r.checkOthers(ctx); err != nil {
 		return done, err
 	}
-	// If the process ends here, none of these three harms the old node.
+	// These three writes leave the node usable in the old cluster if the process crashes here.
 	if err := errors.Join(r.dir.RaiseMinVersion(version), r.raft.SetTerm(r.term+1), r.dir.ForgetLogID()); err != nil {
 		return done, err
 	}
-	r.staged = nil // from here on it belongs to the store, even after an error
+	r.staged = nil // the snapshot store now owns the staged copy, even if Succeed fails
 	r.own.Suffrage = raft.Voter
 	if err := r.store.Succeed(draft, r.term+1, raft.Configuration{Servers: []raft.Server{r.own}}); err != nil {
 		return done, err
 	}
-	// The next start would do the rest. Doing it now frees the disk space of the old image.
+	// The next startup would finish this cleanup, but doing it now frees the disk space of the old log and state.
 	_, err = snapshot.OpenImages(r.o.FS, r.dir.Log(), r.dir.Snapshots())
 	return done, errors.Join(err, r.dir.SetLogID(done.LogID))
 }
 
-// Close releases the directory. Without Finish the node is as it was.
+// Close releases the directory. Unless Finish was called, the node is unchanged.
 func (r *Recovery) Close() error {
 	err := r.closeMachine()
 	if r.staged != nil {

@@ -18,7 +18,7 @@ import (
 	"cairn/snapshot/datadir"
 )
 
-// RaftFiles are Raft's entries and term of a stopped node.
+// RaftFiles provides access to a stopped node's Raft log and current term.
 type RaftFiles interface {
 	FirstIndex() (uint64, error) // 0 if there is no entry
 	LastIndex() (uint64, error)
@@ -28,7 +28,7 @@ type RaftFiles interface {
 	Close() error
 }
 
-// raftFiles are the files in a data directory. The entries are opened read-only.
+// raftFiles implements RaftFiles for a data directory. It opens the Raft log read-only.
 type raftFiles struct {
 	*raftwal.WAL
 	stableDB string
@@ -45,9 +45,8 @@ func openRaft(d *datadir.Dir) (RaftFiles, error) {
 func (f raftFiles) Term() (uint64, error)     { return datadir.Term(f.stableDB) }
 func (f raftFiles) SetTerm(term uint64) error { return datadir.SetTerm(f.stableDB, term) }
 
-// doSalvage is the remedy for a damaged Raft log: the event log has everything that the node had
-// applied. The id is needed because a service that starts its node with -id refuses data of
-// another.
+// doSalvage is the remedy for a corrupt Raft log: the event log still has everything that the node applied. It includes
+// --id because a node started with -id rejects another node's data.
 const doSalvage = "the events that the node had applied can still be saved: 'cairn backup DIRECTORY --data DIR', then 'cairn restore DIRECTORY --data NEWDIR --id NODE', with the id that the node is started with"
 
 func (r *Recovery) open(context.Context) (err error) {
@@ -65,7 +64,7 @@ func (r *Recovery) open(context.Context) (err error) {
 	return err
 }
 
-// readRaft finds the newest list of servers, term and index.
+// readRaft finds the latest Raft configuration, term and index.
 func (r *Recovery) readRaft(context.Context) error {
 	meta, _, err := r.store.Newest()
 	if err != nil {
@@ -130,8 +129,8 @@ func (r *Recovery) entries(visit func(*raft.Log) error) error {
 	return nil
 }
 
-// stage makes the next image, which starts with the node's newest savepoint. It links files that
-// never change and copies the others.
+// stage creates a staged copy of the log and state as of the node's latest savepoint. It hard-links immutable files and
+// copies the rest.
 func (r *Recovery) stage(context.Context) error {
 	fs, logDir := r.o.FS, r.current.LogDir()
 	index, position, err := r.savepoint()
@@ -170,7 +169,8 @@ func (r *Recovery) stage(context.Context) error {
 	return r.current.StageState(image)
 }
 
-// savepoint returns the savepoint of the node's state. It fails if that is older than an earlier one.
+// savepoint returns the Raft index and position stored in the node's state. It fails if the state is behind the
+// SAVEPOINT file or the newest snapshot.
 func (r *Recovery) savepoint() (index, position uint64, err error) {
 	noted, _, err := savepoint(r.o.FS, r.dir, r.current)
 	_, newest, err2 := r.store.Newest()
@@ -225,7 +225,7 @@ func (r *Recovery) replay(ctx context.Context) error {
 	return r.checkSpace()
 }
 
-// openMachine opens the machine of the staged image.
+// openMachine opens a state machine on the staged copy.
 func (r *Recovery) openMachine() (err error) {
 	r.machine, err = fsm.Open(fsm.Options{
 		FS: r.o.FS, Images: r.staged, Logger: slog.New(slog.DiscardHandler), OnFatal: func(err error) { r.failed <- err },
@@ -236,14 +236,15 @@ func (r *Recovery) openMachine() (err error) {
 	return r.machine.Cut()
 }
 
-// findLast notes the last event, and refuses a node that could not start.
+// findLast records the position and time of the last event. It rejects a node that has no events or was removed from
+// the cluster.
 func (r *Recovery) findLast() error {
 	_, r.Position = r.machine.Applied()
 	switch {
 	case r.Position == 0:
 		return errors.New("this node has no events: there is nothing to recover")
 	case r.machine.Removed(r.dir.Server()):
-		return fmt.Errorf("node %s was removed from the cluster for good; %s", r.NodeID, doSalvage)
+		return fmt.Errorf("node %s was removed from the cluster permanently; %s", r.NodeID, doSalvage)
 	}
 	v := r.machine.View(0)
 	defer v.Close()
@@ -252,11 +253,11 @@ func (r *Recovery) findLast() error {
 	return err
 }
 
-// copies reports whether the new log's files must be copies: programs of this cluster version
-// require the same log id in all files.
+// copies reports whether the segments must be rewritten with the new log ID, because releases of this cluster version
+// require the same ID in all segments.
 func (r *Recovery) copies() bool { return r.machine.ClusterVersion() < event.ClusterVersionRecovery }
 
-// checkSpace checks that there is disk space for the copies.
+// checkSpace checks that there is disk space to rewrite the segments, if that is required.
 func (r *Recovery) checkSpace() error {
 	if !r.copies() {
 		return nil

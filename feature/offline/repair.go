@@ -18,11 +18,11 @@ import (
 	"cairn/snapshot/datadir"
 )
 
-// repairName is the directory beside the images for incoming segments. Every start removes it.
+// repairName is the temporary directory for downloaded segments. A node removes it at startup.
 const repairName = "repair.tmp"
 
-// Peer is a node to copy segments from, such as *client.Files. It responds even without a leader,
-// because most nodes may be down.
+// Peer is a node to copy segments from, such as *client.Files. It responds even without a leader, because the cluster
+// may have lost its quorum.
 type Peer interface {
 	// LocalLog describes the files of the log that this node has.
 	LocalLog(ctx context.Context) (api.LogFiles, error)
@@ -41,7 +41,7 @@ type RepairOptions struct {
 type Repaired struct {
 	LogID    string   `json:"log_id"`
 	Position uint64   `json:"position"` // the log is intact up to here
-	Segments []string `json:"segments"` // that were replaced
+	Segments []string `json:"segments"` // names of the replaced segments
 }
 
 // Repair reads every segment of a node's log up to its savepoint, and copies damaged and missing
@@ -89,19 +89,19 @@ func durablePosition(fs vfs.FS, d *datadir.Dir, g *snapshot.Images) (uint64, err
 	}
 	state, err := fsm.OpenState(fs, g.StateDir())
 	if err != nil {
-		return position, nil // Rebuild builds one for SAVEPOINT
+		return position, nil // the state is unreadable, and Rebuild will recreate it at the SAVEPOINT position
 	}
 	_, saved := state.Savepoint()
 	return max(position, saved), state.Close()
 }
 
-// repair is one call of Repair.
+// repair holds the state of one call of Repair.
 type repair struct {
 	RepairOptions
-	dir      string // of the segments
+	dir      string // directory that contains the node's segments
 	incoming string
 	peers    []Peer       // peers with all events that this node must have
-	files    api.LogFiles // of the first of these peers
+	files    api.LogFiles // segment list of peers[0]
 }
 
 // choose selects the peers with all events that this node must have.
@@ -173,7 +173,8 @@ func (p *repair) run(ctx context.Context, position uint64) ([]string, error) {
 	return repaired, p.open(position)
 }
 
-// isIntact reports whether the node has a segment up to its savepoint. What follows may be missing or torn.
+// isIntact reports whether the local copy of s is intact up to position, the savepoint. Later data may be missing or
+// torn.
 func (p *repair) isIntact(s api.SegmentFile, position uint64) (bool, error) {
 	path := p.FS.PathJoin(p.dir, s.Name)
 	var own eventlog.SegmentInfo
@@ -190,8 +191,8 @@ func (p *repair) isIntact(s api.SegmentFile, position uint64) (bool, error) {
 	return err == nil, err
 }
 
-// fetch puts a verified copy of a peer's segment in place, durably. It leaves out everything after
-// the savepoint: Raft's log here may not have it, and then the node would not start.
+// fetch downloads, verifies and durably installs a peer's segment. It truncates the copy at the savepoint, because the
+// node would not start with events that its Raft log lacks.
 func (p *repair) fetch(ctx context.Context, s api.SegmentFile, position uint64) error {
 	path := p.FS.PathJoin(p.incoming, s.Name)
 	d := snapshot.Download{

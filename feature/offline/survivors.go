@@ -8,11 +8,11 @@ import (
 // Survivor is a node of the cluster that is or may be alive.
 type Survivor struct {
 	ID, Address string
-	Successor   string // id of a log that continues this one, if the node has such; "" = none
-	Doubt       string // why this is uncertain: something responds at the address, but not to this request
+	Successor   string // ID of the node's log if it was recovered from this one, and "" otherwise
+	Doubt       string // set if liveness is uncertain: something listens at the address but did not respond to the probe as expected
 }
 
-// SurvivorsError says that other nodes may be alive, so that recovery is refused.
+// SurvivorsError means that recovery was refused because other nodes may be alive.
 type SurvivorsError struct{ Survivors []Survivor }
 
 // Error lists the nodes and what to do.
