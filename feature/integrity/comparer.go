@@ -21,36 +21,34 @@ import (
 const (
 	// compareEvery is the pause between two comparisons.
 	compareEvery = 2 * time.Second
-	compareTime  = 5 * time.Second // limit for the answers of all voters
+	compareTime  = 5 * time.Second // timeout for the responses of all voters
 )
 
-// DivergedError stops a node whose events or rows differ from those of most voters. All nodes apply
-// the same entries, so the disk or the program of this node must be at fault, and none of its data
-// can be trusted.
+// DivergedError stops a node whose events or rows differ from those of a majority of voters. All nodes apply the same
+// entries, so this node's disk or binary must be at fault, and none of its data can be trusted.
 type DivergedError struct {
-	Position uint64 // of the first event that differs, or after which rows differ
-	What     string // what differs
-	Node     string // the node that is wrong
-	Diverged bool   // most voters agree without this node, so that its data can be fetched again
+	Position uint64 // first position at which the events or rows differ
+	What     string // inEvents or inRows
+	Node     string // ID of the faulty node
+	Diverged bool   // a quorum agrees without this node, so the node can fetch its data again
 }
 
 func (e *DivergedError) Error() string {
-	return fmt.Sprintf("%s differ from those of most nodes at position %d: this node stops serving", e.What, e.Position)
+	return fmt.Sprintf("%s differ from those of the majority at position %d: this node stops serving", e.What, e.Position)
 }
 
-// Comparer compares the hash tree of this node, and the rows that it has folded, with those of the
-// other voters, again and again.
+// Comparer periodically compares this node's Merkle tree and guarded projection rows with those of the other voters.
 type Comparer struct {
 	*Heads
 	onFatal func(error)
 
-	agreed  atomic.Uint64 // last position at which most voters had the same as this node
-	differ  atomic.Int64  // voters that had something else at the last comparison
-	suspect atomic.Uint64 // last position of a block of 256 events that was changed on the disk; 0 = none is known
+	agreed  atomic.Uint64 // last position at which a majority of voters matched this node
+	differ  atomic.Int64  // number of voters that differed in the last comparison
+	suspect atomic.Uint64 // last position of a 256-event block that was modified on disk, or 0
 	*task.Loop
 }
 
-// StartComparer starts to compare. It calls onFatal with a *DivergedError if this node is the one that is wrong.
+// StartComparer starts the comparison loop. It calls onFatal with a *DivergedError if this node has diverged.
 func StartComparer(h *Heads, onFatal func(error)) *Comparer {
 	c := &Comparer{Heads: h, onFatal: onFatal}
 	c.Loop = task.StartLoop(compareEvery, func(ctx context.Context) bool {
@@ -63,15 +61,15 @@ func StartComparer(h *Heads, onFatal func(error)) *Comparer {
 			return false
 		}
 		if err != nil && ctx.Err() == nil {
-			c.logger.Debug("trees are not compared", "error", err)
+			c.logger.Debug("cannot compare Merkle trees", "error", err)
 		}
 		return true
 	})
 	return c
 }
 
-// compare asks all voters what they have as of the position that this node has applied. It returns a
-// DivergedError if most of them have something else.
+// compare requests every voter's root hash and row checksum at this node's applied position. It returns a DivergedError
+// if a majority agrees on a different result.
 func (c *Comparer) compare(ctx context.Context) error {
 	_, position := c.machine.Applied()
 	if position == 0 || position == c.agreed.Load() && c.differ.Load() == 0 {
@@ -110,24 +108,24 @@ func (c *Comparer) compare(ctx context.Context) error {
 		c.agreed.Store(position)
 	}
 	if differ > 0 {
-		c.logger.Error("a node has another log, or other rows, than this one", "position", position, "nodes", differ)
+		c.logger.Error("another node's log or rows differ from this node's", "position", position, "nodes", differ)
 	}
 	return nil
 }
 
-// same reports whether two answers are the same, as far as both nodes know.
+// same reports whether two responses have the same root hash and, if both include one, the same row checksum.
 func (o *opinion) same(other *opinion) bool {
 	rowsDiffer := o.Rows != nil && other.Rows != nil && *o.Rows != *other.Rows
 	return bytes.Equal(o.Root, other.Root) && !rowsDiffer
 }
 
-// What can differ between two nodes.
+// Values of DivergedError.What.
 const (
 	inEvents = "events"
 	inRows   = "rows of guarded projections"
 )
 
-// unlike returns what differs between two answers that are not the same.
+// unlike returns whether two unequal responses differ in their events or only in their rows.
 func (o *opinion) unlike(other *opinion) string {
 	if bytes.Equal(o.Root, other.Root) {
 		return inRows
@@ -135,12 +133,12 @@ func (o *opinion) unlike(other *opinion) string {
 	return inEvents
 }
 
-// judge decides which answer is right; opinions[0] is the answer of this node. It returns the right
-// answer if that of this node is wrong, and whether enough answers are the same to decide.
+// judge determines the authoritative response. opinions[0] is this node's response, and votes is whether this node is a
+// voter. right is the authoritative response if it differs from this node's, and enough reports whether a majority
+// agreed on any response.
 //
-// The right answer is that of most voters. While nodes run different versions, only those with the
-// oldest version count: if a newer version computes something else, that must be found before the
-// last node with the old version is upgraded. votes says whether this node is a voter.
+// While nodes run different versions, only those with the oldest version count. If a newer version computes a different
+// result, that must be detected before the last old node is upgraded.
 func judge(opinions []opinion, voters int, votes bool) (right *opinion, enough bool) {
 	oldest, mixed := opinions[0].Program, false
 	for _, o := range opinions {
@@ -174,8 +172,8 @@ func judge(opinions []opinion, voters int, votes bool) (right *opinion, enough b
 	return right, right != nil
 }
 
-// search returns a DivergedError for the first event at which this node and a server that is right
-// differ. It bisects between position same, where both agree, and q.Size. what says what differs at q.Size.
+// search returns a DivergedError for the first position at which this node differs from the authoritative server. It
+// bisects between position same, where both agree, and q.Size. what describes the difference at q.Size.
 func (c *Comparer) search(ctx context.Context, q question, same uint64, server, what string) error {
 	differ := &DivergedError{Position: q.Size, What: what, Node: nodeid.Of(c.signer.server())}
 	for differ.Position-same > 1 {
@@ -210,24 +208,24 @@ func (c *Comparer) askOne(ctx context.Context, server string, q question) (*opin
 	return o, json.Unmarshal(b, o)
 }
 
-// Changed is called if 256 events, up to position end, are no longer the ones that this node has
+// Changed notifies the comparer that the block of 256 events ending at position end no longer matches what this node
 // applied.
 func (c *Comparer) Changed(end uint64) {
 	c.logger.Error("events were changed on the disk, and their checksums with them", "first", end-255, "last", end)
 	c.suspect.Store(end)
 }
 
-// confirm asks the other voters about events that were changed on the disk. It returns a DivergedError
-// if those with the right events are a majority. Otherwise the cluster would lose its majority without
-// this node. Then it is asked again at the next comparison, as the others may only be out of reach.
+// confirm checks a block that was modified on disk against the other voters. It returns a DivergedError only if a
+// quorum of them has the correct events, because stopping this node would otherwise cost the cluster its quorum.
+// Without one, the next comparison retries, since the others may just be unreachable.
 func (c *Comparer) confirm(ctx context.Context) error {
 	end := c.suspect.Load()
 	if end == 0 {
 		return nil
 	}
 	changed, err := c.machine.BlockChanged(end)
-	if err == nil && !changed || errors.Is(err, eventlog.ErrNotFound) { // the log was replaced since
-		c.suspect.CompareAndSwap(end, 0) // the scrubber may have found others meanwhile
+	if err == nil && !changed || errors.Is(err, eventlog.ErrNotFound) { // the log has been replaced since the report
+		c.suspect.CompareAndSwap(end, 0) // the scrubber may have reported another block in the meantime
 		return nil
 	}
 	if err != nil {
@@ -251,8 +249,8 @@ func (c *Comparer) confirm(ctx context.Context) error {
 	return err
 }
 
-// ask returns the answers of this node, which is the first, and of the other voters. voters is how
-// many there are, and votes whether this node is one.
+// ask returns this node's response followed by those of the other voters. voters is the total number of voters, and
+// votes is whether this node is one.
 func (c *Comparer) ask(ctx context.Context, q question) (opinions []opinion, voters int, votes bool, err error) {
 	own, err := c.opinion(ctx, q)
 	if err != nil {
@@ -283,7 +281,7 @@ func (c *Comparer) ask(ctx context.Context, q question) (opinions []opinion, vot
 // Collectors returns the metrics of the comparer.
 func (c *Comparer) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{
-		task.Gauge("cairn_tree_agreed_position", "Position up to which most voters have the same events and rows as this node.", func() float64 { return float64(c.agreed.Load()) }),
-		task.Gauge("cairn_tree_differing_nodes", "Voters that have other events or rows than this node; above 0 one of them is about to stop.", func() float64 { return float64(c.differ.Load()) }),
+		task.Gauge("cairn_tree_agreed_position", "Position up to which a majority of voters has the same events and rows as this node.", func() float64 { return float64(c.agreed.Load()) }),
+		task.Gauge("cairn_tree_differing_nodes", "Voters whose events or rows differ from this node's; above 0, a node is about to stop.", func() float64 { return float64(c.differ.Load()) }),
 	}
 }

@@ -1,12 +1,13 @@
-// Package integrity shows that a node has the same log as the others, and finds out when it has not.
+// Package integrity proves that a node has the same log as its peers, and detects divergence and corruption.
 //
-// Heads has the voters, and witnesses outside of the cluster, sign the root of the log's hash tree. With one key a node
-// never signs two roots for the same number of events. A Comparer compares this node's root and guarded rows with those
-// of the other voters. A Scrubber reads the segments slowly, and replaces a damaged one by a copy from another node.
+// Heads collects signatures on the root of the log's Merkle tree from the voters and from external witnesses. A node
+// never signs two roots for the same tree size with one key. A Comparer compares this node's root and guarded
+// projection rows with those of the other voters. A Scrubber reads the segments at a limited rate, and replaces a
+// corrupt segment with a copy from another node.
 //
-// Damage is found some time after it happens: the scrubber takes days for a large log. Without a majority that agrees,
-// the comparer can't tell which node is wrong, and only logs the difference. Package proof has the formats, and checks them.
+// Detection is not immediate: one scrub pass over a large log takes days. Unless a majority agrees, the comparer cannot
+// determine which node is faulty, and only logs the difference. Package proof defines and verifies the formats.
 //
-// Package server/node starts and closes the tasks, and package httpapi asks for heads and keys. After Connect any
-// goroutine may call the methods.
+// Package server/node starts and closes the tasks, and package httpapi requests heads and keys. After Connect, all
+// methods are safe for concurrent use.
 package integrity

@@ -21,24 +21,24 @@ import (
 )
 
 const (
-	// CallTree is the call with which a node asks another one about its hash tree.
+	// CallTree is the name of the peer RPC that queries a node's Merkle tree.
 	CallTree = "tree"
-	// headTime is the limit for asking the others for their signatures. Once a majority has signed,
-	// headGrace is how much longer the rest may take.
+	// headTime is the timeout for collecting peers' signatures. headGrace is how long to wait for the rest once a
+	// majority has signed.
 	headTime  = time.Second
 	headGrace = 50 * time.Millisecond
 )
 
-// question is what one node asks another about the hash tree.
+// question is the request of the CallTree RPC.
 type question struct {
 	Log  string `json:"log"`
 	Size uint64 `json:"size"`
 	Sign bool   `json:"sign,omitzero"` // sign the tree head; otherwise only the root is wanted
 }
 
-// opinion is the answer to a question.
+// opinion is the response of the CallTree RPC.
 type opinion struct {
-	Program uint32  `json:"program"` // newest cluster version that the node's program supports
+	Program uint32  `json:"program"` // newest cluster version that the node's binary supports
 	Root    []byte  `json:"root"`
 	Rows    *uint32 `json:"rows,omitempty"` // checksum of the rows of guarded projections; nil = not known
 	Note    []byte  `json:"note,omitempty"` // signed head
@@ -58,14 +58,14 @@ type Heads struct {
 	logger    *slog.Logger
 }
 
-// voterCalls asks other voters; it is a *cluster.Node.
+// Voters sends RPCs to other voters. *cluster.Node implements it.
 type Voters interface {
 	AskVoters(ctx context.Context, name string, body []byte) (answers <-chan cluster.VoterAnswer, others, voters int, err error)
 	AskServer(ctx context.Context, id, name string, body []byte) ([]byte, error)
 }
 
-// NewHeads returns the heads of a server. It creates a key if memory has none of that server. witnessPolicy is a C2SP
-// witness policy; "" = no witnesses. Only Serve and Attest may be called before Connect.
+// NewHeads returns the Heads for a server, generating a signing key if memory has none for it. witnessPolicy is a C2SP
+// witness policy, or "" for no witnesses. Only Serve and Attest may be called before Connect.
 func NewHeads(machine *fsm.Machine, memory SignerMemory, server, witnessPolicy string, logger *slog.Logger) (*Heads, error) {
 	signer, err := newSigner(machine, memory, server)
 	if err != nil {
@@ -78,10 +78,10 @@ func NewHeads(machine *fsm.Machine, memory SignerMemory, server, witnessPolicy s
 	return &Heads{machine: machine, signer: signer, witnesses: witnesses, logger: logger}, nil
 }
 
-// Connect gives the heads their cluster. That starts later, because it needs Serve.
+// Connect sets the cluster. It is separate from NewHeads because the cluster needs Serve in order to start.
 func (h *Heads) Connect(voters Voters) { h.voters = voters }
 
-// Serve answers a question of another node.
+// Serve handles a CallTree RPC from another node.
 func (h *Heads) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	var q question
 	if err := json.Unmarshal(body, &q); err != nil {
@@ -94,7 +94,7 @@ func (h *Heads) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	return json.Marshal(o)
 }
 
-// opinion returns this node's answer, once it has applied that many events.
+// opinion returns this node's response to q, after waiting until it has applied q.Size events.
 func (h *Heads) opinion(ctx context.Context, q question) (*opinion, error) {
 	if err := h.machine.WaitPosition(ctx, max(q.Size, 1)); err != nil {
 		return nil, err
@@ -121,8 +121,8 @@ func (h *Heads) opinion(ctx context.Context, q question) (*opinion, error) {
 	return o, err
 }
 
-// Head returns the signed tree head for the first size events; 0 = for all that are applied. It has
-// the signatures of this node and of the voters that answer soon.
+// Head returns the signed tree head for the first size events, or for all applied events if size is 0. It is signed by
+// this node and by the voters that respond in time.
 func (h *Heads) Head(ctx context.Context, size uint64) ([]byte, error) {
 	if size > 0 { // witnesses only sign the newest head
 		head, err := h.gather(ctx, size)
@@ -132,7 +132,7 @@ func (h *Heads) Head(ctx context.Context, size uint64) ([]byte, error) {
 		return head.note, nil
 	}
 	_, applied := h.machine.Applied()
-	for { // concurrent calls share one signing. A caller that has seen more events than its head has waits for the next one
+	for { // concurrent calls share one signing round; retry if its head predates this call's applied position
 		result := h.newest.DoChan("", func() (any, error) {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*headTime)
 			defer cancel()
@@ -181,7 +181,7 @@ func (h *Heads) gather(ctx context.Context, size uint64) (*signed, error) {
 		case a := <-answers:
 			signature, err := h.cosignature(own, a)
 			if err != nil {
-				h.logger.Debug("a tree head is not signed by all", "server", a.Server, "size", own.Size, "error", err)
+				h.logger.Debug("a voter did not sign a tree head", "server", a.Server, "size", own.Size, "error", err)
 				continue
 			}
 			signatures[a.Server] = signature
@@ -208,7 +208,7 @@ func (h *Heads) witnessed(ctx context.Context) (*signed, error) {
 		lines, later := h.witnesses.sign(ctx, head, func(url string, err error) {
 			h.logger.Warn("a witness has not signed a tree head", "url", url, "size", head.Size, "error", err)
 		})
-		if later > 0 && try < witnessTries { // another node was faster; this node will soon have as many events
+		if later > 0 && try < witnessTries { // a witness has signed a larger head from another node; catch up and retry
 			soon, cancel := context.WithTimeout(ctx, headTime)
 			err := h.machine.WaitPosition(soon, later)
 			cancel()
@@ -240,17 +240,16 @@ func (h *Heads) cosignature(own *signed, a cluster.VoterAnswer) ([]byte, error) 
 		return nil, err
 	}
 	if theirs.Head != own.Head {
-		return nil, errors.New("its tree is another one")
+		return nil, errors.New("its tree head differs")
 	}
 	signature, _ := bytes.CutPrefix(o.Note, []byte(own.Text()+"\n"))
 	return signature, h.signer.learn(a.Server, o.Key)
 }
 
-// Keys returns the public keys of all servers that have signed tree heads, as far as this node
-// knows: for this log, and for those that it continues, because somebody may still have receipts of
-// them.
+// Keys returns the known public keys of all servers that have signed tree heads. It lists them for this log and for its
+// ancestors, because clients may still hold receipts from those.
 func (h *Heads) Keys(ctx context.Context) (api.Keys, error) {
-	if _, err := h.Head(ctx, 0); err != nil { // this learns the keys of the others
+	if _, err := h.Head(ctx, 0); err != nil { // collecting signatures records the peers' keys
 		return api.Keys{}, err
 	}
 	log := h.machine.LogID()

@@ -30,16 +30,16 @@ import (
 )
 
 const (
-	scrubRate  = 2 << 20 // bytes a second by default: 1 TiB in six days
+	scrubRate  = 2 << 20 // default bytes per second: 1 TiB in six days
 	scrubPiece = 256 << 10
 	// scrubPause is the pause between two passes over the log.
 	scrubPause = time.Minute
 )
 
-// Scrubber reads the sealed segments of the log, slowly and again and again, to find damage on the
-// disk before a client does. It replaces a damaged segment by that of another node.
+// Scrubber continuously reads the log's sealed segments at a limited rate, to find disk corruption before a client
+// does. It replaces a corrupt segment with a copy from another node.
 type Scrubber struct {
-	// These are as in ScrubberOptions.
+	// See ScrubberOptions for these fields.
 	machine *fsm.Machine
 	fs      vfs.FS
 	dir     string
@@ -63,14 +63,14 @@ type Scrubber struct {
 type ScrubberOptions struct {
 	Machine *fsm.Machine
 	FS      vfs.FS
-	Dir     string                   // for segments that are being fetched; each repair empties it
+	Dir     string                   // scratch directory for downloads; each repair empties it
 	Peers   func() map[string]string // returns the URLs of the other live nodes by id
-	Dial    task.Dialer              // connects to them
-	Changed func(end uint64)         // called if the 256 events up to end are not the ones that were applied; may be nil
+	Dial    task.Dialer              // connects to peers
+	Changed func(end uint64)         // called if the 256-event block ending at end no longer matches the Merkle tree; may be nil
 	Busy    func() bool              // reports whether appends wait for the disk; nil = never
 	Logger  *slog.Logger
-	Rate    int64         // bytes that are read a second; 0 = 2 MiB, < 0 = none
-	Pause   time.Duration // between two passes over the log; 0 = a minute
+	Rate    int64         // bytes per second; 0 means 2 MiB, and a negative value disables scrubbing
+	Pause   time.Duration // delay between passes over the log; 0 means a minute
 }
 
 // StartScrubber starts the scrubber of a node.
@@ -89,7 +89,7 @@ func StartScrubber(o ScrubberOptions) *Scrubber {
 	return s
 }
 
-// Close ends the pass under way.
+// Close cancels the current pass and waits for the scrubber to stop.
 func (s *Scrubber) Close() {
 	s.cancel()
 	s.running.Wait()
@@ -116,8 +116,8 @@ func (s *Scrubber) run() {
 	}
 }
 
-// newest returns the durable part of the segment that is not sealed. Each start checks its
-// checksums, but not whether events were changed together with these.
+// newest describes the durable part of the active segment. Startup verifies its checksums, but does not detect events
+// that were modified along with their checksums.
 func (s *Scrubber) newest(sealed []snapshot.Segment) snapshot.Segment {
 	base := uint64(1)
 	if len(sealed) > 0 {
@@ -146,7 +146,7 @@ func (s *Scrubber) scrub(name string) {
 	}
 	s.damaged.Add(1)
 	s.logger.Error("segment is damaged", "segment", name, "error", err)
-	// Just after a start the other nodes are not known yet.
+	// Retry with backoff, because the peers are not yet known just after startup.
 	err = s.repair(name)
 	for wait := s.every / 512; repeats(err) && s.ctx.Err() == nil && wait < s.every/2; wait *= 2 {
 		_ = sleep.For(s.ctx, wait)
@@ -160,8 +160,8 @@ func (s *Scrubber) scrub(name string) {
 	}
 }
 
-// repairBroken tries again to repair segments, as other nodes may have been out of reach. The next pass
-// over a large log would come only after days.
+// repairBroken retries failed repairs, because peers may have been unreachable and the next pass over a large log is
+// days away.
 func (s *Scrubber) repairBroken() {
 	broken := s.broken
 	s.broken = nil
@@ -175,14 +175,14 @@ func (s *Scrubber) repairBroken() {
 // errBadCopy means that another node has sent a whole segment that can't replace the damaged one.
 var errBadCopy = errors.New("the copy is not usable")
 
-// repeats reports whether a repair that ended with err is tried again before the next pass. Bad copies
-// are not fetched again so soon: nodes that join need the senders' rate.
+// repeats reports whether a failed repair should be retried before the next pass. An unusable copy is not downloaded
+// again so soon, because joining nodes need the peers' transfer bandwidth.
 func repeats(err error) bool {
 	return err != nil && !errors.Is(err, errBadCopy) && !errors.Is(err, eventlog.ErrNotFound) // a snapshot has replaced the log
 }
 
-// compareWithTree finds events of a segment that were changed together with all checksums. The hash
-// tree still has those that were applied.
+// compareWithTree detects events that were modified along with their checksums, by comparing them with the Merkle tree,
+// which has the hashes computed at apply time.
 func (s *Scrubber) compareWithTree(segment snapshot.Segment) {
 	const block = 256
 	size := block * segment.Size / int64(max(1, segment.Last+1-segment.Base))
@@ -262,21 +262,21 @@ func (s *Scrubber) Collectors() []prometheus.Collector {
 		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(value.Load()) })
 	}
 	return []prometheus.Collector{
-		counter("cairn_scrub_bytes_total", "Bytes of sealed segments that were read to find damage.", &s.bytes),
-		counter("cairn_scrub_passes_total", "Times that all sealed segments were read.", &s.passes),
-		counter("cairn_scrub_damaged_segments_total", "Segments that were found damaged.", &s.damaged),
-		counter("cairn_scrub_repaired_segments_total", "Damaged segments that were replaced by another node's.", &s.repaired),
+		counter("cairn_scrub_bytes_total", "Bytes of sealed segments read by the scrubber.", &s.bytes),
+		counter("cairn_scrub_passes_total", "Completed scrubber passes over all sealed segments.", &s.passes),
+		counter("cairn_scrub_damaged_segments_total", "Corrupt segments found by the scrubber.", &s.damaged),
+		counter("cairn_scrub_repaired_segments_total", "Corrupt segments replaced with a copy from another node.", &s.repaired),
 	}
 }
 
-// slowFS limits how fast files are read. It reads them from the disk and not from the page cache,
-// and leaves nothing there, because the log would push out what others need.
+// slowFS rate-limits reads. It drops each file from the page cache on open, so that reads reach the disk, and on close,
+// so that scrubbing does not evict useful pages.
 type slowFS struct {
 	vfs.FS
 	scrubber *Scrubber
 }
 
-// Open opens a file for reading.
+// Open opens a file for rate-limited reading.
 func (f slowFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	file, err := f.FS.Open(name, opts...)
 	if err != nil {
@@ -291,13 +291,13 @@ type slowFile struct {
 	scrubber *Scrubber
 }
 
-// Close closes the file.
+// Close drops the file from the page cache and closes it.
 func (f slowFile) Close() error {
 	dropCache(f.File)
 	return f.File.Close()
 }
 
-// Read reads the next bytes.
+// Read waits for the rate limiter, and reads at most scrubPiece bytes.
 func (f slowFile) Read(p []byte) (int, error) {
 	p = p[:min(len(p), scrubPiece)]
 	if err := f.scrubber.wait(len(p)); err != nil {
@@ -306,7 +306,7 @@ func (f slowFile) Read(p []byte) (int, error) {
 	return f.File.Read(p)
 }
 
-// ReadAt reads at an offset.
+// ReadAt waits for the rate limiter before reading.
 func (f slowFile) ReadAt(p []byte, off int64) (int, error) {
 	for at := 0; at < len(p); at += scrubPiece {
 		if err := f.scrubber.wait(min(len(p)-at, scrubPiece)); err != nil {

@@ -17,36 +17,34 @@ import (
 	"cairn/proof"
 )
 
-// signer signs tree heads of the log. With one key it never signs two different roots for the same
-// size, whatever happens to the node:
+// signer signs tree heads. It never signs two different roots for the same size with one key, even across crashes:
 //
-//  1. it signs only events that are applied, and so committed
-//  2. before a signature is sent, the largest tree head that was signed is on disk
-//  3. before it signs, it checks that its tree still has that head; all smaller ones follow from it
+//   - It signs only applied, and therefore committed, events.
+//   - It persists the largest signed tree head before returning a signature.
+//   - Before signing, it checks that its tree still matches that head, which determines all smaller heads.
 //
-// If it can't know what it has signed, because its file is lost or that of another server, it gets a
-// new key.
+// If its file is lost or belongs to another server, it cannot know what it has signed, so it generates a new key.
 type signer struct {
 	machine *fsm.Machine
 	memory  SignerMemory
 
 	mu   sync.Mutex // held while a tree head is signed
-	file signerFile // under mu; the same as on disk
+	file signerFile // guarded by mu; mirrors the file on disk
 }
 
-// SignerMemory stores the signer's file; it is a *datadir.Dir.
+// SignerMemory persists the signer's state. *datadir.Dir implements it.
 type SignerMemory interface {
 	Signer() []byte
 	SetSigner(b []byte) error // durable when it returns nil
 }
 
-// signerFile is the signer's file.
+// signerFile is the signer's persistent state.
 type signerFile struct {
 	Server string `json:"server"`         // the server that has this key
-	Seed   []byte `json:"seed"`           // of the Ed25519 key
-	Log    string `json:"log,omitzero"`   // the log whose tree heads it has signed
-	Size   uint64 `json:"size,omitzero"`  // of the largest tree head that it has signed
-	Root   []byte `json:"root,omitempty"` // of that tree head
+	Seed   []byte `json:"seed"`           // seed of the Ed25519 private key
+	Log    string `json:"log,omitzero"`   // ID of the log that Size and Root refer to
+	Size   uint64 `json:"size,omitzero"`  // size of the largest signed tree head
+	Root   []byte `json:"root,omitempty"` // root hash of the largest signed tree head
 
 	Known map[string][]byte `json:"known,omitempty"` // public keys of all known servers
 }
@@ -76,7 +74,7 @@ func (s *signer) writeLocked(w signerFile) error {
 		err = s.memory.SetSigner(b)
 	}
 	if err != nil {
-		return fmt.Errorf("note what tree heads are signed: %w", err)
+		return fmt.Errorf("persist the signer's state: %w", err)
 	}
 	s.file = w
 	return nil
@@ -85,12 +83,12 @@ func (s *signer) writeLocked(w signerFile) error {
 // signed is a tree head with signatures.
 type signed struct {
 	proof.Head
-	note []byte            // may also have signatures of others
-	key  ed25519.PublicKey // of this node
+	note []byte            // the signed note, possibly including other signers' signatures
+	key  ed25519.PublicKey // this node's public key
 }
 
-// sign signs the tree head for the first size events; 0 = for all that are applied. It waits until
-// this node has applied everything for which it has ever signed.
+// sign signs the tree head for the first size events, or for all applied events if size is 0. It first waits until this
+// node has applied all events that it has ever signed.
 func (s *signer) sign(ctx context.Context, size uint64) (*signed, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,8 +100,8 @@ func (s *signer) sign(ctx context.Context, size uint64) (*signed, error) {
 	if size == 0 {
 		size = v.Position()
 	}
-	// The tree has one root for each 256 events. Roots of fewer are computed from the segments, which
-	// may have been changed on the disk.
+	// The tree stores one hash per block of 256 events. The hash of a partial block is computed from the segments, so
+	// check that they have not been modified on disk.
 	const block = 256
 	if end := (size + block - 1) / block * block; size < end && end <= v.Position() {
 		if changed, err := s.machine.BlockChanged(end); changed || err != nil {
@@ -131,7 +129,7 @@ func (s *signer) sign(ctx context.Context, size uint64) (*signed, error) {
 	return h, err
 }
 
-// attest signs a text of the node. It can't be mistaken for a tree head, whose second line is only a
+// attest signs a statement by this node. The statement cannot be mistaken for a tree head, whose second line is just a
 // number.
 func (s *signer) attest(text string) (string, error) {
 	s.mu.Lock()
@@ -145,8 +143,8 @@ func (s *signer) attest(text string) (string, error) {
 	return string(signed), err
 }
 
-// viewLocked returns a view with everything for which this node has signed, and checks that the
-// events are still the same.
+// viewLocked returns a view that includes all events this node has signed, after checking that they still match the
+// signed root.
 func (s *signer) viewLocked(ctx context.Context) (*fsm.View, error) {
 	least := uint64(1) // a log has an id once it has an event
 	if s.file.Log == s.machine.LogID() {
@@ -170,21 +168,21 @@ func (s *signer) viewLocked(ctx context.Context) (*fsm.View, error) {
 	return v, nil
 }
 
-// keys returns the public keys of all known servers, with this one's.
+// keys returns the public keys of all known servers, including this one.
 func (s *signer) keys() map[string][]byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.file.Known)
 }
 
-// server returns the server that has the key.
+// server returns the ID of the server that owns the signing key.
 func (s *signer) server() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.file.Server
 }
 
-// learn remembers the key of another server.
+// learn persists another server's public key.
 func (s *signer) learn(server string, key []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -19,16 +19,16 @@ import (
 	"cairn/fsm"
 )
 
-// witnesses are servers of other people that also sign the newest tree heads, each only if the head
-// continues the one that it signed before (C2SP tlog-witness). So even somebody who controls all
-// nodes can't show different logs to different people.
+// witnesses is a client for third-party servers that cosign the newest tree heads (C2SP tlog-witness). A witness signs
+// only a head that is consistent with the last one it signed, so even an attacker who controls all nodes cannot present
+// different logs to different clients.
 type witnesses struct {
 	machine *fsm.Machine
-	all     map[string]note.Verifier // by the URL of its add-checkpoint endpoint
+	all     map[string]note.Verifier // each witness's key, by the URL of its add-checkpoint endpoint
 	http    *http.Client
 
 	mu     sync.Mutex
-	signed map[string]uint64 // under mu; size of the last tree head that each has signed, as far as is known
+	signed map[string]uint64 // last known tree size that each witness has signed; guarded by mu
 }
 
 // newWitnesses reads a C2SP witness policy; "" = no witnesses.
@@ -40,8 +40,8 @@ func newWitnesses(machine *fsm.Machine, policy string) (*witnesses, error) {
 	if _, err := witness.ParsePolicy([]byte(policy)); err != nil {
 		return nil, fmt.Errorf("witnesses: %w", err)
 	}
-	// The quorum says whose signatures readers demand. All witnesses are asked: readers may have another
-	// policy. The last quorum of a policy counts, so each witness is made the quorum in turn.
+	// The policy's quorum specifies which signatures readers require, but readers may use another policy, so ask every
+	// witness. The last quorum line takes effect, so appending one per witness yields each witness's endpoint.
 	w.all = map[string]note.Verifier{}
 	for line := range strings.Lines(policy) {
 		if fields := strings.Fields(line); len(fields) > 1 && fields[0] == "witness" {
@@ -55,7 +55,7 @@ func newWitnesses(machine *fsm.Machine, policy string) (*witnesses, error) {
 	return w, nil
 }
 
-// laterError says that a witness has already signed a larger tree head, which another node sent.
+// laterError means that a witness has already signed a larger tree head, sent by another node.
 type laterError struct{ size uint64 }
 
 func (e *laterError) Error() string { return fmt.Sprintf("it has signed %d events already", e.size) }
@@ -84,11 +84,11 @@ func (w *witnesses) sign(ctx context.Context, head *signed, failed func(url stri
 	return lines, later
 }
 
-// witnessTries is how often a witness is asked that signs heads of other nodes in between.
+// witnessTries is the maximum number of attempts when a witness keeps signing other nodes' heads concurrently.
 const witnessTries = 8
 
-// ask has a witness sign a tree head. If the witness has signed another size than this node knows,
-// it says so, and is asked again.
+// ask requests a witness's signature on a tree head. If the cached size of the witness's last head is stale, the
+// witness responds with 409 and the correct size, and ask retries.
 func (w *witnesses) ask(ctx context.Context, url string, key note.Verifier, head *signed) ([]byte, error) {
 	for range witnessTries {
 		w.mu.Lock()
@@ -120,7 +120,7 @@ func (w *witnesses) ask(ctx context.Context, url string, key note.Verifier, head
 			return nil, fmt.Errorf("status %d: %.200s", status, answer)
 		}
 	}
-	return nil, errors.New("it signs heads of others meanwhile")
+	return nil, errors.New("it kept signing other nodes' heads between attempts")
 }
 
 func (w *witnesses) note(url string, size uint64) {
@@ -129,7 +129,7 @@ func (w *witnesses) note(url string, size uint64) {
 	w.signed[url] = size
 }
 
-// send posts a tree head, and the proof that it continues an earlier one.
+// send posts a tree head with a consistency proof from tree size from.
 func (w *witnesses) send(ctx context.Context, url string, from uint64, head *signed) (status int, answer []byte, err error) {
 	v := w.machine.View(0)
 	hashes, err := v.Consistency(from, head.Size)
