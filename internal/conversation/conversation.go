@@ -1,5 +1,5 @@
-// Package conversation reads what agents and people have said, as events have it in meta.said. docs/agents.md describes the form,
-// which is the same for all frameworks of agents.
+// Package conversation reads the messages of agents and users from an event's meta.said field. docs/agents.md describes
+// the format, which is the same for all agent frameworks.
 package conversation
 
 import (
@@ -11,7 +11,7 @@ import (
 	"cairn/event"
 )
 
-// utterance is one thing that was said.
+// utterance is one message, tool call or tool result.
 type utterance struct {
 	Who, Text, Tool, Model, Duration string
 }
@@ -34,19 +34,19 @@ func (s *utterance) String() string {
 	return line
 }
 
-// said returns what was said in an event. ok is false if the event is not of a conversation.
+// said returns the messages in e's meta.said field. ok is false if e is not a conversation event.
 func said(e *event.Event) (all []utterance, ok bool) {
 	var meta struct{ Said *[]utterance }
 	if !bytes.Contains(e.Meta, []byte(`"said"`)) || json.Unmarshal(e.Meta, &meta) != nil || meta.Said == nil {
 		return nil, false
 	}
 	if slices.ContainsFunc(*meta.Said, func(u utterance) bool { return u.Who == "" }) {
-		return nil, false // it is some other program's member
+		return nil, false // another application uses the field name "said" for something else
 	}
 	return *meta.Said, true
 }
 
-// Text returns what was said in an event, on one line. ok is false if the event is not of a conversation.
+// Text formats e's messages as one line. ok is false if e is not a conversation event.
 func Text(e *event.Event) (text string, ok bool) {
 	all, ok := said(e)
 	lines := make([]string, len(all))
@@ -56,14 +56,15 @@ func Text(e *event.Event) (text string, ok bool) {
 	return strings.Join(lines, " · "), ok
 }
 
-// Mentions reports whether a text in small letters is in what was said in an event. Names of speakers, tools and models don't count.
+// Mentions reports whether e's messages contain text, ignoring case. text must be lower-case. Speaker, tool and model
+// names are not searched.
 func Mentions(e *event.Event, text string) bool {
 	all, _ := said(e)
 	return slices.ContainsFunc(all, func(u utterance) bool { return strings.Contains(strings.ToLower(u.Text), text) })
 }
 
-// IsCheckpoint reports whether the data of an event are LangGraph's state of a conversation. They repeat all earlier messages, in a
-// form that only LangGraph reads.
+// IsCheckpoint reports whether e is a LangGraph checkpoint. Its data repeats all earlier messages in a format that only
+// LangGraph reads.
 func IsCheckpoint(e *event.Event) bool {
 	if e.Type != "CheckpointSaved" && e.Type != "WritesSaved" {
 		return false
@@ -72,7 +73,7 @@ func IsCheckpoint(e *event.Event) bool {
 	return ok
 }
 
-// IsSilent reports whether an event is a checkpoint in which nothing was said.
+// IsSilent reports whether e is a checkpoint without new messages.
 func IsSilent(e *event.Event) bool {
 	all, _ := said(e)
 	return len(all) == 0 && IsCheckpoint(e)

@@ -1,14 +1,14 @@
-// Package day reads the times that people type. The commands and the page at /ui/ follow the same rule, and the same
-// cases test both (cases.json):
+// Package day parses dates and times entered by users. The CLI and the web UI follow the same rules, and share the test
+// cases in cases.json:
 //
-//   - A date such as 2026-11-30 is the whole day in the local time of the person who asks.
-//   - What looks back from a moment or ends there takes the end of the day: --at, --until, --to, --expires.
-//   - What begins there takes its beginning: --since, --from, --from-time, and the time of a timer.
-//   - A time without a zone, such as 2026-11-30T09:30, is local time. A time with a zone is that moment.
-//   - The answer names the moment, because another person's day is another one.
+//   - A date such as 2026-11-30 means that whole day in the user's time zone.
+//   - Upper bounds and as-of queries use the end of the day: --at, --until, --to, --expires.
+//   - Lower bounds use the start of the day: --since, --from, --from-time, and a timer's due time.
+//   - A time without a zone, such as 2026-11-30T09:30, is local time. A time with a zone is used as given.
+//   - Output shows the resolved instant, because a date means different instants in different zones.
 //
-// The end of a day is the beginning of the next one. It is not part of the day: who needs a moment that is, takes the
-// last nanosecond before. A day whose midnight is skipped for summer time begins with its first moment.
+// The end of a day is the start of the next, and is exclusive. A caller that needs an inclusive bound subtracts a
+// nanosecond. If daylight saving time skips midnight, the day starts at its first valid instant.
 package day
 
 import (
@@ -19,10 +19,10 @@ import (
 	"cairn/event"
 )
 
-// Edge says which end of a day a date means.
+// Edge selects whether a date resolves to the start or the end of the day.
 type Edge bool
 
-// A day has two edges.
+// The values of Edge.
 const (
 	Begin Edge = false
 	End   Edge = true
@@ -35,8 +35,8 @@ func (e Edge) String() string {
 	return "beginning"
 }
 
-// Parse reads a date, a time without a zone, or a time of RFC 3339. isDate is true for a date, and isLocal if the
-// moment depends on the zone.
+// Parse parses a date, a time without a zone, or an RFC 3339 time. isDate is true for a date, and isLocal is true if
+// the result depends on zone.
 func Parse(text string, edge Edge, zone *time.Location) (at time.Time, isDate, isLocal bool, err error) {
 	if date, err := time.Parse(time.DateOnly, text); err == nil {
 		if edge == End {
@@ -65,7 +65,7 @@ func begin(date time.Time, zone *time.Location) time.Time {
 	})-earliest))
 }
 
-// clamp limits a time to those that an event can have, as event.ParseTime does.
+// clamp limits a time to the range of event timestamps, as event.ParseTime does.
 func clamp(at time.Time) time.Time {
 	ns, err := event.ParseTime(at.UTC().Format(time.RFC3339Nano))
 	if err != nil { // a year of more than four digits

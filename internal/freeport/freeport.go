@@ -7,11 +7,11 @@ import (
 	"cairn/internal/launch"
 )
 
-// ports stay claimed as long as the test program runs.
+// ports keeps its reservations until the test binary exits.
 var ports = launch.ManyPorts()
 
-// Loopback returns an address nobody listens at, over TCP and UDP. None is given
-// twice, and none to two test programs that run at once.
+// Loopback returns a loopback address that is free for both TCP and UDP. It never returns the same address twice, even
+// across concurrently running test binaries.
 func Loopback(t testing.TB) string {
 	t.Helper()
 	address, err := ports.Address()

@@ -1,8 +1,8 @@
-// Package idempotency makes ids of events from the key of an append, the header Idempotency-Key.
+// Package idempotency derives event IDs from an append's Idempotency-Key header.
 //
-// The header's value is a string in quotes (RFC 8941), but many clients send a bare key. Up to
-// cluster version 3 the quotes were taken for a part of the key: the first event of an append with
-// the key "k" got the id `"k"/0`. Since then it is k/0, and both are the same.
+// The header's value is a quoted string (RFC 8941), but many clients send a bare key. Up to cluster version 3, the
+// quotes were treated as part of the key, so the first event of an append with the key "k" got the ID `"k"/0`. Later
+// versions use k/0, and treat the two IDs as equal.
 package idempotency
 
 import (
@@ -27,11 +27,11 @@ func Unquote(value string) string {
 	return value
 }
 
-// ID returns the id of an event of an append with this key. place counts from 0.
+// ID returns the ID of the event at the zero-based index in an append with the given key.
 func ID(key string, index int) string { return key + "/" + strconv.Itoa(index) }
 
-// Other returns the other spelling of an id that may have been made of a key; "" = it was not. It does
-// for each of both spellings.
+// Other converts an event ID between its quoted and unquoted spellings, in either direction. It returns "" if id cannot
+// have been derived from a key.
 func Other(id string, index int) string {
 	key, made := strings.CutSuffix(id, "/"+strconv.Itoa(index))
 	if !made || key == "" {

@@ -1,4 +1,4 @@
-// Package jsonparts takes JSON objects and arrays apart.
+// Package jsonparts splits JSON objects and arrays into their members and elements.
 package jsonparts
 
 import (
@@ -14,7 +14,7 @@ type Part struct {
 	Value jsontext.Value
 }
 
-// Of returns the parts of an object or an array. Their values use the memory of v.
+// Of returns the parts of an object or array. Their values alias v.
 func Of(v jsontext.Value) ([]Part, error) {
 	dec := jsontext.NewDecoder(bytes.NewReader(v))
 	open, err := dec.ReadToken()

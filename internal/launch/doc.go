@@ -1,7 +1,6 @@
-// Package launch is how nodes are started on this machine: by `cairn dev`, the benchmarks, jepsen-lite
-// and tests. It has their free ports ([Ports]), their arguments ([Node]), their processes ([Process]),
-// and the question whether they are ready ([Ready]).
+// Package launch starts local nodes for `cairn dev`, the benchmarks, jepsen-lite and tests. It allocates ports
+// ([Ports]), builds arguments ([Node]), manages processes ([Process]) and checks readiness ([Ready]).
 //
-// On Linux a process ends with the program that started it, however that ends. On other systems that
-// program must stop it. Everything here may be called concurrently.
+// On Linux, a child process is killed when its parent exits for any reason. On other systems, the parent must stop it.
+// The package is safe for concurrent use.
 package launch

@@ -4,5 +4,5 @@ package launch
 
 import "os/exec"
 
-// endWithParent does nothing, because only Linux offers that.
+// endWithParent does nothing, because the parent-death signal is used only on Linux.
 func endWithParent(*exec.Cmd) {}

@@ -8,36 +8,36 @@ import (
 	"sync"
 )
 
-// The ports lie above most services, and below those that systems give to outgoing connections. Such
-// a connection could take a port before its node opens it, or while the node restarts.
+// The port ranges are above most services and below the ephemeral range, in which an outgoing connection could take a
+// port before its node binds it or while the node restarts.
 const (
 	firstOfMany   = 10_000
 	firstOfSingle = 21_000
 	endOfPorts    = 32_700
 )
 
-// Ports hands out addresses on loopback. It gives none twice, and none that another Ports gives at the
-// same time, even in another program. For that it claims blocks of ports, by listening at the first
-// port of each.
+// Ports allocates loopback addresses. It never returns an address twice, or one that another open Ports has reserved,
+// even in another process. It reserves a block of ports by listening on the block's first port.
 type Ports struct {
 	first, blocks, blockSize int
 
-	mu        sync.Mutex // guards all below
+	mu        sync.Mutex // guards the fields below
 	claims    []net.Listener
-	next, end int // what is left of the newest block
+	next, end int // unallocated range of the current block
 }
 
-// ManyPorts returns the ports of a program that starts many nodes.
+// ManyPorts returns an allocator for a process that starts many nodes.
 func ManyPorts() *Ports { return newPorts(firstOfMany, firstOfSingle, 100) }
 
-// SinglePorts returns the ports of a program that starts one node. Thousands of these can run at once.
+// SinglePorts returns an allocator for a process that starts one node. Its blocks are small, so thousands of such
+// processes can run concurrently.
 func SinglePorts() *Ports { return newPorts(firstOfSingle, endOfPorts, 4) }
 
 func newPorts(first, end, blockSize int) *Ports {
 	return &Ports{first: first, blocks: (end - first) / blockSize, blockSize: blockSize}
 }
 
-// Address returns an address at which nobody listens, over TCP and UDP.
+// Address returns an address that is free for both TCP and UDP.
 func (p *Ports) Address() (string, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -57,7 +57,7 @@ func (p *Ports) Address() (string, error) {
 	return "", fmt.Errorf("no free port on loopback: %w", err)
 }
 
-// Node returns a node with three such addresses.
+// Node returns a Node with free HTTP, Raft and gossip addresses.
 func (p *Ports) Node(id, data string) (Node, error) {
 	n := Node{ID: id, Data: data}
 	for _, address := range []*string{&n.HTTP, &n.Raft, &n.Gossip} {
@@ -82,7 +82,7 @@ func (p *Ports) claimLocked() (err error) {
 	return err
 }
 
-// Close lets others hand out the ports again. So does the end of the program.
+// Close releases the reserved ports. They are also released when the process exits.
 func (p *Ports) Close() (err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -95,7 +95,7 @@ func (p *Ports) Close() (err error) {
 
 func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
-// Probe opens and closes an address, to see whether it is free: over TCP, and with udp over UDP too.
+// Probe checks that an address is free by binding and releasing it over TCP and, if udp is true, over UDP.
 func Probe(address string, udp bool) error {
 	l, err := net.Listen("tcp", address)
 	if err != nil {

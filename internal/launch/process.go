@@ -7,32 +7,32 @@ import (
 	"time"
 )
 
-// Process is one run of a program. A nil *Process was never started: it does not run, and signals
-// do nothing.
+// Process is a child process. A nil *Process represents one that was never started: Running returns false and Signal
+// does nothing.
 type Process struct {
 	cmd   *exec.Cmd
 	ended chan struct{} // closed when cmd.Wait has returned
 }
 
-// Start starts a command, and waits for its end in the background. The caller must not call cmd.Wait.
+// Start starts cmd and reaps it in the background. The caller must not call cmd.Wait.
 func Start(cmd *exec.Cmd) (*Process, error) { return StartAfter(cmd, func() error { return nil }) }
 
-// StartAfter is Start that first calls prepare on the thread that starts the command. prepare may
-// change that thread, for example move it into a namespace, because nothing else runs on it afterwards.
+// StartAfter is like Start, but first calls prepare on the OS thread that starts cmd. prepare may modify that thread,
+// for example by moving it into a namespace, because the thread is never reused.
 func StartAfter(cmd *exec.Cmd, prepare func() error) (*Process, error) {
 	endWithParent(cmd)
 	p := &Process{cmd: cmd, ended: make(chan struct{})}
 	started := make(chan error)
 	go func() {
-		// Linux ends the process with the thread that started it. So this goroutine keeps the thread
-		// until the process has ended. It never unlocks it, so that the thread ends, too.
+		// Linux kills the child when the thread that started it exits, so hold the thread until the child has exited.
+		// The thread is never unlocked, so that the runtime discards it afterwards.
 		runtime.LockOSThread()
 		err := prepare()
 		if err == nil {
 			err = cmd.Start()
 		}
 		if started <- err; err == nil {
-			_ = cmd.Wait() // Wait returns how it ended
+			_ = cmd.Wait() // Process.Wait reports the exit status
 			close(p.ended)
 		}
 	}()
@@ -42,19 +42,19 @@ func StartAfter(cmd *exec.Cmd, prepare func() error) (*Process, error) {
 	return p, nil
 }
 
-// PID returns the number that the process has or had.
+// PID returns the process ID, even after the process has exited.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
-// Ended is closed when the process has ended, and all its output is written.
+// Ended returns a channel that is closed once the process has exited and all its output has been written.
 func (p *Process) Ended() <-chan struct{} { return p.ended }
 
-// Wait waits for the end of the process, and returns how it ended.
+// Wait waits for the process to exit and returns its exit status.
 func (p *Process) Wait() *os.ProcessState {
 	<-p.ended
 	return p.cmd.ProcessState
 }
 
-// Running reports whether the process has not ended. It may be paused.
+// Running reports whether the process has not yet exited. A suspended process counts as running.
 func (p *Process) Running() bool {
 	if p == nil {
 		return false
@@ -70,12 +70,11 @@ func (p *Process) Running() bool {
 // Signal sends a signal to the process, if it runs.
 func (p *Process) Signal(s os.Signal) {
 	if p != nil {
-		_ = p.cmd.Process.Signal(s) // an error says that it has ended
+		_ = p.cmd.Process.Signal(s) // an error means that the process has already exited
 	}
 }
 
-// Stop sends all processes a signal at once, and waits until they have ended. It kills those that
-// still run after patience.
+// Stop sends s to all processes and waits for them to exit. It kills any that are still running after patience.
 func Stop(s os.Signal, patience time.Duration, all ...*Process) {
 	signal := func(s os.Signal) {
 		for _, p := range all {

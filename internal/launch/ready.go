@@ -14,11 +14,11 @@ import (
 	"cairn/internal/sleep"
 )
 
-// tryLimit is how long a node may take to answer.
+// tryLimit is the timeout for one readiness probe.
 const tryLimit = 5 * time.Second
 
-// Ready asks a node on this machine whether it is ready. The error says why not. network is "tcp" or
-// "unix", and secure says that the node speaks TLS. Then it is not ready with a certificate that has expired.
+// Ready probes a local node's /readyz endpoint, and returns an error that explains why it is not ready. network is
+// "tcp" or "unix". If secure is true, Ready uses TLS and treats an expired certificate as not ready.
 func Ready(ctx context.Context, network, address string, secure bool) error {
 	ctx, cancel := context.WithTimeout(ctx, tryLimit)
 	defer cancel()
@@ -34,7 +34,7 @@ func Ready(ctx context.Context, network, address string, secure bool) error {
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, network, address)
 		},
-		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, // the address is its own, whatever name its certificate has
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, // the node is local, and its certificate need not match the dialed address
 	}
 	defer transport.CloseIdleConnections()
 	name := address
@@ -55,15 +55,15 @@ func Ready(ctx context.Context, network, address string, secure bool) error {
 		return nil
 	}
 	var problem struct{ Detail string }
-	_ = json.NewDecoder(resp.Body).Decode(&problem) // any other response has no detail
+	_ = json.NewDecoder(resp.Body).Decode(&problem) // Detail stays empty if the body is not a problem document
 	return fmt.Errorf("the node at %s is not ready: %s: %s", name, resp.Status, problem.Detail)
 }
 
-// ErrEnded says that a process has ended while somebody waited for it to become ready.
-var ErrEnded = errors.New("it has ended instead of becoming ready")
+// ErrEnded means that a process exited before it became ready.
+var ErrEnded = errors.New("it exited before becoming ready")
 
-// Await tries something until it works, one of the processes has ended, or limit is over. It pauses
-// between the tries.
+// Await calls try, sleeping for pause between attempts, until it succeeds, one of the processes exits, or limit
+// elapses.
 func Await(ctx context.Context, limit, pause time.Duration, try func(context.Context) error, all ...*Process) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -83,8 +83,8 @@ func Await(ctx context.Context, limit, pause time.Duration, try func(context.Con
 	}
 }
 
-// AwaitReady waits until the node that the process runs is ready at an address without TLS. It asks
-// seldom, because each question takes processor time from the nodes.
+// AwaitReady waits until the node is ready at address, without TLS. It polls only every 25 ms, because each probe takes
+// CPU time from the nodes.
 func (p *Process) AwaitReady(ctx context.Context, limit time.Duration, address string) error {
 	return Await(ctx, limit, 25*time.Millisecond, func(ctx context.Context) error { return Ready(ctx, "tcp", address, false) }, p)
 }

@@ -1,10 +1,9 @@
-// Package nodeid defines the two names of a node: its id, which people give it, and its server id,
-// which other nodes use.
+// Package nodeid defines a node's two identifiers: the node ID, which operators assign, and the server ID, which other
+// nodes use.
 //
-// A server is one data directory. It has its own id for as long as it remembers its votes and its
-// acknowledged entries. So each data directory creates a server id from the node's id and a random
-// part: node-1~5f3a01bc. A node that returns with an empty or rolled back disk keeps its id and
-// becomes another server.
+// A server corresponds to one data directory, and may keep its ID only while it retains its Raft votes and acknowledged
+// entries. Each data directory therefore generates a server ID from the node ID and a random suffix: node-1~5f3a01bc. A
+// node that returns with an empty or rolled-back disk keeps its node ID but becomes a new server.
 package nodeid
 
 import (
@@ -14,11 +13,11 @@ import (
 	"strings"
 )
 
-// mark separates a node's id and the random part. No id contains it.
+// mark separates the node ID from the random suffix. It is not valid in a node ID.
 const mark = "~"
 
-// form is the form of node ids of at most maxBytes: readable in logs, safe in URLs and file names. A
-// limit within the expression would make each start of a program slower.
+// form matches node IDs that are readable in logs and safe in URLs and file names. The length is checked separately,
+// because compiling a bounded repetition would slow down every process startup.
 var form = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
 const maxBytes = 64
@@ -29,8 +28,7 @@ const Form = "1 to 64 letters, digits, '.', '_' or '-', the first a letter or di
 // Valid reports whether a node may have this id.
 func Valid(id string) bool { return len(id) <= maxBytes && form.MatchString(id) }
 
-// NewServer returns a new server id for the node with an id. "" stands for a node without one,
-// which gets one.
+// NewServer returns a new server ID for the given node ID. If id is empty, it returns a random ID that serves as both.
 func NewServer(id string) string {
 	if id == "" {
 		return "node-" + random()
@@ -38,18 +36,17 @@ func NewServer(id string) string {
 	return Of(id) + mark + random()
 }
 
-// Of returns the node id in a server id. Directories created before there were server ids have only
-// the node's.
+// Of returns the node ID part of a server ID. Data directories that predate server IDs use the bare node ID.
 func Of(server string) string {
 	id, _, _ := strings.Cut(server, mark)
 	return id
 }
 
-// Meeting is what one server remembers of another.
+// Meeting is what a server records about its last contact with a peer.
 type Meeting struct {
-	Run     string `json:"run"`              // name of the last run it met
-	Reached uint64 `json:"reached"`          // Raft index up to which that run had applied entries
-	Standby bool   `json:"standby,omitzero"` // that run was one of a standby
+	Run     string `json:"run"`              // identifies the peer's process run that was last seen
+	Reached uint64 `json:"reached"`          // last Raft index that the peer had applied in that run
+	Standby bool   `json:"standby,omitzero"` // the peer was a standby in that run
 }
 
 func random() string {

@@ -1,9 +1,9 @@
-// Package parallel calls functions at the same time.
+// Package parallel runs functions concurrently.
 package parallel
 
 import "sync"
 
-// Map calls f for all items at the same time, and returns the results in the order of the list.
+// Map calls f concurrently for every item, and returns the results in list order.
 func Map[T, R any](list []T, f func(T) R) []R {
 	results := make([]R, len(list))
 	var running sync.WaitGroup

@@ -1,7 +1,8 @@
-// Package pattern compares the patterns by which rights and definitions name streams. A '*' at the end stands for any text,
-// and 'order-*' also covers 'order'. Without it a pattern is one name. Only patterns that begin with '$' cover names that do.
+// Package pattern matches and combines the stream name patterns used in permissions and definitions. A trailing '*'
+// matches any suffix, and 'order-*' also matches 'order'. A pattern without it matches exactly one name. Names that
+// start with '$' match only patterns that start with '$'.
 //
-// Any number of goroutines may call it.
+// The package is safe for concurrent use.
 package pattern
 
 import (
@@ -23,7 +24,7 @@ func Covers(pattern, name string) bool {
 	return strings.HasPrefix(name, begin) || strings.HasSuffix(begin, "-") && begin[:len(begin)-1] == name
 }
 
-// AnyCovers reports whether one of some patterns matches a name.
+// AnyCovers reports whether any of the patterns matches name.
 func AnyCovers(patterns []string, name string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool { return Covers(p, name) })
 }
@@ -38,7 +39,7 @@ func includes(outer, inner string) bool {
 	return open && strings.HasPrefix(begin, outerBegin) && event.IsSystem(inner) == event.IsSystem(outer)
 }
 
-// Beyond returns the first of some patterns that none of allowed includes, or "".
+// Beyond returns the first pattern in some that is not contained in any pattern in allowed, or "" if there is none.
 func Beyond(some, allowed []string) string {
 	for _, inner := range some {
 		if !slices.ContainsFunc(allowed, func(outer string) bool { return includes(outer, inner) }) {
@@ -48,8 +49,8 @@ func Beyond(some, allowed []string) string {
 	return ""
 }
 
-// Both returns patterns for the names that a and b cover. It is never nil. If two patterns have a name in common, one
-// includes the other.
+// Both returns the intersection of two pattern lists, which is never nil. It relies on the fact that if two patterns
+// overlap, one contains the other.
 func Both(a, b []string) []string {
 	both := []string{}
 	for _, p := range slices.Concat(a, b) {
@@ -60,7 +61,7 @@ func Both(a, b []string) []string {
 	return Either(both, nil)
 }
 
-// Either returns the fewest patterns for the names that a or b cover, in byte order. It is never nil.
+// Either returns the union of two pattern lists, sorted and without redundant patterns. The result is never nil.
 func Either(a, b []string) []string {
 	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 	fewest := []string{}

@@ -1,7 +1,7 @@
-// Package positions has sets of positions of the log, with one bit for each.
+// Package positions implements sets of log positions as sparse bitmaps.
 //
-// A Set is never changed: With returns the next one, which shares most of its memory with the set
-// before it. So goroutines may share sets, and an earlier set costs next to nothing.
+// A Set is immutable: With returns a new set that shares most of its memory with the original. Goroutines may therefore
+// share sets, and retaining an old version is cheap.
 package positions
 
 import (
@@ -18,7 +18,7 @@ const (
 
 type chunk [chunkSize / 64]uint64
 
-// node has the chunks of two million positions. Those without a member are nil.
+// node holds the chunks for about two million positions. Empty chunks are nil.
 type node struct {
 	count  uint64
 	chunks [nodeSize]*chunk
@@ -27,7 +27,7 @@ type node struct {
 // Set is a set of positions. nil is the empty one. Position 0 is never a member.
 type Set struct {
 	count uint64
-	nodes []*node // nil = without a member
+	nodes []*node // empty nodes are nil
 }
 
 // Len returns the number of members.
@@ -60,7 +60,7 @@ func (s *Set) chunk(position uint64) *chunk {
 	return n.chunks[at%nodeSize]
 }
 
-// With returns the set with more positions, which must ascend.
+// With returns the union of s and positions, which must be in ascending order.
 func (s *Set) With(positions []uint64) *Set {
 	if len(positions) == 0 {
 		return s
@@ -72,7 +72,7 @@ func (s *Set) With(positions []uint64) *Set {
 		}
 		copy(next.nodes, s.nodes)
 	}
-	var n *node // the copy of the node of the last position, and the copy of its chunk
+	var n *node // n and c are writable copies of the node and chunk that hold the previous position
 	var c *chunk
 	last := ^uint64(0)
 	for _, p := range positions {
@@ -105,7 +105,7 @@ func copyOf[T any](v *T) *T {
 	return c
 }
 
-// Next returns the first member from a position on.
+// Next returns the smallest member that is at least from.
 func (s *Set) Next(from uint64) (position uint64, ok bool) {
 	if s == nil {
 		return 0, false
@@ -130,7 +130,8 @@ func (s *Set) Next(from uint64) (position uint64, ok bool) {
 	return 0, false
 }
 
-// next returns the first bit from one on that differs from the same bit of unless.
+// next returns the index of the first set bit at or after from if unless is 0, or of the first clear bit if unless is
+// all ones.
 func (c *chunk) next(from uint64, unless uint64) (uint64, bool) {
 	word := (c[from/64] ^ unless) >> (from % 64) << (from % 64)
 	for i := from / 64; ; word = c[i] ^ unless {
@@ -146,7 +147,7 @@ func (c *chunk) next(from uint64, unless uint64) (uint64, bool) {
 // Members returns all members, ascending.
 func (s *Set) Members() []uint64 { return s.Within(0, math.MaxUint64) }
 
-// Within returns the members from one position to another, ascending.
+// Within returns the members in [first, last], in ascending order.
 func (s *Set) Within(first, last uint64) (all []uint64) {
 	for p, ok := s.Next(first); ok && p <= last; p, ok = s.Next(p + 1) {
 		all = append(all, p)
@@ -154,7 +155,7 @@ func (s *Set) Within(first, last uint64) (all []uint64) {
 	return all
 }
 
-// After returns the first position from one on that is not a member.
+// After returns the smallest non-member that is at least from.
 func (s *Set) After(from uint64) uint64 {
 	for {
 		c := s.chunk(from)
@@ -168,7 +169,7 @@ func (s *Set) After(from uint64) uint64 {
 	}
 }
 
-// Before returns the last position up to one that is not a member; 0 = there is none.
+// Before returns the largest non-member that is at most from, which is 0 if all positions up to from are members.
 func (s *Set) Before(from uint64) uint64 {
 	for {
 		c := s.chunk(from)
@@ -188,7 +189,7 @@ func (s *Set) Before(from uint64) uint64 {
 	}
 }
 
-// Through returns the number of members up to a position.
+// Through returns the number of members less than or equal to position.
 func (s *Set) Through(position uint64) (count uint64) {
 	if s == nil {
 		return 0

@@ -1,15 +1,15 @@
-// Package redact takes credentials out of texts that are shown to other people. It knows them only by their place in a URL.
+// Package redact removes credentials from text that will be shared. It recognizes them only by their position in a URL.
 package redact
 
 import "regexp"
 
-// A password may have any character that a person didn't escape. So credentials reach to the last '@' of the word.
+// A password may contain any unescaped character, so the credentials extend to the last '@' in the word.
 var (
 	credentials = regexp.MustCompile(`://[^\s"]*@`)
 	query       = regexp.MustCompile(`(://[^\s"?]*)\?[^\s"]*`)
 )
 
-// URLs returns a text whose URLs have no user, no password and no query.
+// URLs redacts the user, password and query of every URL in text.
 func URLs(text string) string {
 	return query.ReplaceAllString(credentials.ReplaceAllString(text, "://REMOVED@"), "$1?REMOVED")
 }

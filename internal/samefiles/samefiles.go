@@ -1,7 +1,7 @@
-// Package samefiles keeps crash tests from checking the same files twice.
+// Package samefiles lets crash tests skip file system states that they have already checked.
 //
-// Such a test looks at what a crash leaves before each operation on a file system. Most operations
-// change nothing about that, because what they wrote is not synced yet.
+// A crash test simulates a crash before every file system operation. Most operations leave the same post-crash state,
+// because their writes are not yet synced.
 package samefiles
 
 import (
@@ -22,8 +22,8 @@ type Seen struct {
 	buf  []byte
 }
 
-// Again reports whether it was called before for the same files, and with the same expectations of
-// the test.
+// Again records the contents of fs with the test's expected values, and reports whether it has seen that combination
+// before.
 func (s *Seen) Again(t testing.TB, fs vfs.FS, expected ...any) bool {
 	t.Helper()
 	if s.sums == nil {

@@ -1,4 +1,4 @@
-// Package sleep waits for a time that a context can cut short.
+// Package sleep provides a sleep that a context can cancel.
 package sleep
 
 import (
@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// For returns nil after d, or the error of ctx if that ends earlier. Any number of goroutines may call it.
+// For sleeps for d and returns nil, or returns ctx.Err() if ctx is done first. It is safe for concurrent use.
 func For(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

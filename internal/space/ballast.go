@@ -14,8 +14,8 @@ import (
 // tryBytes is the size of a test write that checks for free space.
 const tryBytes = 1 << 20
 
-// ballast is disk space that the node holds as files, so that no other program can use it. The
-// files can be deleted at any time. The node creates them again when there is space.
+// ballast reserves disk space with preallocated files, so that other programs cannot use it. The files may be deleted
+// at any time, and the node recreates them when there is space.
 type ballast struct {
 	fs  vfs.FS
 	dir string
@@ -24,11 +24,11 @@ type ballast struct {
 
 	mu      sync.Mutex
 	files   map[string]int64 // under mu; sizes by path, as of the last check
-	useless error            // under mu: why files reserve no space here
+	useless error            // why preallocation does not work on this file system, or nil; guarded by mu
 }
 
-// resize creates or removes files until they have about size bytes, as long as other space is free.
-// It returns their size, and an error if something other than missing space prevents more.
+// resize creates or removes files until they total about size bytes, without exhausting the free bytes. It returns
+// their total size, and an error if an allocation failed.
 func (b *ballast) resize(size, free int64) (held int64, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -47,7 +47,7 @@ func (b *ballast) resize(size, free int64) (held int64, err error) {
 		}
 		if err := b.allocate(path, piece); err != nil {
 			_ = b.fs.Remove(path) // it may not exist
-			if IsFull(err) {      // another program was faster, or there is a quota
+			if IsFull(err) {      // another program took the space first, or a quota applies
 				return b.sizeLocked(), err
 			}
 			b.useless = err
@@ -69,7 +69,7 @@ func (b *ballast) release() bool {
 	return b.dropLocked()
 }
 
-// try checks whether a write finds space.
+// try writes and removes a test file to check that space is available.
 func (b *ballast) try() error {
 	if err := b.fs.MkdirAll(b.dir, 0o700); err != nil {
 		return err
@@ -126,7 +126,7 @@ func (b *ballast) listLocked() {
 // allocate creates a file with allocated blocks.
 func (b *ballast) allocate(path string, size int64) error {
 	if runtime.GOOS != "linux" && vfs.Root(b.fs) == vfs.Default {
-		return errors.New("only Linux gives a file its blocks before they are written")
+		return errors.New("preallocation is supported only on Linux")
 	}
 	if err := b.fs.MkdirAll(b.dir, 0o700); err != nil {
 		return err
@@ -139,7 +139,7 @@ func (b *ballast) allocate(path string, size int64) error {
 		return err
 	}
 	if err = f.Preallocate(0, size); err == nil {
-		_, err = f.WriteAt([]byte{0}, size-1) // so that its size is what it holds
+		_, err = f.WriteAt([]byte{0}, size-1) // extend the file, so that its size reflects the allocated space
 	}
 	return errors.Join(err, f.Close())
 }

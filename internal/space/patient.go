@@ -10,11 +10,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// retryPause is the pause before a write that found no space is repeated.
+// retryPause is the delay before retrying a write that failed because the disk was full.
 const retryPause = 50 * time.Millisecond
 
-// Release is called by a write that found no space. It returns true if a ballast file was removed, so
-// that the write can be repeated.
+// Release records that a write failed because the disk was full. It returns true if it freed a ballast file, in which
+// case the caller should retry the write.
 func (d *Disk) Release() bool {
 	d.refused.Store(time.Now().UnixNano())
 	select {
@@ -23,18 +23,18 @@ func (d *Disk) Release() bool {
 	}
 	given := d.ballast.release()
 	if given {
-		d.note(&d.gave, "no room on the disk: what was held back for this is used")
+		d.note(&d.gave, "no space left on the disk: releasing reserved space")
 	}
 	return given
 }
 
-// Await is Release for writes that can wait. It returns true when the write should be repeated, and
-// false when the node is about to end.
+// Await is like Release, but sleeps briefly if no ballast is left. It returns true if the caller should retry the
+// write, and false if the node is shutting down.
 func (d *Disk) Await() bool {
 	if d.Release() {
 		return true
 	}
-	d.note(&d.waited, "no room on the disk: a write waits for some")
+	d.note(&d.waited, "no space left on the disk: a write is waiting for space")
 	select {
 	case <-d.ending:
 		return false
@@ -43,7 +43,8 @@ func (d *Disk) Await() bool {
 	}
 }
 
-// note logs what a write does about the full disk, at most once a minute. The warning is that of warn.
+// note logs how a write handles the full disk, at most once a minute. It uses level Info, because warn logs the
+// warning.
 func (d *Disk) note(last *atomic.Int64, text string) {
 	if now, said := time.Now().UnixNano(), last.Load(); now-said >= int64(warnPause) && last.CompareAndSwap(said, now) {
 		d.options.Logger.Info(text, "data", d.options.Dir)
@@ -53,8 +54,8 @@ func (d *Disk) note(last *atomic.Int64, text string) {
 // IsFull reports whether err means that the disk is full, or the user's quota is used up.
 func IsFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// CanRepeat reports whether a write failed because of missing space and may be repeated. A failed
-// fsync is never repeated, because the state of the data is unknown.
+// CanRepeat reports whether a write failed because the disk was full and is safe to retry. A failed fsync is never
+// retried, because the state of the data is unknown.
 func CanRepeat(err error) bool {
 	if !IsFull(err) {
 		return false
@@ -63,7 +64,8 @@ func CanRepeat(err error) bool {
 	return errors.As(err, &path) && path.Op != "sync" || errors.As(err, new(*os.LinkError))
 }
 
-// Try repeats do until there is space for it. await is Disk.Await; nil = try once.
+// Try calls do, and retries after disk-full errors while await returns true. await is normally Disk.Await; nil disables
+// retries.
 func Try(await func() bool, do func() error) error {
 	err := do()
 	for CanRepeat(err) && await != nil && await() {
@@ -72,8 +74,8 @@ func Try(await func() bool, do func() error) error {
 	return err
 }
 
-// FS returns the disk's file system with writes that wait for space. (vfs.OnDiskFull repeats them
-// only once, and blocks removals meanwhile, which might free space.)
+// FS returns a file system whose writes block until space is available. vfs.OnDiskFull is unsuitable: it retries only
+// once, and meanwhile blocks removals that might free space.
 func (d *Disk) FS() vfs.FS { return patientFS{d.options.FS, d} }
 
 type patientFS struct {
@@ -83,7 +85,7 @@ type patientFS struct {
 
 func (p patientFS) Unwrap() vfs.FS { return p.FS }
 
-// GetDiskUsage returns the free space: none while writes find no space.
+// GetDiskUsage reports zero available bytes while writes are failing because the disk is full.
 func (p patientFS) GetDiskUsage(path string) (vfs.DiskUsage, error) {
 	usage, err := p.FS.GetDiskUsage(path)
 	if p.disk.refused.Load() != 0 {
@@ -125,8 +127,7 @@ func (p patientFS) MkdirAll(dir string, perm os.FileMode) error {
 	return Try(p.disk.Await, func() error { return p.FS.MkdirAll(dir, perm) })
 }
 
-// patientFile is a file whose writes wait for space. Bytes that a write has written before it
-// failed are not written again.
+// patientFile is a file whose writes block until space is available. A partial write resumes where it stopped.
 type patientFile struct {
 	vfs.File
 	disk *Disk
@@ -150,7 +151,7 @@ func (f patientFile) WriteAt(p []byte, off int64) (n int, err error) {
 	return n, err
 }
 
-// Preallocate ignores missing space: the writes wait for it.
+// Preallocate ignores disk-full errors, because the subsequent writes wait for space.
 func (f patientFile) Preallocate(off, length int64) error {
 	if err := f.File.Preallocate(off, length); !IsFull(err) {
 		return err

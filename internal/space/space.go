@@ -1,19 +1,18 @@
-// Package space monitors the free space on the disk with a node's data.
+// Package space monitors the free space on a node's data disk.
 //
-// A node needs some free space to start, to save its memory, and for the next file of Raft's log.
-// So it has a reserve that appends must not use. What a node with a full disk still does, and when
-// the cluster refuses appends, is decided from Room in cluster/membership/diskspace.go.
+// A node needs free space to start, to flush its in-memory state, and to create the next Raft log file, so it keeps a
+// reserve that appends must not use. cluster/membership/diskspace.go uses Room to decide what a node with a full disk
+// still does, and when the cluster rejects appends.
 //
-// Other programs may write to the same disk. Against them a quarter of the reserve is held as files
-// (ballast.go). One of these is removed whenever a write of the node finds no space (patient.go).
+// Other programs may write to the same disk, so a quarter of the reserve is preallocated as ballast files (ballast.go).
+// One of them is deleted whenever a write fails because the disk is full (patient.go).
 //
-// A file system may report free space although a quota leaves none. So a write that found no space
-// counts more than that report, until there is space for all ballast files again.
+// A file system may report free space although a quota is exhausted. A failed write therefore overrides the reported
+// free space until there is room for all ballast files again.
 //
-// If a file system can't report its free space, there is no reserve.
+// If a file system cannot report its free space, there is no reserve.
 //
-// A node opens its Disk before its data and closes it after them. All methods may be called from
-// any goroutine.
+// A node opens its Disk before its data and closes it afterwards. All methods are safe for concurrent use.
 package space
 
 import (
@@ -31,28 +30,28 @@ import (
 const DefaultReserve = 512 << 20
 
 const (
-	checkPause   = 250 * time.Millisecond // between two checks of the disk, if it may be full soon
-	longPause    = 2 * time.Second        // the same if that takes longer
-	fastest      = 4 << 30                // bytes a second that are written at most
-	warnPause    = time.Minute            // between two warnings
-	refusedPause = time.Second            // after a write that found no space, until there may be some again
-	smallDisk    = 4                      // the reserve is at most this fraction of the disk
-	ballastPart  = 4                      // this fraction of the reserve is held as files
-	pieces       = 32                     // number of these files
-	startBytes   = 16 << 20               // smallest reserve, all of it held as files: it is enough for some starts
-	startPart    = 16                     // but at most this fraction of the disk
+	checkPause   = 250 * time.Millisecond // interval between checks when the disk could fill soon
+	longPause    = 2 * time.Second        // maximum interval between checks
+	fastest      = 4 << 30                // assumed maximum write rate, in bytes per second
+	warnPause    = time.Minute            // interval between repeated warnings
+	refusedPause = time.Second            // how long the disk is assumed full after a failed write
+	smallDisk    = 4                      // the reserve is at most 1/smallDisk of the disk
+	ballastPart  = 4                      // 1/ballastPart of the reserve is held as ballast files
+	pieces       = 32                     // number of ballast files
+	startBytes   = 16 << 20               // minimum reserve and ballast, enough for a few startups
+	startPart    = 16                     // caps startBytes at 1/startPart of the disk
 )
 
-// Room is how much a node can still write.
+// Room describes a node's free disk space.
 type Room struct {
 	Free    int64 `json:"free"`           // free bytes, including the ballast files
 	Reserve int64 `json:"reserve"`        // bytes; 0 = the free space is unknown
-	Low     bool  `json:"low,omitempty"`  // less than the reserve is free: appends must stop if the others need this node
-	Full    bool  `json:"full,omitempty"` // less than half of it is free: the node should accept nothing that other nodes can take instead
+	Low     bool  `json:"low,omitempty"`  // less than the reserve is free: appends must stop if the quorum depends on this node
+	Full    bool  `json:"full,omitempty"` // less than half the reserve is free: the node should take no work that other nodes can do
 }
 
-// seen returns the Room at the next check. Low and Full stay set until an eighth of the reserve
-// more is free, because files come and go.
+// seen returns r updated with a new measurement. As hysteresis, Low and Full stay set until the free space exceeds
+// their threshold by an eighth of the reserve.
 func (r Room) seen(free, reserve int64) Room {
 	slack := func(was bool) int64 {
 		if was {
@@ -67,7 +66,7 @@ func (r Room) seen(free, reserve int64) Room {
 	}
 }
 
-// untilCheck returns when the disk is to be checked again.
+// untilCheck returns the delay until the next check, based on how soon the reserve could be reached.
 func (r Room) untilCheck() time.Duration {
 	if r.Low {
 		return checkPause
@@ -76,7 +75,7 @@ func (r Room) untilCheck() time.Duration {
 	return max(checkPause, min(longPause, time.Duration(seconds*float64(time.Second))))
 }
 
-// Options of Open.
+// Options configures Open.
 type Options struct {
 	FS      vfs.FS
 	Dir     string // directory of the node's data
@@ -84,15 +83,15 @@ type Options struct {
 	Logger  *slog.Logger
 }
 
-// Disk is the disk of a node.
+// Disk monitors a node's data disk and manages its reserve.
 type Disk struct {
 	options Options
 	ballast *ballast
 	room    atomic.Pointer[Room]
-	refused atomic.Int64  // time of the last write that found no space, in Unix nanoseconds; 0 = there is some again
-	gave    atomic.Int64  // time of the last warning that ballast is used, in Unix nanoseconds
-	waited  atomic.Int64  // the same for writes that wait
-	short   chan struct{} // has an element if a write has found no space since the last check
+	refused atomic.Int64  // time of the last disk-full error, in Unix nanoseconds; 0 once space is available again
+	gave    atomic.Int64  // when the release of ballast was last logged, in Unix nanoseconds
+	waited  atomic.Int64  // when a blocked write was last logged, in Unix nanoseconds
+	short   chan struct{} // wakes the monitor after a disk-full error
 	total   int64         // size of the disk in bytes; owned by check
 	held    int64         // size of the ballast files; owned by check
 
@@ -147,7 +146,7 @@ func (d *Disk) Room() Room {
 	return r.seen(int64(usage.AvailBytes)+d.ballast.held.Load(), r.Reserve)
 }
 
-// StopWaiting makes writes that find no space fail instead of waiting, because the node is about to end.
+// StopWaiting makes writes to a full disk fail rather than block. Call it at shutdown.
 func (d *Disk) StopWaiting() { d.end.Do(func() { close(d.ending) }) }
 
 // Close stops monitoring.
@@ -169,15 +168,15 @@ func (d *Disk) check() bool {
 	free := int64(usage.AvailBytes)
 	refused := d.refused.Load()
 	if refused != 0 && time.Since(time.Unix(0, refused)).Abs() < refusedPause {
-		free = 0 // free space is left to the writes that wait for it
+		free = 0 // leave any free space to blocked writes rather than recreating ballast
 	}
 	held, err := d.ballast.resize(max(start, reserve/ballastPart), free)
 	if err != nil {
-		o.Logger.Debug("nothing is held back of the disk", "error", err)
+		o.Logger.Debug("cannot reserve disk space", "error", err)
 	}
 	if refused != 0 && (free == 0 || IsFull(err) || IsFull(d.ballast.try()) || !d.refused.CompareAndSwap(refused, 0)) {
 		free = 0
-	} else if refused != 0 || held != d.held { // checked again after these writes
+	} else if refused != 0 || held != d.held { // measure again, because the ballast or test write changed the free space
 		if usage, err := o.FS.GetDiskUsage(o.Dir); err == nil {
 			free = int64(usage.AvailBytes)
 		}
@@ -199,9 +198,9 @@ func (d *Disk) warn(before, now Room) {
 	text := "the disk is filling up"
 	switch {
 	case now.Full:
-		text = "the disk is full: this node takes no more than it must"
+		text = "the disk is full: this node accepts only essential writes"
 	case now.Low:
-		text = "the disk is nearly full: the cluster takes no appends if that is so on too many nodes"
+		text = "the disk is nearly full: the cluster rejects appends if too many nodes are low on space"
 	case now.Free >= soon:
 		if !d.warned.IsZero() {
 			d.warned = time.Time{}
@@ -212,6 +211,6 @@ func (d *Disk) warn(before, now Room) {
 	worse := now.Low && !before.Low || now.Full && !before.Full
 	if worse || time.Since(d.warned) >= warnPause {
 		d.warned = time.Now()
-		d.options.Logger.Warn(text, "data", d.options.Dir, "free", now.Free, "reserve", now.Reserve, "hint", "make space, or give it a larger disk")
+		d.options.Logger.Warn(text, "data", d.options.Dir, "free", now.Free, "reserve", now.Reserve, "hint", "free some space, or give the node a larger disk")
 	}
 }

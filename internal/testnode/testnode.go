@@ -1,4 +1,4 @@
-// Package testnode runs a single node for tests that need the real program.
+// Package testnode runs a single node for tests that need the real binary.
 package testnode
 
 import (
@@ -15,8 +15,8 @@ import (
 	"cairn/internal/launch"
 )
 
-// Start runs `cairn dev --single`, and returns the URL of its node, which is ready. The variables of
-// the test are those of the node. It stops at the end of the test.
+// Start runs `cairn dev --single` and returns the node's URL once it is ready. The node inherits the test's environment
+// and stops when the test ends.
 func Start(t *testing.T) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "cairn")

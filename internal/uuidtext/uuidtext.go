@@ -1,6 +1,5 @@
-// Package uuidtext converts between the canonical text of a UUID and its 16 bytes: 8-4-4-4-12
-// lower-case hexadecimal digits, of any version. No other text counts as a UUID, so that texts
-// stored as bytes can be returned unchanged.
+// Package uuidtext converts between a UUID's 16 bytes and its canonical text: 8-4-4-4-12 lower-case hexadecimal digits,
+// of any version. It rejects all other spellings, so that an ID stored as bytes round-trips unchanged.
 package uuidtext
 
 const (
@@ -13,7 +12,7 @@ const (
 // offsets is where the two digits of each byte begin in the text.
 var offsets = [16]uint8{0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34}
 
-// high and low are the values of a digit in the upper and the lower half of a byte, or none.
+// high and low map a hexadecimal digit to its value as the upper or lower nibble, and other bytes to none.
 var high, low = func() (high, low [256]byte) {
 	for c := range 256 {
 		high[c], low[c] = none, none

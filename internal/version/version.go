@@ -1,7 +1,8 @@
-// Package version has the version of these sources. Programs, packages, the image and the OpenAPI document take it from here.
+// Package version defines the release version used by the binaries, packages, container image and OpenAPI document.
 //
-// pip and npm need it in the clients' own files, too. TestVersion of the package clients names each place that has to follow a change.
+// pip and npm need the version in the clients' own files too. TestVersion in package clients lists every file to
+// update.
 package version
 
-// Number is the version of the release that these sources are, or lead to. scripts/version.sh reads this line.
+// Number is the version of the current or upcoming release. scripts/version.sh parses the declaration.
 const Number = "0.6.0"

@@ -10,11 +10,11 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// shortLine is how long an object or array may be that is written in one line.
+// shortLine is the JSON length below which a flat object or array is written on one line.
 const shortLine = 72
 
-// Write returns a JSON object as YAML. Its members come in the given order, and others after them. Numbers keep all their
-// digits.
+// Write converts a JSON object to YAML. The members listed in order come first, followed by the rest. Numbers keep all
+// their digits.
 func Write(object []byte, order ...string) ([]byte, error) {
 	dec := jsontext.NewDecoder(bytes.NewReader(object))
 	root, err := node(dec)
@@ -22,7 +22,7 @@ func Write(object []byte, order ...string) ([]byte, error) {
 		return nil, fmt.Errorf("write yaml: %w", err)
 	}
 	if root.Kind != yaml.MappingNode {
-		return nil, fmt.Errorf("write yaml: %s is no object", object)
+		return nil, fmt.Errorf("write yaml: %s is not an object", object)
 	}
 	sorted := yaml.Node{Kind: yaml.MappingNode}
 	for _, wanted := range append(slices.Clone(order), "") {
@@ -41,7 +41,7 @@ func Write(object []byte, order ...string) ([]byte, error) {
 	return b.Bytes(), enc.Close()
 }
 
-// node reads the next value.
+// node converts the next JSON value to a YAML node.
 func node(dec *jsontext.Decoder) (*yaml.Node, error) {
 	begin := dec.InputOffset()
 	token, err := dec.ReadToken()
@@ -76,7 +76,7 @@ func node(dec *jsontext.Decoder) (*yaml.Node, error) {
 		if strings.Contains(n.Value, "\n") {
 			n.Style = yaml.LiteralStyle
 		} else if strings.ContainsAny(n.Value, "{}'") {
-			n.Style = yaml.DoubleQuotedStyle // as one writes an expression
+			n.Style = yaml.DoubleQuotedStyle // the conventional quoting for expressions
 		}
 	}
 	return n, nil

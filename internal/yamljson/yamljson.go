@@ -19,8 +19,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Split returns the documents of a YAML file as JSON, without the empty ones. limit is how many bytes they may have together: a
-// short file can become a very long one, because JSON has no aliases.
+// Split converts the non-empty documents of a YAML file to JSON. limit caps their total size in bytes, because
+// expanding aliases can turn a short file into a very large one.
 func Split(b []byte, limit int) ([][]byte, error) {
 	var documents [][]byte
 	var all []byte // the documents, one after the other
@@ -38,7 +38,7 @@ func Split(b []byte, limit int) ([][]byte, error) {
 			return nil, err
 		}
 		var v any
-		if err := root.Decode(&v); err != nil { // this finds duplicate keys, and aliases that never end
+		if err := root.Decode(&v); err != nil { // detects duplicate keys and cyclic aliases
 			return nil, err
 		}
 		begin := len(all)
@@ -52,10 +52,10 @@ func Split(b []byte, limit int) ([][]byte, error) {
 	}
 }
 
-// fenced matches a text in a code fence, as it is copied from a page or a chat.
+// fenced matches text in a Markdown code fence, as pasted from a web page or chat.
 var fenced = regexp.MustCompile("(?s)^(\\s*)```[\\w ]*(\r?\n.*\n)```\\s*$")
 
-// withoutFence removes a code fence around a text. The lines keep their numbers.
+// withoutFence removes a surrounding code fence, preserving line numbers.
 func withoutFence(b []byte) []byte {
 	if found := fenced.FindSubmatch(b); found != nil {
 		return slices.Concat(found[1], found[2])
@@ -63,10 +63,10 @@ func withoutFence(b []byte) []byte {
 	return b
 }
 
-// foreignLine matches a line that people take for a comment, and YAML does not.
+// foreignLine matches a code fence or C-style comment, which users may expect YAML to ignore.
 var foreignLine = regexp.MustCompile("(?m)^(?:```|//|/\\*)")
 
-// explain adds to an error of syntax the line, if yaml names none, and the usual causes.
+// explain adds hints about common causes to a syntax error, and the line number if the parser omitted it.
 func explain(b []byte, err error) error {
 	if !strings.HasPrefix(err.Error(), "yaml: line ") {
 		err = fmt.Errorf("line %d: %w", lineOf(b, err), err)
@@ -74,7 +74,7 @@ func explain(b []byte, err error) error {
 	switch at := foreignLine.FindIndex(b); {
 	case at != nil:
 		return fmt.Errorf("%w: remove line %d, or begin it with # if it is a comment", err, bytes.Count(b[:at[0]], []byte("\n"))+1)
-	case strings.Contains(err.Error(), "mapping values are not allowed"): // YAML takes "a ? b : c" for a key and a value
+	case strings.Contains(err.Error(), "mapping values are not allowed"): // YAML parses "a ? b : c" as a key and a value
 		return fmt.Errorf("%w: quote a text that contains \": \"", err)
 	case strings.Contains(err.Error(), "expected <document start>"):
 		return fmt.Errorf("%w: it is read as YAML, which needs a line with --- between documents. JSON has no comments", err)
@@ -82,7 +82,7 @@ func explain(b []byte, err error) error {
 	return err
 }
 
-// lineOf returns the first line up to which a text has an error.
+// lineOf finds the line that causes err, by binary search for the shortest prefix of b that produces the same error.
 func lineOf(b []byte, err error) int {
 	end := sort.Search(len(b), func(end int) bool {
 		dec := yaml.NewDecoder(bytes.NewReader(b[:end+len(firstLine(b[end:]))]))
@@ -103,11 +103,11 @@ func firstLine(b []byte) []byte {
 // writer writes a document as JSON.
 type writer struct {
 	limit   int
-	scalars map[*yaml.Node][]byte // as JSON
+	scalars map[*yaml.Node][]byte // the JSON encoding of each scalar
 }
 
-// addScalars converts the scalars below a node. From then on yaml takes them for texts. So each is converted once, however many
-// aliases it has. A key that is a list or a mapping is an error.
+// addScalars caches the JSON encoding of the scalars under n and retags them as strings, so that each is converted only
+// once, however many aliases refer to it. It rejects a key that is a list or mapping.
 func (w *writer) addScalars(n *yaml.Node) error {
 	for i, part := range n.Content {
 		isKey := n.Kind == yaml.MappingNode && i%2 == 0
@@ -160,7 +160,7 @@ func (w *writer) appendNode(dst []byte, n *yaml.Node) (_ []byte, err error) {
 }
 
 func appendScalar(dst []byte, n *yaml.Node) ([]byte, error) {
-	if err := n.Decode(new(any)); err != nil { // such as !!bool text
+	if err := n.Decode(new(any)); err != nil { // rejects a value that does not match its tag, such as "!!bool text"
 		return nil, err
 	}
 	switch n.ShortTag() {
@@ -182,13 +182,14 @@ func appendScalar(dst []byte, n *yaml.Node) ([]byte, error) {
 
 var (
 	leadingZero = regexp.MustCompile(`^[-+]?0[0-9]`)
-	// farExponent finds numbers that no float64 can hold. Each would take long to compare.
+	// farExponent matches numbers whose exponent is far beyond the range of float64, which would be slow to compare
+	// exactly.
 	farExponent = regexp.MustCompile(`^[-+]?[0-9.]+[eE][-+]?0*[1-9][0-9]{3}`)
 )
 
-// appendNumber writes 10.00 as 10 and 0x1F as 31. Stored schemas were written like that, and a schema
-// that is registered again must have the same bytes. Only a number that an int64, uint64 or float64
-// can't hold keeps the digits of the file.
+// appendNumber appends a number in normalized form: 10.00 becomes 10, and 0x1F becomes 31. Stored schemas use that
+// form, and registering a schema again must produce the same bytes. Only a number that does not fit an int64, uint64 or
+// float64 keeps its original digits.
 func appendNumber(dst []byte, n *yaml.Node) ([]byte, error) {
 	var v any
 	if err := n.Decode(&v); err != nil {
@@ -196,7 +197,7 @@ func appendNumber(dst []byte, n *yaml.Node) ([]byte, error) {
 	}
 	written := strings.ReplaceAll(n.Value, "_", "")
 	valid, far := jsontext.Value(written).IsValid(), farExponent.MatchString(written)
-	short, err := json.Marshal(v) // an error is .inf or .nan
+	short, err := json.Marshal(v) // fails for .inf and .nan
 	if err != nil || leadingZero.MatchString(written) || far && !valid {
 		return nil, fmt.Errorf("can't be written as JSON: line %d: the number %s: write it in decimal, or quote it if it is a text: '%s'", n.Line, n.Value, n.Value)
 	}
@@ -207,7 +208,7 @@ func appendNumber(dst []byte, n *yaml.Node) ([]byte, error) {
 	if read, _ := new(big.Rat).SetString(string(short)); ok && exact.Cmp(read) == 0 {
 		return append(dst, short...), nil
 	}
-	if ok && !valid { // it begins with '+' or '.', or ends with '.'
+	if ok && !valid { // not valid JSON, because it starts with '+' or '.', or ends with '.'
 		digits, _ := exact.FloatPrec()
 		written = exact.FloatString(digits)
 	}
@@ -238,8 +239,7 @@ type member struct {
 	value *yaml.Node
 }
 
-// membersOf returns the members of a mapping, sorted by name. Those that it merges ("<<") don't replace
-// its own.
+// membersOf returns the members of a mapping, sorted by name. Explicit members take precedence over merged ("<<") ones.
 func membersOf(n *yaml.Node) []member {
 	var members []member
 	var merged []*yaml.Node
