@@ -5,22 +5,22 @@ import (
 	"sync"
 )
 
-// maxCache is how many bytes of events a cache keeps.
+// maxCache is the capacity of a Cache, in bytes of events.
 const maxCache = 32 << 20
 
-// Cache keeps what was read for a report, so that the next one about the same process reads only what is new. It is valid while nothing is erased or
-// deleted, and events are read in the same form. Any number of goroutines may use it.
+// Cache stores workflow histories between worker reports, so that each report reads only new events. It is valid only
+// while nothing is erased or deleted and events are read with the same schema versions. It is safe for concurrent use.
 type Cache struct {
 	mu   sync.Mutex
-	all  map[string]*history // by stream and what its group matches; under mu
-	size int                 // under mu
+	all  map[string]*history // by cacheKey; guarded by mu
+	size int                 // total bytes; guarded by mu
 }
 
 func cacheKey(g *Group, tag string) string {
 	return g.Name + "\x00" + tag + "\x00" + strings.Join(g.Types, "\x00") + "\x01" + strings.Join(g.Within, "\x00")
 }
 
-// take returns the history of a process, which no other report has until put.
+// take returns a workflow's cached history, or an empty one. The caller owns it exclusively until put.
 func (c *Cache) take(g *Group, tag string) *history {
 	if c == nil {
 		return newHistory(g, tag)
@@ -44,7 +44,7 @@ func (c *Cache) put(h *history) {
 	key := cacheKey(h.Group, h.tag)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.all == nil || c.size+h.size > maxCache { // few of them are under way, and these are read again
+	if c.all == nil || c.size+h.size > maxCache { // evict everything; the few active workflows are reread
 		c.all, c.size = map[string]*history{}, 0
 	}
 	if c.all[key] == nil {

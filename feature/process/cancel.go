@@ -10,22 +10,23 @@ import (
 	"cairn/event"
 )
 
-// cancellation is a Woken with which a person has cancelled a process.
+// cancellation describes a Woken event that cancels a workflow.
 type cancellation struct {
 	position uint64
 	reason   string
 }
 
-// The id of a Woken may begin with one of these. Unlike data, an id stays after an erasure or a deletion.
+// These ID prefixes mark special Woken events. Unlike data, an ID survives erasure and deletion.
 const (
-	cancelPrefix = "cancel/" // it is the cancellation of a command
-	lostPrefix   = "lost/"   // workers have ended at an event. The group forgets that when a person retries or drops the event
+	cancelPrefix = "cancel/" // appended by the cancel command
+	lostPrefix   = "lost/"   // records an expired lease, which the group forgets when the event is retried or dropped
 )
 
-// NoteOfLoss returns the event that notes that the workers of a process have ended without a word. id tells it from other such events.
+// NoteOfLoss returns an event that records that a workflow's worker disappeared without reporting. id distinguishes it
+// from other such events.
 func (g *Group) NoteOfLoss(tag, id string) event.Event { return g.Woken(tag, lostPrefix+id) }
 
-// cancellationOf returns nil if an event is no cancellation.
+// cancellationOf decodes e as a cancellation. It returns nil for other events.
 func (g *Group) cancellationOf(e *event.Event) *cancellation {
 	var woken wokenData
 	if e.Type == g.Own(TypeWoken) && e.Erased && strings.HasPrefix(e.ID, cancelPrefix) {
@@ -41,10 +42,11 @@ func (g *Group) cancellationOf(e *event.Event) *cancellation {
 	return &cancellation{e.Position, *woken.Cancel}
 }
 
-// IsCancellation reports whether an event cancels a process.
+// IsCancellation reports whether e cancels a workflow.
 func (g *Group) IsCancellation(e *event.Event) bool { return g.cancellationOf(e) != nil }
 
-// Cancellation returns the cancellation of the process with a tag, unless it has ended. It is nil if there is none.
+// Cancellation returns the cancellation of the workflow identified by tag. It returns nil if the workflow was not
+// cancelled or has ended.
 func Cancellation(ctx context.Context, log Log, g *Group, tag string) (*api.ProcessCancellation, error) {
 	s, err := readStanding(ctx, log, g, tag)
 	if err != nil || s.state == "" || s.ended {
@@ -60,28 +62,30 @@ func Cancellation(ctx context.Context, log Log, g *Group, tag string) (*api.Proc
 	return nil, nil
 }
 
-// undo has the worker go on as if the function had failed.
+// undo instructs the worker to run compensations, as if the workflow function had failed.
 func (c *cancellation) undo() error {
 	return &leave{api.ProcessLeave{How: api.LeaveUndo, Reason: c.reason}}
 }
 
-// obeyCancellation returns an error if a step must not start, because the process is cancelled. Late steps are left to doubt.
+// obeyCancellation returns an error if s must not start because the workflow is cancelled. New steps encountered during
+// replay are checked by turn.doubt instead.
 func (t *turn) obeyCancellation(s *api.ProcessStep) error {
 	if t.cancelled == nil || s.Undoes || t.isBehind() {
 		return nil
 	}
 	id := t.stepID(s)
 	if before := t.started[id]; before != nil && !before.Doubt {
-		return nil // it was done, and only its result is missing. The function needs that to undo it
+		return nil // the step ran, and must run again because its compensation needs the missing result
 	}
-	// A worker may have begun the step before the cancellation, and ended without a word. A step that can't be repeated would have a Started.
+	// A worker may have started the step before the cancellation and then crashed. Only at-most-once steps leave a
+	// Started event, so check for lost leases.
 	if !s.Once && !t.allowed[id] && t.undoing() == nil {
 		backlog, err := t.log.Backlog(t.ctx, t.tag)
 		if err != nil {
 			return err
 		}
 		last := max(t.last, t.begun.Position)
-		if t.delivered.Position >= t.cancelled.position { // a worker that was lost with this event has started no step
+		if t.delivered.Position >= t.cancelled.position { // a worker that crashed on this delivery knew of the cancellation and started no step
 			backlog.Lost = false
 		}
 		if last < t.cancelled.position && backlog.hidesStep(last, t.heard) {
@@ -93,10 +97,11 @@ func (t *turn) obeyCancellation(s *api.ProcessStep) error {
 	return t.cancelled.undo()
 }
 
-// EarlierWarning is what the answer to a cancellation ends with if it may not be obeyed.
+// EarlierWarning is appended to the response to a cancel command if old workers might ignore the cancellation.
 const EarlierWarning = ". But a worker from before release 0.4 has run these processes, and such workers take no notice of a cancellation: upgrade them, or end the process"
 
-// byEarlierWorker reports whether a worker that decides by itself has stored an event. Only most events of waits show that.
+// byEarlierWorker reports whether e was written by a worker from before release 0.4, which applies the workflow rules
+// itself. known is true only for Waited events and for Waiting events with a deadline.
 func (g *Group) byEarlierWorker(e *event.Event) (earlier, known bool) {
 	var wait waitingData
 	switch {
@@ -108,7 +113,8 @@ func (g *Group) byEarlierWorker(e *event.Event) (earlier, known bool) {
 	return false, false
 }
 
-// EarlierWorkers reports whether one of the newest waits of any process was stored by a worker that decides by itself.
+// EarlierWorkers reports whether any of the group's last 20 wait events was written by a worker from before release
+// 0.4.
 func (n *Needs) EarlierWorkers(ctx context.Context, g *Group) (earlier bool, err error) {
 	left := 20
 	err = n.backward(ctx, event.Filter{Query: g.ownTypes(TypeWaiting, TypeWaited)}, func(e *event.Event) bool {

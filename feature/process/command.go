@@ -12,13 +12,14 @@ import (
 	"cairn/event"
 )
 
-// ToldTag is a tag of each event that a command appends, by which people find out who did what.
+// ToldTag marks the event that records an operator command, so that commands can be audited.
 const ToldTag = "told-by:person"
 
-// rule is what a command does to a process in one state.
+// rule implements one operator command for one workflow state.
 type rule func(*command) error
 
-// rules say what each command does in each state. A command that a state lacks is refused. DESIGN.md has the same table in words.
+// rules maps a workflow state and a command to its rule. Missing combinations are rejected. DESIGN.md documents the
+// same table.
 var rules = map[string]map[string]rule{
 	api.ProcessNotBegun:    {api.CommandCancel: cancelUnbegun, api.CommandEnd: endNow},
 	api.ProcessRunning:     {api.CommandCancel: cancelRunning, api.CommandEnd: endNow, api.CommandRetry: retryIdle},
@@ -29,22 +30,23 @@ var rules = map[string]map[string]rule{
 	api.ProcessEnded:       {api.CommandEnd: endAgain},
 }
 
-// command is one command while it is decided. Its rule sets done and appends.
+// command is an operator command being evaluated. Its rule sets done and appends.
 type command struct {
 	*standing
 	*api.ProcessCommand
 	to      string
-	done    string        // follows the tag in a sentence
-	appends []event.Event // the last one stands for the command
+	done    string        // description of the effect, printed after the workflow's tag
+	appends []event.Event // events to append; the last one records the command
 }
 
-// Unfit says that a command doesn't fit the state of its process. Nothing was changed.
+// Unfit reports that a command is not valid in the workflow's current state. Nothing was changed.
 type Unfit struct{ Reason string }
 
 func (u *Unfit) Error() string { return u.Reason }
 
-// Tell does what a person tells a process: to is api.CommandCancel, or one of its sisters. The log has all that was committed before the call.
-// After an error other than *Unfit, *Refusal and *event.InvalidError the same command is sent again.
+// Tell executes an operator command on a workflow. to names the command, such as api.CommandCancel. log must reflect
+// everything committed before the call. After any error other than *Unfit, *Refusal or *event.InvalidError, the caller
+// should retry the same command.
 func Tell(ctx context.Context, log Log, g *Group, to string, form *api.ProcessCommand) (none api.ProcessAnswer, err error) {
 	if err := checkCommand(g, to, form); err != nil {
 		return none, err
@@ -60,7 +62,7 @@ func Tell(ctx context.Context, log Log, g *Group, to string, form *api.ProcessCo
 			return api.ProcessAnswer{Process: s.tag, State: before.State, Done: before.Done}, c.release(ctx, log)
 		}
 		now := fmt.Sprint(s.version(), " ", len(s.heard))
-		if now == seen { // nobody has overtaken the append
+		if now == seen { // the rejection was not caused by a concurrent append
 			return none, refusal
 		}
 		seen = now
@@ -120,7 +122,7 @@ func (c *command) refuse(format string, args ...any) error {
 	return &Unfit{c.tag + " " + fmt.Sprintf(format, args...)}
 }
 
-// now says what a process does that has not ended.
+// now describes the current activity of a workflow that has not ended.
 func (s *standing) now() string {
 	switch s.state {
 	case api.ProcessNotBegun:
@@ -144,13 +146,13 @@ func (s *standing) now() string {
 	return "it is under way"
 }
 
-// why returns why a process needs a person, in one line.
+// why returns the reason why the workflow is parked, on one line.
 func (s *standing) why() string {
 	reason := s.Why
 	return cmp.Or(strings.Join(strings.Fields(strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")), " "), "the worker gave no reason")
 }
 
-// version returns that of the stream.
+// version returns the version of the workflow's stream.
 func (s *standing) version() uint64 {
 	if len(s.events) == 0 {
 		return 0
@@ -158,7 +160,8 @@ func (s *standing) version() uint64 {
 	return s.events[0].Version
 }
 
-// lastPosition returns that of the last event of the stream, or that of the event that begins the process.
+// lastPosition returns the position of the last event in the workflow's stream or, if the stream is empty, of the
+// workflow's start event.
 func (s *standing) lastPosition() uint64 {
 	if len(s.events) == 0 {
 		return s.began()
@@ -166,7 +169,7 @@ func (s *standing) lastPosition() uint64 {
 	return s.events[0].Position
 }
 
-// add adds an event for the stream of the process.
+// add queues an event for the workflow's stream.
 func (c *command) add(typ, id string, data []byte) {
 	c.appends = append(c.appends, event.Event{Stream: c.Stream(c.tag), Type: typ, ID: id, Data: data})
 }
@@ -175,7 +178,8 @@ func (c *command) addWoken(id string, data []byte) {
 	c.appends = append(c.appends, event.Event{Stream: c.Name, Type: c.Own(TypeWoken), ID: id, Data: data})
 }
 
-// store appends the events, if the process is still where it was. One that is under way needn't be: it would be ahead at each attempt.
+// store appends the command's events, provided that the workflow's stream is unchanged. It omits that condition for a
+// running or compensating workflow, which could win the race on every attempt.
 func (c *command) store(ctx context.Context, log Log) (position uint64, err error) {
 	if len(c.appends) == 0 {
 		return 0, nil
@@ -197,7 +201,8 @@ func (c *command) store(ctx context.Context, log Log) (position uint64, err erro
 	return o.First, err
 }
 
-// lookAgain corrects the answer if a worker has got the process between the decision and its append at a position. That one may have begun a step.
+// lookAgain corrects the response if a worker leased the workflow between the evaluation of the command and its append
+// at position. That worker may have started a step.
 func (c *command) lookAgain(ctx context.Context, log Log, position uint64) error {
 	if c.Leased || c.to != api.CommandCancel && c.to != api.CommandEnd {
 		return nil
@@ -210,7 +215,8 @@ func (c *command) lookAgain(ctx context.Context, log Log, position uint64) error
 	return c.decide()
 }
 
-// release does what follows the append in the group and with timers. It can be repeated.
+// release completes a stored command by cancelling the timer and releasing delayed or parked events, as applicable. It
+// is idempotent.
 func (c *command) release(ctx context.Context, log Log) error {
 	if c.to == api.CommandEnd && c.sleeps != nil && c.sleeps.Until != nil {
 		log.CancelTimer(ctx, c.sleeps.ID)
@@ -228,7 +234,7 @@ func (c *command) release(ctx context.Context, log Log) error {
 
 const unlessLast = "If it has no step or wait left, it ends as usual"
 
-// cancel appends the cancellation. done says what follows from it.
+// cancel queues the cancellation event. done describes its effect to the operator.
 func (c *command) cancel(done string) error {
 	c.addWoken(cancelPrefix+event.NewID(), encode(wokenData{Cancel: &c.Reason}))
 	if c.done = done; c.state != api.ProcessSleeping && !c.Delayed && c.hidesStep(c.lastPosition(), c.heard) {
@@ -265,7 +271,7 @@ func cancelUndoing(c *command) error {
 }
 
 func endNow(c *command) error {
-	if c.version() == 0 && c.first == nil { // only events that belong to no process have its tag
+	if c.version() == 0 && c.first == nil { // no event with this tag can start a workflow
 		c.done = "has not begun. The events with its tag that wait for a person are dropped"
 		return nil
 	}
@@ -283,7 +289,7 @@ func endNow(c *command) error {
 	return nil
 }
 
-// endAgain drops what a worker has parked after the end.
+// endAgain drops events that were parked after the workflow ended.
 func endAgain(c *command) error {
 	if len(c.Parked) == 0 {
 		return c.unfit()
@@ -312,7 +318,7 @@ func wakeNow(c *command) error {
 	return nil
 }
 
-// retryHeld has a process go on whose event is parked or delayed.
+// retryHeld resumes a workflow whose event is parked or delayed.
 func retryHeld(c *command) error {
 	doing := c.doing()
 	unsure := doing != nil && len(c.Parked) > 0
@@ -326,14 +332,14 @@ func retryHeld(c *command) error {
 	case unsure && !doing.Repeatable:
 		return c.refuse("can't go on, because nobody knows whether %s has happened: find out, and give its --result, or --not-done", doing.step)
 	}
-	if c.Lost && !c.Delayed && len(c.appends) == 0 { // the nodes may not have noted it yet
+	if c.Lost && !c.Delayed && len(c.appends) == 0 { // the nodes may not have recorded the lost lease yet
 		c.addWoken(lostPrefix+event.NewID(), []byte("null"))
 	}
 	c.done = "goes on"
 	return nil
 }
 
-// retryIdle has a process go on for which the group has nothing to do, because somebody has settled its event.
+// retryIdle wakes a workflow that has stalled because another consumer acknowledged its event.
 func retryIdle(c *command) error {
 	if c.next != nil || len(c.Result) > 0 || c.NotDone {
 		return c.unfit()

@@ -10,7 +10,7 @@ import (
 	"cairn/client/api"
 )
 
-// Check returns the faults of a definition.
+// Check validates a workflow definition and returns all errors.
 func Check(name string, d *api.ProcessDefinition) error {
 	var faults []error
 	for _, field := range []struct{ name, text string }{{"Name", name}, {"Key", d.Key}, {"Begins", d.Begins}} {
@@ -24,7 +24,8 @@ func Check(name string, d *api.ProcessDefinition) error {
 	return errors.Join(faults...)
 }
 
-// Types returns the types of a group together with those that a definition needs. Types are only added, because an older version of the program may still run.
+// Types returns the union of a consumer group's event types and those that d needs. It never removes a type, because an
+// older version of the application may still be running.
 func Types(name string, d *api.ProcessDefinition, group []string) []string {
 	all := slices.Clone(group)
 	for _, typ := range append([]string{d.Begins, name + "." + TypeWoken}, d.Hears...) {
@@ -35,10 +36,10 @@ func Types(name string, d *api.ProcessDefinition, group []string) []string {
 	return all
 }
 
-// List returns the definition of the projection that people see. DESIGN.md describes its rows.
+// List returns the definition of the projection that lists unfinished workflows. DESIGN.md describes its rows.
 func List(name string) []byte { return []byte(strings.ReplaceAll(list, "NAME", name)) }
 
-// IsList reports whether the definition of a projection with a name is the list of processes.
+// IsList reports whether definition looks like the workflow list projection that List(name) returns.
 func IsList(name string, definition []byte) bool {
 	var d struct{ When, Ends map[string]json.RawMessage }
 	g := Group{Name: name}

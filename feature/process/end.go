@@ -11,7 +11,7 @@ import (
 	"cairn/event"
 )
 
-// mayFail returns an error if the steps of a function that has failed must not be undone.
+// mayFail returns an error if it is unsafe to run the compensations of a failed workflow function.
 func (t *turn) mayFail(f *api.ProcessFailure) error {
 	if t.cancelled == nil {
 		if err := t.keepsWay(); err != nil {
@@ -29,7 +29,8 @@ func (t *turn) mayFail(f *api.ProcessFailure) error {
 	return nil
 }
 
-// forgetsNothing returns an error if something has happened to which the function has not come. It is about to come to the steps of the types next.
+// forgetsNothing returns an error if stopping now would ignore an event that a wait has consumed, or a step with an
+// unknown outcome. next lists the step types that the function is still going to run.
 func (t *turn) forgetsNothing(does string, next []string) error {
 	t.place = t.firmPlace()
 	for _, o := range t.ahead() {
@@ -63,9 +64,10 @@ func (t *turn) end(e *api.ProcessEnd) error {
 	return t.finish(t.event(TypeEnded, "", endedData{e.Failure}, notes{}))
 }
 
-// restart has the function begin anew. Events that no wait has returned stay.
+// restart starts the workflow function again with an empty history (continue-as-new). Events that no wait has consumed
+// carry over.
 func (t *turn) restart(r *api.ProcessRestart) error {
-	if t.cancelled != nil { // after the restart the function would not know what to undo
+	if t.cancelled != nil { // after a restart the function would not know which steps to compensate
 		return t.cancelled.undo()
 	}
 	if err := cmp.Or(t.keepsWay(), t.forgetsNothing("restarts", nil)); err != nil {
@@ -82,11 +84,11 @@ func (t *turn) restart(r *api.ProcessRestart) error {
 			b.Early = append(b.Early, e.Position)
 		}
 	}
-	id := t.id(t.Own(TypeBegun), 0) // all later keys derive from it, so it has to be the same after a restore
+	id := t.id(t.Own(TypeBegun), 0) // later idempotency keys derive from this ID, so it must be the same after a restore
 	return t.finish(t.event(TypeBegun, id, b, notes{}), t.Woken(t.tag, ""))
 }
 
-// finish stores the events that end a run of the function for good. A wait to which it has not come needs its timer no more.
+// finish stores the events that end or restart the workflow, and cancels the timer of any pending wait.
 func (t *turn) finish(events ...event.Event) error {
 	pending := t.pending
 	_, err := t.mustStore(true, events...)

@@ -1,8 +1,9 @@
-// Package process has all rules of processes: what a step or a wait returns, what is stored, and when a person has to decide.
-// DESIGN.md describes them, with the protocol and the events.
+// Package process implements the rules of durable workflows ("processes" in the API): what a step or wait returns, what
+// is stored, and when an operator must intervene. DESIGN.md describes the rules, the worker protocol and the events.
 //
-// It reads the log and appends to it, and has no clock and no state of its own. Nodes call it for each report of a worker, and so do tests
-// without a cluster. Any number of goroutines may call it, also about the same process: the version of its stream decides between them.
+// The package only reads and appends to the log, and has no clock or state of its own. Nodes and in-memory tests call
+// it for each worker report. It is safe for concurrent use, even for one workflow, because appends are conditional on
+// the version of the workflow's stream.
 package process
 
 import (
@@ -19,102 +20,110 @@ import (
 	"cairn/internal/pattern"
 )
 
-// Reader reads a log that has the delivery and all that the worker knows. Events have the form that the worker's program reads, and stay valid.
+// Reader reads a log that includes the delivered event and everything the worker has seen. Returned events use the
+// worker's schema versions and may be retained.
 type Reader interface {
-	// Time returns the time of the newest event, and the cluster's clock. What is read afterwards has all events up to the first.
+	// Time returns the timestamp of the latest event and the cluster's clock. Subsequent reads include all events up to
+	// that timestamp.
 	Time() (log, clock time.Time)
-	// Event returns the event at a position, or nil if it is none of the group's. One that was deleted has no data.
+	// Event returns the event at position, or nil if the consumer group does not match it. A deleted event has no data.
 	Event(ctx context.Context, position uint64) (e *event.Event, deleted bool, err error)
 	// Stream visits the events of a stream, the newest first, until visit returns false.
 	Stream(ctx context.Context, name string, visit func(event.Event) bool) error
-	// Heard returns the events of the group that have a tag and come after a position. A Woken that was deleted is among them, as an erased one.
+	// Heard returns the consumer group's events with the given tag after a position. Deleted Woken events are included,
+	// and marked as erased.
 	Heard(ctx context.Context, tag string, after uint64) ([]event.Event, error)
-	// Row returns the first state of a row that fulfils the condition between two positions, or nil. Position 0 is the present.
-	// A *Refusal says that there is none, and that the condition can't be evaluated for the last one.
+	// Row returns the first state of a row between two positions that satisfies the wait's condition, or nil. Position
+	// 0 means the current position. It returns a *Refusal if no state matches and the condition cannot be evaluated for
+	// the last state.
 	Row(ctx context.Context, row *api.ProcessRow, from, through uint64) ([]byte, error)
 }
 
-// Queue is the group that hands out the events of processes.
+// Queue is the consumer group that delivers events to workflows.
 type Queue interface {
-	// IsOpen reports whether the group has handed an event out, and has not settled it.
+	// IsOpen reports whether e has been delivered but not yet settled.
 	IsOpen(e *event.Event) (bool, error)
-	// Backlog returns what the group has to do for a tag.
+	// Backlog returns the delivery state of the workflow identified by tag.
 	Backlog(ctx context.Context, tag string) (Backlog, error)
-	// Release has events that are parked or delayed handed out at once. With drop, parked ones are settled instead.
+	// Release makes parked or delayed events deliverable immediately. If drop is true, it discards the parked events
+	// instead.
 	Release(ctx context.Context, positions []uint64, drop bool) error
 }
 
-// Writer changes a log in the name of the worker.
+// Writer writes to the log on behalf of the worker.
 type Writer interface {
-	// Append returns when the events are committed, and reads see them. After a *Refusal and after ErrLeaseLost nothing was written, and reads see all that was committed.
+	// Append returns once the events are committed and visible to reads. After a *Refusal or ErrLeaseLost, nothing was
+	// written, and reads see everything that was committed.
 	Append(ctx context.Context, a *event.Append) (event.Outcome, error)
-	// SetTimer has an event appended at a time. If there is a timer with this key, its time counts and is returned.
+	// SetTimer schedules e to be appended at the given time. If a timer with this key exists, SetTimer keeps it and
+	// returns its time.
 	SetTimer(ctx context.Context, key string, at time.Time, e event.Event) (time.Time, error)
-	// CancelTimer cancels the timer with a key, if it can. One that fires all the same does no harm.
+	// CancelTimer cancels a timer on a best-effort basis. It is harmless if the timer still fires.
 	CancelTimer(ctx context.Context, key string)
 }
 
-// Backlog is what a group has to do for a tag.
+// Backlog is a consumer group's delivery state for one workflow.
 type Backlog struct {
-	Done    uint64   // all events up to here are settled or parked
-	Leased  bool     // a worker has the next one
-	Fence   uint64   // of that worker
-	Lost    bool     // a worker had the next one before, and has let its lease run out
-	Forgot  uint64   // up to this position the group doesn't know what workers have begun: it was moved or defined anew, or the log was restored
-	Delayed bool     // the next one waits until a time
-	Parked  []uint64 // positions of those that wait for a person
-	Why     string   // the reason of the first of them
+	Done    uint64   // all events up to this position are acknowledged or parked
+	Leased  bool     // the next event is leased to a worker
+	Fence   uint64   // fencing token of that lease
+	Lost    bool     // an earlier lease on the next event expired
+	Forgot  uint64   // lease history up to this position was lost to a seek, redefinition or restore
+	Delayed bool     // the next event is waiting for its retry time
+	Parked  []uint64 // positions of the parked (dead-lettered) events
+	Why     string   // why the first parked event was parked
 }
 
-// hidesStep reports whether a worker may have begun a step after a position, and ended without a word. heard are the events of the group with the tag.
+// hidesStep reports whether a worker may have started a step after the given position and crashed without reporting it.
+// heard holds the consumer group's events for this workflow.
 func (b *Backlog) hidesStep(after uint64, heard []event.Event) bool {
 	saysLost := func(e event.Event) bool { return e.Position > after && strings.HasPrefix(e.ID, lostPrefix) }
 	return b.Lost || after < b.Forgot || slices.ContainsFunc(heard, saysLost)
 }
 
-// Log is what processes need of a cluster.
+// Log is the interface through which workflows use the cluster.
 type Log interface {
 	Reader
 	Writer
 	Queue
 }
 
-// Refusal says that the same request would always be refused.
+// Refusal is a permanent rejection: retrying the same request cannot succeed.
 type Refusal struct {
 	Reason string
-	Guard  bool // a guard refuses the event at the place Event of the append
+	Guard  bool // a guard rejected the event at index Event of the append
 	Event  int
-	Cause  error // as the log has it, for whoever asked; may be nil
+	Cause  error // underlying error, to be passed to the client; may be nil
 }
 
 func (r *Refusal) Error() string { return r.Reason }
 
-// ErrLeaseLost says that an append settles a delivery that the worker no longer has.
+// ErrLeaseLost indicates that an append tried to acknowledge a delivery whose lease the worker no longer holds.
 var ErrLeaseLost = errors.New("the worker no longer has the event")
 
-// Group is the group of some processes.
+// Group describes the consumer group of one workflow definition.
 type Group struct {
 	Name  string
-	Key   string   // what their tags begin with, without the colon
-	Types []string // all that any version of the program hears
-	// Within has patterns for the streams in which they hear these types; nil = all.
+	Key   string   // prefix of the tags that identify workflow instances, without the colon
+	Types []string // event types that any version of the application subscribes to
+	// Within restricts the subscription to streams that match these patterns. Nil means all streams.
 	Within []string
-	// Names returns the names that schemas have given a type; nil = each type has one.
+	// Names returns the names that an event type has had across schema versions. It may be nil if no type was renamed.
 	Names func(typ string) []string
 }
 
-// HearsIn reports whether the processes hear events of a stream.
+// HearsIn reports whether the workflows receive events from stream.
 func (g *Group) HearsIn(stream string) bool {
 	return g.Within == nil || pattern.AnyCovers(g.Within, stream)
 }
 
-// Own returns a type of events that only processes append.
+// Own returns the full name of an internal workflow event type, such as "fulfil.Begun".
 func (g *Group) Own(what string) string { return g.Name + "." + what }
 
-// Stream returns the stream of the process with a tag.
+// Stream returns the stream of the workflow identified by tag.
 func (g *Group) Stream(tag string) string { return g.Name + "-" + strings.TrimPrefix(tag, g.Key+":") }
 
-// Tags returns the tags of an event that say whose it is.
+// Tags returns the tags of e that identify a workflow instance of this group.
 func (g *Group) Tags(e *event.Event) (tags []string) {
 	for _, tag := range e.Tags {
 		if strings.HasPrefix(tag, g.Key+":") {
@@ -124,21 +133,22 @@ func (g *Group) Tags(e *event.Event) (tags []string) {
 	return tags
 }
 
-// turn is one report while it is decided.
+// turn holds the state for handling one worker report.
 type turn struct {
 	*history
 	ctx       context.Context
 	log       Log
 	report    *api.ProcessReport
 	delivered *event.Event
-	now       time.Time // of the log, before it was read
+	now       time.Time // timestamp of the latest event, taken before reading the history
 	clock     time.Time
-	left      []*outcome // to which the function has not come, in the order of the log
+	left      []*outcome // stored outcomes that the function has not replayed, in log order
 	place     uint64
 	stored    uint64 // position of the last event that this report has added to the stream
 }
 
-// Report decides what follows from a report. After an error the worker sends the report again, or gives the event back. cache may be nil.
+// Report handles a worker's progress report and returns the worker's next action. After an error, the worker resends
+// the report or releases the delivery. cache may be nil.
 func Report(ctx context.Context, log Log, g *Group, r *api.ProcessReport, cache *Cache) (api.ProcessReply, error) {
 	t := &turn{ctx: ctx, log: log, report: r}
 	reply, err := t.decide(g, cache)
@@ -161,7 +171,7 @@ func (t *turn) decide(g *Group, cache *Cache) (reply api.ProcessReply, err error
 	if t.delivered == nil || t.report.Opens && deleted {
 		return reply, done
 	}
-	if err := t.checkOpen(); err != nil { // before the worker learns anything
+	if err := t.checkOpen(); err != nil { // check before revealing any history to the worker
 		return reply, err
 	}
 	tag, err := t.owner(g)
@@ -187,17 +197,17 @@ func (t *turn) checkOpen() error {
 	return err
 }
 
-// read brings the history up to date. The error says why the function doesn't go on.
+// read brings the history up to date. It returns an error if the workflow function cannot continue.
 func (t *turn) read() error {
 	err := t.catchUp(t.ctx, t.log, t.delivered, t.report.Begins)
 	if err != nil {
-		t.history = nil // it may be half read
+		t.history = nil // do not cache a partially read history
 		return cmp.Or(t.checkOpen(), err)
 	}
 	return nil
 }
 
-// owner returns the tag of the process that the delivered event belongs to.
+// owner returns the tag of the workflow that the delivered event belongs to.
 func (t *turn) owner(g *Group) (string, error) {
 	e := t.delivered
 	switch tags := g.Tags(e); {
@@ -223,7 +233,7 @@ func (t *turn) follow() (api.ProcessReply, error) {
 		return t.open()
 	}
 	if t.last == 0 && r.Last > 0 {
-		return api.ProcessReply{}, done // its stream was deleted, so the process has ended
+		return api.ProcessReply{}, done // the stream was deleted, which ends the workflow
 	}
 	if t.last != r.Last {
 		return t.overtaken()
@@ -247,10 +257,11 @@ func (t *turn) follow() (api.ProcessReply, error) {
 	case r.Ends != nil:
 		return api.ProcessReply{}, t.end(r.Ends)
 	}
-	return api.ProcessReply{}, &event.InvalidError{Field: "body", Reason: "must say what the function came to: opens, starts, did, waits, reaches, restarts, fails or ends"}
+	return api.ProcessReply{}, &event.InvalidError{Field: "body", Reason: "must specify one of opens, starts, did, waits, reaches, restarts, fails or ends"}
 }
 
-// open returns what the function needs, unless the delivered event has had its effect.
+// open handles the first report of a delivery. It returns the history to replay, unless the delivered event has already
+// been processed.
 func (t *turn) open() (api.ProcessReply, error) {
 	e := t.delivered
 	if t.last == 0 && e.Erased {
@@ -269,7 +280,7 @@ func (t *turn) open() (api.ProcessReply, error) {
 	isAside := func(o *outcome) bool { return o.late || o.From > 0 }
 	for i, o := range t.outcomes {
 		f := t.form(o)
-		if isAside(o) || i > 0 && isAside(t.outcomes[i-1]) { // the function has another order than the log here, so the worker has to ask
+		if isAside(o) || i > 0 && isAside(t.outcomes[i-1]) { // code order and log order differ here, so force the worker to ask the node
 			f.For, f.Limit, f.Name, f.Event = nil, "", "", nil
 		}
 		reply.Past = append(reply.Past, f)
@@ -277,7 +288,8 @@ func (t *turn) open() (api.ProcessReply, error) {
 	return reply, nil
 }
 
-// overtaken answers a report about a stream that has gone on: by another worker, by a person, or by an earlier attempt of this report.
+// overtaken handles a stale report: another worker, an operator or an earlier attempt of this report has appended to
+// the workflow's stream.
 func (t *turn) overtaken() (api.ProcessReply, error) {
 	if s := t.report.Starts; s != nil {
 		started := t.started[t.stepID(s)]
@@ -289,7 +301,7 @@ func (t *turn) overtaken() (api.ProcessReply, error) {
 	return api.ProcessReply{}, cmp.Or(t.checkOpen(), retry(0, "the process has gone on meanwhile"))
 }
 
-// leave ends a report: the worker leaves the function.
+// leave is an error that instructs the worker to exit the workflow function.
 type leave struct{ api.ProcessLeave }
 
 func (l *leave) Error() string { return l.How + ": " + l.Reason }
@@ -315,12 +327,14 @@ const (
 	longestDeploy = time.Hour
 )
 
-// later gives an event back that only a newer version of the program understands, for about as long as e is old.
+// later requests redelivery of an event that only a newer application version can handle. The delay is the age of e,
+// clamped to [shortestPause, longestPause].
 func (t *turn) later(e *event.Event, format string, args ...any) error {
 	return retry(min(max(t.clock.Sub(timeOf(e)), shortestPause), longestPause).Round(time.Millisecond), fmt.Sprintf(format, args...))
 }
 
-// otherVersion leaves a process to the version of the program that has stored an outcome, while that may still run. Later it leaves it to a person.
+// otherVersion requests redelivery while the application version that stored o may still be running. After
+// longestDeploy it parks the event instead.
 func (t *turn) otherVersion(o *outcome, format string, args ...any) error {
 	if t.clock.Sub(timeOf(&o.Event)) < longestDeploy {
 		return t.later(&o.Event, format, args...)

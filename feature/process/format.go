@@ -7,7 +7,8 @@ import (
 	"cairn/client/api"
 )
 
-// These types of events follow the name of the definition and a dot. DESIGN.md says what they mean.
+// These are the suffixes of the internal event types, which have the form "<definition name>.<suffix>". DESIGN.md
+// describes them.
 const (
 	TypeBegun   = "Begun"
 	TypeFailed  = "Failed"
@@ -17,15 +18,15 @@ const (
 	TypeNotDone = "NotDone"
 	TypeReached = "Reached"
 	TypeEnded   = "Ended"
-	TypeWoken   = "Woken" // in the stream with the name of the definition
+	TypeWoken   = "Woken" // appended to the stream named after the definition
 )
 
-// These are the data of the events. Workers of earlier releases read and write them, too.
+// These are the payloads of the internal events. Workers from earlier releases also read and write them.
 type (
 	begunData struct {
 		After uint64          `json:"after"`
 		Early []uint64        `json:"early,omitempty"`
-		State json.RawMessage `json:"state,omitempty"` // nil = the process was not restarted
+		State json.RawMessage `json:"state,omitempty"` // nil unless the workflow was restarted
 	}
 	failedData struct {
 		Step    string `json:"step"`
@@ -53,34 +54,36 @@ type (
 	}
 )
 
-// notes are the meta of the events. Workers of earlier releases write none.
+// notes is the metadata of a workflow event. Workers from earlier releases write no metadata.
 type notes struct {
-	// Of waits, as the function asked. One of the first three is always set.
+	// For, Limit, Row and Name are the arguments of a wait. A wait always has at least one of the first three.
 	For   []string        `json:"for,omitempty"`
 	Limit string          `json:"limit,omitempty"`
 	Row   *api.ProcessRow `json:"row,omitempty"`
 	Name  string          `json:"name,omitempty"`
-	// Passes is set if a sleep was over because the process had slept longer at another one. That one can still be come to.
+	// Passes is set if this sleep completed because the workflow had already spent longer in another sleep. The
+	// function can still reach that other sleep.
 	Passes bool `json:"passes,omitempty"`
 
-	// Late is the place of a function that was behind.
+	// Late is the function's replay position if it reached this new step or wait before replaying its entire history.
 	Late uint64 `json:"late,omitempty"`
-	// Now is the time that the function gets with a late outcome. Without it, that is the time of the event.
+	// Now is the workflow time after an outcome that has Late set. Zero means the event's timestamp.
 	Now time.Time `json:"now,omitzero"`
-	// From is the place of a function that was behind if the process has really slept at a late wait. The function may have left what was ahead for good, so its place moves.
+	// From is the function's previous replay position if the workflow was suspended at a wait that a deploy inserted.
+	// Such a wait advances the replay position, because the function may never reach the outcomes in between.
 	From   uint64 `json:"from,omitempty"`
 	Undoes bool   `json:"undoes,omitempty"`
 
-	// Of Started.
+	// The following four fields are set on Started events.
 	Fence      uint64 `json:"fence,omitempty"`
-	Reason     string `json:"reason,omitempty"`     // why a person has to decide; "" = the step is about to be done
-	Repeatable bool   `json:"repeatable,omitempty"` // the step may start again without a NotDone
-	Doubt      bool   `json:"doubt,omitempty"`      // it has not happened, and a person decides whether it should
+	Reason     string `json:"reason,omitempty"`     // why an operator must intervene; empty if the step is about to run
+	Repeatable bool   `json:"repeatable,omitempty"` // the step may run again without a NotDone event
+	Doubt      bool   `json:"doubt,omitempty"`      // the step has not run, and an operator must decide whether it should
 
-	Told *told `json:"told,omitempty"` // of an event that a command has appended
+	Told *told `json:"told,omitempty"` // the operator command that appended this event
 }
 
-// told is a command, and what it was answered.
+// told records an operator command and its response.
 type told struct {
 	To      string `json:"to"`
 	Process string `json:"process"`
@@ -93,7 +96,7 @@ type told struct {
 func encode(v any) []byte {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // they have texts, numbers, times of the log, and JSON that was checked
+		panic(err) // these types hold only strings, numbers, log timestamps and validated JSON
 	}
 	return b
 }

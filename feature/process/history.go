@@ -13,60 +13,62 @@ import (
 	"cairn/event"
 )
 
-// history is what a process did, and what happened since it began or restarted. One report has it at a time.
+// history holds a workflow's outcomes and incoming events since it started or last restarted. Only one report uses it
+// at a time.
 type history struct {
 	*Group
 	tag, stream string
-	version     uint64 // of the stream; 0 = the process has no event yet
-	last        uint64 // position of that version
-	size        int    // bytes of the events, about
+	version     uint64 // stream version; 0 if the stream is empty
+	last        uint64 // position of the stream's last event
+	size        int    // approximate size of the events in bytes
 
-	// damage says why the function can't run again: data that it needs is gone. A run that is under way has it, so it may store its steps and its end.
+	// damage is set if the function cannot be replayed because data it needs was erased or deleted. A run in progress
+	// already has that data, so it may still store its steps and end.
 	damage error
 
-	begun event.Event // with the state as its data after a restart
-	after uint64      // later events are heard
-	early []uint64    // positions of earlier events that are heard, too
+	begun event.Event // the start event; after a restart, its data is the carried-over state
+	after uint64      // the workflow receives events after this position
+	early []uint64    // positions of earlier events carried over by a restart
 
-	outcomes []*outcome // in the order of the log
+	outcomes []*outcome // in log order
 	byID     map[string]*outcome
-	counts   map[string]uint32   // outcomes of steps, by type
-	used     map[string]uint32   // by what ids of waits are made of: no lower number is free
-	waits    map[string]*waiting // the newest Waiting about each id
-	pending  *waiting            // the newest Waiting, if it has no outcome
-	sleeps   *waiting            // the stream ends with it
-	started  map[string]*started // by id: steps with a Started, and neither an outcome nor a later NotDone
-	allowed  map[string]bool     // by id: a person wants a step to be done that looked like a mistake
+	counts   map[string]uint32   // number of step outcomes, by step type
+	used     map[string]uint32   // by wait ID key: all lower sequence numbers are in use
+	waits    map[string]*waiting // latest Waiting event, by wait ID
+	pending  *waiting            // latest Waiting event, if it has no outcome
+	sleeps   *waiting            // the stream's last event, if it is a Waiting event
+	started  map[string]*started // by step ID: Started events without an outcome or a later NotDone
+	allowed  map[string]bool     // by step ID: a NotDone event permits the step, even if it looks like a deploy mistake
 	changes  map[string]uint32
 
-	heard   []event.Event   // that the process can wait for, also those that a wait has returned
-	through uint64          // up to where they were read
-	taken   map[uint64]bool // positions of those that waits have returned
+	heard   []event.Event   // incoming events, including those that waits have consumed
+	through uint64          // position up to which incoming events have been read
+	taken   map[uint64]bool // positions of the events that waits have consumed
 
-	cancelled *cancellation // the first one that was heard
+	cancelled *cancellation // first cancellation received, or nil
 }
 
-// outcome is that of a step or a wait.
+// outcome is the stored result of a step or wait.
 type outcome struct {
 	event.Event
 	notes
 	late bool
 
-	step    string // "" = it is that of a wait
+	step    string // step type; empty for a wait
 	n       uint32
 	failure *string
 
 	waitedData
-	old bool // of a wait whose limit is unknown, because a worker of an earlier release has stored it
+	old bool // a worker from an earlier release stored this wait, so its timeout is unknown
 }
 
-// waiting is a wait at which the process slept.
+// waiting is a decoded Waiting event, which records that the workflow was suspended at a wait.
 type waiting struct {
 	event.Event
 	wait waitingData
 	notes
-	passed bool   // a shorter sleep has passed it
-	since  uint64 // position of the first Waiting about it
+	passed bool   // a shorter sleep has been completed using this sleep's timer
+	since  uint64 // position of the first Waiting event for this wait
 }
 
 type started struct {
@@ -83,7 +85,7 @@ func newHistory(g *Group, tag string) *history {
 	}
 }
 
-// catchUp reads what is new. The error says why there is nothing to do.
+// catchUp reads new events into h. It returns a *leave error if the workflow has ended, has not started or cannot run.
 func (h *history) catchUp(ctx context.Context, log Reader, delivered *event.Event, begins string) error {
 	var fresh []event.Event
 	err := log.Stream(ctx, h.stream, func(e event.Event) bool {
@@ -112,7 +114,7 @@ func (h *history) catchUp(ctx context.Context, log Reader, delivered *event.Even
 		return done
 	default:
 		*h = *newHistory(h.Group, h.tag)
-		h.begun, h.after = *delivered, delivered.Position // through stays 0, because a cancellation may have come first
+		h.begun, h.after = *delivered, delivered.Position // h.through stays 0, because a cancellation may precede the start event
 	}
 	for i := 0; i < len(fresh) && err == nil; i++ {
 		err = h.take(&fresh[i])
@@ -123,7 +125,7 @@ func (h *history) catchUp(ctx context.Context, log Reader, delivered *event.Even
 	return h.hear(ctx, log)
 }
 
-// begin sets where the process began.
+// begin initializes h from first, the workflow's Begun event.
 func (h *history) begin(ctx context.Context, log Reader, first *event.Event, begins string) error {
 	if first.Erased {
 		return h.beginErased(ctx, log, first)
@@ -158,10 +160,11 @@ func (h *history) begin(ctx context.Context, log Reader, first *event.Event, beg
 	return nil
 }
 
-// beginErased finds the event that the keys of steps are made of, without the data of Begun.
+// beginErased initializes h from a Begun event whose data was erased. It still finds the start event, from which the
+// steps' idempotency keys derive.
 func (h *history) beginErased(ctx context.Context, log Reader, first *event.Event) error {
 	h.damage, h.begun, h.after, h.through = erased(first), *first, first.Position, first.Position
-	if first.Version > 1 { // of a restart
+	if first.Version > 1 { // after a restart, Begun itself is the start event
 		return nil
 	}
 	all, err := log.Heard(ctx, h.tag, 0)
@@ -188,8 +191,8 @@ func (h *history) hear(ctx context.Context, log Reader) error {
 	return err
 }
 
-// cancelsAhead reports whether a person has cancelled the process before the event with which it begins. Nodes don't know which type
-// begins one, so they accept a cancellation as soon as any event with the tag waits for a worker.
+// cancelsAhead reports whether e cancelled the workflow before its start event was appended. Nodes do not know which
+// type starts a workflow, so they accept a cancellation as soon as any event with the tag is pending.
 func (h *history) cancelsAhead(e *event.Event, before []event.Event) bool {
 	told := notesOf(e).Told
 	if told == nil || told.State != api.ProcessNotBegun || !h.IsCancellation(e) {
@@ -198,7 +201,7 @@ func (h *history) cancelsAhead(e *event.Event, before []event.Event) bool {
 	return !slices.ContainsFunc(before, func(e event.Event) bool { return e.Type == h.begun.Type })
 }
 
-// take notes the next event of the stream.
+// take applies the next event of the workflow's stream to h.
 func (h *history) take(e *event.Event) error {
 	h.version, h.last, h.size, h.sleeps = e.Version, e.Position, h.size+e.JSONSize(), nil
 	if e.Erased {
@@ -250,7 +253,8 @@ func (h *history) take(e *event.Event) error {
 	return nil
 }
 
-// addStep adds the outcome of a step. Its id says which one it is: a person may have appended other events.
+// addStep adds a step's outcome. It ignores events without the expected step ID, because an operator may have appended
+// unrelated events.
 func (h *history) addStep(o *outcome) {
 	names := []string{o.step}
 	if h.Names != nil {
@@ -262,7 +266,7 @@ func (h *history) addStep(o *outcome) {
 	}
 	o.step, o.n = names[at], h.counts[names[at]]
 	h.counts[o.step]++
-	if s := h.started[o.ID]; s != nil { // a person may have given the outcome
+	if s := h.started[o.ID]; s != nil { // an outcome supplied by an operator lacks this metadata
 		o.Late, o.Now, o.Undoes = cmp.Or(o.Late, s.Late), cmp.Or(o.Now, s.Now), o.Undoes || s.Undoes
 		delete(h.started, o.ID)
 	}
@@ -289,7 +293,7 @@ func (h *history) add(o *outcome) {
 	h.outcomes, h.byID[o.ID] = append(h.outcomes, o), o
 }
 
-// firstType finds the first type of a wait by its id, of which an earlier release has stored no more.
+// firstType recovers a wait's first event type from its derived ID, because earlier releases stored only the ID.
 func (h *history) firstType(id string) []string {
 	for _, typ := range h.Types {
 		key := "wait/" + typ
@@ -308,14 +312,14 @@ func (h *history) firstType(id string) []string {
 	return nil
 }
 
-// id returns the id of the outcome of a step or a wait.
+// id derives the deterministic event ID for the outcome of a step or wait.
 func (h *history) id(what string, n uint32) string {
 	return api.DerivedID(h.begun.Stream, h.begun.ID, h.Name+"/"+what, uint64(n))
 }
 
 func (h *history) stepID(s *api.ProcessStep) string { return h.id(s.Type, s.N) }
 
-// freeID returns the id of a new wait.
+// freeID returns the first unused wait ID for key.
 func (h *history) freeID(key string) string {
 	for ; ; h.used[key]++ {
 		if id := h.id(key, h.used[key]); h.byID[id] == nil && h.waits[id] == nil {
@@ -326,7 +330,7 @@ func (h *history) freeID(key string) string {
 
 func (h *history) inForce() map[string]uint32 { return maps.Clone(h.changes) }
 
-// returned returns the event that a wait has returned, or nil if it is gone.
+// returned returns the event that the wait o consumed, or nil if there is none or it is no longer available.
 func (h *history) returned(o *outcome) *event.Event {
 	at, found := slices.BinarySearchFunc(h.heard, o.Heard, func(e event.Event, position uint64) int { return cmp.Compare(e.Position, position) })
 	if !found {
@@ -335,7 +339,8 @@ func (h *history) returned(o *outcome) *event.Event {
 	return &h.heard[at]
 }
 
-// form returns an outcome as workers get it. If something is wrong with a wait's, it fits no wait, so that the worker asks.
+// form converts o to its API representation. If the worker cannot safely replay a wait by itself, form omits the wait's
+// arguments, which forces the worker to ask the node.
 func (h *history) form(o *outcome) api.ProcessOutcome {
 	f := api.ProcessOutcome{At: o.Position, Time: cmp.Or(o.Now, timeOf(&o.Event)), Step: o.step, N: o.n, Failure: o.failure, Row: []byte(o.waitedData.Row)}
 	switch e := h.returned(o); {
@@ -360,7 +365,7 @@ func decode(e *event.Event, to any) error {
 	return nil
 }
 
-// erased leaves a process to a person, because nobody knows what to do without the data.
+// erased parks the delivery, because the workflow cannot continue without the erased data of e.
 func erased(e *event.Event) error {
 	return park("the data of event %s in stream %s were erased, and the process needs them: 'cairn process end' ends it", e.ID, e.Stream)
 }

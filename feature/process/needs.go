@@ -9,7 +9,7 @@ import (
 	"cairn/event"
 )
 
-// GroupOf returns the processes that a group hands out, or nil if it hands out none. key and types are as in its definition.
+// GroupOf returns the Group for a consumer group definition, or nil if that consumer group does not drive workflows.
 func GroupOf(name, key string, types []string) *Group {
 	key, isTag := strings.CutPrefix(key, "tag:")
 	if g := (&Group{Name: name, Key: key, Types: types}); isTag && slices.Contains(types, g.Own(TypeWoken)) {
@@ -18,13 +18,13 @@ func GroupOf(name, key string, types []string) *Group {
 	return nil
 }
 
-// Owner returns the tag of the process whose stream this is. ok is false for all other streams.
+// Owner returns the tag of the workflow that owns stream. ok is false if it is not a workflow stream of this group.
 func (g *Group) Owner(stream string) (tag string, ok bool) {
 	id, ok := strings.CutPrefix(stream, g.Name+"-")
 	return g.Key + ":" + id, ok
 }
 
-// Concerning returns a filter for the events of a stream that the processes may need.
+// Concerning returns a filter for the events in stream that the workflows may depend on.
 func (g *Group) Concerning(stream string) event.Filter {
 	if _, own := g.Owner(stream); own {
 		return event.Filter{Stream: stream}
@@ -32,7 +32,7 @@ func (g *Group) Concerning(stream string) event.Filter {
 	return event.Filter{Stream: stream, Query: event.Query{Items: []event.QueryItem{{Types: g.Types}}}}
 }
 
-// Beginnings returns a filter for the events with which the streams of the processes begin or restart.
+// Beginnings returns a filter for the Begun events, which record workflow starts and restarts.
 func (g *Group) Beginnings() event.Filter { return event.Filter{Query: g.ownTypes(TypeBegun)} }
 
 func (g *Group) ownTypes(all ...string) event.Query {
@@ -43,34 +43,35 @@ func (g *Group) ownTypes(all ...string) event.Query {
 	return event.Query{Items: []event.QueryItem{item}}
 }
 
-// Backward visits the events of a filter, the newest first, until visit returns false. An event is valid only during its visit.
+// Backward visits the events that match f, newest first, until visit returns false. visit must not retain the event.
 type Backward func(ctx context.Context, f event.Filter, visit func(*event.Event) bool) error
 
-// Needs says what processes need that have not ended. It needs neither their program nor the rights of a worker.
-// It reads each process once, so the log must not change. One goroutine uses it.
+// Needs determines which events and timers unfinished workflows depend on. It requires neither the workflow code nor a
+// worker's permissions. It caches each workflow's state, so it must read an immutable view. It is not safe for
+// concurrent use.
 type Needs struct {
 	backward Backward
-	runs     map[string]*run // by stream; nil = the process has ended, or never began
+	runs     map[string]*run // by stream; nil if the workflow has ended or never started
 }
 
-// NewNeeds returns what reads one view of a log.
+// NewNeeds returns a Needs that reads one view of the log through b.
 func NewNeeds(b Backward) *Needs { return &Needs{backward: b, runs: map[string]*run{}} }
 
-// run is a process since it began, or since its last restart.
+// run summarizes a workflow since its start or last restart.
 type run struct {
 	begunData
-	begun  uint64 // position of its Begun
+	begun  uint64 // position of the Begun event
 	sleeps *sleeper
 }
 
-// sleeper is the Waiting with which a stream ends.
+// sleeper describes the Waiting event at the end of a suspended workflow's stream.
 type sleeper struct {
 	waitingData
-	rowWoken string // id of the event that wakes it for its row
-	cause    string // id of the event for which the function ran last
+	rowWoken string // ID of the Woken event that is appended when the awaited row matches
+	cause    string // ID of the event that triggered the function's last run
 }
 
-// hears reports whether the event at a position is the one with which the process began, or one that it can wait for.
+// hears reports whether the event at position is the workflow's start event or one that it can wait for.
 func (r *run) hears(position uint64) bool {
 	return position >= r.After || slices.Contains(r.Early, position)
 }
@@ -83,7 +84,7 @@ func (n *Needs) run(ctx context.Context, g *Group, tag string) (r *run, err erro
 	err = n.backward(ctx, event.Filter{Stream: stream, Query: g.ownTypes(TypeBegun, TypeEnded)}, func(e *event.Event) bool {
 		if e.Type == g.Own(TypeBegun) {
 			r = &run{begun: e.Position}
-			if json.Unmarshal(e.Data, &r.begunData) != nil { // it was erased, so any event may concern the process
+			if json.Unmarshal(e.Data, &r.begunData) != nil { // the data was erased, so assume that any event may matter
 				r.begunData = begunData{}
 			}
 		}
@@ -104,13 +105,14 @@ func (n *Needs) run(ctx context.Context, g *Group, tag string) (r *run, err erro
 	return r, nil
 }
 
-// Lives reports whether a tag has a process that has begun and not ended.
+// Lives reports whether the workflow identified by tag has started and not ended.
 func (n *Needs) Lives(ctx context.Context, g *Group, tag string) (bool, error) {
 	r, err := n.run(ctx, g, tag)
 	return r != nil, err
 }
 
-// Data returns the tags of the processes that need the data of an event: it is in their stream, they began with it, or they can hear it.
+// Data returns the tags of the workflows that need e's data, because e is in their stream, started them, or can be
+// consumed by their waits.
 func (n *Needs) Data(ctx context.Context, g *Group, e *event.Event) ([]string, error) {
 	if tag, own := g.Owner(e.Stream); own {
 		if tags, err := n.choose(ctx, g, []string{tag}, func(r *run) bool { return e.Position >= r.begun }); len(tags) > 0 || err != nil {
@@ -126,7 +128,7 @@ func (n *Needs) Data(ctx context.Context, g *Group, e *event.Event) ([]string, e
 	return n.choose(ctx, g, g.Tags(e), func(r *run) bool { return r.hears(e.Position) })
 }
 
-// Delivery returns the tags of the processes that may not go on unless the group hands out a Woken.
+// Delivery returns the tags of the workflows that could stall if the Woken event e were never delivered.
 func (n *Needs) Delivery(ctx context.Context, g *Group, e *event.Event) ([]string, error) {
 	if e.Type != g.Own(TypeWoken) || !g.HearsIn(e.Stream) {
 		return nil, nil
@@ -136,13 +138,13 @@ func (n *Needs) Delivery(ctx context.Context, g *Group, e *event.Event) ([]strin
 	})
 }
 
-// Timer returns the tags of the processes whose wait is up when a timer makes an append.
+// Timer returns the tags of the workflows whose current wait times out through the scheduled append a.
 func (n *Needs) Timer(ctx context.Context, g *Group, a *event.Append) (tags []string, err error) {
 	if len(a.Events) != 1 || a.Events[0].Type != g.Own(TypeWoken) {
 		return nil, nil
 	}
 	for _, tag := range g.Tags(&a.Events[0]) {
-		var wait waitingData // steps that a deploy has added may have come after it
+		var wait waitingData // may not be the stream's last event, if a deploy added steps
 		filter := event.Filter{Stream: g.Stream(tag), Query: g.ownTypes(TypeBegun, TypeWaiting, TypeWaited, TypeEnded)}
 		err := n.backward(ctx, filter, func(e *event.Event) bool {
 			if e.Type == g.Own(TypeWaiting) && json.Unmarshal(e.Data, &wait) == nil && wait.ID == a.Events[0].ID {
@@ -170,8 +172,9 @@ func (n *Needs) choose(ctx context.Context, g *Group, tags []string, needs func(
 	return chosen, nil
 }
 
-// Waking reports whether the process that began or last restarted at a position has to run, if its group has forgotten what it had to hand out.
-// One that sleeps needn't, unless something has come since that it may wait for, or the group lacks a type of its wait.
+// Waking reports whether the workflow whose latest Begun event is at position begun must be woken after its consumer
+// group lost its delivery state. A suspended workflow is woken only if a relevant event has arrived, or if the group no
+// longer matches a type it waits for.
 func (n *Needs) Waking(ctx context.Context, g *Group, tag string, begun uint64) (wakes bool, err error) {
 	r, err := n.run(ctx, g, tag)
 	if r == nil || r.begun != begun {
@@ -192,12 +195,12 @@ func (n *Needs) Waking(ctx context.Context, g *Group, tag string, begun uint64) 
 	return wakes, err
 }
 
-// heardBy returns a filter for the events of the group with a tag.
+// heardBy returns a filter for the group's events that carry tag.
 func (g *Group) heardBy(tag string) event.Filter {
 	return event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: g.Types, Tags: []string{tag}}}}}
 }
 
-// lacks returns the first of some types that the group doesn't hand out, or "".
+// lacks returns the first of types that the group does not deliver, or "".
 func (g *Group) lacks(types []string) string {
 	if at := slices.IndexFunc(types, func(typ string) bool { return !slices.Contains(g.Types, typ) }); at >= 0 {
 		return types[at]

@@ -8,9 +8,10 @@ import (
 	"cairn/client/api"
 )
 
-// After a deploy a function may come to other steps and waits than its process has stored. This file finds out where it is.
+// After a deploy, a workflow function may reach steps and waits that differ from its stored history. This file
+// determines its replay position (turn.place): the position of the last outcome it has replayed.
 
-// locate sets the outcomes that are left, and the place of the function.
+// locate computes the unreplayed outcomes (t.left) and the replay position (t.place) from the report.
 func (t *turn) locate() {
 	for _, position := range slices.Compact(slices.Sorted(slices.Values(t.report.Left))) {
 		if at, found := t.find(position); found {
@@ -25,7 +26,7 @@ func (t *turn) locate() {
 		t.place = t.report.At
 	case t.outcomes[at].Late > 0:
 		t.place = t.outcomes[at].Late
-	default: // a worker of an earlier release has not noted its place
+	default: // workers from earlier releases did not record the replay position
 		for _, o := range t.outcomes {
 			if !o.late && !t.isLeft(o) {
 				t.place = o.Position
@@ -45,8 +46,8 @@ func (t *turn) isLeft(o *outcome) bool {
 	return found
 }
 
-// ahead returns the outcomes after the place of the function to which it has not come. Steps that undo others are not among them, and neither is what
-// another version did late at an earlier place.
+// ahead returns the unreplayed outcomes after the replay position. It excludes compensations, and outcomes that another
+// application version inserted at an earlier replay position.
 func (t *turn) ahead() (all []*outcome) {
 	for _, o := range t.left {
 		lateAtEarlierPlace := o.Late > 0 && o.Late < t.place
@@ -57,7 +58,8 @@ func (t *turn) ahead() (all []*outcome) {
 	return all
 }
 
-// firmPlace returns the place before a late wait has moved it. A function that stops right after that wait may have missed what was ahead.
+// firmPlace returns the replay position as it was before a wait inserted by a deploy advanced it. A function that stops
+// right after that wait may have skipped the outcomes in between.
 func (t *turn) firmPlace() uint64 {
 	if at, found := t.find(t.place); found {
 		return cmp.Or(t.outcomes[at].From, t.place)
@@ -65,7 +67,7 @@ func (t *turn) firmPlace() uint64 {
 	return t.place
 }
 
-// asleep returns the wait at which the process sleeps, unless the function has gone past it.
+// asleep returns the wait at which the workflow is suspended, or nil if there is none or the function has passed it.
 func (t *turn) asleep() *waiting {
 	if p := t.pending; p != nil && !p.passed && p.Position > t.place {
 		return p
@@ -73,10 +75,12 @@ func (t *turn) asleep() *waiting {
 	return nil
 }
 
-// isBehind reports whether the process has come further than the function.
+// isBehind reports whether the function is still replaying, that is, the stored history extends beyond its replay
+// position.
 func (t *turn) isBehind() bool { return len(t.ahead()) > 0 || t.asleep() != nil }
 
-// lateness returns the notes of what the function does now. What it does late moves neither its place nor its time.
+// lateness returns the metadata for a new step or wait. If the function is still replaying, the metadata preserves its
+// replay position and workflow time.
 func (t *turn) lateness() notes {
 	if t.isBehind() {
 		return notes{Late: t.place, Now: t.report.Now}
@@ -84,7 +88,8 @@ func (t *turn) lateness() notes {
 	return notes{}
 }
 
-// sleepBegins returns from when a sleep counts that a deploy has added. After a late step that is when the step was really done.
+// sleepBegins returns the start time of a sleep inserted by a deploy. If it follows an inserted step, that is the time
+// when the step actually ran.
 func (t *turn) sleepBegins() time.Time {
 	if at, found := t.find(t.report.At); found && t.outcomes[at].step != "" {
 		if done := timeOf(&t.outcomes[at].Event); done.After(t.report.Now) {
@@ -96,8 +101,9 @@ func (t *turn) sleepBegins() time.Time {
 
 const advice = "Outside of steps it must not depend on the time, on chance or on settings that change: make these the result of a step"
 
-// keepsWay is asked before the function does something new, other than the wait at which the process sleeps. If this worker has seen it come to that
-// wait, it comes there again: no deploy lies in between.
+// keepsWay detects nondeterminism. It is called before any new action other than the wait at which the workflow is
+// suspended. If the same worker stored that wait, the code cannot have changed, so the function should have reached the
+// wait again.
 func (t *turn) keepsWay() error {
 	if w := t.sleeps; w != nil && w.wait.Worker == t.report.Worker && !w.passed {
 		return park("the function took another way than before: it doesn't come to the wait for %q again. %s", w.For, advice)
@@ -105,7 +111,7 @@ func (t *turn) keepsWay() error {
 	return nil
 }
 
-// reach decides whether a change of the program is in force from here on.
+// reach decides whether a versioned code change ("from now on") applies from this call onwards, and records it if so.
 func (t *turn) reach(c *api.ProcessChange) (api.ProcessReply, error) {
 	reply := api.ProcessReply{Changes: t.inForce()}
 	if _, known := t.changes[c.Name]; known || t.isBehind() || t.undoing() != nil {
@@ -116,7 +122,7 @@ func (t *turn) reach(c *api.ProcessChange) (api.ProcessReply, error) {
 	return reply, err
 }
 
-// undoing returns a step that has undone another one, and to which the function has not come.
+// undoing returns the outcome of a compensation that the function has not replayed, or nil.
 func (t *turn) undoing() *outcome {
 	if at := slices.IndexFunc(t.left, func(o *outcome) bool { return o.Undoes }); at >= 0 {
 		return t.left[at]

@@ -8,14 +8,14 @@ import (
 	"cairn/event"
 )
 
-// limit is that of a wait: none, a duration or a date.
+// limit is a wait's optional timeout, either a duration or an absolute time.
 type limit struct {
 	given bool
 	in    time.Duration
 	date  time.Time
 }
 
-// parseLimit returns false if a text is neither a duration nor a date.
+// parseLimit parses a wait's timeout. It returns false unless text is empty, a duration or a timestamp.
 func parseLimit(text string) (limit, bool) {
 	if text == "" {
 		return limit{}, true
@@ -28,7 +28,7 @@ func parseLimit(text string) (limit, bool) {
 }
 
 func limitOf(n *notes) limit {
-	l, _ := parseLimit(n.Limit) // it was checked before it was stored
+	l, _ := parseLimit(n.Limit) // validated before it was stored
 	return l
 }
 
@@ -36,19 +36,21 @@ func (l limit) same(other limit) bool {
 	return l.given && other.given && l.in == other.in && l.date.Equal(other.date)
 }
 
-// takesNoTime reports whether a limit that is given is a duration of zero or less.
+// takesNoTime reports whether l is a duration of zero or less. It assumes that l.given is true.
 func (l limit) takesNoTime() bool { return l.date.IsZero() && l.in <= 0 }
 
-// isRound reports whether a duration looks like one that stands in the program. Others were computed from a clock, and differ in each run.
-// This guess tells sleeps apart only where a name doesn't. Released programs have no names, and some compute durations from a clock.
+// isRound reports whether the duration looks like a constant in the workflow code. Other durations were probably
+// computed from a clock and differ on each replay. This heuristic distinguishes only unnamed sleeps. It is needed
+// because existing applications do not name their sleeps, and some compute their durations.
 func (l limit) isRound() bool {
 	return l.in > 0 && (l.in%time.Second == 0 || l.in < 10*time.Second && l.in%(50*time.Millisecond) == 0)
 }
 
-// isShorter reports whether a sleep may be one that a deploy has added before another one.
+// isShorter reports whether both durations are round and l is shorter. Such a sleep may have been inserted before the
+// other by a deploy.
 func (l limit) isShorter(other limit) bool { return l.isRound() && other.isRound() && l.in < other.in }
 
-// question is a wait to which the function has come.
+// question is a wait that the workflow function has reached, with its parsed timeout.
 type question struct {
 	*api.ProcessWait
 	limit
@@ -56,7 +58,7 @@ type question struct {
 
 func (q *question) isSleep() bool { return len(q.For) == 0 && q.Row == nil }
 
-// idName returns what the id of the wait is made of.
+// idName returns the key from which the wait's ID is derived.
 func (q *question) idName() string {
 	if len(q.For) == 0 {
 		return "wait/"
@@ -66,13 +68,15 @@ func (q *question) idName() string {
 
 func (q *question) notes() notes { return notes{For: q.For, Limit: q.Limit, Row: q.Row, Name: q.Name} }
 
-// isOther reports whether names say that a stored wait is another one. They decide only if both have one, because a deploy may add or remove a name.
+// isOther reports whether q and the stored wait n have different names. Names count only if both have one, because a
+// deploy may add or remove a name.
 func (q *question) isOther(n *notes) bool { return q.Name != "" && n.Name != "" && q.Name != n.Name }
 
-// is reports whether a stored wait that resembles this one is surely the same: it has its name, or its limit.
+// is reports whether the stored wait n, which must resemble q, has the same name or timeout and is therefore the same
+// wait.
 func (q *question) is(n *notes) bool { return q.Name != "" && q.Name == n.Name || q.same(limitOf(n)) }
 
-// resembles reports whether a stored wait may be this one, as another version of the program had it.
+// resembles reports whether the stored wait n could be q in another version of the workflow code.
 func (q *question) resembles(n *notes) bool {
 	switch {
 	case q.isOther(n):

@@ -10,25 +10,26 @@ import (
 	"cairn/event"
 )
 
-// standing is where a process is, as people see it. Unlike a history it can be read whatever was erased or deleted, and without the program.
+// standing is a workflow's status as operators see it. Unlike a history, it can be read after any erasure or deletion,
+// and without the workflow code.
 type standing struct {
 	*Group
 	Backlog
 	tag   string
-	state string // "" = the tag has no process
+	state string // empty if no workflow has this tag
 
-	events  []event.Event // of its stream since it began or restarted, the newest first
-	heard   []event.Event // all events of the group with its tag
-	next    *event.Event  // the first one that is neither settled nor parked
-	first   *event.Event  // the first one that may begin the process, if it has no events
+	events  []event.Event // the workflow's stream since its last start or restart, newest first
+	heard   []event.Event // all of the consumer group's events with this tag
+	next    *event.Event  // first event that is neither acknowledged nor parked
+	first   *event.Event  // first event that could start the workflow; used if its stream is empty
 	ended   bool
 	undoing bool
-	sleeps  *waitingData // the stream ends with this wait
-	open    []openStep   // the oldest first
-	earlier bool         // a worker that decides by itself has stored its last wait
+	sleeps  *waitingData // set if the stream ends with a Waiting event
+	open    []openStep   // steps with an unknown outcome, oldest first
+	earlier bool         // the last wait was stored by a worker from before release 0.4
 }
 
-// openStep is a step with a Started, and without an outcome.
+// openStep is a step that has a Started event but no outcome.
 type openStep struct {
 	id, step string
 	notes
@@ -36,7 +37,7 @@ type openStep struct {
 
 func readStanding(ctx context.Context, log Log, g *Group, tag string) (s *standing, err error) {
 	s = &standing{Group: g, tag: tag}
-	if s.Backlog, err = log.Backlog(ctx, tag); err != nil { // first: the stream has all that came of the events that are settled
+	if s.Backlog, err = log.Backlog(ctx, tag); err != nil { // read first, so that the stream reflects all acknowledged events
 		return nil, err
 	}
 	err = log.Stream(ctx, g.Stream(tag), func(e event.Event) bool {
@@ -67,7 +68,7 @@ func readStanding(ctx context.Context, log Log, g *Group, tag string) (s *standi
 	return s, nil
 }
 
-// take notes the next event of the stream. What was erased is left out.
+// take applies the next event of the workflow's stream to s, ignoring erased data.
 func (s *standing) take(e *event.Event) {
 	n := notesOf(e)
 	s.undoing, s.sleeps = s.undoing || n.Undoes, nil
@@ -91,7 +92,8 @@ func (s *standing) take(e *event.Event) {
 	}
 }
 
-// doing returns the step that a person is asked about, or nil. Two versions of a program may have left one each.
+// doing returns the step whose outcome an operator must supply, or nil. Two application versions may each have left
+// one, so it prefers the step named in the park reason.
 func (s *standing) doing() *openStep {
 	for i, o := range slices.Backward(s.open) {
 		if strings.Contains(" "+strings.ReplaceAll(s.Why, ",", " "), " "+o.step+" ") {
@@ -125,7 +127,7 @@ func (s *standing) findState() string {
 	return api.ProcessRunning
 }
 
-// began returns the position after which the process hears events.
+// began returns the position after which the workflow receives events.
 func (s *standing) began() uint64 {
 	var b begunData
 	switch n := len(s.events); {
@@ -137,7 +139,8 @@ func (s *standing) began() uint64 {
 	return 0
 }
 
-// tags returns those that all events of the process have, so that an erasure by any of them finds what a person has said.
+// tags returns the tags shared by all of the workflow's events. Command events carry them too, so that erasure by tag
+// covers the operator's input.
 func (s *standing) tags() []string {
 	like := s.first
 	if len(s.events) > 0 {
@@ -149,7 +152,7 @@ func (s *standing) tags() []string {
 	return slices.DeleteFunc(slices.Clone(like.Tags), func(tag string) bool { return tag == RowTag || tag == ToldTag })
 }
 
-// toldBefore returns what a command with this id was answered, or nil.
+// toldBefore returns the stored response to an earlier command with this ID, or nil.
 func (s *standing) toldBefore(to, id string) *told {
 	for _, events := range [][]event.Event{s.events, s.heard} {
 		for i := range events {
@@ -164,7 +167,8 @@ func (s *standing) toldBefore(to, id string) *told {
 	return nil
 }
 
-// notesOf returns no notes if an event has other meta, as that of a person may.
+// notesOf decodes e's metadata. It returns empty notes if the metadata has another format, as it may in a manually
+// appended event.
 func notesOf(e *event.Event) (n notes) {
 	if len(e.Meta) > 0 && json.Unmarshal(e.Meta, &n) != nil {
 		return notes{}

@@ -12,7 +12,7 @@ import (
 	"cairn/event"
 )
 
-// start decides whether a step that has no outcome may be done.
+// start decides whether a step without a stored outcome may run.
 func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 	id := t.stepID(s)
 	if err := t.checkType(s); err != nil {
@@ -51,7 +51,7 @@ func (t *turn) checkType(s *api.ProcessStep) error {
 	return nil
 }
 
-// doubt returns why a step looks like the mistake of a deploy, or "".
+// doubt returns the reason why s looks like an incompatible change to the workflow code, or "".
 func (t *turn) doubt(s *api.ProcessStep) string {
 	if s.Undoes || !t.isBehind() {
 		return ""
@@ -60,7 +60,7 @@ func (t *turn) doubt(s *api.ProcessStep) string {
 		return fmt.Sprintf("the process is cancelled, and a new version of the program does %s before it has named all that is to be undone", s.Type)
 	}
 	ahead := t.ahead()
-	var before *outcome // the last step up to the place
+	var before *outcome // last step at or before the replay position
 	for _, o := range t.outcomes {
 		switch {
 		case o.step == s.Type && !o.late:
@@ -97,7 +97,8 @@ func (t *turn) startedEvent(s *api.ProcessStep, n notes) event.Event {
 // maxReason is how many bytes of a reason are stored.
 const maxReason = 2000
 
-// leaveToPerson notes that a step has no outcome, so that a person can give it one, and the process doesn't end without it.
+// leaveToPerson parks the delivery and records the step as unresolved, so that an operator can supply its outcome and
+// the workflow cannot end without it.
 func (t *turn) leaveToPerson(s *api.ProcessStep, n notes) error {
 	reason := n.Reason
 	n.Reason = strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")
@@ -113,7 +114,7 @@ func (t *turn) unsure(s *api.ProcessStep, why string) error {
 	return park("nobody knows whether %s has happened: %s. Find out, and type %s with its --result, or with --not-done", s.Type, why, t.retryCommand(t.tag))
 }
 
-// did stores what came of a step.
+// did stores the outcome of a step that the worker has run.
 func (t *turn) did(s *api.ProcessStep) (none api.ProcessReply, err error) {
 	if err := t.checkType(s); err != nil {
 		return none, err
@@ -167,7 +168,7 @@ func (t *turn) unstorable(s *api.ProcessStep, why string) error {
 	return t.leaveToPerson(s, notes{Reason: reason, Repeatable: !s.Once})
 }
 
-// fail stores that a step has failed for good.
+// fail records the permanent failure of a step.
 func (t *turn) fail(s *api.ProcessStep, why string) (api.ProcessReply, error) {
 	id := t.stepID(s)
 	if s.Undoes {
@@ -182,7 +183,8 @@ func (t *turn) fail(s *api.ProcessStep, why string) (api.ProcessReply, error) {
 	return reply, err
 }
 
-// storeStep appends the outcome of a step. If it took several attempts, the process wakes anew: the next step has all attempts again.
+// storeStep appends a step's outcome. If the step took several attempts, it also acknowledges the delivery and appends
+// a Woken event, so that the next step gets a full retry budget.
 func (t *turn) storeStep(events []event.Event, o api.ProcessOutcome) (api.ProcessReply, error) {
 	anew := t.report.Attempt > 1
 	if anew {
@@ -198,26 +200,26 @@ func (t *turn) storeStep(events []event.Event, o api.ProcessOutcome) (api.Proces
 	return api.ProcessReply{Outcome: &o, Ahead: ahead}, err
 }
 
-// isAhead reports whether a function that is not behind may do its next step without asking.
+// isAhead reports whether a function that has finished replaying may run its next step without asking the node.
 func (t *turn) isAhead() bool {
 	return len(t.started) == 0 && len(t.left) == 0 && t.cancelled == nil
 }
 
-// staysAhead reports whether no cancellation has come before the outcome that was just stored. The node may have been behind when it read the process.
-// After an error the worker has to ask.
+// staysAhead reports whether no cancellation precedes the outcome just stored. It rereads the log, because this node
+// may have been lagging when it read the history. On error it returns false, so the worker asks before its next step.
 func (t *turn) staysAhead() bool {
 	fresh, err := t.log.Heard(t.ctx, t.tag, t.through)
 	return err == nil && !slices.ContainsFunc(fresh, func(e event.Event) bool { return t.IsCancellation(&e) })
 }
 
-// retryCommand returns the command with which a person has the process go on.
+// retryCommand returns the CLI command that resumes the workflow.
 func (g *Group) retryCommand(tag string) string {
 	return "cairn process retry " + g.Name + " " + Quote(tag)
 }
 
 var plain = regexp.MustCompile(`^[\w.:/-]+$`)
 
-// Quote returns a text as a shell takes it for one word.
+// Quote quotes s as a single shell word, if necessary.
 func Quote(s string) string {
 	if plain.MatchString(s) {
 		return s

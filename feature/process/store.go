@@ -8,7 +8,8 @@ import (
 	"cairn/event"
 )
 
-// event returns an event of processes for the stream. It has the tags of the first one, so that an erasure by tag finds it.
+// event builds an internal event for the workflow's stream. It carries the start event's tags, so that erasure by tag
+// covers it.
 func (t *turn) event(what, id string, data any, n notes) event.Event {
 	return t.eventOf(t.Own(what), id, encode(data), n)
 }
@@ -21,20 +22,21 @@ func (t *turn) eventOf(typ, id string, data []byte, n notes) event.Event {
 	return e
 }
 
-// Woken returns an event that wakes the process with a tag.
+// Woken returns an event that wakes the workflow identified by tag.
 func (g *Group) Woken(tag, id string) event.Event {
 	return event.Event{Stream: g.Name, Type: g.Own(TypeWoken), ID: id, IDChosen: id != "", Data: []byte("null"), Tags: []string{tag}}
 }
 
-// link gives an event its id, and says which matter it belongs to and what caused it.
+// link sets e's ID, correlation ID and causation ID where they are empty.
 func (t *turn) link(e *event.Event, cause string) {
 	e.ID, e.IDChosen = cmp.Or(e.ID, event.NewID()), true
 	e.CorrelationID = cmp.Or(e.CorrelationID, t.begun.CorrelationID, t.begun.ID)
 	e.CausationID = cmp.Or(e.CausationID, cause)
 }
 
-// store appends events if nobody else has gone on with the process. It returns the first one with its position and time. With settles, the delivered event is
-// done in the same step. The place in a *Refusal is that in events.
+// store appends events, provided that the workflow's stream is unchanged, and returns the first one with its position
+// and time. If settles is true, it atomically acknowledges the delivery. Refusal.Event in a returned error is an index
+// into events.
 func (t *turn) store(settles bool, events ...event.Event) (event.Event, error) {
 	at := event.Condition{Kind: event.StreamAtVersion, Stream: t.stream, Version: t.version}
 	first := 0
@@ -75,7 +77,8 @@ func (t *turn) store(settles bool, events ...event.Event) (event.Event, error) {
 	return e, refusal
 }
 
-// mustStore is store for events without which the process can't go on.
+// mustStore is like store, but parks the delivery if the append is rejected. If it acknowledged the delivery, it
+// returns the settled error.
 func (t *turn) mustStore(settles bool, events ...event.Event) (event.Event, error) {
 	e, err := t.store(settles, events...)
 	switch {

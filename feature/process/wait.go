@@ -9,7 +9,7 @@ import (
 	"cairn/event"
 )
 
-// wait decides what a wait returns, or has the process sleep.
+// wait returns the outcome of a wait, or suspends the workflow if there is none yet.
 func (t *turn) wait(w *api.ProcessWait) (none api.ProcessReply, err error) {
 	l, ok := parseLimit(w.Limit)
 	q := &question{w, l}
@@ -48,14 +48,14 @@ func (t *turn) wait(w *api.ProcessWait) (none api.ProcessReply, err error) {
 type current struct {
 	*question
 	id     string
-	slept  *waiting  // the process sleeps at it, or at a longer sleep if passes is set; nil = it is new
+	slept  *waiting  // the stored suspension at this wait (at a longer sleep if passes is set); nil for a new wait
 	passes bool      // see notes.Passes
-	until  time.Time // zero = there is no limit
-	isDate bool      // later events don't count, and it is over when that time has come. Otherwise its Woken decides
+	until  time.Time // deadline; zero means none
+	isDate bool      // the deadline is compared with timestamps; otherwise the position of the timer's Woken event decides
 	late   uint64
 }
 
-// current finds out whether a wait is the one at which the process sleeps, and when its time is up.
+// current determines whether q is the wait at which the workflow is suspended, and computes its deadline.
 func (t *turn) current(q *question) (*current, error) {
 	c := &current{question: q}
 	p := t.pending
@@ -66,7 +66,7 @@ func (t *turn) current(q *question) (*current, error) {
 		case p.passed && !q.is(&p.notes), !p.passed && t.asleep() == nil:
 		case !q.isSleep() || q.is(&p.notes):
 			c.slept = p
-		case len(t.ahead()) > 0 && stored.given && eitherIsRound: // it may be one of an earlier place
+		case len(t.ahead()) > 0 && stored.given && eitherIsRound: // q may be a different sleep, earlier in the function
 		case stored.isShorter(q.limit) && p.wait.Worker != t.report.Worker:
 		default:
 			c.slept, c.passes = p, q.isShorter(stored)
@@ -98,7 +98,8 @@ func (t *turn) current(q *question) (*current, error) {
 	return c, nil
 }
 
-// interrupted returns the same wait if the process slept there, until a deploy added another one before it. It keeps its id and its time.
+// interrupted returns the stored wait that matches q if the workflow was suspended there until a deploy inserted
+// another wait before it. That wait keeps its ID and deadline.
 func (t *turn) interrupted(q *question) (newest *waiting) {
 	for id, w := range t.waits {
 		isAhead := w.Position > t.firmPlace() || q.Name != "" && q.Name == w.Name
@@ -111,17 +112,18 @@ func (t *turn) interrupted(q *question) (newest *waiting) {
 		}
 	}
 	if newest != nil && len(t.ahead()) > 0 && t.ahead()[0].Position < newest.Position {
-		return nil // it is one of a later place
+		return nil // the stored wait comes later in the function
 	}
 	return newest
 }
 
-// isOver decides a wait by the events that no wait has returned, in the order of the log. A cancellation comes before all of them.
+// isOver tries to complete a wait from the unconsumed events, in log order. A cancellation takes precedence over all of
+// them.
 func (t *turn) isOver(c *current) (data waitedData, over bool, err error) {
 	if t.cancelled != nil && !t.catchesUp(c) {
 		return data, false, t.cancelled.undo()
 	}
-	timeUp := uint64(0) // position of the Woken that says so
+	timeUp := uint64(0) // position of the Woken event that signals the timeout
 	for i := 0; i < len(t.heard) && timeUp == 0; i++ {
 		switch e := &t.heard[i]; {
 		case e.Type == t.Own(TypeWoken) && e.ID == c.id && c.given:
@@ -148,25 +150,28 @@ func (t *turn) isOver(c *current) (data waitedData, over bool, err error) {
 	return data, c.hasPassed(t), nil
 }
 
-// catchesUp reports whether a wait is a sleep that the process is past. A cancellation waits for a later one, where the function has named more to undo.
+// catchesUp reports whether c is a newly inserted sleep that has already elapsed while history remains to be replayed.
+// A cancellation is then deferred to a later wait, where the function has registered more compensations.
 func (t *turn) catchesUp(c *current) bool {
 	isNewSleep, timeIsUp := c.isSleep() && c.slept == nil, c.hasPassed(t) || c.takesNoTime()
 	return isNewSleep && timeIsUp && len(t.ahead()) > 0
 }
 
-// hasPassed reports whether the date of a wait has come. The log may be ahead of the clocks, and a node's clock may be ahead of the log.
+// hasPassed reports whether an absolute deadline has passed according to both the log and the clock, because either may
+// be ahead of the other.
 func (c *current) hasPassed(t *turn) bool {
 	return c.isDate && !c.until.After(t.now) && !c.until.After(t.clock)
 }
 
-// fulfilling returns the first state that has fulfilled the condition of a wait for a row since the process sleeps there, up to a position.
+// fulfilling returns the first state of the awaited row that satisfied the condition between the workflow's suspension
+// and position through.
 func (t *turn) fulfilling(c *current, through uint64) ([]byte, error) {
 	from := through
 	if c.slept != nil {
 		from = c.slept.since
 	}
 	state, err := t.log.Row(t.ctx, c.Row, from, through)
-	if refusalOf(err) != nil && through > 0 { // a row that was repaired after the time was up was not fulfilled in time
+	if refusalOf(err) != nil && through > 0 { // if the row was repaired after the deadline, the wait times out
 		if _, now := t.log.Row(t.ctx, c.Row, 0, 0); refusalOf(now) == nil {
 			return nil, now
 		}
@@ -177,11 +182,11 @@ func (t *turn) fulfilling(c *current, through uint64) ([]byte, error) {
 	return state, err
 }
 
-// note stores what a wait returns.
+// note stores the outcome of a wait.
 func (t *turn) note(c *current, data waitedData) (api.ProcessReply, error) {
 	id, n := c.id, c.notes()
 	n.Late, n.Passes = c.late, c.passes
-	if c.late > 0 { // it is over at once, so no time has passed but that of a sleep
+	if c.late > 0 { // an inserted wait that completes immediately advances workflow time only if it is a sleep
 		if n.Now = t.report.Now; c.isSleep() && c.until.After(n.Now) {
 			n.Now = c.until
 		}
@@ -190,7 +195,7 @@ func (t *turn) note(c *current, data waitedData) (api.ProcessReply, error) {
 		n.From = t.place
 	}
 	if c.passes {
-		id = t.freeID("passes/") // a worker of an earlier release must not take it for its next sleep
+		id = t.freeID("passes/") // a separate ID keeps older workers from mistaking this for their next sleep
 	}
 	e, err := t.mustStore(false, t.event(TypeWaited, id, data, n))
 	if err != nil {
@@ -209,14 +214,15 @@ func (t *turn) cancelTimer(w *waiting) {
 	}
 }
 
-// sleep notes that the process waits. The stream of a process that sleeps ends with this event, so it is appended again if others have come after it.
+// sleep suspends the workflow by appending a Waiting event. A suspended workflow's stream must end with that event, so
+// it is appended again if other events have followed it.
 func (t *turn) sleep(c *current) error {
 	sleepsHere := t.sleeps != nil && t.sleeps == c.slept
 	if w := t.sleeps; sleepsHere && (w.wait.Until != nil) == c.given && !t.needsNews(w, c) {
 		return done
 	}
 	data, n := waitingData{ID: c.id, For: append([]string{}, c.For...), Worker: t.report.Worker}, c.notes()
-	n.For, n.Late = nil, c.late // the data have the types
+	n.For, n.Late = nil, c.late // the event data already lists the types
 	if c.passes {
 		n.Name = c.slept.Name
 	}
@@ -226,7 +232,7 @@ func (t *turn) sleep(c *current) error {
 		data.Until, n.Limit, n.Late = &c.until, c.slept.Limit, c.slept.Late
 	default:
 		woken := t.Woken(t.tag, c.id)
-		t.link(&woken, t.begun.ID) // a repetition has to set the same timer, whatever the process woke from
+		t.link(&woken, t.begun.ID) // a retry must set an identical timer, whichever event woke the workflow
 		at, err := t.log.SetTimer(t.ctx, c.id, c.until, woken)
 		if refusalOf(err) != nil {
 			err = park("the timer of a wait can't be set: %v", err)
@@ -235,7 +241,7 @@ func (t *turn) sleep(c *current) error {
 			return err
 		}
 		if data.Until = &at; c.isDate && at.After(c.until) && !c.until.After(t.clock) {
-			data.Until = &c.until // a timer is never in the past
+			data.Until = &c.until // keep the original deadline; SetTimer moves past times to the present
 		}
 	}
 	e := t.event(TypeWaiting, "", data, n)
@@ -246,7 +252,8 @@ func (t *turn) sleep(c *current) error {
 	return err
 }
 
-// needsNews reports whether the Waiting at the end of the stream no longer says what the process waits for.
+// needsNews reports whether a row wait needs a new Waiting event, because its arguments changed or the wake-up for w
+// was already used.
 func (t *turn) needsNews(w *waiting, c *current) bool {
 	if c.Row == nil {
 		return false
@@ -255,12 +262,13 @@ func (t *turn) needsNews(w *waiting, c *current) bool {
 	return *w.Row != *c.Row || slices.ContainsFunc(t.heard, woke)
 }
 
-// RowTag is a tag of each Waiting for a row, by which nodes find these.
+// RowTag marks the Waiting events of row waits, so that nodes can find them.
 const RowTag = "waits-for:row"
 
 func rowWokenID(w *event.Event) string { return w.ID + "/row" }
 
-// RowWait returns the row that a Waiting names, and the event that wakes its process once the row fulfils its condition. row is nil if there is none.
+// RowWait returns the row that the Waiting event e waits for, and the event that wakes the workflow once the row
+// satisfies the condition. row is nil if e is not a row wait.
 func RowWait(g *Group, e *event.Event) (row *api.ProcessRow, woken event.Event) {
 	var n notes
 	tags := g.Tags(e)

@@ -7,7 +7,7 @@ import (
 	"cairn/event"
 )
 
-// past returns what a wait has returned in an earlier run, or nil if it has no outcome.
+// past returns the stored outcome of q from an earlier run, or nil if there is none.
 func (t *turn) past(q *question) (*api.ProcessOutcome, error) {
 	o := t.pastFirst(q)
 	switch {
@@ -38,8 +38,9 @@ func (t *turn) past(q *question) (*api.ProcessOutcome, error) {
 	return nil, t.otherVersion(o, "a wait for %q has returned the %s at position %d, and now it lacks its type", q.For, e.Type, o.Heard)
 }
 
-// pastFirst returns the first outcome that is left of a wait like this one, if the place of the function says nothing about it. That is so if it has the same
-// name, or if an added wait has moved the place beyond it. The next round of a loop would be taken for the first one otherwise.
+// pastFirst returns the first unreplayed outcome that resembles q, in the two cases where the replay position is
+// irrelevant: the names match, or an inserted wait has advanced the position past the outcome. Otherwise a loop's next
+// iteration would be mistaken for its first.
 func (t *turn) pastFirst(q *question) *outcome {
 	at := slices.IndexFunc(t.left, func(o *outcome) bool { return o.step == "" && q.resembles(&o.notes) })
 	if at < 0 {
@@ -60,10 +61,11 @@ func (t *turn) pastFirst(q *question) *outcome {
 	return nil
 }
 
-// wasUp reports whether the time of a wait was up.
+// wasUp reports whether the wait timed out.
 func (o *outcome) wasUp() bool { return o.Heard == 0 && o.waitedData.Row == nil }
 
-// pastWait finds the outcome of a wait for events or for a row. The time of another wait must not be taken for its own, because it would end early.
+// pastWait finds the stored outcome of a wait for events or a row. It must not match another wait's timeout, which
+// would end q early.
 func (t *turn) pastWait(q *question) *outcome {
 	fits := func(o *outcome) bool {
 		e := t.returned(o)
@@ -77,7 +79,7 @@ func (t *turn) pastWait(q *question) *outcome {
 		if !fits(o) {
 			continue
 		}
-		if o.wasUp() && !q.is(&o.notes) && limitOf(&o.notes).isShorter(q.limit) { // that wait was removed if this one comes right after it
+		if o.wasUp() && !q.is(&o.notes) && limitOf(&o.notes).isShorter(q.limit) { // if q matches the following wait, a deploy has removed o's wait
 			hasNextOutcome := i+1 < len(ahead) && fits(ahead[i+1]) && q.is(&ahead[i+1].notes)
 			sleepsNext := i+1 == len(ahead) && sleepsHere && q.is(&p.notes)
 			if hasNextOutcome || sleepsNext {
@@ -86,7 +88,7 @@ func (t *turn) pastWait(q *question) *outcome {
 		}
 		return o
 	}
-	for _, o := range t.left { // the waits have another order now
+	for _, o := range t.left { // a deploy may have reordered the waits
 		if !fits(o) || slices.Contains(ahead, o) {
 			continue
 		}
@@ -98,7 +100,8 @@ func (t *turn) pastWait(q *question) *outcome {
 	return nil
 }
 
-// pastSleep finds the outcome of a sleep. Without names, nothing tells sleeps apart but their durations and their places.
+// pastSleep finds the stored outcome of a sleep. Unnamed sleeps can be distinguished only by duration and by position
+// in the history.
 func (t *turn) pastSleep(q *question) *api.ProcessOutcome {
 	isSleep := func(o *outcome) bool { return o.step == "" && o.Heard == 0 && q.resembles(&o.notes) }
 	found := func(o *outcome) *api.ProcessOutcome { return new(t.form(o)) }
@@ -116,7 +119,7 @@ func (t *turn) pastSleep(q *question) *api.ProcessOutcome {
 			return found(o)
 		}
 	}
-	beside := true // nothing lies between the place and the outcome
+	beside := true // no other outcome lies between the replay position and o
 	for _, o := range t.ahead() {
 		if o.Late > 0 || o.From > 0 {
 			continue

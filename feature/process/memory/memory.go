@@ -1,7 +1,7 @@
-// Package memory is a cluster for tests of processes: a log in memory, a clock that the test moves, and the group of one worker. Package flow decides as it
-// does in a node. There are no schemas, guards or tokens.
+// Package memory simulates a cluster for workflow tests, with an in-memory log, a virtual clock and a consumer group
+// for one worker. Package process applies the same rules as on a node. Schemas, guards and tokens are not simulated.
 //
-// One goroutine uses a Cluster at a time.
+// A Cluster is not safe for concurrent use.
 package memory
 
 import (
@@ -18,24 +18,24 @@ import (
 	"cairn/feature/process"
 )
 
-// Cluster has the processes of one definition.
+// Cluster runs the workflows of one definition in memory.
 type Cluster struct {
-	// Log has all events; the first one has position 1. Tests of this module may change them, and then call Forget.
+	// Log holds all events, starting at position 1. Tests in this module may modify them, and must then call Forget.
 	Log   []event.Event
 	Clock time.Time
 
 	group   process.Group
 	cache   *process.Cache
-	streams map[string][]uint64      // positions
-	ids     map[[2]string]bool       // by stream and id
-	heard   map[string][]uint64      // positions of events, by the tag of a process
-	timers  []*timer                 // that wait, the earliest first
-	set     map[string]*timer        // by key
-	rows    map[[2]string][]rowState // by projection and key, the oldest first
+	streams map[string][]uint64      // event positions by stream
+	ids     map[[2]string]bool       // set of used (stream, event ID) pairs
+	heard   map[string][]uint64      // event positions by workflow tag
+	timers  []*timer                 // pending timers, earliest first
+	set     map[string]*timer        // all timers ever set, by key
+	rows    map[[2]string][]rowState // row states by projection and key, oldest first
 	queue
 }
 
-// rowState is what a row is after a position. A nil state fulfils no condition.
+// rowState is the state of a row after a position. A nil state satisfies no condition.
 type rowState struct {
 	after uint64
 	state []byte
@@ -46,7 +46,7 @@ type timer struct {
 	event event.Event
 }
 
-// New returns an empty cluster. Its clock begins with the time of now.
+// New returns an empty cluster whose clock starts at the current time.
 func New(name string, d *api.ProcessDefinition) *Cluster {
 	c := &Cluster{
 		Clock: time.Now().UTC(), group: process.Group{Name: name, Key: d.Key}, cache: &process.Cache{}, streams: map[string][]uint64{}, ids: map[[2]string]bool{},
@@ -56,7 +56,7 @@ func New(name string, d *api.ProcessDefinition) *Cluster {
 	return c
 }
 
-// Define adds the types that a new version of the program hears.
+// Define simulates a deploy by adding the event types that d subscribes to.
 func (c *Cluster) Define(name string, d *api.ProcessDefinition) error {
 	if name != c.group.Name || d.Key != c.group.Key {
 		return fmt.Errorf("the processes of this test have the name %s and the key %s: a deploy keeps both", c.group.Name, c.group.Key)
@@ -65,10 +65,10 @@ func (c *Cluster) Define(name string, d *api.ProcessDefinition) error {
 	return nil
 }
 
-// Forget has all be read again.
+// Forget clears the cache of workflow histories.
 func (c *Cluster) Forget() { c.cache = &process.Cache{} }
 
-// Add appends events, each by itself. Events without a stream or data get them.
+// Add appends each event separately. The stream defaults to "test" and the data to null.
 func (c *Cluster) Add(events ...event.Event) error {
 	for _, e := range events {
 		if e.Stream = cmp.Or(e.Stream, "test"); e.Data == nil {
@@ -81,7 +81,7 @@ func (c *Cluster) Add(events ...event.Event) error {
 	return nil
 }
 
-// SetRow has a row fulfil the condition of each wait for it. With a nil state it fulfils none.
+// SetRow sets a row's state, which then satisfies every wait for that row. A nil state satisfies none.
 func (c *Cluster) SetRow(projection, key string, state []byte) error {
 	name := [2]string{projection, key}
 	c.rows[name] = append(c.rows[name], rowState{uint64(len(c.Log)), state})
@@ -107,13 +107,15 @@ func (c *Cluster) Events(stream string) (all []event.Event) {
 	return all
 }
 
-// crashUpTo is how long the stream of a process may be for its worker to crash after each event. The function runs from its beginning each time.
+// crashUpTo is the stream version up to which a crash is simulated after every outcome. It is bounded because each
+// crash replays the function from the start.
 const crashUpTo = 100
 
-// Crashed is the reason with which a worker that has crashed gives its event back.
+// Crashed is the retry reason that marks a simulated worker crash.
 const Crashed = "crashed"
 
-// Report is the node's answer to a report. If an outcome was stored, the worker crashes.
+// Report handles a worker's report as a node would. After storing an outcome it simulates a worker crash, to force a
+// replay.
 func (c *Cluster) Report(r *api.ProcessReport) (api.ProcessReply, error) {
 	before := len(c.Log)
 	reply, err := process.Report(context.Background(), c, &c.group, r, c.cache)
@@ -123,7 +125,7 @@ func (c *Cluster) Report(r *api.ProcessReport) (api.ProcessReply, error) {
 	return reply, err
 }
 
-// Time is that of [process.Reader], as are the next methods.
+// Time implements [process.Reader], together with the following methods.
 func (c *Cluster) Time() (log, clock time.Time) { return c.Clock, c.Clock }
 
 func (c *Cluster) Event(_ context.Context, position uint64) (e *event.Event, deleted bool, err error) {
@@ -165,7 +167,7 @@ func (c *Cluster) Row(_ context.Context, row *api.ProcessRow, from, through uint
 	return nil, nil
 }
 
-// Append is that of [process.Writer], as are the next methods.
+// Append implements [process.Writer], together with the following methods.
 func (c *Cluster) Append(_ context.Context, a *event.Append) (event.Outcome, error) {
 	if err := a.Check(); err != nil {
 		code := api.CodeInvalidEvent
@@ -218,7 +220,7 @@ func (c *Cluster) CancelTimer(_ context.Context, key string) {
 	c.timers = slices.DeleteFunc(c.timers, func(t *timer) bool { return t == c.set[key] })
 }
 
-// Next returns the next event to hand out. If there is none now, it moves the clock on until there is one, or up to end.
+// Next returns the next delivery, advancing the clock until one is due. It returns nil if none is due by end.
 func (c *Cluster) Next(end time.Time) (*Delivery, error) {
 	for {
 		if err := c.fire(); err != nil {
@@ -235,7 +237,7 @@ func (c *Cluster) Next(end time.Time) (*Delivery, error) {
 	}
 }
 
-// Pass moves the clock on while no worker runs.
+// Pass advances the clock by d and fires timers, without delivering events.
 func (c *Cluster) Pass(d time.Duration) error {
 	end := c.Clock.Add(d)
 	for len(c.timers) > 0 && !c.timers[0].at.After(end) {
@@ -253,7 +255,7 @@ func (c *Cluster) fire() error {
 	for len(c.timers) > 0 && !c.timers[0].at.After(c.Clock) {
 		e := c.timers[0].event
 		c.timers = c.timers[1:]
-		if c.ids[[2]string{e.Stream, e.ID}] { // a person was quicker
+		if c.ids[[2]string{e.Stream, e.ID}] { // an operator has already woken this wait
 			continue
 		}
 		if err := c.Add(e); err != nil {

@@ -10,7 +10,7 @@ import (
 	"cairn/feature/process"
 )
 
-// Delivery is an event that the worker has.
+// Delivery is an event leased to the worker.
 type Delivery struct {
 	Position uint64 `json:"position"`
 	Fence    uint64 `json:"fence"`
@@ -18,29 +18,29 @@ type Delivery struct {
 	Key      string `json:"key,omitempty"`
 }
 
-// Problem is an event that is to be tried again, or waits for a person.
+// Problem describes a failed delivery that awaits a retry or is parked.
 type Problem struct {
 	Position uint64 `json:"position"`
 	Key      string `json:"key,omitempty"`
 	Reason   string `json:"reason"`
 }
 
-// queue is a group with the usual settings.
+// queue simulates a consumer group with default settings.
 type queue struct {
-	work   []*work // that is not done, in the order of the log
+	work   []*work // unacknowledged events, in log order
 	leases uint64
-	forgot uint64 // as in process.Backlog
+	forgot uint64 // see process.Backlog.Forgot
 }
 
 type work struct {
 	Delivery
-	at      time.Time // when it is handed out
+	at      time.Time // earliest delivery time
 	failed  bool
 	reason  string
 	leased  bool
 	parked  bool
 	lost    bool // a worker has crashed in a step
-	expired bool // it is parked for that reason
+	expired bool // parked because its worker crashed
 }
 
 const (
@@ -61,7 +61,7 @@ func (q *queue) remove(position uint64) {
 	}
 }
 
-// IsOpen is that of [process.Queue], as are the next methods.
+// IsOpen implements [process.Queue], together with the following methods.
 func (q *queue) IsOpen(e *event.Event) (bool, error) { return q.find(e.Position) >= 0, nil }
 
 func (c *Cluster) Backlog(_ context.Context, tag string) (process.Backlog, error) {
@@ -93,7 +93,8 @@ func (w *work) release(now time.Time) {
 	w.parked, w.lost, w.expired, w.Attempt, w.at = false, false, false, 1, now
 }
 
-// due returns an event that can be handed out: it is the first one of its key, and its time has come. Otherwise it returns when there is one, or end.
+// due leases an event that is due and is the first for its key. If there is none, it returns nil and the next due time,
+// capped at end.
 func (q *queue) due(now, end time.Time) (*Delivery, time.Time) {
 	busy := map[string]bool{}
 	for _, w := range q.work {
@@ -111,7 +112,7 @@ func (q *queue) due(now, end time.Time) (*Delivery, time.Time) {
 	return nil, end
 }
 
-// Settle takes the result of a delivery. in is nil if an attempt has failed.
+// Settle records the result of a delivery. For a retry, in is the requested delay, and nil counts as a failed attempt.
 func (c *Cluster) Settle(position uint64, how string, in *time.Duration, reason string) {
 	at := c.find(position)
 	if at < 0 {
@@ -141,17 +142,17 @@ func (c *Cluster) Settle(position uint64, how string, in *time.Duration, reason 
 	w.failed, w.reason = true, reason
 }
 
-// Retry has all events handed out at once, also those that wait for a person.
+// Retry makes all events deliverable immediately, including parked ones.
 func (c *Cluster) Retry() {
 	for _, w := range c.work {
 		w.release(c.Clock)
 	}
 }
 
-// Seek has the group forget all that it had to do, as if it were moved to the end of the log.
+// Seek discards all pending deliveries, as if the group were moved to the end of the log.
 func (c *Cluster) Seek() { c.work, c.forgot = nil, uint64(len(c.Log))+1 }
 
-// Expire parks the events that workers have crashed at, as after their last attempt.
+// Expire parks the events whose workers crashed, as if they had run out of attempts.
 func (c *Cluster) Expire() {
 	for _, w := range c.work {
 		if w.lost && !w.parked && !w.at.After(c.Clock) {
@@ -160,7 +161,7 @@ func (c *Cluster) Expire() {
 	}
 }
 
-// Problems returns what went wrong.
+// Problems returns the failed deliveries that are still unacknowledged.
 func (c *Cluster) Problems() (all []Problem) {
 	for _, w := range c.work {
 		if w.failed {

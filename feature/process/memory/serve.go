@@ -15,7 +15,7 @@ import (
 	"cairn/feature/process"
 )
 
-// request is a line from a test in another language. ../DESIGN.md describes it.
+// request is one input line from a test written in another language. ../DESIGN.md describes the protocol.
 type request struct {
 	Define *struct {
 		Name string `json:"name"`
@@ -50,11 +50,11 @@ type answer struct {
 
 // server serves one test.
 type server struct {
-	*Cluster     // nil = there is no definition yet
-	told     int // events that the test knows
+	*Cluster     // nil until the first define request
+	told     int // number of events already sent to the test
 }
 
-// Serve answers each line of in with one line, until in ends.
+// Serve reads one JSON request per line from in and writes one response line for each, until EOF.
 func Serve(in io.Reader, out io.Writer) error {
 	var s server
 	for lines := bufio.NewReader(in); ; {
@@ -97,7 +97,7 @@ func (s *server) do(r *request, a *answer) error {
 		}
 		if s.Cluster == nil {
 			s.Cluster = New(d.Name, &d.ProcessDefinition)
-			s.Clock = s.Clock.Truncate(time.Millisecond) // dates of other languages have no more digits
+			s.Clock = s.Clock.Truncate(time.Millisecond) // timestamps in other languages may have only millisecond precision
 		}
 		return s.Define(d.Name, &d.ProcessDefinition)
 	case s.Cluster == nil:
