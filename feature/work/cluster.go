@@ -7,17 +7,17 @@ import (
 	"cairn/feature/work/dispatch"
 )
 
-// Cluster is what the dispatcher, the lease queue and the scheduler need of their cluster. It is a *cluster.Node.
+// Cluster is the subset of *cluster.Node that Dispatcher, LeaseQueue and Scheduler use.
 type Cluster interface {
 	dispatch.Leader
-	// ProposeAll has appends decided in their order.
+	// ProposeAll proposes appends in order and returns their outcomes.
 	ProposeAll(ctx context.Context, appends []*event.Append, link event.CommandKind) ([]event.Outcome, error)
-	// Leader returns the server that leads, as far as this node knows; "" = none.
+	// Leader returns the leader known to this node, or "" if there is none.
 	Leader() (id, httpURL string)
 	// Ready returns nil if this node is up to date.
 	Ready() error
-	// Clock returns the time by the clocks of most voters, in nanoseconds; 0 = it is not known yet.
+	// Clock returns the time according to a majority of voters, in Unix nanoseconds, or 0 if it is not known yet.
 	Clock() int64
-	// AskServer makes a call of another server, and returns the answer.
+	// AskServer sends the named RPC to another server and returns the response.
 	AskServer(ctx context.Context, id, name string, body []byte) ([]byte, error)
 }

@@ -15,45 +15,47 @@ import (
 )
 
 const (
-	// CallDispatch is the call with which a node asks the leader for events of a group.
+	// CallDispatch is the RPC with which a node asks the leader to lease a consumer group's events.
 	CallDispatch = "deal"
-	// dispatchTime limits the call.
+	// dispatchTime is the timeout for CallDispatch.
 	dispatchTime = 5 * time.Second
 )
 
-// dispatchCall asks for events on behalf of workers.
+// dispatchCall is the request of CallDispatch: a batch of workers' lease requests.
 type dispatchCall struct {
 	Group    string             `json:"group"`
 	Requests []dispatch.Request `json:"wants"`
 }
 
-// dispatchAnswer is the answer. Leases has one element for each request; nil = there is nothing for it.
+// dispatchAnswer is the response of CallDispatch. Leases has one element per request, which is nil if no events were
+// available.
 type dispatchAnswer struct {
 	Leases []*dispatch.Lease `json:"leases"`
-	Begin  uint64            `json:"begin"` // as in group.Group
-	Match  uint64            `json:"match"` // Matched of group.Group
-	Seen   uint64            `json:"seen"`  // up to here the leader has found no work: its fsm.Idle.Through
+	Begin  uint64            `json:"begin"` // group.Group.Begin, which identifies this incarnation of the group
+	Match  uint64            `json:"match"` // group.Group.Matched, which identifies the version of the group's filter
+	Seen   uint64            `json:"seen"`  // position up to which the leader found no work (fsm.Idle.Through)
 }
 
-// Dispatcher gives events of groups to workers, on the leader. All requests of a call share one append.
+// Dispatcher runs on the leader and leases consumer group events to workers. It records the leases for a batch of
+// requests in one append.
 type Dispatcher struct {
 	machine *fsm.Machine
 	cluster atomic.Pointer[Cluster] // nil while the node starts
 	id      string
 
 	mu    sync.Mutex
-	locks map[uint64]chan struct{} // under mu; by group.Group.Begin. A channel is full while a call for its group is served
+	locks map[uint64]chan struct{} // per-group semaphores, by group.Group.Begin; the map is guarded by mu
 }
 
-// NewDispatcher returns the dispatcher of the server with an id. It refuses all calls until Connect.
+// NewDispatcher returns a Dispatcher for the server with the given ID. It rejects all requests until Connect is called.
 func NewDispatcher(machine *fsm.Machine, id string) *Dispatcher {
 	return &Dispatcher{machine: machine, id: id}
 }
 
-// Connect gives the dispatcher its cluster. That starts later, because it needs Serve.
+// Connect supplies the cluster, which is started after the Dispatcher because it needs Serve as an RPC handler.
 func (d *Dispatcher) Connect(c Cluster) { d.cluster.Store(&c) }
 
-// lock waits until no other call is served for a group, or until ctx ends.
+// lock acquires a group's dispatch lock, or returns an error if ctx is done first.
 func (d *Dispatcher) lock(ctx context.Context, begin uint64) (unlock func(), err error) {
 	d.mu.Lock()
 	lock := d.locks[begin]
@@ -75,7 +77,7 @@ func (d *Dispatcher) lock(ctx context.Context, begin uint64) (unlock func(), err
 	}
 }
 
-// Serve answers a call of another node.
+// Serve handles a CallDispatch request from another node.
 func (d *Dispatcher) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	var call dispatchCall
 	if err := json.Unmarshal(body, &call); err != nil {
@@ -88,7 +90,7 @@ func (d *Dispatcher) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	return json.Marshal(answer)
 }
 
-// dispatch hands out what there is, without waiting for more.
+// dispatch leases the available events without waiting for new ones.
 func (d *Dispatcher) dispatch(ctx context.Context, call dispatchCall) (answer dispatchAnswer, err error) {
 	connected := d.cluster.Load()
 	if connected == nil {
@@ -96,9 +98,9 @@ func (d *Dispatcher) dispatch(ctx context.Context, call dispatchCall) (answer di
 	}
 	members := *connected
 	if leader, _ := members.Leader(); leader != d.id {
-		return answer, errors.New("this node does not lead")
+		return answer, errors.New("this node is not the leader")
 	}
-	if err := members.Ready(); err != nil { // it may not have applied what an earlier leader handed out
+	if err := members.Ready(); err != nil { // a new leader may not have applied its predecessor's leases yet
 		return answer, err
 	}
 	g := d.machine.Groups().Find(call.Group)

@@ -1,8 +1,8 @@
-// Package work hands the events of groups to workers, and fires timers.
+// Package work delivers consumer group events to workers, and fires scheduled appends (timers).
 //
-// Both work the same way. The leader searches for what is due and proposes it, and package fsm decides by the rules of package
-// group. So a leader that is behind, or that no longer leads, can't hand anything out twice.
+// In both cases the leader finds what is due and proposes it, and package fsm validates the proposal using the rules in
+// package group. A lagging or deposed leader therefore cannot grant conflicting leases or fire a timer twice.
 //
-// This package has the background tasks, the queue in which workers wait on each node, and the reads of timers. Package dispatch
-// has the search for events. Any goroutine may call the functions that read.
+// This package contains the background tasks, each node's queue of waiting workers, and timer queries. Package dispatch
+// finds the events to deliver. The query functions are safe for concurrent use.
 package work

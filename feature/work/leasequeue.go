@@ -20,17 +20,17 @@ import (
 )
 
 const (
-	// searchShare limits what it costs to notice work. After a search in all groups with waiting workers, the node
-	// pauses that many times as long as the search took.
+	// searchShare limits the CPU spent polling for work. After searching all groups with waiting workers, the node
+	// pauses for searchShare times the search's duration.
 	searchShare = 20
-	// maxAsked is how many workers are served by one call of the leader.
+	// maxAsked is the maximum number of lease requests in one RPC to the leader.
 	maxAsked = 256
-	// never is when to search again if no time is known.
+	// never is the fallback delay before the next search if nothing is known to become due.
 	never = time.Hour
 )
 
-// LeaseQueue has the lease requests that wait on this node for events of groups. It searches this node's own data for
-// work, and asks the leader only if there may be some.
+// LeaseQueue holds this node's long-polling lease requests. After a request's first attempt, it searches the local
+// state and contacts the leader only if work may be available.
 type LeaseQueue struct {
 	machine    *fsm.Machine
 	cluster    Cluster
@@ -39,40 +39,41 @@ type LeaseQueue struct {
 	logger     *slog.Logger
 
 	mu     sync.Mutex
-	groups map[string]*groupQueue // under mu; those with requests
-	wakeup chan struct{}          // has an element if a request has come or was not served
-	asks   sync.WaitGroup         // calls of the leader
+	groups map[string]*groupQueue // groups with waiting requests; guarded by mu
+	wakeup chan struct{}          // signalled when a request arrives or is requeued
+	asks   sync.WaitGroup         // in-flight RPCs to the leader
 
-	// Owned by the loop.
-	pausedUntil time.Time // until then it does not search
-	searched    uint64    // position up to which it has searched
+	// Only the loop goroutine accesses these two fields.
+	pausedUntil time.Time // earliest time of the next search
+	searched    uint64    // last position searched
 
-	steps atomic.Int64 // of the loop
+	steps atomic.Int64 // number of loop iterations
 	*task.Loop
 }
 
-// groupQueue has the requests that wait for one group. The fields are under LeaseQueue.mu.
+// groupQueue holds the waiting lease requests of one consumer group. LeaseQueue.mu guards its fields.
 type groupQueue struct {
 	waiting []*waiter
-	asking  bool      // a call of the leader is under way
-	unasked bool      // there is a request for which the leader was not asked
-	retryAt time.Time // the leader is not asked before, because the last call failed or brought nothing
-	misses  int       // such calls in a row
+	asking  bool      // an RPC to the leader is in flight
+	unasked bool      // some request has not been sent to the leader yet
+	retryAt time.Time // end of the backoff after a failed or empty RPC
+	misses  int       // consecutive failed or empty RPCs
 }
 
-// waiter is a request that waits.
+// waiter is a waiting lease request.
 type waiter struct {
 	request dispatch.Request
-	until   time.Time            // after that it gets an answer as soon as the leader was asked once
-	lease   chan *dispatch.Lease // gets one element
+	until   time.Time            // long-poll deadline; applies only after the leader has responded once
+	lease   chan *dispatch.Lease // receives the single result
 
-	// The rest is under LeaseQueue.mu.
-	asked bool  // the leader has answered, and had nothing
-	left  bool  // it waits no longer, except for a call that is under way
-	err   error // why the leader could not be asked
+	// LeaseQueue.mu guards the remaining fields.
+	asked bool  // the leader has responded at least once
+	left  bool  // the caller has cancelled, and waits only for an in-flight RPC
+	err   error // error from the last RPC to the leader
 }
 
-// StartLeaseQueue starts the queue of the server with an id. It asks dispatcher while that server leads.
+// StartLeaseQueue starts the queue for the server with the given ID. While that server is the leader, the queue calls
+// dispatcher directly.
 func StartLeaseQueue(machine *fsm.Machine, c Cluster, dispatcher *Dispatcher, id string, logger *slog.Logger) *LeaseQueue {
 	q := &LeaseQueue{machine: machine, cluster: c, dispatcher: dispatcher, id: id, logger: logger}
 	q.groups, q.wakeup = map[string]*groupQueue{}, make(chan struct{}, 1)
@@ -80,10 +81,10 @@ func StartLeaseQueue(machine *fsm.Machine, c Cluster, dispatcher *Dispatcher, id
 	return q
 }
 
-// Lease returns events of a group for a worker. If there are none it waits for them, and returns nil after
-// that time. The leader is asked at least once; the error says why that was not possible until ctx ended.
+// Lease leases events of a consumer group to a worker. It returns nil if none become available within wait. It always
+// consults the leader at least once, and returns an error if that does not succeed before ctx is done.
 func (q *LeaseQueue) Lease(ctx context.Context, name string, r dispatch.Request, wait time.Duration) (*dispatch.Lease, error) {
-	if r.ID == "" { // a new leader finds by it what the old one has handed out for this request
+	if r.ID == "" { // the ID lets a new leader find a lease that its predecessor granted
 		r.ID = event.NewID()
 	}
 	w := &waiter{request: r, until: time.Now().Add(wait), lease: make(chan *dispatch.Lease, 1)}
@@ -110,7 +111,7 @@ func (q *LeaseQueue) Lease(ctx context.Context, name string, r dispatch.Request,
 			if q.leave(name, w, true) {
 				return nil, w.failure(ctx)
 			}
-			if l := <-w.lease; l != nil { // the leader was asked: what it hands out must reach the worker
+			if l := <-w.lease; l != nil { // an RPC is in flight, and any lease it grants must reach the worker
 				return l, nil
 			}
 			return nil, w.failure(ctx)
@@ -118,7 +119,7 @@ func (q *LeaseQueue) Lease(ctx context.Context, name string, r dispatch.Request,
 	}
 }
 
-// failure returns why a request that has left was not served, or nil if there was nothing for it.
+// failure returns the error for a cancelled request, or nil if the leader responded and had no work.
 func (w *waiter) failure(ctx context.Context) error {
 	if w.asked {
 		return nil
@@ -133,8 +134,8 @@ func (q *LeaseQueue) wake() {
 	}
 }
 
-// leave removes a request that waits, and reports whether it did. A request that is being served stays. So
-// does one for which the leader was not asked yet, unless it must leave.
+// leave removes w from the queue and reports whether it did. It cannot remove a request whose RPC is in flight. Unless
+// must is true, it also keeps a request that the leader has not yet responded to.
 func (q *LeaseQueue) leave(name string, w *waiter, must bool) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -158,8 +159,8 @@ func (q *LeaseQueue) removeEmptyLocked(name string, g *groupQueue) {
 	}
 }
 
-// step asks the leader for requests that have come, searches for work for the others, and then waits until
-// there may be more.
+// step sends new requests to the leader, searches locally for work for the others, and then blocks until more work may
+// be available.
 func (q *LeaseQueue) step(ctx context.Context) bool {
 	q.steps.Add(1)
 	changed, begun := q.machine.Changed(), time.Now()
@@ -189,8 +190,8 @@ func (q *LeaseQueue) step(ctx context.Context) bool {
 	return true
 }
 
-// names returns the groups that have waiting requests, and no call of the leader under way. For those in unasked the
-// leader should be asked at once. Those in asked wait until this node finds work for them.
+// names returns the groups with waiting requests and no RPC in flight. Those in unasked should be sent to the leader
+// immediately. Those in asked wait until this node finds work locally.
 func (q *LeaseQueue) names(now time.Time) (asked, unasked []string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -206,12 +207,12 @@ func (q *LeaseQueue) names(now time.Time) (asked, unasked []string) {
 	return asked, unasked
 }
 
-// search asks the leader for those of some groups that may have work. It returns when to search again, if nothing
-// changes before.
+// search contacts the leader for each named group that may have work. It returns when to search again if the state does
+// not change first.
 func (q *LeaseQueue) search(ctx context.Context, names []string, now time.Time) (next time.Time) {
 	next = now.Add(never)
 	_, position := q.machine.Applied()
-	registry, logTime := q.machine.Groups(), q.cluster.LogTime() // the time may be ahead of the clock
+	registry, logTime := q.machine.Groups(), q.cluster.LogTime() // log time may be ahead of the wall clock
 	var groups []*group.Group
 	for _, name := range names {
 		if g := registry.Find(name); g != nil {
@@ -250,7 +251,7 @@ func (q *LeaseQueue) search(ctx context.Context, names []string, now time.Time) 
 	return next
 }
 
-// retryAt returns until when the leader is not asked for a group.
+// retryAt returns the end of a group's RPC backoff.
 func (q *LeaseQueue) retryAt(name string) time.Time {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -260,7 +261,7 @@ func (q *LeaseQueue) retryAt(name string) time.Time {
 	return time.Time{}
 }
 
-// dismiss ends the wait for a group that was deleted. The workers learn that when they ask again.
+// dismiss completes a deleted group's requests without a lease. Workers learn of the deletion on their next request.
 func (q *LeaseQueue) dismiss(name string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -275,7 +276,7 @@ func (q *LeaseQueue) dismiss(name string) {
 	q.removeEmptyLocked(name, g)
 }
 
-// ask asks the leader in the background for events for the requests that wait for a group.
+// ask sends a batch of the group's waiting requests to the leader asynchronously.
 func (q *LeaseQueue) ask(ctx context.Context, name string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -302,8 +303,8 @@ func (q *LeaseQueue) ask(ctx context.Context, name string) {
 	})
 }
 
-// serve gives workers what the leader has handed out. The other requests wait on, before those that came later.
-// unasked says that the call was made for a new request, and not because a search had found work.
+// serve passes the granted leases to their waiters, and requeues the other requests at the front. unasked is true if a
+// new request triggered the RPC, rather than a local search.
 func (q *LeaseQueue) serve(name string, g *groupQueue, asked []*waiter, leases []*dispatch.Lease, err error, unasked bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -323,7 +324,7 @@ func (q *LeaseQueue) serve(name string, g *groupQueue, asked []*waiter, leases [
 	switch {
 	case served:
 		g.misses = 0
-	case err != nil || !unasked: // the call failed, or this node saw work that the leader doesn't: their clocks may differ
+	case err != nil || !unasked: // back off: the RPC failed, or the leader saw no work, perhaps due to clock skew
 		g.misses = min(g.misses+1, 10)
 		g.retryAt = now.Add(time.Millisecond << g.misses)
 		g.unasked = g.unasked || err != nil
@@ -333,7 +334,7 @@ func (q *LeaseQueue) serve(name string, g *groupQueue, asked []*waiter, leases [
 	q.wake()
 }
 
-// askLeader has the leader hand out events.
+// askLeader requests leases from the leader, which may be this node.
 func (q *LeaseQueue) askLeader(ctx context.Context, call dispatchCall) ([]*dispatch.Lease, error) {
 	ctx, cancel := context.WithTimeout(ctx, dispatchTime)
 	defer cancel()
@@ -358,7 +359,7 @@ func (q *LeaseQueue) askLeader(ctx context.Context, call dispatchCall) ([]*dispa
 		return nil, err
 	}
 	if len(answer.Leases) != len(call.Requests) {
-		return nil, errors.New("the leader answered for other workers")
+		return nil, errors.New("the leader's response does not match the number of lease requests")
 	}
 	if g := q.machine.Groups().Find(call.Group); g != nil && g.Begin == answer.Begin && g.Matched == answer.Match {
 		q.machine.NoteIdle(func(i *fsm.Idle) { i.Through = max(i.Through, answer.Seen) }, g)
@@ -366,7 +367,7 @@ func (q *LeaseQueue) askLeader(ctx context.Context, call dispatchCall) ([]*dispa
 	return answer.Leases, nil
 }
 
-// Close ends the loop and the calls that are under way.
+// Close stops the loop, and cancels and waits for in-flight RPCs.
 func (q *LeaseQueue) Close() {
 	if q != nil {
 		q.Loop.Close()

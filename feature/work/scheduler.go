@@ -13,28 +13,27 @@ import (
 )
 
 const (
-	// timersEvery is the longest pause between two searches for timers that are due.
+	// timersEvery is the maximum polling interval for due timers.
 	timersEvery = 50 * time.Millisecond
-	// timersRest is the pause while there are none, or another node leads.
+	// timersRest is the polling interval while there are no timers or this node is not the leader.
 	timersRest = time.Second
-	// timersAtOnce and timerBytes limit how many appends are proposed together. They keep their order.
+	// timersAtOnce and timerBytes limit one ordered batch of scheduled appends.
 	timersAtOnce = 128
 	timerBytes   = 400 << 10
 )
 
-// Scheduler proposes the appends of timers when their time has come. It does that on the leader.
+// Scheduler proposes scheduled appends (timers) when they are due. It is active only on the leader.
 type Scheduler struct {
 	machine *fsm.Machine
 	cluster Cluster
 	id      string
 	logger  *slog.Logger
-	// postponed are timers whose appends can't be decided yet, and when to try again. The others don't wait
-	// for them.
+	// postponed maps the positions of temporarily rejected timers to their retry times. They do not block other timers.
 	postponed map[uint64]time.Time
 	*task.Loop
 }
 
-// StartScheduler starts the scheduler of the server with an id.
+// StartScheduler starts a Scheduler. id is this server's ID.
 func StartScheduler(machine *fsm.Machine, c Cluster, id string, logger *slog.Logger) *Scheduler {
 	t := &Scheduler{machine: machine, cluster: c, id: id, logger: logger, postponed: map[uint64]time.Time{}}
 	t.Loop = task.StartLoop(0, func(ctx context.Context) bool { return sleep.For(ctx, t.step(ctx)) == nil })
@@ -69,7 +68,7 @@ func (t *Scheduler) step(ctx context.Context) time.Duration {
 	return timersEvery
 }
 
-// fire has the appends of some timers decided, in their order. It returns how many timers have ended.
+// fire proposes the appends of due timers in order, and returns the number of timers that ended.
 func (t *Scheduler) fire(ctx context.Context, due []DueTimer) (ended int, err error) {
 	var appends []*event.Append
 	for i := range due {
@@ -89,7 +88,7 @@ func (t *Scheduler) fire(ctx context.Context, due []DueTimer) (ended int, err er
 			o := &outcomes[0]
 			outcomes = outcomes[1:]
 			again := false
-			if reason, again = FinalRefusal(o); again { // such as a schema that is not in force yet
+			if reason, again = FinalRefusal(o); again { // temporary rejection, such as a schema that is not active yet
 				t.postponed[due[i].Position] = time.Now().Add(timersRest)
 				continue
 			}
@@ -100,7 +99,7 @@ func (t *Scheduler) fire(ctx context.Context, due []DueTimer) (ended int, err er
 				continue
 			}
 			result = event.TimerRefused
-			if o.Code != event.ConditionFailed { // that is how timers end when they are not needed any more
+			if o.Code != event.ConditionFailed { // a failed condition is the normal way for an obsolete timer to end
 				t.logger.Warn("a timer's append was refused", "position", due[i].Position)
 			}
 		}

@@ -12,12 +12,12 @@ import (
 	eventlog "cairn/log"
 )
 
-// maxTimer is the largest append that a timer can hold, in bytes of its binary form.
+// maxTimer is the maximum encoded size of a scheduled append in bytes.
 const maxTimer = 64 << 10
 
-// TimerCommand returns the command that sets a timer, which makes an append wait until a time. The append is checked against the
-// present schemas, and keeps them. The outcome is nil, or the refusal of that check. id is the timer's id; if it is "", the timer
-// gets one. If a timer with that id already exists, the append is not refused, so that a retry succeeds.
+// TimerCommand returns the command that schedules a for the time due. It validates a against the current schemas and
+// pins their versions. If validation fails, it returns the rejection as a non-nil outcome, unless a timer with this ID
+// already exists, so that retries succeed. If id is empty, an ID is generated.
 func TimerCommand(m *fsm.Machine, a *event.Append, id string, due time.Time) (event.Command, *event.Outcome, error) {
 	refusal, err := m.Check(a)
 	if refusal != nil && id != "" {
@@ -32,7 +32,7 @@ func TimerCommand(m *fsm.Machine, a *event.Append, id string, due time.Time) (ev
 	waits.Append.Unnamed, waits.Append.Schemas = nil, 0
 	for i := range waits.Append.Events {
 		if e := &waits.Append.Events[i]; e.Schema == 0 {
-			e.Schema = event.BeforeSchemas // there may be schemas when it is due
+			e.Schema = event.BeforeSchemas // the type may have a schema by the time the timer fires
 		}
 	}
 	data := event.EncodeCommand(nil, &waits)
@@ -52,18 +52,18 @@ func TimerCommand(m *fsm.Machine, a *event.Append, id string, due time.Time) (ev
 	return c, nil, nil
 }
 
-// Timer is an append that waits for its time, or has waited.
+// Timer is a scheduled append, either pending or finished.
 type Timer struct {
 	ID       string
-	Position uint64        // of the event that set it; the next event holds the append
-	Set, Due int64         // nanoseconds
+	Position uint64        // position of the event that set the timer; the next event holds the append
+	Set, Due int64         // creation and due times in Unix nanoseconds
 	By       string        // name of the caller that set it
-	ByNumber uint64        // as in event.Event
+	ByNumber uint64        // that caller's token number, as in event.Event
 	Append   *event.Append // nil if it was erased
-	// Result is how the timer ended, as in event.TimerEnded; "" = it waits.
+	// Result is how the timer ended, as in event.TimerEnded. It is empty while the timer is pending.
 	Result string
 	First  uint64 // position of the first event of its append, if it has fired
-	Reason string // why its append was refused; "" = none, or it was erased
+	Reason string // why the append was rejected; empty if it was not, or the reason was erased
 }
 
 // TimerByID returns a timer, or eventlog.ErrNotFound.
@@ -86,7 +86,7 @@ func Timers(m *fsm.Machine, due int64, position uint64, limit int) (all []Timer,
 	v := m.View(0)
 	defer v.Close()
 	err = group.EachTimer(v.State(), due, position, func(position uint64, _ int64) (bool, error) {
-		if position > v.Position() { // it was set after the view was opened
+		if position > v.Position() { // the timer was set after the view was opened
 			return true, nil
 		}
 		e, err := v.Event(position)
@@ -100,7 +100,7 @@ func Timers(m *fsm.Machine, due int64, position uint64, limit int) (all []Timer,
 	return all, err
 }
 
-// timerOf returns the timer that an event has set.
+// timerOf loads the timer that e created.
 func timerOf(v *fsm.View, e *event.Event) (Timer, error) {
 	var body event.TimerSet
 	if err := json.Unmarshal(e.Data, &body); err != nil {
@@ -119,7 +119,7 @@ func timerOf(v *fsm.View, e *event.Event) (Timer, error) {
 		t.Append = &c.Append
 	}
 	_, by, err := group.TimerState(v.State(), e.Position)
-	if err != nil || by == 0 || by > v.Position() { // it ended after the view was opened
+	if err != nil || by == 0 || by > v.Position() { // the timer is still pending as of this view
 		return t, err
 	}
 	end, err := v.Stored(by)

@@ -11,7 +11,7 @@ import (
 	"cairn/fsm/group"
 )
 
-// DueTimer is a timer whose time has come.
+// DueTimer is a scheduled append that is due.
 type DueTimer struct {
 	Position uint64
 	Due      int64
@@ -35,7 +35,7 @@ func DueTimers(m *fsm.Machine, now int64, limit, size int, skip func(position ui
 		if next = at; at > now || len(due) == limit {
 			return false, nil
 		}
-		if position+1 > v.Position() || skip != nil && skip(position) { // it was set after the view was opened
+		if position+1 > v.Position() || skip != nil && skip(position) { // set after the view was opened, or skipped by the caller
 			next = 0
 			return true, nil
 		}
@@ -63,7 +63,8 @@ func DueTimers(m *fsm.Machine, now int64, limit, size int, skip func(position ui
 	if err := group.EachDueTimer(v.State(), group.Span{Since: since, Until: now + timersAhead}, visit); err != nil {
 		return nil, 0, err
 	}
-	// A timer that is set later is due at the time of its entry or after it. If it is due earlier, Apply lowers the bound.
+	// Advance the lower bound for future scans. New timers are normally due at or after their entry's time; otherwise
+	// Apply lowers the bound again.
 	m.TimerBound().Raise(min(cmp.Or(first, now+timersAhead), logTime), lowered)
 	return due, next, nil
 }
@@ -80,8 +81,8 @@ func EndTimerCommand(position uint64, result, reason string) (event.Command, err
 	return c, err
 }
 
-// FinalRefusal returns why the append of a timer is refused for good, or "" if it is not. again is true if the append should be
-// proposed again later.
+// FinalRefusal returns the reason if a scheduled append was permanently rejected, and "" otherwise. again is true if
+// the append should be retried later.
 func FinalRefusal(o *event.Outcome) (reason string, again bool) {
 	switch o.Code {
 	case event.Accepted, event.Duplicate, event.NotOpen:
@@ -90,7 +91,7 @@ func FinalRefusal(o *event.Outcome) (reason string, again bool) {
 		return "", true
 	case event.ConditionFailed:
 		conflict := *o.Conflict
-		conflict.Position = 0 // a caller who may read the timer may have no right to know this position
+		conflict.Position = 0 // a caller that may read the timer may lack permission to see this position
 		return conflict.String(), false
 	case event.GuardFailed, event.FoldFailed:
 		return fmt.Sprintf("projection %s refuses event %d: %s", o.Guard.Projection, o.Guard.Event, o.Guard.Message), false

@@ -10,24 +10,23 @@ import (
 	"cairn/fsm/group"
 )
 
-// Attendance says whether workers take the events of a group, as far as the log tells. The nodes don't know who waits for
-// events.
+// Attendance describes a consumer group's worker activity. It is inferred from the log, because idle workers are not
+// tracked across the cluster.
 type Attendance struct {
-	Worker string // the last one that got or settled an event; "" = there is none, or it gave no name
-	At     int64  // when it did
-	// Missing says that events could be handed out, and that nobody has taken any for missingAfter.
+	Worker string // last named worker that leased or settled an event, or ""
+	At     int64  // time of that worker's last activity
+	// Missing is true if events are deliverable but no worker has leased any for missingAfter.
 	Missing bool
 }
 
 const (
-	// missingAfter is longer than a worker needs to ask for events after a pause of its own.
+	// missingAfter is the inactivity after which workers are reported missing. It exceeds a worker's own backoff.
 	missingAfter = time.Minute
-	// lookedAt is how many events of a group's stream are read to find a worker's name, and how many of its own events to find
-	// one that could be handed out.
+	// lookedAt limits the events scanned to find a worker's name or a deliverable event.
 	lookedAt = 1000
 )
 
-// AttendanceOf returns who works for a group as of the last applied entry. now is the log's time.
+// AttendanceOf returns a consumer group's worker activity as of the last applied entry. now is the current log time.
 func AttendanceOf(ctx context.Context, m *fsm.Machine, g *group.Group, now int64) (a Attendance, err error) {
 	v := m.View(0)
 	defer v.Close()
@@ -43,8 +42,8 @@ func AttendanceOf(ctx context.Context, m *fsm.Machine, g *group.Group, now int64
 	return a, err
 }
 
-// attended reads what is new in the stream of a group: lists of groups ask again and again, and workers without a name may
-// have left thousands of events there.
+// attended finds the latest worker activity in the group's system stream. It caches the result and scans only new
+// events, because group lists are polled, and unnamed workers may have written thousands of events.
 func attended(ctx context.Context, m *fsm.Machine, v *fsm.View, g *group.Group) (fsm.Attended, error) {
 	before := m.Idle(g).Attended
 	if before.Through >= v.Position() {
@@ -78,7 +77,7 @@ func attended(ctx context.Context, m *fsm.Machine, v *fsm.View, g *group.Group) 
 	return now, nil
 }
 
-// readySince returns since when an event could be handed out; 0 = there is none.
+// readySince returns the time since which an event has been deliverable, or 0 if none is.
 func readySince(ctx context.Context, m *fsm.Machine, v *fsm.View, g *group.Group, now int64) (since int64, err error) {
 	def, rows := withNewNames(m, g), v.State()
 	err = group.EachDue(rows, g, group.Span{Since: m.Idle(g).Since, Until: now + 1}, func(d group.Due) (bool, error) {
@@ -113,7 +112,7 @@ func readySince(ctx context.Context, m *fsm.Machine, v *fsm.View, g *group.Group
 			return read < lookedAt, nil
 		}
 		row, err := group.RowOf(rows, g, def.IDOf(e))
-		if err == nil && row == nil { // otherwise it waits for an earlier one
+		if err == nil && row == nil { // a row means that e is queued behind an earlier event with its key
 			since = max(e.Time, 1)
 		}
 		return since == 0 && read < lookedAt, err

@@ -12,34 +12,35 @@ import (
 	"cairn/fsm/group"
 )
 
-// Cause are the parked events of a group with the same reason. Reasons that differ only in numbers and ids are the same.
+// Cause summarizes the parked (dead-lettered) events of a consumer group that share a reason, ignoring numbers and IDs.
 type Cause struct {
-	Name        string // see CauseOf
-	Reason      string // that of the newest event; "" = the worker gave none, or it was erased
+	Name        string // stable identifier returned by CauseOf
+	Reason      string // reason of the most recently parked event; empty if missing or erased
 	Events      int
-	First, Last int64    // when they were parked
-	Streams     []string // of the first three
-	Holding     bool     // later events of their keys wait for them
+	First, Last int64    // earliest and latest time at which an event was parked
+	Streams     []string // up to three example streams
+	Holding     bool     // some of these events block later events with the same key
 }
 
 // identifying matches numbers, and ids such as 7f3a or customer1011.
 var identifying = regexp.MustCompile(`[\pL\pN]*\pN[\pL\pN]*`)
 
-// CauseOf returns the name of a reason's cause. It stays the same while events are parked and retried.
+// CauseOf returns a hash of a park reason that ignores numbers and IDs. It is stable while events are parked and
+// retried.
 func CauseOf(reason string) string {
 	sum := sha256.Sum256([]byte(identifying.ReplaceAllString(reason, "#")))
 	return hex.EncodeToString(sum[:8])
 }
 
-// maxCauses is how many parked events Causes looks at.
+// maxCauses is the maximum number of parked events that Causes examines.
 const maxCauses = 100_000
 
-// Causes returns why events of a group are parked, the most frequent cause first.
+// Causes groups the parked events of g by reason, most frequent first.
 func Causes(ctx context.Context, m *fsm.Machine, g *group.Group) ([]Cause, error) {
 	v := m.View(0)
 	defer v.Close()
 	var all []*Cause
-	known := map[string]*Cause{} // by reason: many events have exactly the same
+	known := map[string]*Cause{} // cache by exact reason, which many events share
 	named := map[string]*Cause{}
 	seen := 0
 	err := eachParked(ctx, v, g, 0, func(p group.Parked, reason string) (bool, error) {

@@ -11,16 +11,17 @@ import (
 	"cairn/fsm/group"
 )
 
-// DelayedEvent is an event that a worker has given back, and that waits until a time.
+// DelayedEvent is an event that is waiting for its retry time.
 type DelayedEvent struct {
 	ID       group.ID
 	Event    event.Event // without its payload
 	Attempts uint32
 	Until    int64
-	Reason   string // that a worker gave last; "" = none, or it was erased
+	Reason   string // latest reason given by a worker; empty if missing or erased
 }
 
-// Delayed returns up to limit events of a group that wait until a time, the earliest time first. now is the log's time.
+// Delayed returns up to limit events of a consumer group that await a retry, earliest first. now is the current log
+// time.
 func Delayed(ctx context.Context, m *fsm.Machine, g *group.Group, now int64, limit int) (all []DelayedEvent, err error) {
 	v := m.View(0)
 	defer v.Close()
@@ -32,9 +33,9 @@ func Delayed(ctx context.Context, m *fsm.Machine, g *group.Group, now int64, lim
 		}
 		one := DelayedEvent{ID: d.ID, Attempts: row.Attempts, Until: row.At}
 		if one.Event, err = firstOpen(ctx, v, def, d.ID, row.Done); err != nil || one.Event.Position == 0 {
-			return true, err // it was given back after the view was opened
+			return true, err // the retry was scheduled after the view was opened
 		}
-		one.Event.Data, one.Event.Meta = nil, nil // there may be many, and nobody needs them
+		one.Event.Data, one.Event.Meta = nil, nil // save memory; callers do not need the payloads
 		one.Reason, err = reasonOf(ctx, v, g.Name, &one.Event)
 		all = append(all, one)
 		return len(all) < limit, err
@@ -42,7 +43,7 @@ func Delayed(ctx context.Context, m *fsm.Machine, g *group.Group, now int64, lim
 	return all, err
 }
 
-// firstOpen returns the first event of a key after those that are done; it has no position if there is none.
+// firstOpen returns the first event of an ordering key after position done, or the zero Event.
 func firstOpen(ctx context.Context, v *fsm.View, def *group.Definition, id group.ID, done uint64) (first event.Event, err error) {
 	if id.Alone != 0 {
 		if first, err = v.Event(id.Alone); errors.Is(err, fsm.ErrDeleted) {
@@ -69,7 +70,7 @@ func reasonOf(ctx context.Context, v *fsm.View, name string, about *event.Event)
 		}
 		var body event.Failed
 		err := json.Unmarshal(e.Data, &body)
-		if err == nil && body.Position == about.Position { // ids are unique only in their stream
+		if err == nil && body.Position == about.Position { // the causation ID is not enough: IDs are unique only within a stream
 			reason = body.Reason
 		}
 		return true, err

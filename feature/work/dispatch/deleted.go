@@ -9,15 +9,15 @@ import (
 	"cairn/fsm/group"
 )
 
-// Groups hand out no deleted event. One that a worker has stays open until the worker settles it, or its lease ends. Then the
-// leader proposes that the group drops it, so that later events of its key don't wait for it. It does the same for
-// deleted events that wait for a person, and ends the pause of those that wait after a failure.
+// Consumer groups never deliver deleted events. An event that is already leased stays open until the worker settles it
+// or the lease expires. The leader then proposes dropping it, so that it does not block later events with the same key.
+// The leader also drops deleted events that are parked, and ends the backoff of those awaiting a retry.
 //
-// An event that the group doesn't match any more, after a change of its definition, is treated in the same way. But if it is
-// parked, a person decides about it.
+// Events that no longer match the group after a definition change are treated the same way, except that parked ones are
+// left to an operator.
 
-// dropGone notes that the first open event of a due key was deleted, or that the group doesn't match it any more. It reports
-// whether that is so.
+// dropGone queues a drop if the first open event of a due key was deleted or no longer matches the group. It reports
+// whether it did.
 func (s *search) dropGone(id group.ID, row *group.Row) (bool, error) {
 	position := id.Alone
 	if len(row.Open) > 0 {
@@ -38,20 +38,21 @@ func (s *search) gone(position uint64) (bool, error) {
 	if s.view.Deleted(position) {
 		return true, nil
 	}
-	if s.group.Matched < position { // it matched when it was handed out, or given back
+	if s.group.Matched < position { // the filter has not changed since the event was delivered
 		return false, nil
 	}
 	e, err := s.view.Stored(position)
 	return err == nil && !s.def.Match.Matches(&e), err
 }
 
-// drop notes that events of a key are deleted: the one at a position, or all up to the cursor.
+// drop queues a result that skips a key's deleted events: the one at position, or all of them if position is the
+// cursor.
 func (s *search) drop(id group.ID, row *group.Row, position uint64) {
 	s.expired = append(s.expired, event.Result{Key: id.Key, Position: position, Fence: row.Fence, Result: event.ResultDeleted})
 }
 
-// dropWaiting notes which events that wait for a person or until a time are gone, once after each deletion and change of the
-// group.
+// dropWaiting queues results that clear parked or delayed events that can no longer be delivered. It scans once after
+// each deletion or change to the group.
 func (s *search) dropWaiting(m *fsm.Machine, now int64) error {
 	deletions, idle := s.view.Deletions, m.Idle(s.group)
 	nothingIsGone := deletions == nil && s.group.Matched == 0
@@ -59,13 +60,13 @@ func (s *search) dropWaiting(m *fsm.Machine, now int64) error {
 	if nothingIsGone || checkedBefore {
 		return nil
 	}
-	held := false // a worker has one that is gone, and may yet give it back
+	held := false // an undeliverable event is still leased, and may be delayed or parked later
 	err := group.EachDue(s.view.State(), s.group, group.Span{Since: now + 1, Until: math.MaxInt64}, func(d group.Due) (bool, error) {
 		row, err := group.RowOf(s.view.State(), s.group, d.ID)
 		hasRow := err == nil && row != nil
 		gone := false
 		if hasRow && row.Pauses(now) {
-			gone, err = s.gone(row.Done + 1) // the event that was given back
+			gone, err = s.gone(row.Done + 1) // the event awaiting a retry
 		} else if hasRow && !held && len(row.Open) > 0 {
 			held, err = s.gone(row.Open[0])
 		}

@@ -1,10 +1,10 @@
-// Package dispatch gives the events of groups to workers, and says what a group still has to do.
+// Package dispatch assigns consumer group events to workers, and reports each group's backlog.
 //
-// The leader searches for events that wait, and proposes who gets them. Apply judges that by the rules of
-// package group, so a leader that is behind does no harm.
+// The leader searches for deliverable events and proposes leases for them. Apply validates the leases using the rules
+// in package group, so a lagging leader does no harm.
 //
-// Package node dispatches, and package httpapi shows the state of groups. All functions may be called
-// concurrently.
+// Package work dispatches events, and package httpapi reports the state of groups. All functions are safe for
+// concurrent use.
 package dispatch
 
 import (
@@ -19,26 +19,27 @@ import (
 	"cairn/fsm/group"
 )
 
-// Leader is the node that dispatches.
+// Leader is the interface through which Dispatch proposes leases.
 type Leader interface {
-	// ProposeSystem has a command decided, and returns when this node has applied it.
+	// ProposeSystem proposes a command and returns once this node has applied it.
 	ProposeSystem(context.Context, event.Command) (event.Outcome, error)
-	// LogTime returns the time that an entry would get now.
+	// LogTime returns the timestamp that an entry proposed now would get.
 	LogTime() int64
 }
 
-// maxConflicts is how often Dispatch searches again at most because the group changed during the search.
+// maxConflicts limits how often Dispatch retries because the group changed during its search.
 const maxConflicts = 8
 
-// These say that the search has to be repeated.
+// These errors indicate that the search must be repeated.
 var (
 	errChanged = errors.New("the group has changed")
 	errMore    = errors.New("there is more to search")
 )
 
-// Dispatch gives workers the events that wait in a group. The result has one element for each request; nil = there is
-// nothing for it. Each request has an id. After an error a worker may have got events: whoever asks again with its
-// id gets them. It should be called once at a time for a group, because concurrent calls find the same events.
+// Dispatch leases a consumer group's deliverable events to workers. The result has one element per request, which is
+// nil if no events were available. Each request must have an ID. After an error a lease may still have been granted,
+// and a retry with the same ID returns it. Calls for one group should be serialized, because concurrent calls compete
+// for the same events.
 func Dispatch(ctx context.Context, m *fsm.Machine, leader Leader, g *group.Group, requests []Request) ([]*Lease, error) {
 	leases := make([]*Lease, len(requests))
 	if g.Paused(leader.LogTime()) || m.Groups().StoppedByRestore() {
@@ -54,7 +55,7 @@ func Dispatch(ctx context.Context, m *fsm.Machine, leader Leader, g *group.Group
 		} else if !errors.Is(err, errMore) {
 			return nil, err
 		}
-		if ctx.Err() != nil { // the next search goes on from here
+		if ctx.Err() != nil { // the next search resumes from here
 			break
 		}
 	}
@@ -72,13 +73,13 @@ func Dispatch(ctx context.Context, m *fsm.Machine, leader Leader, g *group.Group
 	return leases, nil
 }
 
-// firstWith returns which request is the first with an id. A worker that has lost its connection asks again while its first request still
-// waits: both get the same.
+// firstWith returns the index of the first request with the given ID. Duplicates occur when a worker reconnects while
+// its first request is still waiting, and both get the same lease.
 func firstWith(requests []Request, id string) int {
 	return slices.IndexFunc(requests, func(r Request) bool { return r.ID == id })
 }
 
-// dispatchOnce searches once for the requests that have nothing yet, and proposes what it finds.
+// dispatchOnce runs one search for the requests that have no lease yet, and proposes the result.
 func dispatchOnce(ctx context.Context, m *fsm.Machine, leader Leader, g *group.Group, requests []Request, leases []*Lease) error {
 	var open []Request
 	var places []int
@@ -115,7 +116,7 @@ func dispatchOnce(ctx context.Context, m *fsm.Machine, leader Leader, g *group.G
 		return err
 	case o.Code != event.Accepted:
 		return errChanged
-	case len(found.Served) == 0: // the command only made room for the next search
+	case len(found.Served) == 0: // the command only advanced the cursor or cleared events
 		return errMore
 	}
 	for i, at := range found.Served {

@@ -13,33 +13,35 @@ import (
 	"cairn/fsm/group"
 )
 
-// Handling says what became of an event in a group.
+// Handling is the delivery status of one event in one consumer group.
 type Handling struct {
 	Group    string
 	State    HandlingState
-	Worker   string // that has the event, or had it last; "" = none, or it gave no name
-	At       int64  // since when State holds, if the log tells; for HandlingDelayed until when. 0 = it is not known
-	Attempts uint32 // 0 = it is not known
-	Reason   string // of HandlingParked and HandlingDelayed
-	Answer   uint64 // position of the event whose append settled this one; 0 = there is none
-	// Before says what became of the event before the group was moved back; nil = it wasn't, or nothing had.
+	Worker   string // current or last worker; empty if there is none or it is unnamed
+	At       int64  // when State was entered, or the retry time for HandlingDelayed; 0 if unknown
+	Attempts uint32 // number of delivery attempts; 0 if unknown
+	Reason   string // failure reason, for HandlingParked and HandlingDelayed
+	Answer   uint64 // position of the append that acknowledged this event, or 0
+	// Before is the event's outcome before the group was rewound. It is nil if there was no rewind or no earlier
+	// outcome.
 	Before *Handling
 }
 
-// HandlingState is one of these.
+// HandlingState is the delivery state of an event.
 type HandlingState string
 
 const (
-	HandlingWaits    HandlingState = "waiting"   // it is to be handed out
-	HandlingUnderWay HandlingState = "under-way" // a worker has it
-	HandlingDelayed  HandlingState = "delayed"   // a worker gave it back, and it waits until a time
-	HandlingParked   HandlingState = "parked"    // it waits for a person
+	HandlingWaits    HandlingState = "waiting"   // awaiting delivery
+	HandlingUnderWay HandlingState = "under-way" // leased to a worker
+	HandlingDelayed  HandlingState = "delayed"   // awaiting its retry time
+	HandlingParked   HandlingState = "parked"    // dead-lettered until an operator intervenes
 	HandlingDone     HandlingState = "done"
-	HandlingDropped  HandlingState = "dropped" // a person settled it as it was
+	HandlingDropped  HandlingState = "dropped" // discarded by an operator
 )
 
-// HandlingOf returns what became of an event in the groups that match it and that may be named, in the order of their names.
-// Groups that began after it are left out. If brief, it doesn't look for who has settled the event: that takes time. more says that the time did not suffice for all.
+// HandlingOf returns an event's delivery status in each matching consumer group that may permits, ordered by name. It
+// omits groups that started after the event. If brief is true, it skips the slow search for the worker that settled the
+// event. more is true if it ran out of time.
 func HandlingOf(ctx context.Context, m *fsm.Machine, position uint64, now int64, brief bool, may func(group string) bool) (all []Handling, more bool, err error) {
 	v := m.View(0)
 	defer v.Close()
@@ -68,17 +70,17 @@ func HandlingOf(ctx context.Context, m *fsm.Machine, position uint64, now int64,
 	return all, false, nil
 }
 
-// handlingSearch finds out what became of one event in one group.
+// handlingSearch determines the delivery status of one event in one consumer group.
 type handlingSearch struct {
 	ctx   context.Context
 	view  *fsm.View
 	group *group.Group
-	def   *group.Definition // with the names that types have now
+	def   *group.Definition // includes the new names of renamed event types
 	id    group.ID
 	event *event.Event
 	now   int64
 	brief bool
-	due   func() bool // see fsm.PageEnd
+	due   func() bool // reports whether the time budget is spent (fsm.PageEnd)
 }
 
 func (s *handlingSearch) find() (*Handling, error) {
@@ -111,7 +113,7 @@ func (s *handlingSearch) find() (*Handling, error) {
 	return &now, err
 }
 
-// open reports whether the event is not settled, and says how it is with it.
+// open reports whether the event is still unacknowledged, and if so fills in h.
 func (s *handlingSearch) open(h *Handling) (bool, error) {
 	rows, position := s.view.State(), s.event.Position
 	cursor, err := group.Cursor(rows, s.group)
@@ -149,7 +151,7 @@ func (s *handlingSearch) open(h *Handling) (bool, error) {
 	return true, nil
 }
 
-// parked reports whether the event waits for a person.
+// parked reports whether the event is parked, and if so fills in h.
 func (s *handlingSearch) parked(h *Handling) (is bool, err error) {
 	err = group.EachParked(s.view.State(), s.group, s.event.Position-1, func(p group.Parked) (bool, error) {
 		if is = p.Position == s.event.Position; !is || p.By > s.view.Position() {
@@ -163,7 +165,7 @@ func (s *handlingSearch) parked(h *Handling) (is bool, err error) {
 	return is, err
 }
 
-// leased notes who got the event with a fence, and when.
+// leased sets h.Worker and h.At from the lease with the given fencing token.
 func (s *handlingSearch) leased(h *Handling, fence uint64) error {
 	e, err := s.view.Stored(fence)
 	if err != nil {
@@ -175,10 +177,11 @@ func (s *handlingSearch) leased(h *Handling, fence uint64) error {
 	return err
 }
 
-// era is a time in which the group went through the log: since its definition, or since it was moved.
+// era is one pass of a consumer group over the log, started by its definition or a seek. begin is the position of that
+// command, and after is the initial cursor.
 type era struct{ begin, after uint64 }
 
-// eras returns those in which the group came to the event, the newest first.
+// eras returns the group's passes over the log that started before the event's position, newest first.
 func (s *handlingSearch) eras() (all []era, err error) {
 	err = s.view.Each(s.ctx, fsm.Selection{Filter: event.Filter{Stream: event.StreamGroups}}, func(e *event.Event) (bool, error) {
 		var body struct {
@@ -193,7 +196,7 @@ func (s *handlingSearch) eras() (all []era, err error) {
 		}
 		switch {
 		case e.Type == event.TypeGroupDeleted:
-			all = append(all, era{begin: e.Position, after: math.MaxUint64}) // until it is defined again
+			all = append(all, era{begin: e.Position, after: math.MaxUint64}) // marks the group as deleted until it is redefined
 		case e.Type == event.TypeGroupMoved, len(all) == 0, all[len(all)-1].after == math.MaxUint64:
 			after := e.Position
 			if body.After != nil {
@@ -208,7 +211,7 @@ func (s *handlingSearch) eras() (all []era, err error) {
 	return all, err
 }
 
-// settled returns what became of the event in the newest of some eras in which it was settled, or nil.
+// settled returns the event's outcome in the latest of eras in which it was settled, or nil.
 func (s *handlingSearch) settled(eras []era) (*Handling, error) {
 	if found, err := s.answered(); found != nil || err != nil {
 		return found, err
@@ -228,7 +231,7 @@ func (s *handlingSearch) settled(eras []era) (*Handling, error) {
 	return nil, nil
 }
 
-// answered looks for an append that settled the event. Its first event names this one as its cause.
+// answered searches by causation ID for an append that acknowledged the event.
 func (s *handlingSearch) answered() (found *Handling, err error) {
 	f := event.Filter{CausationID: s.event.ID}
 	err = s.view.Each(s.ctx, fsm.Selection{Filter: f, After: s.event.Position, Backward: true}, func(e *event.Event) (bool, error) {
@@ -245,8 +248,8 @@ func (s *handlingSearch) answered() (found *Handling, err error) {
 	return found, err
 }
 
-// settledIn looks through what the group did in an era, from when the event was first handed out. It returns nil if the event
-// was not handed out before end.
+// settledIn scans the group's system stream for the event's outcome in one era, starting at its first lease. It returns
+// nil if the event was not delivered before position end.
 func (s *handlingSearch) settledIn(e era, end uint64) (found *Handling, err error) {
 	from, err := s.firstLease(e, end)
 	if err != nil || from == 0 {
@@ -290,8 +293,8 @@ func (s *handlingSearch) settledIn(e era, end uint64) (found *Handling, err erro
 	return found, err
 }
 
-// firstLease returns the position of the event by which the group's cursor passed this one in an era, 0 if there is none before
-// end. The cursor only rises in an era, so a few events lead there.
+// firstLease returns the position of the lease event that advanced the cursor past s.event in an era, or 0 if there is
+// none before end. It uses binary search, because the cursor is monotonic within an era.
 func (s *handlingSearch) firstLease(e era, end uint64) (first uint64, err error) {
 	begin := max(e.begin, s.event.Position)
 	if begin >= end {

@@ -12,16 +12,16 @@ import (
 )
 
 const (
-	// firstAhead is how far a search looks ahead for what falls due, after something has happened. Each further one
-	// looks twice as far, up to lastAhead: all that was due lately has left records.
+	// firstAhead is the initial lookahead for due retries and lease expiries. It doubles while the group is idle, up to
+	// lastAhead. It starts small because recent activity leaves obsolete records that a longer scan would have to skip.
 	firstAhead = 250 * time.Millisecond
 	lastAhead  = 1000 * time.Hour
-	// skipEvents is how many events SkipIdle looks at. Searching for each group is cheaper than more.
+	// skipEvents is the most events that SkipIdle scans. Beyond that, searching each group separately is cheaper.
 	skipEvents = 1_000
 )
 
-// HasWork reports whether a group may have events to hand out, as of a position that this node has applied. now is the
-// log's time. If there are none, next is when to ask again, if nothing is appended before.
+// HasWork reports whether a consumer group may have deliverable events as of an applied position. now is the current
+// log time. If it has none, next is when to check again unless an append happens first.
 func HasWork(ctx context.Context, m *fsm.Machine, g *group.Group, position uint64, now int64) (may bool, next int64, err error) {
 	idle := m.Idle(g)
 	switch {
@@ -37,23 +37,22 @@ func HasWork(ctx context.Context, m *fsm.Machine, g *group.Group, position uint6
 	if err != nil {
 		return false, now + int64(time.Second), err
 	}
-	next = until - until%int64(firstAhead) // so that many groups are searched at once
+	next = until - until%int64(firstAhead) // align deadlines, so that many groups are checked in one wake-up
 	if found.Next > 0 {
 		next = found.Next
 	}
 	if found.More {
 		next = now
 	}
-	if found.Command != nil || found.More { // if the leader hands it to somebody else, there may be more
+	if found.Command != nil || found.More { // do not cache: more work may remain even if another node gets this lease
 		position = 0
 	}
 	m.NoteIdle(func(i *fsm.Idle) { i.At, i.Next, i.Ahead = position, next, idle.Ahead }, g)
 	return found.Command != nil, next, nil
 }
 
-// SkipIdle notes which groups still have nothing to hand out after the events after one position and up to another.
-// Those are the groups that select none of them, and to whose events nothing happened. So HasWork need not search for
-// each of them.
+// SkipIdle advances the cached idle position of the groups unaffected by the events in (after, through], so that
+// HasWork need not search them. A group is affected if it matches one of the events or its delivery state changed.
 func SkipIdle(ctx context.Context, m *fsm.Machine, groups []*group.Group, after, through uint64) error {
 	if through-min(after, through) > skipEvents {
 		return nil
@@ -66,7 +65,7 @@ func SkipIdle(ctx context.Context, m *fsm.Machine, groups []*group.Group, after,
 	defer v.Close()
 	idle := slices.Clone(groups)
 	err := v.Each(ctx, fsm.Selection{After: after}, func(e *event.Event) (bool, error) {
-		if event.IsSystem(e.Stream) && !event.IsWork(e.Stream) { // such as another definition, or a schema
+		if event.IsSystem(e.Stream) && !event.IsWork(e.Stream) { // a group definition or schema, for example, may affect any group
 			idle = nil
 			return false, nil
 		}

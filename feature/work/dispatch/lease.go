@@ -11,17 +11,16 @@ import (
 	eventlog "cairn/log"
 )
 
-// Lease is what a group has handed out to one worker. When it ends is in the row of each key: At in
-// group/row.go.
+// Lease is a batch of events leased to one worker. Its expiry is stored per key, in group.Row.At.
 type Lease struct {
-	Fence uint64        // position of the event that says so
-	Time  int64         // of that event
-	Left  time.Duration // how long the worker still had when the leader answered
-	Again bool          // an earlier request with the same id got it, so its worker may have begun the events
+	Fence uint64        // fencing token: the position of the event that granted the lease
+	Time  int64         // when the lease was granted
+	Left  time.Duration // remaining lease time when the leader responded
+	Again bool          // granted to an earlier request with the same ID, so processing may have started
 	event.Leased
 }
 
-// leaseOf returns what a group handed out for a request with an id, or nil if it did not.
+// leaseOf returns the lease already granted for a request ID, or nil.
 func leaseOf(m *fsm.Machine, name, id string) (*Lease, error) {
 	v := m.View(0)
 	defer v.Close()
@@ -41,16 +40,16 @@ func leaseOf(m *fsm.Machine, name, id string) (*Lease, error) {
 	return &l, json.Unmarshal(e.Data, &l.Leased)
 }
 
-// Delivery is an event that a worker has.
+// Delivery is an event leased to a worker.
 type Delivery struct {
 	Position uint64
-	ID       group.ID // whose events come in order
-	Attempt  uint32   // the number of this attempt: those that a worker gave back with a pause of its own don't count
-	Begun    bool     // an earlier attempt may have begun it
+	ID       group.ID // ordering key
+	Attempt  uint32   // attempt number; retries with a worker-specified delay do not count
+	Begun    bool     // an earlier attempt may have started processing the event
 }
 
-// Deliveries returns the events of a lease that the worker still has, those of a key in order. This node must
-// have applied the lease.
+// Deliveries returns the events that the worker still holds under l, in order within each key. This node must have
+// applied the lease.
 func Deliveries(m *fsm.Machine, l *Lease, name string) (all []Delivery, err error) {
 	g := m.Groups().Find(name)
 	if g == nil || g.Begin != l.Begin {
@@ -72,7 +71,7 @@ func Deliveries(m *fsm.Machine, l *Lease, name string) (all []Delivery, err erro
 			if v.Deleted(position) {
 				continue
 			}
-			begun := l.Again || position <= max(g.Unsure, min(row.Begun, l.From)) // after the cursor nothing was handed out
+			begun := l.Again || position <= max(g.Unsure, min(row.Begun, l.From)) // events after the cursor (l.From) had never been delivered
 			d := Delivery{Position: position, ID: id, Attempt: 1, Begun: begun}
 			if at == 0 {
 				d.Attempt = row.Attempts

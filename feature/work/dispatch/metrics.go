@@ -11,25 +11,24 @@ import (
 	"cairn/fsm/group"
 )
 
-// groupCollector reports the state of each group.
+// groupCollector exports the backlog of each consumer group.
 type groupCollector struct {
 	m *fsm.Machine
 
 	mu      sync.Mutex
-	counted map[uint64]*countedGroup // under mu; by group.Group.Begin
+	counted map[uint64]*countedGroup // by group.Group.Begin; guarded by mu
 }
 
-// countedGroup is the state of a group as it was counted last.
+// countedGroup is a cached count of a group's backlog.
 type countedGroup struct {
 	State
-	begun int64 // when the group began
+	begun int64 // when the group was created or last moved
 	at    time.Time
 	took  time.Duration
 }
 
 const (
-	// countShare limits what counting costs: a group is counted again only when that many times as long has
-	// passed.
+	// countShare limits the cost of scrapes: a group's count is cached for countShare times the time it took.
 	countShare = 50
 	// countTime limits the time of one scrape.
 	countTime = 5 * time.Second
@@ -37,12 +36,12 @@ const (
 
 var (
 	groupEvents = prometheus.NewDesc("cairn_group_events",
-		"Events of a group that are not settled, by state: under_way = workers have them, waiting = to be handed out, parked = they wait for a person. Counted up to 10,000.",
+		"Unacknowledged events of a consumer group, by state: under_way (leased), waiting (awaiting delivery) or parked (dead-lettered). Counted up to 10,000.",
 		[]string{"group", "state"}, nil)
 	groupOldest = prometheus.NewDesc("cairn_group_oldest_event_seconds",
-		"How long the oldest event of a group waits that is not parked, since it was appended or the group began; 0 if there is none.", []string{"group"}, nil)
+		"Age of a consumer group's oldest pending event that is not parked, measured from its append or the group's start, whichever is later; 0 if there is none.", []string{"group"}, nil)
 	workHeld = prometheus.NewDesc("cairn_work_held",
-		"1 after a restore or a recovery, while groups hand nothing out and no timer fires.", nil, nil)
+		"1 while consumer groups and timers are suspended after a restore or recovery.", nil, nil)
 )
 
 // Collector returns the metrics of a machine's groups, to be registered by the caller.
@@ -74,7 +73,7 @@ func (c *groupCollector) Collect(out chan<- prometheus.Metric) {
 	for _, g := range groups.All() {
 		one := c.counted[g.Begin]
 		if one == nil || time.Since(one.at) > countShare*one.took {
-			if now, err := c.count(ctx, g); err == nil { // otherwise readers get the error, or it took too long
+			if now, err := c.count(ctx, g); err == nil { // on a read error or timeout, keep the previous count
 				one = now
 			}
 		}

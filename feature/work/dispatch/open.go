@@ -10,8 +10,8 @@ import (
 	"cairn/fsm/group"
 )
 
-// GroupsWith returns the names of the groups that still work on an event at one of some ascending positions, are to hand
-// it out, or have it parked, as of the last applied entry. Their workers may still do something because of it.
+// GroupsWith returns the consumer groups in which any event at the given ascending positions is leased, pending or
+// parked, as of the last applied entry. Their workers may still act on those events.
 func GroupsWith(ctx context.Context, m *fsm.Machine, positions []uint64) (names []string, err error) {
 	err = EachOpen(ctx, m, positions, func(_ uint64, group string) bool {
 		names = append(names, group)
@@ -24,11 +24,11 @@ func GroupsWith(ctx context.Context, m *fsm.Machine, positions []uint64) (names 
 	return names, nil
 }
 
-// EachOpen calls visit for each event at one of some ascending positions that a group still works on, is to hand out, or has
-// parked, as of the last applied entry. If visit returns false, it is not called for this group again.
+// EachOpen calls visit for each event at the given ascending positions and each consumer group in which it is leased,
+// pending or parked, as of the last applied entry. If visit returns false, that group is skipped from then on.
 func EachOpen(ctx context.Context, m *fsm.Machine, positions []uint64, visit func(position uint64, group string) (goOn bool)) error {
 	var left []openGroup
-	first := uint64(math.MaxUint64) // all groups are done with the events before it
+	first := uint64(math.MaxUint64) // lowest position that any group has not acknowledged
 	for _, g := range m.Groups().All() {
 		state, err := StateOf(ctx, m, g, 0)
 		if err != nil {
@@ -66,14 +66,14 @@ func EachOpen(ctx context.Context, m *fsm.Machine, positions []uint64, visit fun
 	return nil
 }
 
-// openGroup is a group with what a search for its open events needs.
+// openGroup is a consumer group with its resolved definition and cursor.
 type openGroup struct {
 	*group.Group
 	def    *group.Definition
 	cursor uint64
 }
 
-// has reports whether an event of the group is not settled.
+// has reports whether e is leased, pending or parked in the group.
 func (g *openGroup) has(v *fsm.View, e *event.Event) (bool, error) {
 	if e.Position <= g.After || !g.def.Match.Matches(e) {
 		return false, nil

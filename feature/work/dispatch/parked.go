@@ -9,15 +9,15 @@ import (
 	"cairn/fsm/group"
 )
 
-// ParkedEvent is an event that waits for a person.
+// ParkedEvent is a dead-lettered event that an operator must retry or drop.
 type ParkedEvent struct {
 	group.Parked
 	Event  event.Event
-	Reason string // that the worker gave, or that it didn't answer; "" = none, or it was erased
+	Reason string // the worker's reason or a lease expiry message; empty if missing or erased
 }
 
-// Parked returns up to limit parked events of a group after a position, in order: those with a cause, or all if it is "".
-// more says that there are others.
+// Parked returns up to limit parked events of a consumer group after a position, in log order. A non-empty cause
+// filters them by CauseOf. more is true if further events exist.
 func Parked(ctx context.Context, m *fsm.Machine, g *group.Group, cause string, after uint64, limit int) (all []ParkedEvent, more bool, err error) {
 	v := m.View(0)
 	defer v.Close()
@@ -35,18 +35,18 @@ func Parked(ctx context.Context, m *fsm.Machine, g *group.Group, cause string, a
 	return all, more, err
 }
 
-// maxReasons is how many appends, or texts, are kept in memory while parked events are read.
+// maxReasons limits the entries in the reason caches used while scanning parked events.
 const maxReasons = 100
 
 // eachParked calls f with the parked events of a group after a position, in order, and with their reasons, until it
 // returns false.
 func eachParked(ctx context.Context, v *fsm.View, g *group.Group, after uint64, f func(p group.Parked, reason string) (more bool, err error)) error {
-	reasons := map[uint64]map[uint64]string{} // by group.Parked.By, and position
+	reasons := map[uint64]map[uint64]string{} // by position of the parking append, then of the parked event
 	return group.EachParked(v.State(), g, after, func(p group.Parked) (bool, error) {
 		if ctx.Err() != nil {
 			return false, ctx.Err()
 		}
-		if p.By > v.Position() || v.Deleted(p.Position) { // it was parked after the view was opened
+		if p.By > v.Position() || v.Deleted(p.Position) { // parked after the view was opened, or deleted
 			return true, nil
 		}
 		if reasons[p.By] == nil {
@@ -62,7 +62,8 @@ func eachParked(ctx context.Context, v *fsm.View, g *group.Group, after uint64, 
 	})
 }
 
-// reasonsOf returns the reasons in an append whose first event settles something, by position of the event.
+// reasonsOf returns the failure reasons recorded by the settlement at position by, keyed by the failed event's
+// position.
 func reasonsOf(v *fsm.View, by uint64) (map[uint64]string, error) {
 	first, err := v.Event(by)
 	if err != nil {
@@ -82,7 +83,7 @@ func reasonsOf(v *fsm.View, by uint64) (map[uint64]string, error) {
 	return all, err
 }
 
-// unanswered returns the reasons of events that were parked because no answer came at the last attempt.
+// unanswered returns reasons for the events that e parked because their last lease expired.
 func unanswered(e *event.Event) (map[uint64]string, error) {
 	all := map[uint64]string{}
 	if e.Type != event.TypeSettled {

@@ -14,45 +14,46 @@ import (
 
 // Request is a worker's request for events of a group.
 type Request struct {
-	ID     string // of the request; the same id gets the same events
+	ID     string // idempotency key: a repeated request gets the same lease
 	Worker string
-	Max    int // most events
-	Run    int // most events of one key; the worker settles them in order
+	Max    int // maximum number of events
+	Run    int // maximum events per ordering key; the worker settles them in order
 }
 
-// Found is what a search has found.
+// Found is the result of Find.
 type Found struct {
-	// Command hands it out. It has one event for each of Served, in this order, and is nil if there is
-	// nothing to do. Without Served, it parks events that no worker has settled, or moves the cursor, and the search
-	// should be repeated after it.
+	// Command grants the leases, with one event for each element of Served. It is nil if there is nothing to do. If
+	// Served is empty, the command only parks or drops events or advances the cursor, and the search should be repeated
+	// after it is applied.
 	Command *event.Command
 	Served  []int          // indexes of the requests that get events
-	Leases  []event.Leased // what they get
-	Next    int64          // when something falls due; 0 = nothing does in the time that was searched
+	Leases  []event.Leased // the lease for each element of Served
+	Next    int64          // when the next retry or lease expiry is due; 0 if none is within the lookahead
 	More    bool           // the search ended before the end of the log, and should be repeated
 }
 
 const (
-	// searchWindow is how many positions after the cursor one search looks at, and searchEvents how many events of
-	// the group.
+	// searchWindow limits the log positions that one search scans, and searchEvents the matching events.
 	searchWindow = 1 << 16
 	searchEvents = 10_000
-	// maxBusy is how many busy keys one search passes. They are part of the event that hands out.
+	// maxBusy limits the keys that one search skips because they have an unfinished event. The lease event must list
+	// them all.
 	maxBusy = 500
-	// maxKeys is how many keys that became free one search hands out.
+	// maxKeys limits the due ordering keys that one search leases.
 	maxKeys = 5_000
-	// cursorEvents is how many events a search passes before the cursor is stored without anything to hand
-	// out. Another leader has to pass them again.
+	// cursorEvents is the number of skipped events after which the cursor is stored even though nothing was leased. A
+	// new leader would otherwise have to rescan them.
 	cursorEvents = 1_000
-	// cursorPositions is the same for positions without an event of the group.
+	// cursorPositions is like cursorEvents, but counts all log positions, including non-matching events.
 	cursorPositions = 1 << 20
-	// isolateAfter is how many leases of an event may end without an answer before it is handed out only while no other
-	// such event is. Otherwise one at which workers crash would have those parked that were with it.
+	// isolateAfter is the number of expired leases after which an event is treated as a possible poison message. Only
+	// one such event is leased at a time. Otherwise an event that crashes workers would get the rest of its batch
+	// parked too.
 	isolateAfter = 3
 )
 
-// Find searches for events that a group can hand out to the workers that ask, as of the last applied
-// entry. now is the log's time, which an entry would get. The search also says what falls due before until.
+// Find searches for events to lease to the requesting workers, as of the last applied entry. now is the timestamp that
+// an entry proposed now would get. Find also reports the next due time before until.
 func Find(ctx context.Context, m *fsm.Machine, g *group.Group, requests []Request, now, until int64) (Found, error) {
 	v := m.View(0)
 	defer v.Close()
@@ -82,16 +83,16 @@ func Find(ctx context.Context, m *fsm.Machine, g *group.Group, requests []Reques
 		return Found{}, err
 	}
 	m.NoteIdle(func(i *fsm.Idle) {
-		// What is added later falls due at the time of its entry or later.
+		// Advance the scan's lower bound. Keys added later are due no earlier than their entry's time.
 		i.Since = max(i.Since, min(cmp.Or(first, until), logTime))
-		if s.complete && len(s.keys) == 0 && len(s.busy) == 0 { // busy keys must be named when the cursor moves
+		if s.complete && len(s.keys) == 0 && len(s.busy) == 0 { // do not skip busy keys: the event that advances the cursor must list them
 			i.Through = max(i.Through, s.end)
 		}
 	}, g)
 	return s.result()
 }
 
-// withNewNames returns the definition of a group whose types have their newer names too.
+// withNewNames returns g's definition, extended to match the newer names of renamed event types.
 func withNewNames(m *fsm.Machine, g *group.Group) *group.Definition {
 	if len(g.Match.Types) == 0 {
 		return g.Definition
@@ -107,13 +108,13 @@ func withNewNames(m *fsm.Machine, g *group.Group) *group.Definition {
 	return &d
 }
 
-// assignment is a key whose events a request gets.
+// assignment assigns the events of one ordering key to a request.
 type assignment struct {
 	*event.KeyLeased
 	request int
 }
 
-// search searches for the work of a group. One goroutine uses it.
+// search holds the state of one Find call. It is not safe for concurrent use.
 type search struct {
 	ctx      context.Context
 	view     *fsm.View
@@ -121,18 +122,18 @@ type search struct {
 	def      *group.Definition
 	requests []Request
 	leases   []event.Leased // by request
-	at       int            // the first request that is not full
-	events   int            // that it has
+	at       int            // index of the first request that is not full
+	events   int            // number of events assigned to that request
 	assigned map[group.ID]*assignment
 	keys     []*assignment // in the order of leases
-	busy     []string      // keys that other workers have, with events after the cursor
+	busy     []string      // keys whose new events were skipped because an earlier event is unfinished
 	expired  []event.Result
 	next     int64
-	from, to uint64 // as in event.Leased
-	visited  int    // events after the cursor
-	end      uint64 // the search looks at events up to here
-	complete bool   // it has looked at all of them
-	isolated bool   // a worker has an event that is handed out alone, or gets one
+	from, to uint64 // the cursor before and after this search
+	visited  int    // number of matching events scanned after the cursor
+	end      uint64 // last position to scan
+	complete bool   // the scan reached end
+	isolated bool   // a suspected poison event is leased, or about to be
 }
 
 // full reports whether no request needs more events.
@@ -146,7 +147,7 @@ func (s *search) assign(id group.ID, k event.KeyLeased) {
 	s.count(len(k.Positions))
 }
 
-// count notes that the current request gets n more events.
+// count adds n events to the current request, and advances to the next request once it is full.
 func (s *search) count(n int) {
 	if s.events += n; s.events >= s.requests[s.at].Max {
 		s.at++
@@ -154,7 +155,8 @@ func (s *search) count(n int) {
 	}
 }
 
-// findDue looks for keys up to the cursor that may be handed out now. It returns when the first one falls due.
+// findDue assigns events at or before the cursor whose keys have become due, for example for a retry. It returns the
+// earliest due time that it saw.
 func (s *search) findDue(now int64, in group.Span) (first int64, err error) {
 	x := s.view.State()
 	err = group.EachDue(x, s.group, in, func(d group.Due) (bool, error) {
@@ -207,8 +209,8 @@ func (s *search) findDue(now int64, in group.Span) (first int64, err error) {
 	return first, err
 }
 
-// mustWait reports whether the events of a key are to wait because workers may crash at them, and a worker has
-// others of this kind.
+// mustWait reports whether a key must wait because its event is suspected of crashing workers and another such event is
+// leased.
 func (s *search) mustWait(row *group.Row, now int64) (bool, error) {
 	if row.TimesLost() < isolateAfter || s.isolated {
 		return s.isolated && row.TimesLost() >= isolateAfter, nil
@@ -241,7 +243,7 @@ func (s *search) findOfKey(k *event.KeyLeased, after uint64) error {
 	})
 }
 
-// findNew looks at events after the cursor. There is nothing of interest up to the position seen.
+// findNew assigns events after the cursor. Positions up to seen are known to contain no work.
 func (s *search) findNew(seen uint64) error {
 	busy := map[string]bool{}
 	stopped := false
@@ -259,7 +261,7 @@ func (s *search) findNew(seen uint64) error {
 			s.to = e.Position
 			return true, nil
 		}
-		if id.Alone == 0 && busy[id.Key] { // also if its row is gone since: the busy event comes first
+		if id.Alone == 0 && busy[id.Key] { // keep skipping the key even if it has since become free, to preserve its order
 			s.to = e.Position
 			return true, nil
 		}
@@ -283,7 +285,8 @@ func (s *search) findNew(seen uint64) error {
 	return err
 }
 
-// extend gives a later event of a key to the worker that has the earlier ones, if it takes more.
+// extend adds a later event to a key's assignment if the request has room. Otherwise it marks the key as having more
+// events.
 func (s *search) extend(a *assignment, position uint64) {
 	if a.request == s.at && !a.More && len(a.Positions) < s.requests[a.request].Run {
 		a.Positions = append(a.Positions, position)
@@ -293,11 +296,11 @@ func (s *search) extend(a *assignment, position uint64) {
 	a.More = true
 }
 
-// result returns the result of the search.
+// result builds the command that grants the leases and advances the cursor.
 func (s *search) result() (Found, error) {
 	d := Found{Next: s.next, More: s.complete && s.end < s.view.Position()}
 	cameFar := s.visited >= cursorEvents || s.end >= s.from+cursorPositions
-	mustPassBusyKeys := len(s.busy) > 0 && d.More // the next search would end at the same place otherwise
+	mustPassBusyKeys := len(s.busy) > 0 && d.More // otherwise the next search would make no progress
 	storesCursor := !s.complete || cameFar || mustPassBusyKeys
 	if len(s.keys) == 0 && !storesCursor {
 		return d, nil
@@ -315,7 +318,7 @@ func (s *search) result() (Found, error) {
 	}
 	stream := event.StreamGroupPrefix + s.group.Name
 	d.Command = &event.Command{Kind: event.KindSystem, Seed: event.NewSeed()}
-	// The last event moves the cursor, because events are new only if they are after it.
+	// Only the last lease event advances the cursor, because Apply treats events as new only while they are after it.
 	for n := range max(len(d.Served), 1) {
 		l := event.Leased{Begin: s.group.Begin, Match: s.group.Matched, From: s.from, To: s.from}
 		e := event.Event{Stream: stream, Type: event.TypeLeased}

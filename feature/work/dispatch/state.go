@@ -8,18 +8,18 @@ import (
 	"cairn/fsm/group"
 )
 
-// MaxCounted is up to how many events of each kind are counted.
+// MaxCounted caps the counts of waiting and parked events.
 const MaxCounted = 10_000
 
-// State says how far a group is.
+// State describes a consumer group's progress and backlog.
 type State struct {
-	Cursor   uint64 // later events were not handed out yet
-	UnderWay int    // events that workers have
-	Waiting  int    // events that are to be handed out, now or later; not more than MaxCounted, as is Parked
+	Cursor   uint64 // events after this position have not been delivered yet
+	UnderWay int    // events leased to workers
+	Waiting  int    // events awaiting delivery or retry; capped at MaxCounted, like Parked
 	Parked   int
-	Delayed  int   // events that were given back, and wait until a time
-	Oldest   int64 // time of the oldest event that is under way or waits for a worker; 0 = there is none
-	// First is the position of the first event that is not done; parked ones count. 0 = there is none.
+	Delayed  int   // events awaiting their retry time
+	Oldest   int64 // timestamp of the oldest leased or waiting event, or 0
+	// First is the position of the first unacknowledged event, including parked ones, or 0.
 	First uint64
 }
 
@@ -29,8 +29,8 @@ type Counted struct {
 	State State
 }
 
-// States returns up to limit groups whose names come after one, in their order. If that takes long, it returns
-// fewer, but at least one. more says that there are others.
+// States returns up to limit consumer groups whose names sort after the given one, in name order. If it runs out of
+// time it returns fewer, but at least one. more is true if further groups exist.
 func States(ctx context.Context, m *fsm.Machine, after string, limit int, now int64) (all []Counted, more bool, err error) {
 	due := fsm.PageEnd(ctx)
 	for _, g := range m.Groups().All() {
@@ -49,7 +49,8 @@ func States(ctx context.Context, m *fsm.Machine, after string, limit int, now in
 	return all, false, nil
 }
 
-// StateOf returns the state of a group as of the last applied entry. now is the log's time, which an entry would get.
+// StateOf returns a consumer group's state as of the last applied entry. now is the timestamp that an entry proposed
+// now would get.
 func StateOf(ctx context.Context, m *fsm.Machine, g *group.Group, now int64) (State, error) {
 	v := m.View(0)
 	defer v.Close()
@@ -91,10 +92,10 @@ type groupCount struct {
 	view   *fsm.View
 	def    *group.Definition
 	now    int64
-	oldest uint64 // position; 0 = none yet
+	oldest uint64 // lowest unacknowledged position seen so far, or 0
 }
 
-// row counts the events of a key that has some.
+// row counts the unacknowledged events of one ordering key.
 func (c *groupCount) row(id group.ID, row *group.Row) (more bool, err error) {
 	if row.Pauses(c.now) {
 		c.Delayed++
@@ -103,15 +104,15 @@ func (c *groupCount) row(id group.ID, row *group.Row) (more bool, err error) {
 	leaseHasEnded := !row.Parked && row.At <= c.now && len(row.Open) > 0
 	isDeleted := leaseHasEnded && c.view.Deleted(row.Open[0]) || id.Alone != 0 && c.view.Deleted(id.Alone)
 	if isDeleted {
-		return true, nil // it is dropped when a worker asks
+		return true, nil // the next lease request drops the deleted event
 	}
 	if n := len(row.Open); n > 0 {
 		last = row.Open[n-1]
 		switch {
-		case row.Parked: // it is parked
+		case row.Parked: // parked events are counted separately
 		case row.At > c.now:
 			c.UnderWay += n
-		default: // the worker's time is up
+		default: // the lease has expired
 			c.Waiting += n
 		}
 		if !row.Parked {
@@ -125,7 +126,7 @@ func (c *groupCount) row(id group.ID, row *group.Row) (more bool, err error) {
 	case id.Alone == 0 && row.More:
 		err = c.count(fsm.Selection{Filter: c.def.FilterOf(id.Key), After: last, Before: c.Cursor + 1}, id.Key, row.Parked)
 	}
-	return true, err // all rows, because a group is moved only when no worker has an event
+	return true, err // never stop early: a seek is allowed only if no event is leased
 }
 
 // fresh counts the events after the cursor.
@@ -146,15 +147,16 @@ func (c *groupCount) fresh(m *fsm.Machine, g *group.Group) error {
 	return nil
 }
 
-// note notes an event that is not settled.
+// note records position as a candidate for the oldest unacknowledged event.
 func (c *groupCount) note(position uint64) {
 	if position <= c.view.Position() && (c.oldest == 0 || position < c.oldest) {
 		c.oldest = position
 	}
 }
 
-// count counts the selected events as waiting: those of a key, or all if it is "". held says that they wait
-// for a parked one. When enough are counted, it only looks for an older one.
+// count counts the selected events as waiting, restricted to key unless it is empty. If held is true, they cannot be
+// the oldest event, for example because a parked event blocks them. Once the count reaches MaxCounted, it only looks
+// for an older event.
 func (c *groupCount) count(s fsm.Selection, key string, held bool) error {
 	full := c.Waiting >= MaxCounted
 	noneIsOlder := c.oldest > 0 && s.After >= c.oldest
