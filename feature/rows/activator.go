@@ -19,41 +19,40 @@ import (
 )
 
 const (
-	// liveEvery is the pause between two steps.
+	// liveEvery is the interval of the Activator's loop.
 	liveEvery = 100 * time.Millisecond
-	// liveLag is how many events a generation may be behind when it goes live. Apply then folds
-	// these at once, on every node. The state machine refuses more than twice as many.
+	// liveLag is the maximum lag, in events, at which a projection generation is activated. Apply then processes the
+	// remaining events synchronously on every node. The state machine rejects more than twice this lag.
 	liveLag = 5000
-	// liveTimeout is the limit for one attempt.
+	// liveTimeout limits one activation attempt.
 	liveTimeout = 2 * time.Second
-	// liveGrace is how long something may be ready on this node, but not live, before that is
-	// logged.
+	// liveGrace is how long a locally built generation or schema may remain inactive before a warning is logged.
 	liveGrace = 10 * time.Second
 )
 
-// Cluster is what the activator needs of its cluster. It is a *cluster.Node.
+// Cluster is the subset of *cluster.Node that the Activator uses.
 type Cluster interface {
 	task.Proposer
 	task.Members
-	// Leader returns the server that leads, as far as this node knows; "" = none.
+	// Leader returns the leader known to this node, or "" if there is none.
 	Leader() (id, httpURL string)
 }
 
-// Activator puts new generations of projections, and new schemas, in force. It does that on the
-// leader, when the live voters have built them. If the voters that answer are a majority, it does
-// not wait for the others.
+// Activator activates new schemas and new generations (builds) of projections. It runs on the leader and waits until
+// the live voters have built them. It ignores unresponsive voters as long as a majority responds.
 type Activator struct {
 	machine   *fsm.Machine
 	cluster   Cluster
 	id        string
 	peers     *task.PeerClient
 	logger    *slog.Logger
-	delays    delays    // only the loop uses it
-	unchanged unchanged // only the loop uses it
+	delays    delays    // accessed only by the loop goroutine
+	unchanged unchanged // accessed only by the loop goroutine
 	*task.Loop
 }
 
-// delays has what is ready on this node but not live, by the position of the definition or schema.
+// delays tracks the generations and schemas that are built locally but not yet active, by the position of their
+// defining event.
 type delays map[uint64]*delay
 
 type delay struct {
@@ -61,8 +60,8 @@ type delay struct {
 	logged bool
 }
 
-// note records the result of an attempt. It returns true once, if the delay should be logged: at once
-// for what is blocked, because that does not pass by itself.
+// note records the result of an activation attempt. It returns true once, when a warning is due: after liveGrace, or
+// immediately for a blocked generation, which does not recover by itself.
 func (h delays) note(id uint64, err error, now time.Time) bool {
 	if err == nil || errors.Is(err, errNotBuilt) {
 		delete(h, id)
@@ -77,7 +76,7 @@ func (h delays) note(id uint64, err error, now time.Time) bool {
 	return log
 }
 
-// keep forgets everything but ids.
+// keep deletes all entries except those in ids.
 func (h delays) keep(ids []uint64) {
 	for id := range h {
 		if !slices.Contains(ids, id) {
@@ -86,10 +85,10 @@ func (h delays) keep(ids []uint64) {
 	}
 }
 
-// errNotBuilt says that this node has not built a generation yet.
+// errNotBuilt indicates that this node is still building a generation.
 var errNotBuilt = errors.New("it is being built here")
 
-// StartActivator starts the activator of the server with an id.
+// StartActivator starts an Activator. id is this server's ID.
 func StartActivator(machine *fsm.Machine, c Cluster, id string, peers *task.PeerClient, logger *slog.Logger) *Activator {
 	l := &Activator{machine: machine, cluster: c, id: id, peers: peers, logger: logger, delays: delays{}}
 	l.Loop = task.StartLoop(liveEvery, func(ctx context.Context) bool {
@@ -104,7 +103,7 @@ func StartActivator(machine *fsm.Machine, c Cluster, id string, peers *task.Peer
 	return l
 }
 
-// putInForce puts everything in force that is ready. After an error the next step tries again.
+// putInForce activates all generations and schemas that are ready. The next iteration retries any failures.
 func (l *Activator) putInForce(ctx context.Context) {
 	catalog := l.machine.Catalog()
 	var ids []uint64
@@ -116,18 +115,18 @@ func (l *Activator) putInForce(ctx context.Context) {
 		log := l.delays.note(id, err, time.Now())
 		var blocked *fold.BlockedError
 		switch {
-		case err == nil, errors.Is(err, errNotBuilt), errors.Is(ctx.Err(), context.Canceled): // all is well, or the node stops
+		case err == nil, errors.Is(err, errNotBuilt), errors.Is(ctx.Err(), context.Canceled): // success, still building, or shutting down
 		case log && errors.As(err, &blocked):
-			l.logger.Warn("not put in force: its guards would refuse every append, because of one event",
+			l.logger.Warn("not activated: one event would make its guards reject every append",
 				"what", what, "position", id, "event", blocked.Position, "reason", blocked.Reason)
 		case log:
-			l.logger.Warn("not in force, although it is ready on this node", "what", what, "position", id, "reason", err)
+			l.logger.Warn("not activated, although it is ready on this node", "what", what, "position", id, "reason", err)
 		default:
-			l.logger.Debug("not in force yet", "what", what, "position", id, "reason", err)
+			l.logger.Debug("not activated yet", "what", what, "position", id, "reason", err)
 		}
 	}
 	pending, lacking, with := catalog.Pending()
-	until := ctx // it ends only when the node stops: reading the log may take longer than one attempt
+	until := ctx // no timeout, because scanning the log may take longer than one attempt
 	if pending != nil {
 		try(fmt.Sprintf("schema %d of type %s", pending.Number, pending.Type), pending.ID, func(ctx context.Context) error {
 			checked, reformed, err := l.unchanged.check(until, l.machine, pending.ID, lacking)
@@ -162,8 +161,8 @@ func (l *Activator) putInForce(ctx context.Context) {
 	l.delays.keep(ids)
 }
 
-// again defines projections again, without a change, so that they are built for the pending schema or
-// without what was erased.
+// again resubmits the unchanged definitions of the named projections, to rebuild them for the pending schema or without
+// erased events.
 func (l *Activator) again(ctx context.Context, c *projection.Catalog, names []string) error {
 	var errs []error
 	for _, name := range names {
@@ -178,7 +177,7 @@ func (l *Activator) again(ctx context.Context, c *projection.Catalog, names []st
 	return errors.Join(errs...)
 }
 
-// define proposes a definition that this node makes.
+// define proposes a projection definition on behalf of the node itself.
 func (l *Activator) define(ctx context.Context, c event.Command) error {
 	if l.machine.Access().Required() && l.machine.ClusterVersion() < event.ClusterVersionOwnDefinitions {
 		c.Append.ByNumber = access.Node.Number
@@ -187,8 +186,8 @@ func (l *Activator) define(ctx context.Context, c event.Command) error {
 	return err
 }
 
-// enforce proposes the command that puts generations in force, if the voters have built all of them
-// close enough to the head.
+// enforce proposes the activation command if the voters have built all the given generations to within liveLag of the
+// head.
 func (l *Activator) enforce(ctx context.Context, all []*projection.Generation, command func(built uint64) (event.Command, error)) error {
 	if err := l.unblocked(ctx, all); err != nil {
 		return err
@@ -219,8 +218,8 @@ func (l *Activator) enforce(ctx context.Context, all []*projection.Generation, c
 	return nil
 }
 
-// later splits the generations that were built for a pending schema. Those in ready go live with it. The schema doesn't wait
-// for those in names, because they are blocked and their projections were never in force.
+// later splits the generations built for a pending schema. Those in ready are activated with the schema. names lists
+// the blocked projections that were never active, which the schema does not wait for.
 func (l *Activator) later(with []*projection.Generation) (ready []*projection.Generation, names []string, err error) {
 	c := l.machine.Catalog()
 	for _, g := range with {
@@ -239,9 +238,12 @@ func (l *Activator) later(with []*projection.Generation) (ready []*projection.Ge
 	return ready, names, nil
 }
 
-// unblocked returns a *fsm.BlockedError if one of some generations is blocked. If events were erased
-// since its definition, it is built again without them, and may not be blocked then. If an erasure still
-// waits for it, the definition in force takes its place. The same holds if a schema waits for one of a team.
+// unblocked returns a *fold.BlockedError if any of the generations is blocked, meaning that its guards would reject
+// every append. In three cases it starts a rebuild and returns errNotBuilt instead:
+//
+//   - Events were erased since the definition. A rebuild without them may not be blocked.
+//   - An erasure is waiting for the generation. The active definition replaces it.
+//   - A schema is waiting for the generation, which belongs to a team. The active definition replaces it.
 func (l *Activator) unblocked(ctx context.Context, all []*projection.Generation) error {
 	for _, g := range all {
 		blocked, err := Blocked(l.machine, g)
@@ -280,23 +282,24 @@ func (l *Activator) unblocked(ctx context.Context, all []*projection.Generation)
 	return nil
 }
 
-// withdraw defines the generation in force again, in place of a blocked one.
+// withdraw replaces a blocked definition by resubmitting the active one.
 func (l *Activator) withdraw(ctx context.Context, live, blocked *projection.Generation, by *fold.BlockedError) error {
 	c, err := WithdrawCommand(l.machine, live, blocked, by)
 	if err != nil {
 		return err
 	}
-	if l.machine.Access().Required() { // without a caller, Apply only takes a definition that changes nothing
+	if l.machine.Access().Required() { // without a caller, Apply accepts only an unchanged definition
 		c.Append.ByNumber = access.Node.Number
 	}
 	return l.define(ctx, c)
 }
 
-// holdsUpTeams reports whether the pending schema waits for a blocked generation of a team, and another definition is in force
-// that can take its place. The schemas of all other teams wait behind that schema, and they can't mend the definition.
+// holdsUpTeams reports whether the pending schema is waiting for a team's blocked generation, and a different, active
+// definition can replace it. Other teams' schemas queue behind that schema, and those teams cannot fix the definition.
 //
-// The definition in force may not fold the new form, and its guards then refuse appends. So it has to be one that a team may
-// change, which guards only streams that the team appends to. An admin's projections wait for the admin.
+// The active definition may fail on the new schema version, and its guards would then reject appends. It must therefore
+// be one that the team may change, which guards only streams that the team appends to. An admin's projections are left
+// for the admin to fix.
 func (l *Activator) holdsUpTeams(c *projection.Catalog, blocked *projection.Generation) bool {
 	_, _, with := c.Pending()
 	live, _ := c.Find(blocked.Name)
@@ -311,11 +314,11 @@ func (l *Activator) holdsUpTeams(c *projection.Catalog, blocked *projection.Gene
 	})
 }
 
-// least returns up to which position all live voters that answer have built a generation.
+// least returns the lowest position to which a responding voter has built g.
 func (l *Activator) least(ctx context.Context, g *projection.Generation) (uint64, error) {
 	built := l.machine.Folded(g.ID)
 	if built.Head-min(built.Position, built.Head) > liveLag {
-		return 0, errNotBuilt // so the others need not be asked
+		return 0, errNotBuilt // no need to query the other voters yet
 	}
 	ctx, cancel := context.WithTimeout(ctx, task.AskTimeout)
 	defer cancel()
@@ -332,16 +335,16 @@ func (l *Activator) least(ctx context.Context, g *projection.Generation) (uint64
 	return leastOf(built.Position, slices.DeleteFunc(others, func(v *voter) bool { return v == nil }))
 }
 
-// voter says how far another voter has built a generation.
+// voter is another voter's progress in building a generation.
 type voter struct {
 	id    string
-	alive bool // only live ones are asked
+	alive bool // only live voters are queried
 	built uint64
-	err   error // it did not answer
+	err   error // set if the query failed
 }
 
-// leastOf returns the least position of this node and the voters that answered. It returns an error
-// if live voters did not answer and the others are no majority.
+// leastOf returns the lowest position among this node and the responding voters. It returns an error if a live voter
+// did not respond and the responders are not a majority.
 func leastOf(own uint64, others []*voter) (uint64, error) {
 	least, answered := own, 1
 	var errs []error
@@ -361,15 +364,14 @@ func leastOf(own uint64, others []*voter) (uint64, error) {
 	return least, nil
 }
 
-// peerStatus is what the activator reads of an api.Projection.
+// peerStatus is the subset of api.Projection that the Activator decodes.
 type peerStatus struct {
 	Generation uint64      `json:"generation"`
 	Position   uint64      `json:"position"`
 	Next       *peerStatus `json:"next"`
 }
 
-// ask returns up to which position another node has built a generation, or 0 if it does not know it
-// yet.
+// ask returns the position to which another node has built g, or 0 if that node does not know g yet.
 func (l *Activator) ask(ctx context.Context, node string, g *projection.Generation) (uint64, error) {
 	var s peerStatus
 	err := l.peers.Get(ctx, node+"/v1/projections/"+url.PathEscape(g.Name)+"?consistency=local&failures=false", &s)

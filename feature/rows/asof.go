@@ -19,12 +19,12 @@ import (
 // Moment is the point in time as of which a state is read. At most one of its fields is set. The
 // zero value is now.
 type Moment struct {
-	Version  uint64 // of the stream
+	Version  uint64 // stream version
 	Position uint64
-	Time     int64 // nanoseconds; includes events of that time
+	Time     int64 // Unix nanoseconds, inclusive
 }
 
-// asOf is a Moment as a position: that of its last event.
+// asOf is a Moment resolved to the position of the last event that it includes.
 type asOf struct {
 	position uint64
 	final    bool // no later event can belong to the Moment
@@ -55,9 +55,9 @@ func resolve(v *fsm.View, at Moment, stream string) (asOf, error) {
 	return asOf{math.MaxUint64, true}, nil
 }
 
-// rowAt returns a row as of a position, and how many events were folded for that. now is the stored row. rowAt starts from the
-// nearest kept state and folds the events after it. If the row has erased events, it starts before the first of them. The error is
-// ErrDeletedPast if the row has ended with its stream since.
+// rowAt returns a row as of position at, and the number of events replayed to compute it. now is the current stored
+// row. Replay starts at the nearest row checkpoint, which must precede any erased event of the row. It returns
+// ErrDeletedPast if the row's stream has since been deleted.
 func (r *generationReader) rowAt(
 	ctx context.Context, key string, now projection.Row, at uint64,
 ) (row projection.Row, replayed uint64, err error) {
@@ -65,7 +65,7 @@ func (r *generationReader) rowAt(
 	first, stale := r.stale.firstErased(key)
 	if stale {
 		kept = min(at, first-1)
-		if now.Failed == nil && !r.gen.Ends() { // without an erased event, a later one may end the row
+		if now.Failed == nil && !r.gen.Ends() { // with end rules, omitting an erased event could extend the row beyond now.Last
 			through = min(at, now.Last)
 		}
 	} else if newest(&now) <= at {
@@ -81,7 +81,7 @@ func (r *generationReader) rowAt(
 	if err != nil {
 		return row, 0, err
 	}
-	if stale { // a deletion ends the row, whatever was erased before it
+	if stale { // a stream deletion resets the row, regardless of earlier erased events
 		deleted, err := r.deletedAt(key, from, through)
 		if err != nil {
 			return row, 0, err
@@ -115,7 +115,7 @@ func newest(row *projection.Row) uint64 {
 	return row.Last
 }
 
-// nearest returns the newest kept state of a row up to a position, and its position.
+// nearest returns a row's latest checkpoint at or before position at, and the checkpoint's position.
 func (r *generationReader) nearest(key string, at uint64) (projection.Row, uint64, error) {
 	pairs, _, _, err := r.view.State().Rows(r.keys.OfRow(fold.KeptPrefix, key), r.keys.Kept(key, at), 1, nil)
 	if err != nil || len(pairs) == 0 {
@@ -125,8 +125,8 @@ func (r *generationReader) nearest(key string, at uint64) (projection.Row, uint6
 	return row, row.Last, err
 }
 
-// replay folds the events of a row after one position and up to another. It calls each after every
-// event that changed the row, and ends when each returns false.
+// replay applies the row's events at positions in (after, through]. It calls each after every event that changes the
+// row, and stops if each returns false.
 func (r *generationReader) replay(
 	ctx context.Context, key string, row *projection.Row, after, through uint64, each func(e *event.Event) bool,
 ) error {
@@ -149,7 +149,7 @@ func (r *generationReader) replay(
 		return r.eachOfRow(ctx, key, after, through, fold)
 	}
 	filter := r.gen.Filter()
-	filter.Stream, filter.StreamPrefix, filter.Category = key, "", "" // all events of the row match these
+	filter.Stream, filter.StreamPrefix, filter.Category = key, "", "" // the row's stream already satisfies the prefix and category
 	return r.view.Each(ctx, fsm.Selection{Filter: filter, After: after, Before: through + 1}, func(e *event.Event) (bool, error) {
 		if !r.gen.Matches(e) {
 			return true, nil
@@ -158,7 +158,8 @@ func (r *generationReader) replay(
 	})
 }
 
-// asFolded returns an event in the form in which the generation has folded it, or nil if it was erased or has no effect.
+// asFolded returns e as the projection sees it, substituting the retained fields for a deleted payload. It returns nil
+// if e was erased or has no effect.
 func (r *generationReader) asFolded(e *event.Event) (*event.Event, error) {
 	if !r.view.Erasures.Erased(e.Position) {
 		var err error
@@ -200,13 +201,13 @@ func (r *generationReader) fold(key string, row *projection.Row, e *event.Event)
 				continue
 			}
 		}
-		_, _ = c.Fold(r.gen, in, e, false) // an error stops the row
+		_, _ = c.Fold(r.gen, in, e, false) // an error is recorded in the row as its failure
 	}
 	*row = c.Row
 	return c.Changed, nil
 }
 
-// positionsPage is how many positions of a row's events are read together.
+// positionsPage is the batch size for reading the positions of a row's events.
 const positionsPage = 512
 
 // eachOfRow calls visit for each event of a row until it returns false.
@@ -226,8 +227,8 @@ func (r *generationReader) eachOfRow(
 	if more, err := r.eachRecorded(key, after, recorded, visit); err != nil || !more || recorded == through {
 		return err
 	}
-	// The event that stopped the row has no record, nor has any later one. Without the erased events the row may not stop, so these
-	// events are searched in the log.
+	// A failed row's events are not indexed from the failing event onwards. Without the erased events the row may no
+	// longer fail, so scan the log for the rest.
 	rest := fsm.Selection{Filter: r.gen.Filter(), After: max(after, recorded), Before: through + 1}
 	return r.view.Each(ctx, rest, func(e *event.Event) (bool, error) {
 		if !r.gen.Matches(e) {

@@ -12,16 +12,16 @@ import (
 
 // ChangesQuery selects the rows that changed.
 type ChangesQuery struct {
-	After uint64 // by events after this position; 0 = from the beginning
-	At    uint64 // up to this position; 0 = now
-	Limit int    // about the most rows; all rows of one event stay together
-	Bytes int    // limit for the size of all states; there is at least one row
+	After uint64 // include changes after this position; 0 means from the beginning
+	At    uint64 // include changes up to this position; 0 means now
+	Limit int    // soft limit on rows; the rows of one event are never split
+	Bytes int    // limit on the total size of the states; at least one row is returned
 }
 
-// Changes are the rows that changed after a position. No list of changes is stored: the events after that position say which rows
-// to read.
+// Changes lists the rows that changed after a position. There is no stored change log: the affected keys are derived
+// from the events after that position.
 type Changes struct {
-	Compare CompareReason // why all rows must be compared instead; "" = the other fields have all changes
+	Compare CompareReason // if set, why the caller must resynchronize all rows instead
 	Rows    []State       // each row once; a row with events after Through is left to a later query
 	Ended   []string      // keys of rows that no longer exist, and perhaps never did
 	// Through is the position up to which all changes are included. If it is less than AsOf, more rows have changed, and the caller
@@ -31,16 +31,17 @@ type Changes struct {
 	Generation    uint64
 }
 
-// CompareReason says why a copy of the rows can't be brought up to date with changes. Its owner must then compare all rows.
+// CompareReason explains why a client's copy of the rows cannot be updated incrementally and needs a full
+// resynchronization.
 type CompareReason string
 
 // The reasons to compare all rows.
 const (
-	CompareBeginning  CompareReason = "beginning"  // there are no rows yet
-	CompareDefinition CompareReason = "definition" // another generation is in force
-	CompareErasure    CompareReason = "erasure"    // payloads were erased, perhaps of folded events
-	CompareHistory    CompareReason = "history"    // the rows are of another log
-	CompareAbsence    CompareReason = "absence"    // so much has happened that comparing takes less time
+	CompareBeginning  CompareReason = "beginning"  // the client has no rows yet
+	CompareDefinition CompareReason = "definition" // a new generation of the projection is active
+	CompareErasure    CompareReason = "erasure"    // payloads that the rows may depend on were erased
+	CompareHistory    CompareReason = "history"    // the client's rows come from a different log
+	CompareAbsence    CompareReason = "absence"    // the client is so far behind that a full comparison is faster
 )
 
 const (
@@ -62,7 +63,7 @@ func (rd *Reader) RowChanges(ctx context.Context, name string, q ChangesQuery, l
 
 // changes is Reader.RowChanges for one generation.
 func (r *generationReader) changes(ctx context.Context, q *ChangesQuery) (Changes, error) {
-	if _, err := r.records(r.keys.Cursor(), nil, 0); err != nil { // limits the moment to what all rows have
+	if _, err := r.records(r.keys.Cursor(), nil, 0); err != nil { // clamps r.moment to the position that the projection has reached
 		return Changes{}, err
 	}
 	c := Changes{AsOf: r.moment.position, Through: r.moment.position, Generation: r.gen.ID}
@@ -75,7 +76,7 @@ func (r *generationReader) changes(ctx context.Context, q *ChangesQuery) (Change
 	}
 	c.Through = through
 	due := fsm.PageEnd(ctx)
-	var found []State // the next rows, as they are now
+	var found []State // prefetched current rows
 	for i, size := 0, 0; i < len(touched); i++ {
 		nextEvent := i > 0 && touched[i].first > touched[i-1].first // the rows of one event stay together
 		if nextEvent && (size >= q.Bytes || due()) {
@@ -109,13 +110,13 @@ func (r *generationReader) changes(ctx context.Context, q *ChangesQuery) (Change
 	return c, ctx.Err()
 }
 
-// mustCompare returns why the rows as of an earlier position can't be continued, or "".
+// mustCompare returns why a copy of the rows at position after needs a full resynchronization, or "".
 func (r *generationReader) mustCompare(after uint64) CompareReason {
 	now := r.moment.position
 	switch {
 	case after == 0:
 		return CompareBeginning
-	case r.gen.Live > after && r.view.Erasures.Newest() > after: // a copy may keep old values across definitions, but not erased ones
+	case r.gen.Live > after && r.view.Erasures.Newest() > after: // erasure takes precedence: a client may keep old values after a redefinition, but not erased ones
 		return CompareErasure
 	case r.gen.Live > after:
 		return CompareDefinition
@@ -130,10 +131,10 @@ func (r *generationReader) mustCompare(after uint64) CompareReason {
 // touchedRow is a row that events may have changed.
 type touchedRow struct {
 	key   string
-	first uint64 // position of the first of these events
+	first uint64 // position of the first event that touched the row
 }
 
-// findTouched returns rows as they are now.
+// findTouched returns the current states of the touched rows.
 func (r *generationReader) findTouched(touched []touchedRow) ([]State, error) {
 	keys := make([]string, len(touched))
 	for i := range touched {
@@ -142,8 +143,7 @@ func (r *generationReader) findTouched(touched []touchedRow) ([]State, error) {
 	return r.findAll(keys)
 }
 
-// touched returns the rows that events after a position may have changed, in the order of the log, and
-// the position up to which it has looked.
+// touched returns the rows that events after q.After may have changed, in log order, and the last position scanned.
 func (r *generationReader) touched(ctx context.Context, q *ChangesQuery) (rows []touchedRow, through uint64, err error) {
 	through = r.moment.position
 	seen, visited, due := make(map[string]bool), 0, fsm.PageEnd(ctx)
@@ -180,7 +180,7 @@ func (r *generationReader) touched(ctx context.Context, q *ChangesQuery) (rows [
 		}
 		folded, err := r.asFolded(e)
 		if errors.Is(err, ErrDeletedPast) {
-			return true, nil // its row has ended with its stream, so takeDeleted reports it
+			return true, nil // the row was removed with its stream, which takeDeleted reports
 		}
 		if err != nil || folded == nil {
 			return true, err // erased before it was folded

@@ -213,7 +213,7 @@ func TestProjection_BlockedBesideWriters(t *testing.T) {
 		return status.Next != nil && status.Next.Blocked != nil
 	})
 	eventually.True(t, "its message", func() bool {
-		return n.Log.Count("not put in force: its guards would refuse every append, because of one event") == 1
+		return n.Log.Count("not activated: one event would make its guards reject every append") == 1
 	})
 	_, position := n.Machine().Applied()
 	eventually.True(t, "more appends", func() bool { _, now := n.Machine().Applied(); return now > position+100 })

@@ -35,8 +35,7 @@ func RedefineCommand(m *fsm.Machine, g *projection.Generation) (event.Command, e
 	return defineCommand(m, g.Definition(), body)
 }
 
-// WithdrawCommand returns the command that defines the generation in force again, exactly as it is, in
-// place of a blocked one.
+// WithdrawCommand returns the command that replaces a blocked generation with an exact copy of the active definition.
 func WithdrawCommand(m *fsm.Machine, live, blocked *projection.Generation, by *fold.BlockedError) (event.Command, error) {
 	return defineCommand(m, live.Definition(), event.ProjectionDefined{
 		Engine: live.Engine, Version: live.Version, Replaces: blocked.ID, BlockedBy: by.Position,
@@ -56,28 +55,28 @@ func defineCommand(m *fsm.Machine, d *projection.Definition, body event.Projecti
 	return event.SystemCommand(event.StreamProjections, event.TypeProjectionDefined, body)
 }
 
-// LiveCommand returns the command that puts a generation in force. built is the position up to which the voters have folded it.
+// LiveCommand returns the command that activates a projection generation. built is the position to which the voters
+// have built it.
 func LiveCommand(g *projection.Generation, built uint64) (event.Command, error) {
 	return event.SystemCommand(event.StreamProjections, event.TypeProjectionLive, event.ProjectionLive{
 		Name: g.Name, Generation: g.ID, Built: built,
 	})
 }
 
-// SchemaLiveCommand returns the command that puts a pending schema in force, with the generations
-// that were built for it. keeps are the projections without events that the schema's upcast
-// changes, up to position built (UpcastAffects). later are first definitions that don't go live with the
-// schema.
+// SchemaLiveCommand returns the command that activates a pending schema and the generations built for it. keeps lists
+// the projections that need no rebuild, because the upcast changes none of their events up to position built (see
+// UpcastAffects). later lists new projections that are not activated with the schema.
 func SchemaLiveCommand(p *projection.Pending, built uint64, keeps, later []string) (event.Command, error) {
 	return event.SystemCommand(event.StreamTypes, event.TypeSchemaLive, event.SchemaLiveKeeps{
 		SchemaLive: event.SchemaLive{Type: p.Type, Number: p.Number, Built: built}, Keeps: keeps, Later: later,
 	})
 }
 
-// A schema may rename its type. If no event had the new name before, programs that know the old name
-// get the new events too, as events of a later schema. So all nodes must agree whether there was one.
+// A schema may rename its event type. If no event has used the new name, clients that read the old name also receive
+// the new events, as a later schema version. All nodes must therefore agree on whether the name was used.
 
-// PrepareSchema sets the members of a new schema that depend on the log: the engine, the version of its
-// rules, and whether its new name continues the type.
+// PrepareSchema sets the fields of a schema registration that depend on the log: the expression engine, the rules
+// version, and whether the new name continues the old type.
 func PrepareSchema(m *fsm.Machine, r *schema.Registration) error {
 	version := m.ClusterVersion()
 	r.Engine, r.Version, r.Continues = projection.EngineAt(version), projection.SchemaVersionAt(version), false

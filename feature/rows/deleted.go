@@ -10,7 +10,7 @@ import (
 	"cairn/fsm/fold"
 )
 
-// rowsMayEnd reports whether rows of the generation may have ended.
+// rowsMayEnd reports whether rows may have been removed, by an end rule or a stream deletion.
 func (r *generationReader) rowsMayEnd() bool {
 	return r.gen.Ends() || r.gen.ByStream() && r.view.Deletions != nil
 }
@@ -33,8 +33,8 @@ func (r *generationReader) deletedAt(key string, after, through uint64) (uint64,
 	}
 }
 
-// deletedSince reports whether a row may have existed at a position, and has ended with its stream since. Then it can't be read as
-// of that position, because its events are deleted.
+// deletedSince reports whether a row may have existed at position at, but was later removed with its stream. Its state
+// at that position can then no longer be read.
 func (r *generationReader) deletedSince(key string, at uint64) (bool, error) {
 	if !r.gen.ByStream() || r.view.Deletions == nil {
 		return false, nil
@@ -51,10 +51,10 @@ func (r *generationReader) deletedSince(key string, at uint64) (bool, error) {
 	return before == 0, err
 }
 
-// DeletedRows says which rows a list as of an earlier position lacks, because their streams were deleted since.
+// DeletedRows summarizes the rows missing from a historical listing because their streams were later deleted.
 type DeletedRows struct {
-	Streams int    // how many streams; counting stops at maxDeletedRows
-	Stream  string // the first that was deleted
+	Streams int    // number of deleted streams, capped at maxDeletedRows
+	Stream  string // the first deleted stream
 }
 
 const (
@@ -64,7 +64,8 @@ const (
 	maxDeletedSearched = 100_000
 )
 
-// deletedRows returns which rows the reader's Moment lacks, among those whose keys begin with a prefix.
+// deletedRows finds the rows with a key prefix that existed at the reader's Moment, but whose streams were later
+// deleted.
 func (r *generationReader) deletedRows(ctx context.Context, prefix string) (found DeletedRows, err error) {
 	if r.view.Deletions == nil || r.moment.position >= r.view.Deletions.Newest() {
 		return found, nil
@@ -97,8 +98,8 @@ func (r *generationReader) deletedRows(ctx context.Context, prefix string) (foun
 	return found, cmp.Or(err, failed)
 }
 
-// streamsDeleted calls visit with the streams whose rows ended because of deletions after one position and up to another, until
-// it returns false.
+// streamsDeleted calls visit for each deletion in (after, through] with the streams whose rows it removed, until visit
+// returns false.
 func (r *generationReader) streamsDeleted(after, through uint64, visit func(at uint64, streams []string) (more bool)) error {
 	if !r.gen.ByStream() {
 		return nil

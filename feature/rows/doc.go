@@ -1,11 +1,11 @@
-// Package rows reads the rows of projections, and proposes what changes projections and schemas.
+// Package rows queries projections (read models), and builds the commands that change projections and schemas.
 //
-// A Reader returns rows as they are now or as of an earlier moment, their history, and where their values come from. A read never
-// returns anything of an erased event, even if the stored row still has it: such a row is folded again. Any goroutine may read.
+// A Reader returns current and historical rows, their history, and the events that set their values. Reads never expose
+// erased data: a stored row that still depends on an erased event is recomputed. A Reader is safe for concurrent use.
 //
-// The Activator is the background task. It runs on the leader, and proposes that a generation goes live when the voters have
-// built it.
+// A generation is one build of a projection. The Activator is a background task on the leader that activates a
+// generation once the voters have built it.
 //
-// The package writes no row. Package fsm folds them, by the rules of package fold, and decides about every proposal. Package trial
-// tries a definition or a schema before it is proposed.
+// This package writes no rows. Package fsm applies (folds) events to them using package fold, and validates every
+// proposal. Package trial dry-runs a definition or schema before it is proposed.
 package rows

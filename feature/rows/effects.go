@@ -13,30 +13,29 @@ import (
 // Effect is what an event did to a row.
 type Effect struct {
 	Projection, Key string
-	Before          []byte // the row's state, as JSON; nil = there was no row
-	After           []byte // likewise
-	Failed          string // why the event could not be folded, and stopped the row; Key is "" if it has no row
+	Before          []byte // JSON state before the event; nil if the row did not exist
+	After           []byte // JSON state after the event; nil if the row does not exist
+	Failed          string // why applying the event failed; Key is empty if no row key could be computed
 }
 
 // Effects is one page of what an event did to rows.
 type Effects struct {
 	List     []Effect
-	Building []string // projections that match the event, but are not in force yet
-	Next     int      // EffectsQuery.From for the next page; 0 = there is none
+	Building []string // readable projections that are still being built for the first time
+	Next     int      // EffectsQuery.From for the next page; 0 on the last page
 }
 
-// EffectsQuery selects projections, and a part of what an event did to their rows.
+// EffectsQuery selects the projections and the page for Reader.Effects.
 type EffectsQuery struct {
 	May   func(projection string) bool // reports whether the caller may read a projection
-	From  int                          // Effects.Next of the page before; 0 = the first page
-	Bytes int                          // limit for the size of all states; there is one effect at least
+	From  int                          // Effects.Next of the previous page; 0 for the first page
+	Bytes int                          // limit on the total size of the states; at least one effect is returned
 }
 
-// maxEffects is how many rows of an event are looked at for one response.
+// maxEffects is the maximum number of rows examined for one page.
 const maxEffects = 1000
 
-// Effects returns what the event at a position did to the rows of the projections in force, in the order of
-// their names.
+// Effects returns how the event at position changed the rows of the active projections, ordered by projection name.
 func (rd *Reader) Effects(ctx context.Context, position uint64, q EffectsQuery) (Effects, error) {
 	var found Effects
 	s := effectSearch{EffectsQuery: q, position: position, due: fsm.PageEnd(ctx)}
@@ -73,9 +72,9 @@ func (rd *Reader) Effects(ctx context.Context, position uint64, q EffectsQuery) 
 type effectSearch struct {
 	EffectsQuery
 	position uint64
-	seen     int // rows, with those that were skipped
+	seen     int // rows visited, including skipped ones
 	size     int
-	due      func() bool // see fsm.PageEnd
+	due      func() bool // reports whether the page's time budget is spent (fsm.PageEnd)
 	full     bool
 }
 
@@ -127,7 +126,7 @@ func (r *generationReader) rowsOf(e *event.Event) []string {
 	return r.catalog.KeysOf(r.gen, e)
 }
 
-// unkeyedFailure returns why an event could not be folded and has no row, or "".
+// unkeyedFailure returns the recorded error if e failed without being assigned to a row, or "".
 func (r *generationReader) unkeyedFailure(e *event.Event) (reason string, err error) {
 	value, _, err := r.view.State().Row(r.keys.Failure(e.Position, ""))
 	if err != nil || value == nil {

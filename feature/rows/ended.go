@@ -23,8 +23,9 @@ func (s *keySpan) has(key string) bool {
 	return strings.HasPrefix(key, s.prefix) && key >= s.from && beforeEnd
 }
 
-// withEnded adds the rows of a span that have ended since the reader's Moment. rows are those that exist now. They must have been
-// read before the call, so that a row which ends meanwhile is not missed. If more than limit rows have ended, it shortens the span.
+// withEnded adds the rows in span that existed at the reader's Moment but have since been removed. rows holds the
+// current rows, which must be read first so that a concurrently removed row is not missed. If more than limit rows were
+// removed, it shortens span.
 func (r *generationReader) withEnded(ctx context.Context, rows []State, span *keySpan, limit int) ([]State, error) {
 	keys, err := r.endedSince(ctx, span, limit)
 	if err != nil || len(keys) == 0 {

@@ -11,32 +11,32 @@ import (
 	"cairn/fsm/removed"
 )
 
-// staleRowCache finds and remembers stale rows. A row is stale if an event that was folded into it has been erased since. Until a
-// new generation is in force, a read of a stale row folds it again without the erased events.
+// staleRowCache tracks stale rows: stored rows that depend on an event that has since been erased. Until the projection
+// is rebuilt, reads recompute these rows without the erased events.
 type staleRowCache struct {
 	mu   sync.Mutex
-	rows map[uint64]*staleRows // under mu; by generation
+	rows map[uint64]*staleRows // by generation ID; guarded by mu
 }
 
-// staleRows has the stale rows of one generation, as of an erasure. nil means that there are none.
+// staleRows lists the rows of one generation that depend on erased events. A nil *staleRows is empty.
 type staleRows struct {
 	through uint64            // position of the last erasure that is included
-	first   map[string]uint64 // by key of the row: position of the first erased event; never changed
+	first   map[string]uint64 // position of the first erased event, by row key; immutable
 
 	mu       sync.Mutex
-	refolded map[readRow]projection.Row // under mu; states that reads have computed
+	refolded map[readRow]projection.Row // states recomputed by earlier reads; guarded by mu
 }
 
-// readRow is a row that was read, as it is now or as of an earlier position.
+// readRow is the cache key of a recomputed row. Current and historical reads are cached separately.
 type readRow struct {
 	key  string
 	past bool
 }
 
 const (
-	// A refolded state is kept for the next read if it took keepAfterEvents events, or if the read ran out of time. The next read
-	// continues from there. So a row with very many events can be read after some attempts. For each generation, at most
-	// maxRefolded states are kept.
+	// A recomputed state is cached if it required at least keepAfterEvents events or the read timed out. The next read
+	// resumes from it, so retries eventually succeed even for a very long history. Each generation caches at most
+	// maxRefolded states.
 	keepAfterEvents = 1000
 	maxRefolded     = 64
 )
@@ -112,8 +112,7 @@ func (s *staleRows) keys() iter.Seq[string] {
 	return maps.Keys(s.first)
 }
 
-// computed returns the newest state of a stale row that an earlier read has refolded and kept, as of a position or earlier. It
-// returns the zero Row if there is none.
+// computed returns the latest cached recomputation of a row at or before position through, or the zero Row.
 func (s *staleRows) computed(key string, through uint64) (row projection.Row) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -125,7 +124,7 @@ func (s *staleRows) computed(key string, through uint64) (row projection.Row) {
 	return row
 }
 
-// keep keeps the state of a row for later reads, if it took many events or is not complete.
+// keep caches a recomputed row if it was expensive to compute or is incomplete.
 func (s *staleRows) keep(of readRow, row projection.Row, events uint64, complete bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,17 +10,17 @@ import (
 	"cairn/fsm/projection"
 )
 
-// OfRow selects the events that were folded into a row. Use it as fsm.Selection.Among. It is only for projections whose rows are
-// not streams.
+// OfRow selects the events that were applied to a row, for use as fsm.Selection.Among. It supports only projections
+// that are not keyed by stream.
 type OfRow struct {
 	m     *fsm.Machine
-	state fsm.StateReader // the records that EventsOf has waited for
+	state fsm.StateReader // the state store in which EventsOf saw the projection catch up
 	gen   *projection.Generation
 	key   string
 }
 
-// EventsOf returns the events of a row in the generation in force. It waits until this node has folded them up to
-// position least. The errors are those of Row. The caller must call Close.
+// EventsOf selects the events of a row in the active generation. It waits until the projection has reached position
+// least on this node. It returns ErrByStream or the same errors as Row. The caller must call Close.
 func (rd *Reader) EventsOf(ctx context.Context, name, key string, least uint64) (*OfRow, error) {
 	r, err := rd.open(ctx, name, key, Moment{}, least)
 	if err != nil {
@@ -30,14 +30,14 @@ func (rd *Reader) EventsOf(ctx context.Context, name, key string, least uint64) 
 	if r.gen.ByStream() {
 		return nil, ErrByStream
 	}
-	rd.m.Pin(r.gen.ID) // no rows are deleted until Close
+	rd.m.Pin(r.gen.ID) // prevents the generation's rows from being dropped until Close
 	return &OfRow{rd.m, r.view.State(), r.gen, key}, nil
 }
 
 // Generation returns the generation that has the row.
 func (o *OfRow) Generation() *projection.Generation { return o.gen }
 
-// Close allows the rows to be deleted.
+// Close unpins the generation, so that its rows can be dropped.
 func (o *OfRow) Close() { o.m.Unpin(o.gen.ID) }
 
 // In implements fsm.Subset.
@@ -50,14 +50,15 @@ func (o *OfRow) In(v *fsm.View, first, last uint64, backward bool) (index.Iter, 
 	return &rowPositions{of: o, first: first, last: last, backward: backward, gone: gone, width: positionsPage}, nil
 }
 
-// rowPositions is an index.Iter over the records of a row's events. It reads those of width positions at a time.
+// rowPositions is an index.Iter over the positions of a row's events. It loads a window of width log positions at a
+// time.
 type rowPositions struct {
 	of          *OfRow
 	first, last uint64 // the range that is not read yet
 	backward    bool
 	gone        func(position uint64) bool
 	width       uint64
-	read        []uint64 // in the order of the iterator
+	read        []uint64 // buffered positions, in iteration order
 	err         error
 }
 
@@ -77,7 +78,7 @@ func (i *rowPositions) Next() (uint64, bool) {
 	return 0, false
 }
 
-// next reads the records of the next positions. While there are few, it looks at more and more positions at a time.
+// next loads the next window of positions, and widens the window while matches are sparse.
 func (i *rowPositions) next() error {
 	const most = 8 * positionsPage
 	from, to := i.first, i.last

@@ -11,8 +11,8 @@ import (
 	"cairn/fsm/projection"
 )
 
-// FailedRow is an event that a generation could not fold, and the row that stopped because of it.
-// Key is "" if the event has no row.
+// FailedRow describes an event that a projection failed to apply, and the row that stopped updating as a result. Key is
+// empty if the event could not be assigned to a row.
 type FailedRow struct {
 	Key      string
 	Position uint64
@@ -29,7 +29,7 @@ func Failures(m *fsm.Machine, g *projection.Generation, limit int) (first []Fail
 	if err != nil {
 		return nil, 0, 0, asMachineError(err)
 	}
-	erasures := m.Erasures() // a reason may quote the payload
+	erasures := m.Erasures() // omit failures of erased events, because the reason may quote the payload
 	pairs = slices.DeleteFunc(pairs, func(p index.Pair) bool { return erasures.Erased(fold.PositionAfterKind(p.Key)) })
 	for i, p := range pairs {
 		f := FailedRow{Position: fold.PositionAfterKind(p.Key)}
@@ -57,8 +57,7 @@ func HasFailed(v *fsm.View, g *projection.Generation, f *FailedRow) (bool, error
 	return row.Failed != nil, err
 }
 
-// StoredRow returns a row of a generation as it is stored now, which may be later than the view. The zero value
-// stands for no row.
+// StoredRow returns the currently stored row, which may be newer than v. It returns the zero Row if there is none.
 func StoredRow(v *fsm.View, g *projection.Generation, key string) (row projection.Row, err error) {
 	value, _, err := v.State().Row(fold.KeysOf(g).Row(key))
 	if err != nil || value == nil {
@@ -67,8 +66,7 @@ func StoredRow(v *fsm.View, g *projection.Generation, key string) (row projectio
 	return projection.DecodeRow(value)
 }
 
-// Blocked returns why a generation can't go live, or nil. The answer may change until the generation
-// is folded up to the last event.
+// Blocked returns why g cannot be activated, or nil. The result may change until g has caught up with the log.
 func Blocked(m *fsm.Machine, g *projection.Generation) (*fold.BlockedError, error) {
 	if g.Live > 0 || m.ClusterVersion() < event.ClusterVersionBlocked {
 		return nil, nil
@@ -86,8 +84,9 @@ func Blocked(m *fsm.Machine, g *projection.Generation) (*fold.BlockedError, erro
 	return first, err
 }
 
-// asMachineError returns fsm.ErrClosed in place of the error of a closed index. It tells a client to ask another node.
-// Only reads may say that, because it also promises that nothing was written. A change can meet a closed index after it was stored.
+// asMachineError maps index.ErrClosed to fsm.ErrClosed, which makes the client try another node. Use it only for reads:
+// fsm.ErrClosed also guarantees that nothing was written, but a write can encounter a closed index after it has
+// committed.
 func asMachineError(err error) error {
 	if errors.Is(err, index.ErrClosed) {
 		return fsm.ErrClosed

@@ -12,12 +12,12 @@ import (
 type HistoryEntry struct {
 	Position uint64
 	Version  uint64
-	Type     string // its current name
+	Type     string // the event type's current name, after any renames
 	Stream   string
 	Time     int64
 	By       string // name of the caller that appended it
-	State    []byte // nil = the event ended the row
-	Before   []byte // the state before the event; nil = the State of the previous entry
+	State    []byte // state after the event; nil if the event removed the row
+	Before   []byte // state before the event; nil if it equals the previous entry's State
 }
 
 // HistoryPage is one page of a row's history.
@@ -28,8 +28,8 @@ type HistoryPage struct {
 	Generation uint64
 }
 
-// History returns the row after each of its events that follow a position. It returns at most limit
-// entries, whose states have at most about that many bytes together. The errors are those of Row.
+// History returns the row's state after each of its events beyond position after. limit caps the number of entries, and
+// bytes their approximate total size. It returns the same errors as Row.
 func (rd *Reader) History(ctx context.Context, name, key string, after uint64, limit, bytes int, least uint64) (HistoryPage, error) {
 	return readRows(ctx, rd, name, key, Moment{}, least, func(r *generationReader) (HistoryPage, error) {
 		return r.history(ctx, key, after, limit, bytes)

@@ -14,9 +14,9 @@ import (
 
 // Query selects rows.
 type Query struct {
-	Prefix string                // of the keys
-	After  string                // only greater keys
-	Limit  int                   // the most rows on a page
+	Prefix string                // key prefix
+	After  string                // exclusive lower bound on keys
+	Limit  int                   // maximum rows per page
 	Bytes  int                   // limit for the size of all states; a page has at least one row
 	At     Moment                // its Version must be 0
 	Where  *projection.Condition // nil = all rows. With a condition, a page may be short or empty although More is true
@@ -28,9 +28,9 @@ type Page struct {
 	More       bool        // there may be another page
 	Next       string      // Query.After for the next page
 	Unjudged   Unjudged    // rows for which Query.Where failed
-	Deleted    DeletedRows // rows that a list of the past lacks; only on the first page
-	AsOf       uint64      // as in State
-	Generation uint64      // as in State
+	Deleted    DeletedRows // rows missing from a historical listing; set only on the first page
+	AsOf       uint64      // the rows include events up to this position
+	Generation uint64      // projection generation that served the read
 }
 
 // Rows returns rows of a projection, sorted by key. The errors are those of Row.
@@ -51,7 +51,7 @@ func (r *generationReader) rows(ctx context.Context, q *Query) (Page, error) {
 // not exist at the reader's Moment.
 type nextRows func() (rows []State, more bool, err error)
 
-// page puts the first rows that exist at the reader's Moment on a page.
+// page fills a page with the first matching rows that existed at the reader's Moment.
 func (r *generationReader) page(ctx context.Context, q *Query, next nextRows) (Page, error) {
 	page, size, due := Page{Generation: r.gen.ID}, 0, fsm.PageEnd(ctx)
 	var err error
@@ -61,7 +61,7 @@ func (r *generationReader) page(ctx context.Context, q *Query, next nextRows) (P
 		}
 	}
 	choice := choice{q: q, page: &page}
-	outOfTime := func() bool { return page.Next != "" && due() } // a page gets past at least one row
+	outOfTime := func() bool { return page.Next != "" && due() } // always advance by at least one row
 	for {
 		rows, more, err := next()
 		if err != nil {
@@ -77,7 +77,7 @@ func (r *generationReader) page(ctx context.Context, q *Query, next nextRows) (P
 				return Page{}, err
 			}
 			if !fold.Exists(&s.Row) {
-				continue // it was created later
+				continue // the row did not exist at the requested Moment
 			}
 			full := len(page.Rows) == q.Limit || len(page.Rows) > 0 && size+len(s.Row.State) > q.Bytes
 			if full || choice.ended() || outOfTime() {
@@ -98,7 +98,8 @@ func (r *generationReader) page(ctx context.Context, q *Query, next nextRows) (P
 	}
 }
 
-// rowsFrom chooses the faster way to find the rows of a query: by their births, or by going through all present rows.
+// rowsFrom chooses the faster way to enumerate a query's rows: the index of row creations (births), or a scan of all
+// current rows.
 func (r *generationReader) rowsFrom(ctx context.Context, q *Query) (nextRows, error) {
 	keys, few, err := r.bornBefore(q)
 	if err != nil || !few {
@@ -112,7 +113,7 @@ func (r *generationReader) rowsFrom(ctx context.Context, q *Query) (nextRows, er
 	}, nil
 }
 
-// allRows goes through the rows that exist now, and those that have ended since the reader's Moment.
+// allRows scans the current rows and those removed since the reader's Moment.
 func (r *generationReader) allRows(ctx context.Context, q *Query) nextRows {
 	span := keySpan{prefix: q.Prefix}
 	if q.After != "" {
@@ -142,7 +143,7 @@ func (r *generationReader) bornBefore(q *Query) (keys []string, few bool, err er
 		return nil, false, nil
 	}
 	if q.After != "" && !r.keys.Parted && r.view.Position() < r.moment.position+fewRows {
-		return nil, false, nil // few rows were created since, and the births would be read again for every page
+		return nil, false, nil // scanning is cheaper: few rows are newer, and every page would reread the creation index
 	}
 	births := r.keys.Births()
 	pairs, err := r.records(births, births, 1)
@@ -166,9 +167,9 @@ func (r *generationReader) bornBefore(q *Query) (keys []string, few bool, err er
 		}
 		if last {
 			slices.Sort(keys)
-			return slices.Compact(keys), true, nil // a row may have begun again
+			return slices.Compact(keys), true, nil // a key may have been recreated
 		}
-		from = append(slices.Clone(pairs[len(pairs)-1].Key), 0) // an event may have begun several rows
+		from = append(slices.Clone(pairs[len(pairs)-1].Key), 0) // resume by key, because one event may create several rows
 		size *= 2
 	}
 	return nil, false, nil

@@ -56,26 +56,26 @@ func (c projectionCollector) Collect(out chan<- prometheus.Metric) {
 		labels := []string{g.Name, strconv.FormatUint(g.ID, 10), state}
 		out <- prometheus.MustNewConstMetric(projectionLag, prometheus.GaugeValue, float64(lag), labels...)
 		out <- prometheus.MustNewConstMetric(projectionLarge, prometheus.GaugeValue, float64(c.m.LargeRows().Count(g.ID)), labels...)
-		if _, stopped, _, err := Failures(c.m, g, 0); err == nil { // otherwise the index is damaged, and readers get that error
+		if _, stopped, _, err := Failures(c.m, g, 0); err == nil { // an error means that the index is corrupt, which reads will report
 			out <- prometheus.MustNewConstMetric(projectionStopped, prometheus.GaugeValue, float64(stopped), labels...)
 		}
 	}
 }
 
 var projectionLag = prometheus.NewDesc("cairn_projection_lag_events",
-	"Positions by which a projection is behind what this node has applied.", []string{"projection", "generation", "state"}, nil)
+	"Number of positions by which a projection lags behind this node's applied position.", []string{"projection", "generation", "state"}, nil)
 
 var projectionStopped = prometheus.NewDesc("cairn_projection_stopped_rows",
-	"Rows of a projection that stopped at an event that could not be folded, and such events without a row, counted up to 1,000.",
+	"Projection rows stopped by an event that failed to apply, plus failed events without a row, capped at 1,000.",
 	[]string{"projection", "generation", "state"}, nil)
 
 var projectionLarge = prometheus.NewDesc("cairn_projection_large_rows",
-	"Rows of a projection that had 48 KiB or more when this node last changed them, counted up to 1,000. The limit is 64 KiB.",
+	"Projection rows that were at least 48 KiB when this node last changed them, capped at 1,000. The size limit is 64 KiB.",
 	[]string{"projection", "generation", "state"}, nil)
 
 var projectionBlocked = prometheus.NewDesc("cairn_projection_blocked_position",
-	"Position of the event that keeps a new definition of a projection from going live; 0 if there is none.", []string{"projection"}, nil)
+	"Position of the event that blocks the activation of a new projection definition; 0 if there is none.", []string{"projection"}, nil)
 
 var projectionSeconds = prometheus.NewDesc("cairn_projection_seconds_total",
-	"Time that this node has worked for a projection, by work: folding beside the appends, or guards, for which all appends wait.",
+	"Time this node has spent on a projection, by work: folding (asynchronous) or guards (blocks all appends).",
 	[]string{"projection", "work"}, nil)

@@ -13,28 +13,28 @@ import (
 	"cairn/fsm/fold"
 )
 
-// Origin is an event, and the values of a state that it was the last to set. Its State is nil.
+// Origin is an event and the fields of a state that it was the last to set. Its State is nil.
 type Origin struct {
 	HistoryEntry
 	Set []string // JSON pointers (RFC 6901). An array is one value
 }
 
-// Origins says which events set the values of a state.
+// Origins attributes the fields of a state to the events that last set them.
 type Origins struct {
 	Events   []Origin // the newest first
-	LookedAt int      // number of events
-	// Complete says that the values which no event in Events has set are from the definition. If it is false, they may also be from
-	// events that were not looked at, or from deleted ones.
+	LookedAt int      // number of events examined
+	// Complete is true if all unattributed fields come from the projection's initial state. Otherwise they may also
+	// come from unexamined or deleted events.
 	Complete bool
 }
 
 const (
-	originEvents = 1000     // most events that are looked at
-	originStates = 32 << 20 // most bytes of the states after them
-	originNames  = 1 << 20  // most bytes of all pointers
+	originEvents = 1000     // limit on the events examined
+	originStates = 32 << 20 // limit on the total bytes of replayed states
+	originNames  = 1 << 20  // limit on the total bytes of JSON pointers
 )
 
-// RowOrigins is Row that also says which events set the values of the row.
+// RowOrigins is like Row, but also returns the events that set the row's fields.
 func (rd *Reader) RowOrigins(ctx context.Context, name, key string, at Moment, least uint64) (row State, found Origins, err error) {
 	row, err = readRows(ctx, rd, name, key, at, least, func(r *generationReader) (State, error) {
 		row, err := r.row(ctx, key)
@@ -46,7 +46,7 @@ func (rd *Reader) RowOrigins(ctx context.Context, name, key string, at Moment, l
 	return row, found, err
 }
 
-// origins folds the last events of a row again, and notes which event was the last to change each value.
+// origins replays a row's recent events and records which one last changed each field.
 func (r *generationReader) origins(ctx context.Context, row *State) (Origins, error) {
 	from, err := r.originStart(row)
 	if err != nil {
@@ -88,12 +88,12 @@ func (r *generationReader) origins(ctx context.Context, row *State) (Origins, er
 	return s.result(), err
 }
 
-// originStart returns the position after which origins folds again. It is that of a kept state, or 0.
+// originStart returns the position of the row checkpoint from which origins replays, or 0.
 func (r *generationReader) originStart(row *State) (uint64, error) {
 	want := uint64(max(1, min(originEvents, originStates/max(1, len(row.Row.State)))))
 	for at := row.Row.Last; at > 0; {
 		kept, last, err := r.nearest(row.Key, at-1)
-		// A kept state without events says that an earlier row with this key ended there.
+		// A checkpoint without events marks the removal of an earlier row with this key.
 		if err != nil || kept.Events == 0 || row.Row.Events-kept.Events >= want {
 			return last, err
 		}
@@ -109,12 +109,12 @@ func entryOf(e *event.Event, typ, by string) HistoryEntry {
 // originSearch looks for the events that set the values of a state, the newest first.
 type originSearch struct {
 	Origins
-	open   map[string]string // values whose event is not known yet
+	open   map[string]string // fields not yet attributed to an event, by JSON pointer
 	all    bool              // the search reaches the first event
 	hidden bool              // deleted events have set some values
 }
 
-// visit looks at an event that set some values, which may have been set again later.
+// visit attributes the fields in set to e, unless a later event has overwritten them.
 func (s *originSearch) visit(e HistoryEntry, set []string) {
 	s.LookedAt++
 	if found := s.take(set); len(found) > 0 {
@@ -144,7 +144,7 @@ func (s *originSearch) result() Origins {
 	return s.Origins
 }
 
-// StreamOrigins is StreamState that also says which events set the values of the state.
+// StreamOrigins is like StreamState, but also returns the events that set the state's fields.
 func (rd *Reader) StreamOrigins(
 	ctx context.Context, stream string, at Moment, least uint64, as Forms,
 ) (state StreamState, found Origins, err error) {
@@ -163,7 +163,8 @@ func (rd *Reader) StreamOrigins(
 	return state, found, err
 }
 
-// originsOfStream looks at the data of a stream's events, each of which is a merge patch.
+// originsOfStream attributes the fields of a stream's state by scanning its events, which are merge patches, newest
+// first.
 func originsOfStream(
 	ctx context.Context, v *fsm.View, as Forms, stream string, state *StreamState, types interface{ Current(string) string },
 ) (Origins, error) {
@@ -180,7 +181,7 @@ func originsOfStream(
 		}
 		e := *stored
 		if as != nil {
-			_ = as.Upcast(&e, 0) // merge has reported its error
+			_ = as.Upcast(&e, 0) // StreamState.merge has already handled any error
 		}
 		var set []string
 		if e.ContentType == "" {
@@ -197,8 +198,8 @@ func originsOfStream(
 	return s.result(), err
 }
 
-// valuesOf returns the values in a JSON object by their pointers. For an object with members, it returns the members instead of the
-// object. If the pointers are very long, some values are missing.
+// valuesOf flattens a JSON object into its leaf values, keyed by JSON pointer. Arrays and empty objects are leaves. It
+// stops once the pointers total originNames bytes.
 func valuesOf(object []byte) map[string]string {
 	values, size := map[string]string{}, 0
 	d := jsontext.NewDecoder(bytes.NewBuffer(object))

@@ -13,7 +13,7 @@ import (
 	"cairn/fsm/projection"
 )
 
-// Reader reads the rows of a node's projections, as they are and as they were. Any goroutine may use it.
+// Reader reads current and historical rows of a node's projections. It is safe for concurrent use.
 type Reader struct {
 	m     *fsm.Machine
 	stale staleRowCache
@@ -22,8 +22,9 @@ type Reader struct {
 // NewReader returns a Reader. A Reader caches what it has computed, so a node should have only one.
 func NewReader(m *fsm.Machine) *Reader { return &Reader{m: m} }
 
-// open opens a reader of the generation in force as of a Moment. It waits until the generation is folded up to position least, and
-// up to the Moment if that is in the past. key is the key of the row for reads of a single row. The caller must close the reader.
+// open opens the projection's active generation for reading at a Moment. It waits until the generation has reached
+// position least, and the Moment if that is in the past. key is set for single-row reads. The caller must close the
+// reader.
 func (rd *Reader) open(ctx context.Context, name, key string, at Moment, least uint64) (*generationReader, error) {
 	if err := rd.m.WaitPosition(ctx, least); err != nil {
 		return nil, err
@@ -39,11 +40,12 @@ func (rd *Reader) open(ctx context.Context, name, key string, at Moment, least u
 			return r, nil
 		}
 		least = r.moment.position
-		r.close() // so that no view stays open while events are folded
+		r.close() // do not hold a view while waiting for the projection to catch up
 	}
 }
 
-// tryOpen is open without waiting for the Moment. The error is fsm.ErrSuperseded if another generation came into force.
+// tryOpen is like open, but does not wait for the Moment. It returns fsm.ErrSuperseded if another generation was
+// activated concurrently.
 func (rd *Reader) tryOpen(ctx context.Context, name, key string, at Moment, least uint64) (*generationReader, error) {
 	g, next := rd.m.Catalog().Find(name)
 	if g == nil && next == nil {
@@ -53,21 +55,20 @@ func (rd *Reader) tryOpen(ctx context.Context, name, key string, at Moment, leas
 		return nil, &BuildingError{rd.m.Folded(next.ID).Progress()}
 	}
 	if deletions := rd.m.Deletions(); deletions != nil && g.ByStream() {
-		least = max(least, deletions.Newest()) // until then, it may still have rows of deleted streams
+		least = max(least, deletions.Newest()) // before that position, the projection may still have rows of deleted streams
 	}
 	rd.m.Pin(g.ID)
 	if err := rd.m.WaitFolded(ctx, g, least); err != nil {
 		rd.m.Unpin(g.ID)
 		return nil, err
 	}
-	// The rows are valid as of the view's position if the generation is still in force after the
-	// view was opened.
+	// The rows are valid at the view's position only if the generation is still active after the view is opened.
 	r := &generationReader{m: rd.m, view: rd.m.View(0), gen: g, keys: fold.KeysOf(g)}
 	var err error
 	if r.catalog = rd.m.Catalog(); !fsm.InForce(r.catalog, g) {
 		err = fsm.ErrSuperseded
 	} else {
-		r.gen, _ = r.catalog.Find(name) // it may use newer schemas now
+		r.gen, _ = r.catalog.Find(name) // reload the generation, which may use newer schemas now
 		r.view.SeenBy(r.gen)
 	}
 	if err == nil {
@@ -87,8 +88,8 @@ func (rd *Reader) tryOpen(ctx context.Context, name, key string, at Moment, leas
 	return r, nil
 }
 
-// BuildingError says that the first generation of a projection is not in force yet. Progress is
-// that of this node, from 0 to 1.
+// BuildingError indicates that a projection's first build is not active yet. Progress is this node's progress, from 0
+// to 1.
 type BuildingError struct{ Progress float64 }
 
 // Error implements error.
@@ -96,7 +97,8 @@ func (e *BuildingError) Error() string {
 	return fmt.Sprintf("the projection is being built, %.0f %% is done: try again", 100*e.Progress)
 }
 
-// generationReader reads the rows of one generation as of a Moment. It belongs to one goroutine.
+// generationReader reads the rows of one generation (build) of a projection as of a Moment. It is not safe for
+// concurrent use.
 type generationReader struct {
 	m       *fsm.Machine
 	view    *fsm.View
@@ -105,10 +107,10 @@ type generationReader struct {
 	keys    fold.Keys
 	moment  asOf
 	stale   *staleRows // nil = no row has erased events
-	without []uint64   // positions of events to leave out, ascending
+	without []uint64   // positions of the events to skip in an erasure dry run, ascending
 }
 
-// close releases the view and the rows.
+// close releases the view and unpins the generation.
 func (r *generationReader) close() {
 	r.view.Close()
 	r.m.Unpin(r.gen.ID)
@@ -131,7 +133,7 @@ func readRows[T any](
 // retryIfErased calls merge, and repeats it if payloads were erased at the same time (errHidden).
 func retryIfErased[T any](ctx context.Context, m *fsm.Machine, merge func() (T, error)) (T, error) {
 	for {
-		known := m.Changed() // closed when new views know the erasure
+		known := m.Changed() // closed at the next state change, after which new views include the erasure
 		answer, err := merge()
 		if !errors.Is(err, errHidden) {
 			return answer, err
@@ -147,9 +149,8 @@ func retryIfErased[T any](ctx context.Context, m *fsm.Machine, merge func() (T, 
 	}
 }
 
-// errHidden says that an event was erased after the view was opened. Other events of the same
-// erasure may already be part of the result. So the result would have some of the erased payloads
-// but not all.
+// errHidden indicates that an event was erased after the view was opened. The read must restart, because its result
+// could otherwise reflect only part of an erasure.
 var errHidden = errors.New("payloads were erased while they were read")
 
 // hasPayload reports whether an event has a payload. The error is errHidden if the payload was erased after the view was opened,

@@ -17,7 +17,7 @@ type State struct {
 	Replayed   uint64 // number of events that were folded for this read
 	Final      bool   // later events can't change the result
 	AsOf       uint64 // the result includes the events up to this position
-	Generation uint64 // the generation that has answered
+	Generation uint64 // projection generation that served the read
 }
 
 // Row returns a row of a projection as of a Moment. It waits until events up to position least are
@@ -57,8 +57,8 @@ func (r *generationReader) findAtMoment(ctx context.Context, key string) (State,
 	return s, r.rewind(ctx, &s)
 }
 
-// find returns a row as it is now. If there is none, its Row has no events. Last is then the position at
-// which it ended, or 0.
+// find returns the current row. If it does not exist, Row.Events is 0 and Row.Last is the position at which it was
+// removed, or 0.
 func (r *generationReader) find(key string) (State, error) {
 	rows, err := r.findAll([]string{key})
 	if err != nil {
@@ -67,7 +67,7 @@ func (r *generationReader) find(key string) (State, error) {
 	return rows[0], nil
 }
 
-// findAll is find for several rows. Sorted keys take the least time.
+// findAll is like find for several rows. It is fastest with sorted keys.
 func (r *generationReader) findAll(keys []string) ([]State, error) {
 	if len(keys) == 0 {
 		return nil, nil
@@ -82,7 +82,7 @@ func (r *generationReader) findAll(keys []string) ([]State, error) {
 			records = append(records, cursorKey)
 		}
 		if values, position, err = of.Values(records...); err == nil {
-			cursor = values[len(values)-1] // not read without cursorKey
+			cursor = values[len(values)-1] // ignored if cursorKey is nil
 		}
 		return cursor, position, err
 	})

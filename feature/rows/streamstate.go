@@ -14,15 +14,15 @@ import (
 // StreamState is the merged data of a stream's events as of a Moment.
 type StreamState struct {
 	State    []byte // JSON
-	Version  uint64 // of the stream at that Moment
+	Version  uint64 // stream version at that Moment
 	Events   uint64 // number of merged events
-	Position uint64 // of the last of them
-	Final    bool   // as in State
-	AsOf     uint64 // as in State
+	Position uint64 // position of the last merged event
+	Final    bool   // later events cannot change the result
+	AsOf     uint64 // the result includes events up to this position
 }
 
-// Forms converts events to the form in which a caller reads them. Upcast changes e, which is a copy of a stored event. This package
-// always passes 0 for to.
+// Forms converts events to the schema versions that a client reads. Upcast modifies e, which is a copy of a stored
+// event. This package always passes 0 for to.
 type Forms interface {
 	Upcast(e *event.Event, to uint32) error
 }

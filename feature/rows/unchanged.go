@@ -8,15 +8,15 @@ import (
 	"cairn/fsm"
 )
 
-// unchanged remembers up to which position the pending schema changes no event of a projection, so that
-// each event is checked only once.
+// unchanged records how far each projection's events are known to be unaffected by the pending schema, so that each
+// event is checked only once.
 type unchanged struct {
-	schema  uint64            // position of its registration
-	checked map[string]uint64 // up to where its events were checked, by projection
+	schema  uint64            // position of the pending schema's registration
+	checked map[string]uint64 // last position checked, by projection
 }
 
-// check checks projections that have no generation for a schema. It returns up to which position it
-// has checked, and those with an event that the schema changes: they must be built again.
+// check scans the named projections, which have not been rebuilt for the pending schema. It returns the position
+// checked, and the projections that need a rebuild because the schema changes one of their events.
 func (k *unchanged) check(ctx context.Context, m *fsm.Machine, schema uint64, names []string) (through uint64, reformed []string, err error) {
 	if m.ClusterVersion() < event.ClusterVersionKeeps {
 		return math.MaxUint64, names, nil

@@ -3,7 +3,7 @@ package rows
 // These limit the work of a query's condition for one page.
 const (
 	maxChosenRows  = 10_000
-	maxChosenSteps = 1 << 23 // of projection.Condition: about a second at most
+	maxChosenSteps = 1 << 23 // projection.Condition evaluation steps; about one second at most
 )
 
 // Unjudged counts the rows for which a query's condition could not be evaluated. They are not on the page. Key and Reason are those

@@ -11,7 +11,7 @@ import (
 	"cairn/fsm/projection"
 )
 
-// StoppedRow is a row of a projection that has stopped, or would stop.
+// StoppedRow is a projection row that has stopped updating, or would stop, because an event fails to apply.
 type StoppedRow struct {
 	Projection string
 	Guarding   bool // the projection has guards, so no more events can be appended for the row
@@ -21,10 +21,10 @@ type StoppedRow struct {
 // ChangedRow is a row before and after an erasure.
 type ChangedRow struct {
 	Projection, Key string
-	Before, After   []byte // its state, as JSON
+	Before, After   []byte // JSON states
 }
 
-// Without says what would become of rows if some events were erased.
+// Without describes how an erasure would affect projection rows.
 type Without struct {
 	// Stops are rows that would stop, because a remaining event can't be folded without an erased
 	// one. The newest are first.
@@ -33,16 +33,16 @@ type Without struct {
 	Changed *ChangedRow
 }
 
-// The limits of a Without.
+// These constants limit the size of a Without result.
 const (
-	// MaxStops is the most rows in Without.Stops.
+	// MaxStops is the maximum length of Without.Stops.
 	MaxStops = 10
-	// maxExample is the most bytes of a state that is shown as an example.
+	// maxExample is the maximum size in bytes of a state shown as an example.
 	maxExample = 1_000
 )
 
-// TryWithout tries an erasure on one projection. It folds the rows of the events at some ascending positions again, without these
-// events. It returns t plus what it found, also with an error. A projection that is not in force adds nothing.
+// TryWithout dry-runs an erasure on one projection, by recomputing the affected rows without the events at the given
+// ascending positions. It returns t with its findings added, even on error. An inactive projection adds nothing.
 func (rd *Reader) TryWithout(ctx context.Context, name string, without []uint64, t Without) (Without, error) {
 	found, err := readRows(ctx, rd, name, "", Moment{}, 0, func(r *generationReader) (*Without, error) {
 		r.without = without
@@ -111,8 +111,8 @@ func (r *generationReader) tryRow(ctx context.Context, key string, t *Without) e
 	return nil
 }
 
-// isExample reports whether a row shows well what an erasure changes. now is the stored row, then the
-// one without the erased events.
+// isExample reports whether a row is a suitable example of the erasure's effect. now is the stored row, and then is the
+// row without the erased events.
 func (r *generationReader) isExample(key string, now, then *projection.Row) bool {
 	if _, stale := r.stale.firstErased(key); stale { // the stored row still has data of an earlier erasure
 		return false

@@ -13,25 +13,25 @@ import (
 	"cairn/fsm/projection"
 )
 
-// Attempt folds a part of the log by a definition, as the trial of a new definition does, and keeps the rows
-// in memory. It stores nothing. One goroutine uses it.
+// Attempt previews a projection definition by applying it to a range of the log in memory. It stores nothing, and is
+// not safe for concurrent use.
 type Attempt struct {
 	*trial
 	m       *fsm.Machine
 	at      uint64
-	Through uint64 // position up to which it has folded
-	midway  bool   // rows may have earlier events
+	Through uint64 // last position processed
+	midway  bool   // the range starts mid-log, so rows may lack earlier events
 }
 
-// attemptName is the name of a definition that has none.
+// attemptName is the default name for an unnamed definition.
 const attemptName = "trial"
 
-// Begin begins an Attempt after a position. It goes up to position at. If the definition is not valid, the error is a
-// *projection.Error.
+// Begin starts an Attempt over the positions in (after, at]. It returns a *projection.Error if the definition is
+// invalid.
 func Begin(m *fsm.Machine, body []byte, after, at uint64) (*Attempt, error) {
 	var named struct{ Name string }
 	if json.Unmarshal(body, &named) != nil || !projection.ValidName(named.Name) {
-		named.Name = attemptName // then ParseDefinition says what is wrong
+		named.Name = attemptName // ParseDefinition reports any error
 	}
 	d, err := projection.ParseDefinition(named.Name, body)
 	if err != nil {
@@ -47,11 +47,11 @@ func Begin(m *fsm.Machine, body []byte, after, at uint64) (*Attempt, error) {
 	return a, nil
 }
 
-// Name returns the name in the definition, or another one if it has none.
+// Name returns the definition's name, or a default if it is unnamed.
 func (a *Attempt) Name() string { return a.gen.Name }
 
-// Fold goes on for about so long. It returns false at the end of the log, and when the rows take too much
-// memory.
+// Fold processes events for roughly the duration most. It returns false at the end of the range or when the rows exceed
+// the memory limit.
 func (a *Attempt) Fold(ctx context.Context, most time.Duration) (more bool, err error) {
 	v := a.m.View(a.at)
 	defer v.Close()
@@ -59,11 +59,11 @@ func (a *Attempt) Fold(ctx context.Context, most time.Duration) (more bool, err 
 	return a.Through < a.at && !a.full(), err
 }
 
-// Complete reports whether it has folded the whole log.
+// Complete reports whether the entire range has been processed.
 func (a *Attempt) Complete() bool { return a.Through >= a.at }
 
-// Rows returns the first rows whose keys have a prefix, sorted by key: at most limit, whose states have at
-// most about that many bytes together.
+// Rows returns the first rows with the given key prefix, sorted by key. limit caps their number, and bytes the
+// approximate total size of their states.
 func (a *Attempt) Rows(prefix string, limit, bytes int) (page []rows.State, more bool) {
 	for _, key := range slices.Sorted(maps.Keys(a.rows)) {
 		row := a.rows[key]

@@ -15,8 +15,8 @@ import (
 	"cairn/fsm/projection/schema"
 )
 
-// A schema changes the form of events that projections have folded already. So each projection folds
-// them in both forms, and the results are compared.
+// A new schema version changes events that projections have already applied. To preview its effect, each projection is
+// run with both the active and the new version, and the results are compared.
 
 // RefusedEvent is an event that a guard would refuse.
 type RefusedEvent struct {
@@ -28,14 +28,14 @@ type RefusedEvent struct {
 
 // folded is the result of folding an event, or a part of it.
 type folded struct {
-	key       string                // "" = no row
-	state     []byte                // of the row after the event, or "ended"; nil = the event does not change it
-	violation *projection.Violation // a guard that does not hold
-	err       error                 // of a rule or a guard
-	unsure    bool                  // it depends on earlier events of the row, which are not known
+	key       string                // row key; empty if the event has no row
+	state     []byte                // row state after the event, or "ended"; nil if unchanged
+	violation *projection.Violation // the violated guard, if any
+	err       error                 // error from evaluating a rule or guard
+	unsure    bool                  // the result depends on earlier events that the dry run skipped
 }
 
-// told describes the row for people. verb stands before its state.
+// told describes the row for a message, as "row KEY <verb> STATE".
 func (f *folded) told(verb string) string {
 	if f.state == nil {
 		return "no row " + verb + " changed"
@@ -43,10 +43,10 @@ func (f *folded) told(verb string) string {
 	return fmt.Sprintf("row %q %s %s", f.key, verb, clipData(f.state))
 }
 
-// refuse notes that a guard would refuse an event. The newest ones are kept.
+// refuse records that a guard would reject e. Only the most recent rejections are kept.
 func (t *trial) refuse(e *event.Event, f *folded) {
 	if n := len(t.Refused); n > 0 && t.Refused[n-1].Position == e.Position {
-		return // for another part
+		return // already recorded for another part of this event
 	}
 	if len(t.Refused) >= 2*trialStops {
 		t.Refused = append(t.Refused[:0], t.Refused[trialStops:]...)
@@ -54,8 +54,8 @@ func (t *trial) refuse(e *event.Event, f *folded) {
 	t.Refused = append(t.Refused, RefusedEvent{t.gen.Name, e.Stream, e.Position, f.violation.Message})
 }
 
-// compare notes how the result for an event differs from the one in the form that is in force. Errors are
-// reported as failures.
+// compare records differences between e's results under the active schema (now) and the new one (then). Errors are
+// reported separately, as failures.
 func (t *trial) compare(e *event.Event, now, then folded) {
 	if now.err != nil || then.err != nil {
 		return
@@ -68,7 +68,7 @@ func (t *trial) compare(e *event.Event, now, then folded) {
 		return
 	}
 	if row := t.rows[then.key]; row != nil && row.shown.Failed != nil {
-		return // it lacks events
+		return // the row failed earlier, so its state is not comparable
 	}
 	reason := fmt.Sprintf("%s now; %s", now.told("is"), then.told("would be"))
 	if now.key == then.key && now.state != nil && then.state != nil {
@@ -77,19 +77,19 @@ func (t *trial) compare(e *event.Event, now, then folded) {
 	t.Changed = &rows.FailedRow{Key: t.gen.Name, Position: e.Position, Reason: reason}
 }
 
-// SchemaFaults are reasons to refuse a schema. All are about projections with guards: what these can't fold
-// could not be appended any more.
+// SchemaFaults lists reasons to reject a schema. They all concern projections with guards, because an event that such a
+// projection cannot apply can no longer be appended.
 type SchemaFaults struct {
-	Stops    map[string][]rows.FailedRow // rows that would stop, by projection; not those that have stopped already
+	Stops    map[string][]rows.FailedRow // rows that would newly fail, by projection
 	Examples []rows.FailedRow            // projections (Key) that can't fold an example of the schema: all such events would be refused
 }
 
-// Schema returns the reasons to refuse a schema. registration is the event that would register it.
+// Schema returns the reasons to reject a schema. registration is the event that would register it.
 func Schema(ctx context.Context, m *fsm.Machine, registration *event.Event, r *schema.Registration) (SchemaFaults, error) {
 	c := m.Catalog()
 	next, err := c.With(registration)
 	if err != nil {
-		return SchemaFaults{}, nil // Apply will refuse the event, or has it already
+		return SchemaFaults{}, nil // Apply will reject the registration, or has already applied it
 	}
 	tried, err := tryForms(ctx, m, c, next, false)
 	return schemaFaults(m, c, next, r, tried), err
@@ -105,9 +105,9 @@ func schemaFaults(m *fsm.Machine, c, next *projection.Catalog, r *schema.Registr
 	return SchemaFaults{stops, failedExamples(m, c, next, r, true)}
 }
 
-// tryForms tries the projections that a schema affects, by name. next is the catalog after its
-// registration. Those with guards come first, because they decide whether the schema is refused. Without
-// all, they are the only ones.
+// tryForms dry-runs the projections that a schema affects, and returns the results by name. next is the catalog after
+// the registration. Projections with guards run first, because they determine whether the schema is rejected. The
+// others run only if all is true.
 func tryForms(ctx context.Context, m *fsm.Machine, c, next *projection.Catalog, all bool) (map[string]Result, error) {
 	if pending, _, _ := next.Pending(); pending == nil {
 		return nil, nil // no projection is affected
@@ -142,20 +142,20 @@ func tryForms(ctx context.Context, m *fsm.Machine, c, next *projection.Catalog, 
 	return tried, nil
 }
 
-// tryForm runs the trial of a new form beside one of the form in force.
+// tryForm dry-runs a projection with the new schema (then) and the active schema (now) side by side.
 func tryForm(ctx context.Context, m *fsm.Machine, then, now *trial) (Result, error) {
 	then.beside(now)
 	tried, err := try(ctx, m, then)
 	return tried, cmp.Or(err, then.unread, now.unread)
 }
 
-// beside lets t compare its results with those of now. At the end of a long log, both begin with the rows
-// of this moment, as if the events were sent again.
+// beside makes t compare its results with those of now. When they skip to the end of a long log, both start from the
+// currently stored rows, as if the latest events were appended again.
 func (t *trial) beside(now *trial) {
 	t.now, t.stored, now.stored = now, now.gen, now.gen
 }
 
-// newStops returns the rows of some that have not stopped already.
+// newStops returns the failures that g has not already recorded.
 func newStops(m *fsm.Machine, g *projection.Generation, failed []rows.FailedRow) (stops []rows.FailedRow, err error) {
 	v := m.View(0)
 	defer v.Close()

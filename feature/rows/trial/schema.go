@@ -18,35 +18,36 @@ import (
 
 // SchemaPreview is what a schema would change if it were registered now.
 type SchemaPreview struct {
-	Tried      int               // newest events of the type that were tried
-	Unreadable []rows.FailedRow  // of these, events that could not be read in the new form; the first of them
-	Stops      []rows.StoppedRow // rows that would stop, also of projections without guards
+	Tried      int               // number of recent events of the type that were sampled
+	Unreadable []rows.FailedRow  // first sampled events that cannot be read with the new schema
+	Stops      []rows.StoppedRow // rows that would fail, including those of projections without guards
 	Examples   []rows.FailedRow  // projections (Key) that can't fold an example of the schema: all such events would fail
 	Refused    []RefusedEvent    // some events that guards would refuse if they were sent again, the newest first
-	Changed    []rows.FailedRow  // projections (Key) that would fold other values, with the first event for which they do
-	Writers    []SchemaWrite     // who appended these events, the newest first
-	Unnamed    *UnnamedRead      // the newest event that programs which name no schema would read in another form; nil = there is none
+	Changed    []rows.FailedRow  // projections (Key) whose rows would change, each with the first differing event
+	Writers    []SchemaWrite     // callers that appended the sampled events, most recent first
+	Unnamed    *UnnamedRead      // a recent event that would change for clients that specify no schema version, or nil
 	Faults     SchemaFaults      // why the schema should be refused
 }
 
-// SchemaWrite is what one caller appended in one form.
+// SchemaWrite summarizes the sampled events that one caller appended with one schema version.
 type SchemaWrite struct {
-	By      string // name of the caller; "" = the cluster did not ask for tokens
-	Schema  uint32 // of the events
+	By      string // caller name; empty if authentication was disabled
+	Schema  uint32 // schema version of the events
 	Events  int
-	Last    uint64 // position of the newest
-	Refused int    // how many would be refused if they were sent again without a schema number
-	Changed int    // how many would mean something else then
-	Reason  string // why the first of them is refused, or how it would be read
+	Last    uint64 // position of the latest event
+	Refused int    // events that would be rejected if resent without a schema version
+	Changed int    // events that would be interpreted differently if resent without a schema version
+	Reason  string // explanation for the first rejected or reinterpreted event
 }
 
-// UnnamedRead is an event as programs read it that name no schema, before and after a registration.
+// UnnamedRead shows how clients that specify no schema version would read an event before and after a schema
+// registration.
 type UnnamedRead struct {
 	Stream        string
 	Position      uint64
-	Type          string // after it
-	Before, After []byte // data
-	Reason        string // why such programs could not read it, nor go on; then After is nil
+	Type          string // event type after the registration
+	Before, After []byte // event data before and after the registration
+	Reason        string // why such clients could not read or get past the event; if set, After is nil
 }
 
 // maxSchemaFindings limits each list of a SchemaPreview.
@@ -58,7 +59,7 @@ func PreviewSchema(ctx context.Context, m *fsm.Machine, registration *event.Even
 	c := m.Catalog()
 	next, err := c.With(registration)
 	if err != nil {
-		return t, nil // Apply will refuse the event, or has it already
+		return t, nil // Apply will reject the registration, or has already applied it
 	}
 	t.Examples = failedExamples(m, c, next, r, false)
 	tried, err := tryForms(ctx, m, c, next, true)
@@ -89,17 +90,18 @@ func PreviewSchema(ctx context.Context, m *fsm.Machine, registration *event.Even
 	return t, tryWriters(ctx, m, c.Types(), next.Coming(), r.Type, refused, &t)
 }
 
-// keepsForm notes that a projection goes on counting deleted events in the form of now, beside others in the new form.
+// keepsForm adds a finding if g would mix schema versions, because the fields retained from deleted events are not
+// upcast.
 func (t *SchemaPreview) keepsForm(ctx context.Context, m *fsm.Machine, g *projection.Generation, types []string) error {
 	position, err := rows.FirstExtract(ctx, m, g, types)
 	if position > 0 {
-		t.Changed = append(t.Changed, rows.FailedRow{Key: g.Name, Position: position, Reason: "this event was deleted, and still counts with its values of now"})
+		t.Changed = append(t.Changed, rows.FailedRow{Key: g.Name, Position: position, Reason: "this event was deleted, and still counts with its current values"})
 	}
 	return err
 }
 
-// tryWriters reads the newest events of a type in the new form, and sends them again in thought. refused
-// has the events that guards would refuse, by position, with the reason.
+// tryWriters reads the latest events of a type with the new schema, and simulates appending them again. refused maps
+// the positions of events that guards would reject to the reason.
 func tryWriters(ctx context.Context, m *fsm.Machine, now, next *schema.Registry, typ string, refused map[uint64]string, t *SchemaPreview) error {
 	ctx, cancel := context.WithTimeout(ctx, trialTime)
 	defer cancel()
@@ -137,8 +139,8 @@ func tryWriters(ctx context.Context, m *fsm.Machine, now, next *schema.Registry,
 	return err
 }
 
-// readUnnamed notes an event that programs which name no schema would read in another form. A short one is easier to read
-// than the newest.
+// readUnnamed records e as the example if it would change for clients that specify no schema version. For readability
+// it prefers a short event to a newer long one.
 func (t *SchemaPreview) readUnnamed(now, next *schema.Registry, e *event.Event) {
 	const long = 4 << 10
 	if t.Unnamed != nil && (len(t.Unnamed.Before) <= long || len(e.Data) > long) {
@@ -146,9 +148,9 @@ func (t *SchemaPreview) readUnnamed(now, next *schema.Registry, e *event.Event) 
 	}
 	before, err := asUnnamed(now, e)
 	if err != nil {
-		return // they can't go on today either
+		return // these clients already fail on this event
 	}
-	new := *e // as a program of the new form appends the same
+	new := *e // the same event, as a client using the new schema would append it
 	if next.Upcast(&new, 0) != nil {
 		return
 	}
@@ -165,7 +167,8 @@ func (t *SchemaPreview) readUnnamed(now, next *schema.Registry, e *event.Event) 
 	}
 }
 
-// asUnnamed returns an event as a program reads it that names no schema. The error ends the program's reading.
+// asUnnamed returns e as read by a client that specifies no schema version. An error means that the client's read would
+// fail at e.
 func asUnnamed(types *schema.Registry, e *event.Event) (event.Event, error) {
 	as := *e
 	if unaware := types.Unaware(); unaware != nil {
@@ -179,11 +182,11 @@ func asUnnamed(types *schema.Registry, e *event.Event) (event.Event, error) {
 	return as, nil
 }
 
-// again counts what would happen to an event if its program sent it again, and named no schema. refused
-// is why a guard would refuse the event with its present meaning; "" = none would.
+// again records what would happen if e were appended again without a schema version. refused is the reason why a guard
+// would reject e with its current meaning, or "".
 func (w *SchemaWrite) again(now, next *schema.Registry, e *event.Event, refused string) {
 	if _, err := sent(now, e); err != nil {
-		return // it would be refused today too
+		return // the active schemas would also reject it
 	}
 	as, err := sent(next, e)
 	if err != nil {
@@ -204,7 +207,7 @@ func (w *SchemaWrite) again(now, next *schema.Registry, e *event.Event, refused 
 	}
 }
 
-// sent returns an event as it is stored if its program names no schema.
+// sent returns e as it would be stored if the client specified no schema version.
 func sent(types *schema.Registry, e *event.Event) (event.Event, error) {
 	as := *e
 	as.Schema = 0
@@ -226,10 +229,9 @@ func clipData(data []byte) string {
 	return strings.ToValidUTF8(string(data[:most]), "") + "…"
 }
 
-// failedExamples returns the projections that could not fold an example of a schema any more, or whose
-// guards would refuse it now, by name, with the first reason. What happens to the old data too does not
-// count. With guards, only projections that have some and surely get such events count, and only examples
-// that they can't fold.
+// failedExamples returns the projections that would fail on one of the schema's examples, or whose guards would reject
+// it, each with the first reason. Problems that also occur with the old data are ignored. If guards is true, it reports
+// only evaluation failures, and only for guarded projections that are certain to receive such events.
 func failedExamples(m *fsm.Machine, c, next *projection.Catalog, r *schema.Registration, guards bool) (failed []rows.FailedRow) {
 	for _, name := range c.Names() {
 		g := c.Newest(name)
@@ -267,7 +269,7 @@ func failedExamples(m *fsm.Machine, c, next *projection.Catalog, r *schema.Regis
 	return failed
 }
 
-// newExample returns the new data of an example as an event that a generation folds, or nil.
+// newExample builds an event that g matches from the example's new data, or returns nil.
 func newExample(c *projection.Catalog, g *projection.Generation, r *schema.Registration, ex *schema.Example) *event.Event {
 	typ, number := r.Type, r.Number
 	if r.Renamed != "" {
@@ -276,7 +278,7 @@ func newExample(c *projection.Catalog, g *projection.Generation, r *schema.Regis
 	return exampleOf(g, typ, number, ex.New)
 }
 
-// exampleOf returns an event with some data that a projection matches, or nil if it has none of the type.
+// exampleOf builds an event with the given type and data that g matches, or returns nil if it cannot.
 func exampleOf(g *projection.Generation, typ string, number uint32, data []byte) *event.Event {
 	match := &g.Definition().Match
 	e := &event.Event{Position: 1, Version: 1, Type: typ, ID: "example", Schema: number, Data: data, Tags: match.Tags, AppendSize: 1}
@@ -292,8 +294,8 @@ func exampleOf(g *projection.Generation, typ string, number uint32, data []byte)
 	return nil
 }
 
-// expects reports whether a generation surely gets events of a type, if there are any: it names the type, or
-// takes events of all streams. Otherwise such events may never come in its streams.
+// expects reports whether g is certain to receive events of a type, because it names the type or matches all streams.
+// Otherwise the type may never occur in its streams.
 func expects(g *projection.Generation, typ string) bool {
 	d := g.Definition()
 	_, when := d.When[typ]
@@ -304,7 +306,7 @@ func expects(g *projection.Generation, typ string) bool {
 	return when || guards || parts || ends || everywhere || slices.Contains(d.Match.Types, typ)
 }
 
-// foldsAlone folds an event into a new row. A guard that is not true is no error, but returned.
+// foldsAlone applies e to a new row. It returns a guard violation in refused, not as an error.
 func foldsAlone(c *projection.Catalog, g *projection.Generation, e *event.Event) (refused *projection.Violation, err error) {
 	brought, err := c.Upcast(g, e)
 	if err != nil {
@@ -330,8 +332,8 @@ func foldsAlone(c *projection.Catalog, g *projection.Generation, e *event.Event)
 	return refused, nil
 }
 
-// tryExamples returns why a definition can't fold events of the newest schemas, by type. A row has a past
-// that is not known here, so errors about the row don't count.
+// tryExamples applies the examples of each type's latest schema to g, and returns the failures by type. It ignores
+// errors that may depend on the row's state, which is unknown here.
 func tryExamples(m *fsm.Machine, c *projection.Catalog, g *projection.Generation) (failed []rows.FailedRow) {
 	types := c.Coming()
 	for _, typ := range types.Types() {

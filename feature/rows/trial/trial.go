@@ -1,8 +1,7 @@
-// Package trial tests definitions of projections and schemas with existing events before they are
-// proposed, because what is in the log can't be undone. It stores nothing, and Apply does not depend on
-// its results.
+// Package trial dry-runs projection definitions and schemas against existing events before they are proposed, because a
+// committed change cannot be undone. It stores nothing, and Apply does not depend on its results.
 //
-// Package httpapi calls it. All functions may be called concurrently.
+// Package httpapi calls it. All functions are safe for concurrent use.
 package trial
 
 import (
@@ -21,53 +20,53 @@ import (
 // events, in the order in which it will fold them, and with the newest, which are most similar to
 // future events.
 const (
-	trialTime   = 500 * time.Millisecond // for each end of the log
+	trialTime   = 500 * time.Millisecond // time limit for each end of the log
 	trialNewest = 1_000                  // number of newest events
-	trialBytes  = 32 << 20               // memory for rows
-	trialStops  = 1_000                  // most rows that are reported
+	trialBytes  = 32 << 20               // memory limit for rows
+	trialStops  = 1_000                  // maximum number of failed rows reported
 )
 
 // Result is the result of testing a definition with existing events.
 type Result struct {
-	Tried    int              // events for which it has rules
+	Tried    int              // number of tested events that the definition has rules for
 	Guarding bool             // the definition has guards
-	Failed   int              // of these, events for which a rule or a guard fails
-	Unseen   uint64           // events that it would have if they were not deleted; see fsm.View.CountUnseen
+	Failed   int              // number of tested events on which a rule or guard failed
+	Unseen   uint64           // matching events that are skipped because they were deleted; see fsm.View.CountUnseen
 	Stops    []rows.FailedRow // the first failed event of each row; Key is "" if the event has no row
-	// Examples are the types (Key) whose newest schema has an example that it can't fold.
+	// Examples lists the event types (in Key) whose latest schema has an example that the definition fails on.
 	Examples []rows.FailedRow
-	// Refused has the newest events that guards refuse, and Changed the first event that leaves another
-	// row. Both only count what differs from the form that is in force.
+	// Refused lists the latest events that guards would reject, and Changed is the first event that produces a
+	// different row. In a schema dry run, both cover only differences from the active schema.
 	Refused []RefusedEvent
 	Changed *rows.FailedRow
-	Lost    *rows.FailedRow // if there are guards: the first failed event without a row; then the guards would refuse all appends
+	Lost    *rows.FailedRow // first failed event without a row key, which would make the guards reject all appends; nil without guards
 }
 
-// trial finds a Result. One goroutine uses it.
+// trial holds the state of one dry run. It is not safe for concurrent use.
 type trial struct {
 	Result
 	catalog *projection.Catalog
 	gen     *projection.Generation
 	rows    map[string]*trialRow
 	bytes   int
-	view    *fsm.View              // the events come from it
-	stored  *projection.Generation // a row whose earlier events are not folded begins with its state there; nil = it begins empty
-	unread  error                  // such a state could not be read
-	now     *trial                 // folds the same events in the form that is in force, to compare; nil = there is none
+	view    *fsm.View              // source of the events
+	stored  *projection.Generation // supplies the starting state of rows whose earlier events were skipped; if nil, they start empty
+	unread  error                  // first error from reading a stored row
+	now     *trial                 // baseline run with the active schemas, or nil
 	tried   uint64                 // position of the last event in Tried
 	failed  uint64                 // position of the last event in Failed
 }
 
 type trialRow struct {
 	state    []byte
-	unknown  bool           // its earlier state is not known
-	reported bool           // it is in Stops
-	shown    projection.Row // as the projection would have it: it does not change after the row has stopped
-	before   projection.Row // shown as it was before the event at position at
+	unknown  bool           // the row's earlier events were skipped
+	reported bool           // the row is already in Result.Stops
+	shown    projection.Row // the row as the projection would store it; frozen after a failure
+	before   projection.Row // value of shown before the event at position at
 	at       uint64
 }
 
-// show notes the state after an event, or after a part of it.
+// show records the row's state after an event, or after one part of it.
 func (r *trialRow) show(state []byte, e *event.Event) {
 	if r.shown.Failed != nil {
 		return
@@ -76,7 +75,7 @@ func (r *trialRow) show(state []byte, e *event.Event) {
 		r.before, r.at = r.shown, e.Position
 	}
 	if state == nil {
-		r.shown = projection.Row{} // it has ended
+		r.shown = projection.Row{} // the event removed the row
 		return
 	}
 	if r.shown.Events == 0 || r.shown.Last != e.Position {
@@ -85,7 +84,7 @@ func (r *trialRow) show(state []byte, e *event.Event) {
 	r.shown.State, r.shown.Last = state, e.Position
 }
 
-// stop stops the row as it was before an event, of which other parts may have been folded.
+// stop marks the row as failed at e, and rolls back any parts of e that were already applied.
 func (r *trialRow) stop(e *event.Event, why error) {
 	if r.shown.Failed != nil {
 		return
@@ -111,7 +110,7 @@ func (t *trial) forget() {
 // full reports whether the rows take too much memory.
 func (t *trial) full() bool { return t.bytes > trialBytes || t.now != nil && t.now.full() }
 
-// try runs a trial. Neither its generation nor its catalog needs to be in force or in the log.
+// try runs a dry run over the oldest and newest events. Its generation and catalog need not be active or in the log.
 func try(ctx context.Context, m *fsm.Machine, t *trial) (Result, error) {
 	v := m.View(0)
 	defer v.Close()
@@ -132,8 +131,8 @@ func try(ctx context.Context, m *fsm.Machine, t *trial) (Result, error) {
 	return t.Result, err
 }
 
-// fold tests the events after a position, for at most so long, and returns the position it reached. If
-// past is true, rows may have earlier events that are not included.
+// fold tests the events after a position, with a time limit of most, and returns the position reached. If past is true,
+// rows may have earlier events that were skipped.
 func (t *trial) fold(ctx context.Context, v *fsm.View, after uint64, past bool, most time.Duration) (reached uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
@@ -173,7 +172,7 @@ func (t *trial) take(e *event.Event, unknown bool) {
 	}
 }
 
-// partAt returns the result for a part of an event, or that for no row.
+// partAt returns parts[i], or the zero value if i is out of range.
 func partAt(parts []folded, i int) folded {
 	if i >= len(parts) {
 		return folded{}
@@ -181,8 +180,8 @@ func partAt(parts []folded, i int) folded {
 	return parts[i]
 }
 
-// step folds an event, one part after the other. now has the results in the form that is in force. If a
-// guard fails for a part there, its error is ignored here.
+// step applies each part of e in turn. now holds the baseline results under the active schema. A guard error is ignored
+// if the same part also failed in the baseline.
 func (t *trial) step(e *event.Event, unknown bool, now []folded) (parts []folded) {
 	brought, err := t.catalog.Upcast(t.gen, e)
 	if err != nil {
@@ -200,7 +199,7 @@ func (t *trial) step(e *event.Event, unknown bool, now []folded) (parts []folded
 	return parts
 }
 
-// part folds the current part of an event. With excused, it ignores the error of a guard.
+// part applies the current part of e. If excused is true, guard evaluation errors are not reported.
 func (t *trial) part(e *event.Event, in *projection.Input, unknown, excused bool) folded {
 	key, ok, err := t.gen.Key(in)
 	if folds, judged := t.gen.Concerns(in.Type()); err != nil && (folds || judged) {
@@ -309,7 +308,7 @@ func Definition(ctx context.Context, m *fsm.Machine, name string, body []byte) (
 	return t, err
 }
 
-// defined returns the generation of a definition that is not in the log.
+// defined compiles d into a temporary generation for a dry run.
 func defined(m *fsm.Machine, c *projection.Catalog, d *projection.Definition) (*projection.Generation, error) {
 	if err := cmp.Or(d.CheckVersion(m.ClusterVersion()), c.CheckNames(d)); err != nil {
 		return nil, err
