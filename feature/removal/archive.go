@@ -2,19 +2,21 @@ package removal
 
 import "cairn/client/api"
 
-// Archive is the copy of the log that nodes keep outside of the cluster. The eraser waits for it.
+// Archive is the copy of the log stored outside the cluster. An erasure is complete only when it has reached the
+// archive.
 type Archive interface {
-	// Erased returns nil when the archive has no payloads of the erasures up to a position. Otherwise it has them
-	// removed. The eraser calls it when they are gone from the node's own files, which are those of that image.
+	// Erased returns nil once the archive holds no payloads of the erasures up to position through. Otherwise it
+	// requests their removal. The Eraser calls it after wiping the node's local files; image identifies that set of
+	// files.
 	Erased(through uint64, image string) error
-	// ErasedAgain has the archive searched again at the next call of Erased.
+	// ErasedAgain makes the next call of Erased rescan the archive.
 	ErasedAgain()
-	// Erasure describes how far the archive is with the erasures up to a position. noted says that the node has
-	// stored that they are complete.
+	// Erasure reports the archive's progress on the erasures up to position. noted is true if the node has already
+	// recorded them as complete.
 	Erasure(position uint64, noted bool) *api.ErasureArchive
 }
 
-// noArchive is the Archive of a node that has none.
+// noArchive is the no-op Archive used when archiving is not configured.
 type noArchive struct{}
 
 func (noArchive) Erased(uint64, string) error              { return nil }

@@ -7,34 +7,34 @@ import (
 	"cairn/feature/task"
 )
 
-// Leader is what the expirer needs of its cluster. It is a *cluster.Node.
+// Leader is the subset of *cluster.Node that the Expirer uses.
 type Leader interface {
 	task.Proposer
-	// Leader returns the server that leads, as far as this node knows; "" = none.
+	// Leader returns the leader known to this node, or "" if there is none.
 	Leader() (id, httpURL string)
-	// Clock returns the time by the clocks of most voters, in nanoseconds; 0 = it is not known yet.
+	// Clock returns the time according to a majority of voters, in Unix nanoseconds, or 0 if it is not known yet.
 	Clock() int64
 }
 
-// Cluster is what the eraser needs of its cluster. It is a *cluster.Node.
+// Cluster is the subset of *cluster.Node that the Eraser uses.
 type Cluster interface {
 	Leader
 	task.Members
 	RaftLog
 	// Ready returns nil if this node is up to date.
 	Ready() error
-	// LogTime returns the time that an entry would get now.
+	// LogTime returns the timestamp that an entry proposed now would get.
 	LogTime() int64
-	// AskServer makes a call of another server, and returns the answer.
+	// AskServer sends the named RPC to another server and returns the response.
 	AskServer(ctx context.Context, id, name string, body []byte) ([]byte, error)
 }
 
-// RaftLog is this node's log of Raft. Its entries have payloads, too.
+// RaftLog is this node's Raft log, whose entries also contain event payloads.
 type RaftLog interface {
-	// Snapshot takes a savepoint and a snapshot of it.
+	// Snapshot takes a savepoint (a local durable checkpoint) and creates a Raft snapshot from it.
 	Snapshot(ctx context.Context) error
-	// Forget removes the entries up to an index. done says that no file has them any more.
+	// Forget compacts the entries up to index. done is true once no file contains them.
 	Forget(ctx context.Context, index uint64) (done bool, err error)
-	// Writes returns how long a write takes at present, and how much is written.
+	// Writes returns the current write latency and throughput.
 	Writes() (took time.Duration, bytesPerSecond int64)
 }

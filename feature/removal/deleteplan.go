@@ -13,37 +13,37 @@ import (
 	"cairn/fsm/projection"
 )
 
-// DeleteTarget selects a stream, or its first versions.
+// DeleteTarget selects a whole stream, or its oldest events, for deletion.
 type DeleteTarget struct {
 	Stream string
-	Before uint64 // only versions before this one, which stays; 0 = the whole stream
+	Before uint64 // delete only versions below this one; 0 deletes the whole stream
 }
 
-// DeletePlan says what a deletion deletes, as of the last applied entry.
+// DeletePlan describes what a deletion would delete, as of the last applied entry.
 type DeletePlan struct {
 	Streams int    // number of streams that have something to delete
 	Events  uint64 // number of events to delete
 
-	// DescribeDeletion sets these.
-	Bytes   int64    // size of the data and meta of the events
-	Keeping []string // projections with rows that keep what they have of the events
-	Ending  []string // projections in which the rows of the streams end
+	// DescribeDeletion sets the following three fields.
+	Bytes   int64    // total size of the events' data and metadata
+	Keeping []string // projections whose rows retain the effects of the deleted events
+	Ending  []string // projections whose per-stream rows are removed with the streams
 
 	parts []deletionPart
 }
 
-// deletionPart is what one event deletes.
+// deletionPart is the portion of a deletion that fits in one streams-deleted event.
 type deletionPart struct {
 	event.StreamsDeleted
-	events, size int // size is about that of the event, in bytes
+	events, size int // number of deleted events; approximate encoded size in bytes
 }
 
 // partBytes is the size at which a part takes no more streams. Its last stream may double that size, which still fits into
 // event.MaxData.
 const partBytes = 256 << 10
 
-// PlanDeletion finds the events to delete. It needs the index only, so it takes little time. It leaves out streams that have
-// nothing to delete. If a target can't be deleted, the error is an *event.InvalidError.
+// PlanDeletion finds the events to delete, skipping streams that have none. It reads only the index, so it is fast. It
+// returns an *event.InvalidError if a target cannot be deleted.
 func PlanDeletion(ctx context.Context, m *fsm.Machine, targets ...DeleteTarget) (DeletePlan, error) {
 	v := m.View(0)
 	defer v.Close()
@@ -58,7 +58,7 @@ func PlanDeletion(ctx context.Context, m *fsm.Machine, targets ...DeleteTarget) 
 
 func (p *DeletePlan) add(ctx context.Context, v *fsm.View, t DeleteTarget) error {
 	if event.IsSystem(t.Stream) {
-		return &event.InvalidError{Field: "stream", Reason: "is one of the store's own streams, which can't be deleted"}
+		return &event.InvalidError{Field: "stream", Reason: "is a system stream, which can't be deleted"}
 	}
 	head, err := v.Head(t.Stream)
 	if err != nil || head.Version == 0 {
@@ -68,7 +68,7 @@ func (p *DeletePlan) add(ctx context.Context, v *fsm.View, t DeleteTarget) error
 	if t.Before > 0 {
 		if t.Before > head.Version {
 			return &event.InvalidError{Field: "before", Reason: fmt.Sprintf(
-				"must be a version of the stream, which is at version %d. To delete all of it, leave this out", head.Version)}
+				"must be a version of the stream, which is at version %d. Omit it to delete the whole stream", head.Version)}
 		}
 		through = t.Before - 1
 	}
@@ -114,16 +114,17 @@ func (p *DeletePlan) part() *deletionPart {
 }
 
 func (p *deletionPart) add(d event.DeletedStream, events int) {
-	const escaped, others = 6, 64 // the most bytes that one byte of the name takes in JSON, and the bytes of the other members
+	const escaped, others = 6, 64 // worst-case JSON bytes per byte of the name; bytes of the other fields
 	p.Streams = append(p.Streams, d)
 	p.events += events
 	p.size += len(d.Positions)*4/3 + escaped*len(d.Stream) + others
 }
 
-// Commands returns the commands that delete what was planned. They must be proposed in their order. If a stream has changed since
-// the plan, the outcome of one is event.NotNow, and the rest has to be planned again.
+// Commands returns the commands that execute the plan, which must be proposed in order. If a stream has changed since
+// planning, one of them is rejected with event.NotNow, and the rest must be planned again.
 //
-// of is the history of this log. by says who requested the deletion. expired is the category whose rule requested it, or "".
+// of identifies this log and its ancestors. by names the requester. expired is the category whose expiry rule caused
+// the deletion, or "".
 func (p *DeletePlan) Commands(of event.History, by, expired string) ([]event.Command, error) {
 	id := event.NewID()
 	commands := make([]event.Command, 0, len(p.parts))
@@ -141,12 +142,12 @@ func (p *DeletePlan) Commands(of event.History, by, expired string) ([]event.Com
 
 // DescribeDeletion reads the events to delete, and sets Bytes, Keeping and Ending of the plan.
 func DescribeDeletion(ctx context.Context, m *fsm.Machine, p *DeletePlan) error {
-	v := m.View(0).WithDeleted() // if they were deleted since, the plan still says what it did
+	v := m.View(0).WithDeleted() // the events may have been deleted since planning
 	defer v.Close()
 	whole := map[string]bool{}
 	for i := range p.parts {
 		for _, d := range p.parts[i].Streams {
-			whole[d.Stream] = d.Whole // the last part of a stream says so
+			whole[d.Stream] = d.Whole // only a stream's last part sets Whole
 		}
 	}
 	generations := m.Catalog().Generations()
@@ -177,8 +178,8 @@ func DescribeDeletion(ctx context.Context, m *fsm.Machine, p *DeletePlan) error 
 	return nil
 }
 
-// Positions returns the positions of the events to delete, ascending. Pass them to dispatch.GroupsWith to find the groups that have
-// not settled all of them. After the deletion these groups no longer get the events.
+// Positions returns the positions of the events to delete, in ascending order. Pass them to dispatch.GroupsWith to find
+// the consumer groups that have not settled them all, and would miss them after the deletion.
 func (p *DeletePlan) Positions() ([]uint64, error) {
 	all := make([]uint64, 0, p.Events)
 	for i := range p.parts {
@@ -194,7 +195,7 @@ func (p *DeletePlan) Positions() ([]uint64, error) {
 	return all, nil
 }
 
-// noteProjection notes a projection that has folded one of the events.
+// noteProjection records a projection that has applied one of the events to delete.
 func (p *DeletePlan) noteProjection(g *projection.Generation, whole bool) {
 	if g.ByStream() && whole {
 		p.Ending = addName(p.Ending, g.Name)
@@ -203,13 +204,13 @@ func (p *DeletePlan) noteProjection(g *projection.Generation, whole bool) {
 	}
 }
 
-// eachTimedStream calls visit with the streams to which waiting timers will append, the earliest timer first, until it returns
-// false. A stream may come several times. due is in nanoseconds.
+// eachTimedStream calls visit for each stream that a pending timer will append to, earliest timer first, until visit
+// returns false. Streams may repeat. due is in Unix nanoseconds.
 func eachTimedStream(ctx context.Context, m *fsm.Machine, visit func(stream string, due int64) (more bool)) error {
 	v := m.View(0)
 	defer v.Close()
 	return group.EachTimer(v.State(), 0, 0, func(position uint64, due int64) (bool, error) {
-		if position+1 > v.Position() { // it was set after the view was opened
+		if position+1 > v.Position() { // the timer was set after the view was opened
 			return true, ctx.Err()
 		}
 		e, err := v.Event(position + 1)

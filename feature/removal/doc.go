@@ -1,12 +1,14 @@
-// Package removal takes data away: it erases payloads, deletes streams, and lets streams expire.
+// Package removal implements payload erasure (for GDPR requests), stream deletion and stream expiry.
 //
-// All three take the same steps. ERASURE.md and DELETION.md explain them.
+// All three follow the same steps, which ERASURE.md and DELETION.md explain:
 //
-//  1. A plan finds the events: Planner.PlanErasure, PlanDeletion, or an ExpirySearch of the Expirer. Its commands are proposed.
-//  2. Package fsm accepts them. From then on no read returns the data.
-//  3. The leader releases the payloads when no projection needs them any more. Before, it stores what projections have read of
-//     deleted events (extraction.go).
-//  4. The Eraser of each node overwrites the released payloads in that node's files.
+//  1. Planner.PlanErasure, PlanDeletion or the Expirer's ExpirySearch selects the events, and the resulting commands
+//     are proposed.
+//  2. Package fsm applies the commands. From then on, no read returns the data.
+//  3. Once no projection needs the payloads, the leader releases them, which permits their physical removal. For
+//     deleted events, it first stores the fields that projections read (extraction.go).
+//  4. Each node's Eraser overwrites the released payloads in the node's files.
 //
-// A plan only reads, and may be out of date when it is proposed. So package fsm checks it again. Any goroutine may plan.
+// Planning is read-only and safe for concurrent use. A plan may be stale when it is proposed, so package fsm validates
+// it again.
 package removal

@@ -10,23 +10,25 @@ import (
 	"cairn/fsm/fold"
 )
 
-// Left names data that an erasure leaves behind, although it may be about the same person. Each list has at most leftNames names.
+// Left lists data that an erasure does not cover but that may concern the same person. Each list has at most leftNames
+// entries.
 type Left struct {
-	// Mixed are streams of the selected events that also have other data: in events, or in the appends of timers.
+	// Mixed lists streams that contain selected events and also other data, in events or in scheduled appends.
 	Mixed []string
 	// Related are streams that have no selected event, but an event with the same correlation id as a selected one.
 	Related []string
-	// Tagged are tags of the selected events that other events with data have, too.
+	// Tagged lists tags that the selected events share with events that keep their data.
 	Tagged []string
-	// More says that there may be more: a list is full, or the time for the search was over.
+	// More is true if the result may be incomplete, because a list is full or the search timed out.
 	More bool
 }
 
 const leftNames = 20
 
-// FindLeft finds what an erasure leaves, as of its plan. It may be called before or after the erasure.
+// FindLeft finds related data that p does not erase, as of the plan's position. It may be called before or after the
+// erasure.
 func (planner *Planner) FindLeft(ctx context.Context, p *ErasePlan) (Left, error) {
-	v := planner.m.View(p.Through).WithDeleted() // their bytes may still be there
+	v := planner.m.View(p.Through).WithDeleted() // deleted payloads may still be on disk
 	defer v.Close()
 	s := leftSearch{planner: planner, v: v, plan: p}
 	left := Left{More: len(p.hits) == planNames || len(p.related) == planNames || len(p.tags) == planNames}
@@ -46,7 +48,7 @@ func (planner *Planner) FindLeft(ctx context.Context, p *ErasePlan) (Left, error
 	return left, ctx.Err()
 }
 
-// leftSearch is a call of FindLeft.
+// leftSearch holds the state of one FindLeft call.
 type leftSearch struct {
 	planner *Planner
 	v       *fsm.View
@@ -61,11 +63,11 @@ func (s *leftSearch) stays(e *event.Event) (bool, error) {
 	if !e.Erased {
 		return true, nil
 	}
-	extract, _, err := s.v.State().Row(fold.ExtractKey(e.Position)) // what is left of a deleted event
+	extract, _, err := s.v.State().Row(fold.ExtractKey(e.Position)) // fields of a deleted event retained for projections
 	return len(extract) > 0, err
 }
 
-// anyStays reports whether one of the events that a filter selects stays.
+// anyStays reports whether any event that matches f keeps its data after the erasure.
 func (s *leftSearch) anyStays(ctx context.Context, f event.Filter) (stays bool, err error) {
 	err = s.v.Each(ctx, fsm.Selection{Filter: f}, func(e *event.Event) (more bool, err error) {
 		stays, err = s.stays(e)
@@ -74,11 +76,11 @@ func (s *leftSearch) anyStays(ctx context.Context, f event.Filter) (stays bool, 
 	return stays, err
 }
 
-// mixed returns Left.Mixed.
+// mixed finds the streams that the plan erases only partially.
 func (s *leftSearch) mixed(ctx context.Context) (names []string, err error) {
 	var others []string // streams in which all events are erased
 	for _, stream := range slices.Sorted(maps.Keys(s.plan.hits)) {
-		if event.IsSystem(stream) { // the stream of timers always has those of other people
+		if event.IsSystem(stream) { // the timer stream is always shared with unrelated data
 			continue
 		}
 		head, err := s.v.Head(stream)
@@ -106,7 +108,8 @@ func (s *leftSearch) mixed(ctx context.Context) (names []string, err error) {
 	return names, err
 }
 
-// related returns Left.Related. A program that reacted to an event, such as an agent, may have repeated its data.
+// related finds other streams that share a correlation ID with the selected events. An application or agent that
+// reacted to an event may have copied its data.
 func (s *leftSearch) related(ctx context.Context) (names []string, err error) {
 	for _, id := range s.plan.related {
 		err := s.v.Each(ctx, fsm.Selection{Filter: event.Filter{CorrelationID: id}}, func(e *event.Event) (bool, error) {
@@ -126,7 +129,7 @@ func (s *leftSearch) related(ctx context.Context) (names []string, err error) {
 	return names, nil
 }
 
-// tagged returns Left.Tagged.
+// tagged finds tags of the selected events that also occur on events that keep their data.
 func (s *leftSearch) tagged(ctx context.Context) (tags []string, err error) {
 	for _, tag := range s.plan.tags {
 		if slices.Contains(s.plan.target.Tags, tag) {

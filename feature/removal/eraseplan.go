@@ -15,15 +15,15 @@ import (
 	"cairn/fsm/removed"
 )
 
-// EraseTarget selects the events to erase: those at some positions, all events of some streams, all
-// events with at least one of some tags, and those that were folded into a row.
+// EraseTarget selects the events to erase: the union of those at Positions, in Streams, with any of Tags, and applied
+// to one projection row.
 type EraseTarget struct {
 	Positions       []uint64
 	Streams, Tags   []string
-	Projection, Row string // "" = no row
-	WholeStreams    bool   // also the other events of their streams, unless a stream is shared
+	Projection, Row string // projection name and row key; empty selects no row
+	WholeStreams    bool   // also erase the rest of each stream, unless it is shared with another data subject
 
-	After, Before uint64 // only events between these positions; 0 = no limit. They don't apply to Positions
+	After, Before uint64 // exclusive position bounds, not applied to Positions; 0 means unbounded
 
 	whole []string // streams that an earlier plan added for WholeStreams; they may have become shared since
 }
@@ -37,33 +37,33 @@ func (t *EraseTarget) selects(e *event.Event) bool {
 // ErasePlan describes an erasure before it happens, as of position Through.
 type ErasePlan struct {
 	Through     uint64
-	Positions   []uint64 // of selected events that are not erased yet, ascending
+	Positions   []uint64 // selected events that are not yet erased, ascending
 	Erased      int      // number of selected events that are already erased
-	Last        uint64   // position of the newest erasure of these
+	Last        uint64   // position of the latest erasure that covers a selected event
 	Bytes       int64    // size of the data and meta to erase
-	Streams     []string // of the events; this list and the next two have at most planNames names each
+	Streams     []string // streams of the events; Streams, Tags and IDs are each capped at planNames
 	Tags        []string
-	IDs         []string // ids, correlation ids and causation ids
-	Projections []string // that may have folded one of the events
+	IDs         []string // event, correlation and causation IDs
+	Projections []string // projections that may have applied one of the events
 	Whole       []string // streams from which WholeStreams adds events; at most planNames
 
-	found   []uint64        // the events in Positions that led to the whole streams
+	found   []uint64        // directly selected positions, before WholeStreams expanded them
 	seen    map[uint64]bool // positions of the selected events
 	target  EraseTarget
 	hits    map[string]uint64 // by stream: number of selected events, including erased ones; at most planNames streams
-	tags    []string          // of the selected events, including erased ones; at most planNames
-	related []string          // correlation ids under which others may have repeated what the events say; at most planNames
+	tags    []string          // tags of the selected events, including erased ones; at most planNames
+	related []string          // correlation IDs under which the data may have been copied; at most planNames
 }
 
-// Parts splits Positions into parts that each fit into one event. The events that led to the whole streams come last. So if an
-// erasure is interrupted, the next attempt still finds these streams.
+// Parts splits Positions into batches that each fit in one erasure event. With WholeStreams, the directly selected
+// events come last, so that a retry of an interrupted erasure still finds their streams.
 func (p *ErasePlan) Parts() (parts [][]uint64) {
 	others := slices.DeleteFunc(slices.Clone(p.Positions), func(position uint64) bool {
 		_, found := slices.BinarySearch(p.found, position)
 		return found
 	})
 	for all := append(others, p.found...); len(all) > 0; {
-		n := (len(all)-1)%event.MaxErased + 1 // the last part is a full one, so that the found events stay together
+		n := (len(all)-1)%event.MaxErased + 1 // make the last batch full, to keep the directly selected events together
 		parts, all = append(parts, slices.Sorted(slices.Values(all[:n]))), all[n:]
 	}
 	return parts
@@ -80,20 +80,20 @@ func (p *ErasePlan) Meanwhile(before uint64) EraseTarget {
 // planNames limits how many streams, tags and ids a plan contains.
 const planNames = 1_000
 
-// Planner plans erasures. Any goroutine may use it.
+// Planner plans erasures. It is safe for concurrent use.
 type Planner struct {
 	m          *fsm.Machine
 	rows       *rows.Reader
 	timerNames timerNames
 }
 
-// NewPlanner returns a Planner. A Planner caches what it has read of timers, so a node should have only one.
+// NewPlanner returns a Planner. A node should have only one, because it caches an index of timers.
 func NewPlanner(m *fsm.Machine, r *rows.Reader) *Planner { return &Planner{m: m, rows: r} }
 
 // PlanErasure finds the selected events as of the last applied entry. If the target selects an
 // event that can't be erased, the error is an *event.InvalidError.
 func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (ErasePlan, error) {
-	v := planner.m.View(0).WithDeleted() // their bytes may still be there
+	v := planner.m.View(0).WithDeleted() // deleted payloads may still be on disk
 	defer v.Close()
 	p := planning{
 		ErasePlan: ErasePlan{Through: v.Position(), target: target, hits: map[string]uint64{}, seen: map[uint64]bool{}},
@@ -102,7 +102,7 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 		extracts: v.State(),
 	}
 	if slices.ContainsFunc(target.Streams, event.IsSystem) {
-		return p.ErasePlan, &event.InvalidError{Field: "stream", Reason: "is one of the store's own streams, which can't be erased"}
+		return p.ErasePlan, &event.InvalidError{Field: "stream", Reason: "is a system stream, which can't be erased"}
 	}
 	var selected []fsm.Selection
 	var row *rows.OfRow
@@ -195,7 +195,7 @@ func (p *planning) addReasons(ctx context.Context, v *fsm.View) error {
 			}
 			var body event.Failed
 			err := json.Unmarshal(e.Data, &body)
-			if err == nil && body.Position == position { // ids are unique only in their stream
+			if err == nil && body.Position == position { // the causation ID is not enough: IDs are unique only within a stream
 				p.Positions = append(p.Positions, e.Position)
 				p.Bytes += int64(len(e.Data))
 			}
@@ -221,7 +221,7 @@ func erasable(m *fsm.Machine, v *fsm.View, position uint64) (e event.Event, err 
 	}
 	if e.Type != event.TypeTokenCreated && e.Type != event.TypeUserAdded {
 		return e, &event.InvalidError{Field: "positions", Reason: fmt.Sprintf(
-			"the event at position %d is in the store's own stream %s, and can't be erased", position, e.Stream)}
+			"the event at position %d is in the system stream %s, and can't be erased", position, e.Stream)}
 	}
 	if m.Access().IsValid(position) {
 		return e, &event.InvalidError{Field: "positions", Reason: fmt.Sprintf(
@@ -238,10 +238,10 @@ type planning struct {
 	erasures    *removed.Erasures
 	generations []*projection.Generation
 	extracts    fold.Source
-	err         error // of reading extracts
+	err         error // first error from reading extracts
 }
 
-// extract returns the size of the extract of a deleted event, 0 if there is none.
+// extract returns the size of a deleted event's extract (the fields retained for projections), or 0 if it has none.
 func (p *planning) extract(position uint64) int {
 	value, _, err := p.extracts.Row(fold.ExtractKey(position))
 	p.err = cmp.Or(p.err, err)
@@ -260,14 +260,14 @@ func (p *planning) add(e *event.Event) {
 	if _, known := p.hits[e.Stream]; known || len(p.hits) < planNames {
 		p.hits[e.Stream]++
 	}
-	if !event.IsSystem(e.Stream) { // erased events count too, so that a later plan still finds what was left
+	if !event.IsSystem(e.Stream) { // include erased events, so that a later plan still finds related data
 		p.related = addName(p.related, cmp.Or(e.CorrelationID, e.ID))
 	}
 	for _, tag := range e.Tags {
 		p.tags = addName(p.tags, tag)
 	}
 	by, erased := p.erasures.FirstErasure(e.Position)
-	extract := 0 // size of what is left of a deleted event
+	extract := 0 // size of the fields retained from a deleted event
 	if e.Erased && !erased {
 		extract = p.extract(e.Position)
 	}

@@ -18,23 +18,21 @@ import (
 )
 
 const (
-	// eraseEvery is the pause between two steps.
+	// eraseEvery is the interval of the Eraser's loop.
 	eraseEvery = 250 * time.Millisecond
-	// eraseTimeout is the limit for a step, but not for overwriting payloads in segments.
-	// purgeTimeout is the limit for writing tables of the state again.
+	// eraseTimeout limits each step, except for overwriting segments. purgeTimeout limits the rewriting of state
+	// tables.
 	eraseTimeout = time.Minute
 	purgeTimeout = 10 * time.Minute
-	// passEvery is the least time between two savepoints that are only taken so that old rows are
-	// dropped.
+	// passEvery is the minimum interval between savepoints taken only to drop old rows.
 	passEvery = time.Second
-	// pauseMost is the longest pause between two entries that are written only so that Raft begins
-	// another file. The pause doubles as long as that does not help.
+	// pauseMost caps the exponential backoff between the no-op entries that force the Raft log to start a new file.
 	pauseMost = time.Minute
 )
 
-// Eraser removes the payloads of erased and deleted events from all files of a node, and on the leader decides when that may
-// begin: steps 4 to 8 in feature/removal/ERASURE.md, and feature/removal/DELETION.md. It keeps no state on disk, because the log and the files say
-// how far it is.
+// Eraser removes the payloads of erased and deleted events from all of a node's files. On the leader, it also decides
+// when removal may start. See steps 4 to 8 in ERASURE.md, and DELETION.md. It persists no state of its own, because its
+// progress can be derived from the log and the files.
 type Eraser struct {
 	machine *fsm.Machine
 	cluster Cluster
@@ -45,24 +43,25 @@ type Eraser struct {
 	logger  *slog.Logger
 
 	archive     Archive
-	keepDeleted time.Duration // how old a deletion must be to be released
+	keepDeleted time.Duration // minimum age of a deletion before its payloads may be removed
 
-	wiped atomic.Uint64 // newest erasure whose payloads are gone from the segments, since the start
-	own   atomic.Uint64 // newest erasure whose payloads are gone from this node's files, until that is noted there
-	// copies is fsm.Machine.Replaced as of when the removal began. wiped and own say nothing about later files.
+	wiped atomic.Uint64 // position of the latest erasure wiped from the segments since startup
+	own   atomic.Uint64 // position of the latest erasure wiped from all local files; reset once that is persisted
+	// copies is the value of fsm.Machine.Replaced when the removal started. wiped and own are invalid if files have
+	// been replaced since.
 	copies atomic.Uint64
 
-	// Only the loop uses the rest.
-	ready    bool          // the node has been up to date since it started
-	index    uint64        // entries of Raft up to here may have payloads
-	removing uint64        // newest erasure that is being removed
-	image    string        // the image for which index, renewed, purged and passed hold
+	// Only the loop goroutine accesses the remaining fields.
+	ready    bool          // the node has caught up at least once since startup
+	index    uint64        // Raft entries up to this index may contain the payloads
+	removing uint64        // position of the latest erasure being wiped
+	image    string        // the data image (set of files) that index, renewed, purged and passed refer to
 	renewed  bool          // a snapshot was taken after Wipe, because the next one may be hours away
-	purged   bool          // the payloads are gone from the state
-	passed   bool          // the payloads are gone from the newest snapshot, too
-	saved    time.Time     // when pass took a savepoint
-	wrote    time.Time     // when write wrote an entry
-	pause    time.Duration // until write may write the next one
+	purged   bool          // the payloads have been removed from the state tables
+	passed   bool          // the latest snapshot no longer contains the payloads
+	saved    time.Time     // when Eraser.pass last took a savepoint
+	wrote    time.Time     // when the last no-op entry was proposed
+	pause    time.Duration // backoff before the next no-op entry
 
 	releaser releaser
 	*task.Loop
@@ -73,13 +72,13 @@ type EraserOptions struct {
 	Machine   *fsm.Machine
 	Cluster   Cluster
 	Snapshots *snapshot.Store
-	Saves     *Saves // answers the leader's calls on this node
+	Saves     *Saves // handles the leader's snapshot requests
 	Server    string // the id of this server
 	Peers     *task.PeerClient
 	Logger    *slog.Logger
 
-	Archive     Archive       // nil = there is none
-	KeepDeleted time.Duration // how old a deletion must be to be released
+	Archive     Archive       // nil if archiving is not configured
+	KeepDeleted time.Duration // minimum age of a deletion before its payloads may be removed
 }
 
 func newEraser(o EraserOptions) *Eraser {
@@ -104,10 +103,10 @@ func StartEraser(o EraserOptions) *Eraser {
 	return r
 }
 
-// step does what is possible now.
+// step advances the release and removal of payloads as far as is currently possible.
 func (r *Eraser) step(ctx context.Context) error {
-	// A node that is behind may get a snapshot with other files, and taking snapshots here would delay
-	// that.
+	// Wait until the node has caught up. A lagging node may have to install a snapshot, and taking local snapshots
+	// would delay that.
 	if !r.ready {
 		if err := r.cluster.Ready(); err != nil {
 			return err
@@ -125,11 +124,11 @@ func (r *Eraser) step(ctx context.Context) error {
 	return err
 }
 
-// remove removes the payloads from this node's files and from the archive. released and since are those of
+// remove removes the payloads from this node's files and from the archive. released and since are the results of
 // fsm.Machine.Removable.
 func (r *Eraser) remove(ctx context.Context, released, since uint64) error {
 	in, copies := r.store.Image(), r.machine.Replaced()
-	if r.removing != released || r.image != in || r.copies.Load() != copies { // files of another node bring the payloads that are in them
+	if r.removing != released || r.image != in || r.copies.Load() != copies { // start over: files copied from another node may contain the payloads
 		r.index, _ = r.machine.Applied()
 		r.removing, r.image, r.renewed, r.purged, r.passed = released, in, false, false, false
 		r.own.Store(0)
@@ -155,7 +154,7 @@ func (r *Eraser) remove(ctx context.Context, released, since uint64) error {
 	if err := r.machine.NoteWiped(released, copies); err != nil {
 		return err
 	}
-	r.own.Store(0) // if a segment is replaced, everything is done again
+	r.own.Store(0) // forces a full rerun if a segment is replaced later
 	r.archive.ErasedAgain()
 	return nil
 }
@@ -163,7 +162,7 @@ func (r *Eraser) remove(ctx context.Context, released, since uint64) error {
 // removeOwn removes the payloads from this node's files.
 func (r *Eraser) removeOwn(ctx context.Context, released, since uint64) error {
 	if _, durable := r.machine.Durable(); durable < since {
-		return errors.Join(errors.New("no savepoint has the end of the erasure yet"), r.save(ctx))
+		return errors.Join(errors.New("no savepoint includes the release of the erasure yet"), r.save(ctx))
 	}
 	newest := r.machine.Erasures().Newest()
 	laterErasureWaits := func() bool { return r.machine.Erasures().Newest() > newest }
@@ -180,14 +179,15 @@ func (r *Eraser) removeOwn(ctx context.Context, released, since uint64) error {
 			return errors.Join(errors.New("rows of old generations are not dropped yet"), err, r.pass(ctx))
 		}
 		if dropped, err := r.machine.DropEnded(ctx, released); err != nil || !dropped {
-			// The newest snapshot has a hash of its unsealed segment with the payloads. So no other node can fetch it any more.
+			// The latest snapshot records a hash of the unsealed segment from before the wipe, so peers can no longer
+			// fetch it. Take a new one.
 			if err == nil && !r.renewed {
 				err = r.save(ctx)
 				r.renewed = err == nil
 			}
-			return errors.Join(errors.New("rows of deleted streams have not ended yet"), err)
+			return errors.Join(errors.New("rows of deleted streams have not been removed yet"), err)
 		}
-		if err := r.save(ctx); err != nil { // the savepoint before still has them
+		if err := r.save(ctx); err != nil { // the previous savepoint still contains the dropped rows
 			return err
 		}
 		purging, cancel := context.WithTimeout(whole, purgeTimeout)
@@ -198,10 +198,10 @@ func (r *Eraser) removeOwn(ctx context.Context, released, since uint64) error {
 		r.purged = true
 	}
 	if done, err := r.cluster.Forget(ctx, r.index); err != nil || !done {
-		return errors.Join(errors.New("a file of Raft's log has them"), err, r.write(ctx))
+		return errors.Join(errors.New("a Raft log file still contains the payloads"), err, r.write(ctx))
 	}
 	if !r.passed {
-		if err := r.save(ctx); err != nil { // the snapshot before may still have them
+		if err := r.save(ctx); err != nil { // the previous snapshot may still contain the payloads
 			return err
 		}
 		r.passed = true
@@ -212,8 +212,8 @@ func (r *Eraser) removeOwn(ctx context.Context, released, since uint64) error {
 	return nil
 }
 
-// pass takes a savepoint from time to time while there are new events. Old rows are dropped after a
-// savepoint that has applied more than when they became useless.
+// pass takes a savepoint, at most once per passEvery, if there are new events. Obsolete rows are dropped only after a
+// savepoint beyond the position at which they became obsolete.
 func (r *Eraser) pass(ctx context.Context) error {
 	_, applied := r.machine.Applied()
 	if _, durable := r.machine.Durable(); durable >= applied || time.Since(r.saved) < passEvery {
@@ -223,21 +223,21 @@ func (r *Eraser) pass(ctx context.Context) error {
 	return r.save(ctx)
 }
 
-// write writes an entry without effect. Raft removes a file of its log when a later one has begun,
-// which would never happen in an idle cluster.
+// write proposes a no-op entry. A Raft log file is deleted only after a newer one has started, which would never happen
+// in an idle cluster.
 func (r *Eraser) write(ctx context.Context) error {
 	if time.Since(r.wrote) < r.pause {
 		return nil
 	}
 	r.wrote, r.pause = time.Now(), min(max(2*r.pause, eraseEvery), pauseMost)
-	c, err := event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{}) // Apply refuses it
+	c, err := event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{}) // Apply rejects an empty erasure, so this is a no-op
 	if err == nil {
 		_, err = r.cluster.ProposeSystem(ctx, c)
 	}
 	return err
 }
 
-// Progress returns how far this node is with the erasures up to a position.
+// Progress reports this node's progress on the erasures up to position.
 func (r *Eraser) Progress(position uint64) api.ErasureNode {
 	_, applied := r.machine.Applied()
 	released, _ := r.machine.Erasures().Released()

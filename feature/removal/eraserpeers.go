@@ -12,10 +12,10 @@ import (
 	"cairn/internal/nodeid"
 )
 
-// awayError is the error of a node that is not alive.
+// awayError is the error text reported for a node that is down.
 const awayError = "it is away"
 
-// Others returns how far the other nodes are with an erasure.
+// Others returns the other nodes' progress on an erasure.
 func (r *Eraser) Others(ctx context.Context, id string) []api.ErasureNode {
 	others := task.AskOthers(ctx, r.cluster, r.id, func(m membership.Member, url string) api.ErasureNode {
 		n := api.ErasureNode{Error: awayError}
@@ -29,8 +29,7 @@ func (r *Eraser) Others(ctx context.Context, id string) []api.ErasureNode {
 	return others
 }
 
-// askOne returns how far another node is. If it does not know the erasure yet, nothing is done
-// there.
+// askOne fetches one node's progress. It reports no progress if that node has not applied the erasure yet.
 func (r *Eraser) askOne(ctx context.Context, node, id string) (n api.ErasureNode) {
 	var e api.Erasure
 	if err := r.peers.Get(ctx, node+"/v1/erasures/"+url.PathEscape(id)+"?nodes=self", &e); err != nil {

@@ -10,10 +10,10 @@ import (
 	"cairn/snapshot"
 )
 
-// A node can return to the state of its newest snapshot. So payloads are only released when all live nodes have a snapshot that
-// doesn't need them.
+// A node can revert to its latest snapshot, so payloads are released for removal only after every live node has a
+// snapshot that does not need them.
 
-// CallSave is the call with which the leader asks a node for a snapshot.
+// CallSave is the RPC with which the leader asks a node to take a snapshot.
 const CallSave = "save"
 
 // snapshot returns the position of the newest snapshot.
@@ -24,8 +24,8 @@ func (r *Eraser) snapshot() uint64 {
 	return 0
 }
 
-// save takes a savepoint and a snapshot of it. After a start Raft takes no snapshot before there is
-// another entry.
+// save takes a savepoint and a snapshot. After a restart, Raft takes no snapshot until there is a new entry; save then
+// proposes a no-op and returns an error.
 func (r *Eraser) save(ctx context.Context) error {
 	before, _, err := r.store.Newest()
 	if err != nil {
@@ -42,7 +42,7 @@ func (r *Eraser) save(ctx context.Context) error {
 	return err
 }
 
-// saveFor takes a snapshot if there is none as of a position or later, and the node has applied that.
+// saveFor takes a snapshot if the node has applied position and no snapshot includes it yet.
 func (r *Eraser) saveFor(ctx context.Context, position uint64) error {
 	if _, applied := r.machine.Applied(); applied < position || r.snapshot() >= position {
 		return nil
@@ -52,8 +52,8 @@ func (r *Eraser) saveFor(ctx context.Context, position uint64) error {
 	return r.save(ctx)
 }
 
-// awaitSnapshots returns nil if this node and all other live ones have a snapshot as of a position or later. It takes one, and
-// asks the others to do so.
+// awaitSnapshots returns nil if every live node has a snapshot that includes position. It takes a local snapshot if
+// necessary, and asks the other nodes to do so.
 func (r *Eraser) awaitSnapshots(ctx context.Context, position uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, eraseTimeout)
 	defer cancel()
@@ -61,14 +61,14 @@ func (r *Eraser) awaitSnapshots(ctx context.Context, position uint64) error {
 		return err
 	}
 	if r.snapshot() < position {
-		return errors.New("this node has no snapshot from after it yet")
+		return errors.New("this node has no sufficiently recent snapshot yet")
 	}
 	body, err := json.Marshal(saveCall{Position: position})
 	if err != nil {
 		return err
 	}
 	for _, m := range r.cluster.Status(ctx).Members {
-		if m.ID == r.id || !m.Alive { // when it comes back, it applies the rest from its own files or gets a new snapshot
+		if m.ID == r.id || !m.Alive { // a node that is down later catches up using its own intact files, or a new snapshot
 			continue
 		}
 		var answer saveCall
@@ -77,7 +77,7 @@ func (r *Eraser) awaitSnapshots(ctx context.Context, position uint64) error {
 			err = json.Unmarshal(got, &answer)
 		}
 		if err == nil && answer.Position < position {
-			err = errors.New("it has no snapshot from after it yet")
+			err = errors.New("no sufficiently recent snapshot yet")
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", m.ID, err)
@@ -86,21 +86,23 @@ func (r *Eraser) awaitSnapshots(ctx context.Context, position uint64) error {
 	return nil
 }
 
-// saveCall asks a node for a snapshot as of a position or later. The answer has the position of its newest one.
+// saveCall is the body of CallSave. Position is the minimum snapshot position in the request, and the latest snapshot's
+// position in the response.
 type saveCall struct {
 	Position uint64 `json:"position"`
 }
 
-// Saves answers CallSave. It only notes what is wanted. The eraser takes the snapshot, because that can take long.
+// Saves handles CallSave. It only records the request; the Eraser takes the snapshot in the background, because that
+// can be slow.
 type Saves struct {
 	store  *snapshot.Store
-	wanted atomic.Uint64 // position of the snapshot that was asked for last
+	wanted atomic.Uint64 // most recently requested snapshot position
 }
 
-// NewSaves returns what answers CallSave on a node with these snapshots.
+// NewSaves returns a CallSave handler for the given snapshot store.
 func NewSaves(snapshots *snapshot.Store) *Saves { return &Saves{store: snapshots} }
 
-// Serve answers a call of the leader.
+// Serve handles one CallSave request from the leader.
 func (s *Saves) Serve(_ context.Context, body []byte) ([]byte, error) {
 	var call saveCall
 	if err := json.Unmarshal(body, &call); err != nil {

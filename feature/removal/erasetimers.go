@@ -15,7 +15,7 @@ import (
 	"cairn/fsm/group"
 )
 
-// addTimers selects the appends of timers that contain selected events, and the reasons why they were refused.
+// addTimers adds the scheduled appends that contain selected events, and the stored reasons for any that were rejected.
 func (p *planning) addTimers(ctx context.Context, v *fsm.View, planner *Planner) error {
 	if !planner.m.Groups().Timers() {
 		return nil
@@ -39,8 +39,8 @@ func (p *planning) addTimers(ctx context.Context, v *fsm.View, planner *Planner)
 	return nil
 }
 
-// eachTimer calls visit for each timer whose append has an event that a target selects. It looks only at timers between the
-// target's After and Before, and leaves out erased ones. visit gets the event that holds the append, and the append.
+// eachTimer calls visit for each scheduled append that contains an event selected by target. It skips timers that are
+// erased or outside the target's bounds. visit receives the event that stores the append, and the decoded append.
 func (planner *Planner) eachTimer(ctx context.Context, v *fsm.View, target *EraseTarget, visit func(*event.Event, *event.Append)) error {
 	if !planner.m.Groups().Timers() {
 		return nil
@@ -79,7 +79,7 @@ func appendOfTimer(e *event.Event) (event.Command, error) {
 	return c, err
 }
 
-// addTimer selects the append of the timer that appended an event.
+// addTimer adds the scheduled append that produced e, if any, because it holds a copy of the payload.
 func (p *planning) addTimer(v *fsm.View, e *event.Event) error {
 	first := *e
 	if e.AppendPlace > 0 {
@@ -100,8 +100,8 @@ func (p *planning) addTimer(v *fsm.View, e *event.Event) error {
 	return nil
 }
 
-// addRefusal selects the reason why the append of a timer was refused, if there is one. The reason is in the event after the one
-// that ended the timer.
+// addRefusal adds the event that records why a timer's append was rejected, if there is one. It directly follows the
+// event that ended the timer.
 func (p *planning) addRefusal(v *fsm.View, timer uint64) error {
 	_, ended, err := group.TimerState(v.State(), timer)
 	if err != nil || ended == 0 || ended >= v.Position() {
@@ -119,17 +119,17 @@ func (p *planning) addRefusal(v *fsm.View, timer uint64) error {
 	return err
 }
 
-// timerNames remembers which appends of timers may name a stream or a tag, so that an erasure has to decode few of them. The first
-// erasure after a start decodes all of them. Each later one adds those that are new.
+// timerNames keeps a small Bloom filter of the streams and tags in each scheduled append, so that an erasure decodes
+// only likely matches. The first erasure after startup decodes all timers, and later ones index only new timers.
 type timerNames struct {
 	mu      sync.Mutex
-	through uint64       // the appends up to here are known; under mu
-	known   []timerNamed // ascending; under mu
+	through uint64       // timers up to this position are indexed; guarded by mu
+	known   []timerNamed // in position order; guarded by mu
 }
 
 type timerNamed struct {
-	position uint64 // of the event with the append
-	names    uint64 // the nameBits of all its streams and tags
+	position uint64 // position of the event that stores the append
+	names    uint64 // union of nameBits over the append's streams and tags
 }
 
 // nameBits hashes a name to up to three bits of a word, as in a Bloom filter. Other names may have the same bits.
@@ -140,7 +140,7 @@ func nameBits(name string) uint64 {
 	return 1<<(sum&63) | 1<<(sum>>6&63) | 1<<(sum>>12&63)
 }
 
-// find returns the positions of appends that may have an event which a target selects.
+// find returns the positions of the scheduled appends that may contain an event selected by target.
 func (t *timerNames) find(ctx context.Context, v *fsm.View, target *EraseTarget) (may []uint64, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -160,7 +160,7 @@ func (t *timerNames) find(ctx context.Context, v *fsm.View, target *EraseTarget)
 			}
 			t.known = append(t.known, named)
 		}
-		t.through = e.Position // an interrupted search goes on here
+		t.through = e.Position // an interrupted scan resumes here
 		return true, nil
 	})
 	if err = cmp.Or(err, ctx.Err()); err != nil {

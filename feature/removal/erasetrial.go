@@ -7,13 +7,13 @@ import (
 	"cairn/feature/rows"
 )
 
-// EraseTrial has possible side effects of an erasure.
+// EraseTrial lists the side effects found by a dry run of an erasure.
 type EraseTrial struct {
 	rows.Without
 	Left
 }
 
-// eraseTime limits each search of a trial.
+// eraseTime is the time limit for each search of a dry run.
 const eraseTime = 500 * time.Millisecond
 
 // TryErasure finds side effects of an erasure. Its time is limited, so it may not find all of them.

@@ -11,8 +11,8 @@ import (
 	"cairn/fsm"
 )
 
-// addWholeStreams adds the other events in the streams of the selected events. It leaves out a stream that also has events about
-// somebody else, because an erasure can't be undone. Left.Mixed then lists that stream.
+// addWholeStreams adds the remaining events in the selected events' streams. It skips streams that also concern another
+// data subject, because erasure is irreversible. Left.Mixed reports those streams.
 func (p *planning) addWholeStreams(ctx context.Context, v *fsm.View, planner *Planner, row *rows.OfRow) error {
 	earlier := p.target.whole
 	for _, stream := range earlier {
@@ -40,14 +40,14 @@ func (p *planning) addWholeStreams(ctx context.Context, v *fsm.View, planner *Pl
 		if len(p.Positions) > before {
 			p.Whole = addName(p.Whole, stream)
 		}
-		p.target.Streams = append(p.target.Streams, stream) // for its timers
-		p.target.whole = append(p.target.whole, stream)     // for events that come meanwhile
+		p.target.Streams = append(p.target.Streams, stream) // also selects the stream's scheduled appends
+		p.target.whole = append(p.target.whole, stream)     // lets the follow-up plan cover concurrent appends
 	}
 	return nil
 }
 
-// isShared reports whether a stream has an event about somebody else, or a timer will append one. Selected events count too: an
-// event that names two customers may be in the stream of the other one.
+// isShared reports whether a stream has an event about another data subject, or a timer will append one. Selected
+// events count too, because an event that names two customers may be in the other customer's stream.
 func (p *planning) isShared(ctx context.Context, v *fsm.View, planner *Planner, stream string, row *rows.OfRow) (shared bool, err error) {
 	isOthers := func(e event.Event) bool { return e.Stream == stream && (p.hasOtherTag(&e) || p.isOfOtherRow(&e, row)) }
 	events := fsm.Selection{Filter: event.Filter{Stream: stream}, Before: p.target.Before}

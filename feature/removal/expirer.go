@@ -13,26 +13,27 @@ import (
 )
 
 const (
-	// expireEvery is the pause between two looks for streams that are due, and expireNext that between two deletions.
+	// expireEvery is the interval between searches for expired streams. expireNext is the pause between consecutive
+	// deletions.
 	expireEvery = time.Second
 	expireNext  = 20 * time.Millisecond
-	// expireAgain is the least time until streams that wait for something are looked at again. After a long search
-	// the pause is waitShare times as long as the search.
+	// expireAgain is the minimum interval between rechecks of expired streams whose deletion is blocked. After a slow
+	// search, the interval is waitShare times the search's duration.
 	expireAgain = 5 * time.Second
 	waitShare   = 20
-	// notePassed is after how many positions the leader writes down how far it has come, so that the next one need not
-	// read them.
+	// notePassed is the number of positions after which the leader checkpoints its search in the log, so that the next
+	// leader need not rescan them.
 	notePassed = 100_000
 )
 
-// Expirer deletes streams when their time is over, as the rules of expiry say. It does that on the leader.
+// Expirer deletes streams according to the expiry (retention) rules. It is active only on the leader.
 type Expirer struct {
 	machine *fsm.Machine
 	cluster Leader
 	id      string
 	logger  *slog.Logger
 
-	// Only the loop uses the rest.
+	// Only the loop goroutine accesses the remaining fields.
 	searches map[string]*expirySearch // by category
 	time     ruleTime
 	*task.Loop
@@ -40,10 +41,10 @@ type Expirer struct {
 
 type expirySearch struct {
 	ExpirySearch
-	again time.Time // when streams that wait are looked at again
+	again time.Time // when to recheck blocked streams
 }
 
-// StartExpirer starts the expirer of the server with an id.
+// StartExpirer starts an Expirer. id is this server's ID.
 func StartExpirer(machine *fsm.Machine, c Leader, id string, logger *slog.Logger) *Expirer {
 	r := &Expirer{machine: machine, cluster: c, id: id, logger: logger, searches: map[string]*expirySearch{}}
 	r.Loop = task.StartLoop(expireNext, func(ctx context.Context) bool {
@@ -57,7 +58,7 @@ func StartExpirer(machine *fsm.Machine, c Leader, id string, logger *slog.Logger
 	return r
 }
 
-// deleteDue deletes some of the streams that are due, and reports whether there may be others.
+// deleteDue deletes a batch of expired streams, and reports whether more may remain.
 func (r *Expirer) deleteDue(ctx context.Context) (more bool) {
 	clock, expiry := r.cluster.Clock(), r.machine.Expiry()
 	if leader, _ := r.cluster.Leader(); leader != r.id || clock == 0 || expiry.StoppedByRestore() {
@@ -68,24 +69,24 @@ func (r *Expirer) deleteDue(ctx context.Context) (more bool) {
 	}
 	now, jumped, err := r.time.at(clock, r.machine.Expiry, func(c event.Command) error { return r.propose(ctx, c) })
 	if err != nil {
-		r.logger.Debug("the clock is not noted yet, so no stream ends", "reason", err)
+		r.logger.Debug("expiry is waiting for the clock to be recorded in the log", "reason", err)
 		return false
 	}
 	if jumped {
-		r.logger.Warn("the clock is far ahead of the last time in the log: until nodes have run with it for a day, rules end streams by the time before",
+		r.logger.Warn("the clock is far ahead of the last time in the log: expiry ignores the jump until nodes have run with the new time for a day",
 			"clock", time.Unix(0, clock).UTC(), "before", time.Unix(0, now).UTC())
 	}
 	for _, rule := range expiry.Rules() {
 		again, err := r.expire(ctx, rule, now)
 		if err != nil && ctx.Err() == nil {
-			r.logger.Debug("streams that are due are not deleted yet", "category", rule.Category, "reason", err)
+			r.logger.Debug("expired streams are not deleted yet", "category", rule.Category, "reason", err)
 		}
 		more = more || again && err == nil
 	}
 	return more
 }
 
-// expire deletes the next streams that a rule ends.
+// expire deletes the next batch of streams that have expired under rule.
 func (r *Expirer) expire(ctx context.Context, rule removed.ExpiryRule, now int64) (more bool, err error) {
 	s := r.searches[rule.Category]
 	if s == nil || s.Rule.Position != rule.Position {
@@ -98,7 +99,7 @@ func (r *Expirer) expire(ctx context.Context, rule removed.ExpiryRule, now int64
 		s.Again()
 	}
 	step, err := s.Next(ctx, now)
-	if again { // the deletions may wait long for a leader
+	if again { // measure only the search, because the deletions may block waiting for a leader
 		s.again = time.Now().Add(max(expireAgain, waitShare*time.Since(begun)))
 	}
 	if err != nil {
@@ -119,7 +120,8 @@ func (r *Expirer) expire(ctx context.Context, rule removed.ExpiryRule, now int64
 	return step.More, nil
 }
 
-// end deletes streams. Apply refuses that if one of them got an event meanwhile: then the next step finds the others again.
+// end deletes streams. Apply rejects the batch if any of them has received an event since; the next iteration then
+// finds the others again.
 func (r *Expirer) end(ctx context.Context, rule removed.ExpiryRule, streams []DeleteTarget) error {
 	plan, err := PlanDeletion(ctx, r.machine, streams...)
 	if err != nil {
@@ -142,25 +144,26 @@ func (r *Expirer) propose(ctx context.Context, c event.Command) error {
 	return err
 }
 
-// farAhead is by how much a clock must be ahead for a warning. When all nodes have been restarted, up to an hour is always missing.
+// farAhead is the forward clock jump that triggers a warning. It must exceed the hour that can go unaccounted for after
+// all nodes restart.
 const farAhead = 2 * time.Hour
 
-// ruleTime is the time by which the leader ends streams: see fsm.Expiry.SteadyTime.
+// ruleTime tracks the time used for expiry, which resists forward clock jumps. See removed.Expiry.SteadyTime.
 type ruleTime struct {
-	noted int64     // the clock that a leader has last written into the log
-	began time.Time // when this node learned of that note. It need not have led since, so a change of the leader costs no time
-	late  bool      // it was found that the clock has jumped ahead
+	noted int64     // latest clock reading that a leader recorded in the log
+	began time.Time // when this node saw that reading; followers track it too, so a leader change loses no time
+	late  bool      // a forward clock jump has been detected
 }
 
-// follow notices that a leader has noted its clock.
+// follow restarts the elapsed-time measurement if a leader has recorded a new clock reading.
 func (t *ruleTime) follow(x *removed.Expiry) {
 	if noted := x.Noted(); t.began.IsZero() || noted != t.noted {
 		t.noted, t.began = noted, time.Now()
 	}
 }
 
-// at returns the time by which streams end while the clocks show now. It calls note to write the clock into the log, if that is
-// due. jumped is true once after the clock has jumped ahead.
+// at returns the time to use for expiry, given the cluster clock now. It calls note when a clock reading must be
+// recorded in the log. jumped is true once per forward clock jump.
 func (t *ruleTime) at(now int64, expiry func() *removed.Expiry, note func(event.Command) error) (steady int64, jumped bool, err error) {
 	t.follow(expiry())
 	if ran := time.Since(t.began); expiry().MustNote(now, ran) {

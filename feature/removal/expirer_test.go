@@ -83,7 +83,7 @@ func TestExpirer_WrongClock(t *testing.T) {
 		n.Log.Clear()
 		n.Start()
 		eventually.True(t, "it to notice", func() bool {
-			return n.Log.Count("the clock is far ahead of the last time in the log: until nodes have run with it for a day, rules end streams by the time before") > 0
+			return n.Log.Count("the clock is far ahead of the last time in the log: expiry ignores the jump until nodes have run with the new time for a day") > 0
 		})
 		n.Propose("session-2", "Said", 1)
 	}

@@ -12,38 +12,39 @@ import (
 	"cairn/fsm/removed"
 )
 
-// ExpirySearch finds the streams that a rule ends. It reads each event of the category once, when the event is as old as the
-// rule says: only the last event of a stream matters. Streams that still wait for something are looked at again. One
-// goroutine may use it at a time.
+// ExpirySearch finds the streams that have expired under a rule. It reads each event of the category once, when the
+// event reaches the rule's age; a stream has expired if that is its last event. Blocked streams are rechecked later. It
+// is not safe for concurrent use.
 //
-// Its state is only in the leader's memory. The next leader continues after the position that was last noted in the log
+// The state exists only in the leader's memory. A new leader resumes from the last checkpoint in the log
 // (event.ExpiryPassed).
 type ExpirySearch struct {
 	Machine *fsm.Machine
 	Rule    removed.ExpiryRule
 
-	read  uint64   // the events of the category were read up to here
+	read  uint64   // position up to which the category has been scanned
 	more  bool     // later events may be old enough too
-	due   []uint64 // the last positions of streams that are due
-	waits []uint64 // the last positions of streams that are due, but wait for a group or a timer
+	due   []uint64 // last event position of each expired stream
+	waits []uint64 // last event position of each expired stream blocked by a consumer group or timer
 	timed timedStreams
 }
 
 const (
-	// expiryReads is how many events a search reads at once.
+	// expiryReads is the maximum number of events scanned per batch.
 	expiryReads = 20_000
 	// ReasonTimer is the key in Waits for streams to which a timer will append. All other keys are names of groups.
 	ReasonTimer = ""
 )
 
-// ExpiryStep is what a search has found.
+// ExpiryStep is the result of one ExpirySearch.Next call.
 type ExpiryStep struct {
 	Free  []DeleteTarget // streams that can be deleted now
-	Waits map[string]int // number of streams that wait, by the reason
-	More  bool           // there may be others that are due
+	Waits map[string]int // number of blocked streams, by group name or ReasonTimer
+	More  bool           // more expired streams may remain
 }
 
-// Next returns the next streams that are due at now, a time of the log. It returns the same streams until they are deleted.
+// Next returns the next batch of streams that have expired at log time now. It returns the same streams until they are
+// deleted.
 func (s *ExpirySearch) Next(ctx context.Context, now int64) (ExpiryStep, error) {
 	v := s.Machine.View(0)
 	defer v.Close()
@@ -65,10 +66,10 @@ func (s *ExpirySearch) Next(ctx context.Context, now int64) (ExpiryStep, error) 
 	return step, nil
 }
 
-// Again makes Next check the waiting streams again.
+// Again makes Next recheck the blocked streams.
 func (s *ExpirySearch) Again() {
 	s.due, s.waits = append(s.due, s.waits...), nil
-	s.timed = timedStreams{} // timers have fired since
+	s.timed = timedStreams{} // timers may have fired since the last check
 }
 
 // Passed returns the position up to which the search is finished. Every stream of the category whose last event is at or before it
@@ -83,7 +84,8 @@ func (s *ExpirySearch) Passed() uint64 {
 	return passed
 }
 
-// readDue reads the next events that have become old enough. If one is the last of its stream, that stream is due.
+// readDue scans the next events that have reached the expiry age, and adds those that are last in their stream to
+// s.due.
 func (s *ExpirySearch) readDue(ctx context.Context, v *fsm.View, now int64) error {
 	before, err := firstSince(v, now-int64(s.Rule.After)+1)
 	s.read, s.more = max(s.read, s.Rule.Passed), false
@@ -119,8 +121,8 @@ func firstSince(v *fsm.View, time int64) (uint64, error) {
 	return min(position, v.Position()+1), err
 }
 
-// classify finds out which due streams can be deleted, and which must wait. ends are the positions of their last events. left are
-// the ends of the streams in step.Free, and waits those of the waiting streams.
+// classify splits expired streams, identified by their last event positions in ends, into deletable and blocked ones.
+// left holds the positions for step.Free, and waits those of the blocked streams.
 func (s *ExpirySearch) classify(ctx context.Context, v *fsm.View, ends []uint64) (step ExpiryStep, left, waits []uint64, err error) {
 	step.Waits = map[string]int{}
 	if len(ends) == 0 {
@@ -130,7 +132,7 @@ func (s *ExpirySearch) classify(ctx context.Context, v *fsm.View, ends []uint64)
 		return step, nil, nil, err
 	}
 	var targets []DeleteTarget
-	var positions []uint64 // of the targets
+	var positions []uint64 // last event position of each target
 	for _, end := range ends {
 		if v.Deleted(end) {
 			continue
@@ -143,7 +145,7 @@ func (s *ExpirySearch) classify(ctx context.Context, v *fsm.View, ends []uint64)
 		switch {
 		case err != nil:
 			return step, nil, nil, err
-		case head.Last != end: // it got another event, which is read later
+		case head.Last != end: // the stream has a newer event, which a later scan will reach
 		case s.timed.streams[e.Stream]:
 			step.Waits[ReasonTimer]++
 			waits = append(waits, end)
@@ -216,10 +218,10 @@ func (s *ExpirySearch) unsettled(ctx context.Context, targets []DeleteTarget) (m
 // timedStreams are the streams of a category to which timers will append.
 type timedStreams struct {
 	streams map[string]bool
-	through uint64 // timers up to this position are in it; some may have ended since
+	through uint64 // timers up to this position are included, even if they have since ended
 }
 
-// update adds the timers that were set since.
+// update adds the timers set since the previous call.
 func (t *timedStreams) update(ctx context.Context, m *fsm.Machine, v *fsm.View, category string) error {
 	if !m.Groups().Timers() || t.streams != nil && t.through >= v.Position() {
 		return nil
@@ -259,20 +261,20 @@ func (t *timedStreams) update(ctx context.Context, m *fsm.Machine, v *fsm.View, 
 	return err
 }
 
-// ExpiryPassedCommand returns the command that notes how far a search has come.
+// ExpiryPassedCommand returns the command that checkpoints an expiry search.
 func ExpiryPassedCommand(category string, through uint64) (event.Command, error) {
 	return event.SystemCommand(event.StreamDeletions, event.TypeExpiryPassed, event.ExpiryPassed{Category: category, Through: through})
 }
 
-// Expiring says what a rule does at a time of the log.
+// Expiring summarizes the streams that have expired under a rule.
 type Expiring struct {
-	Streams int            // number of streams that are due, including those that wait
-	Waits   map[string]int // number of streams that wait, by the reason: the name of a group, or ReasonTimer
-	More    bool           // there may be others, because time was short
+	Streams int            // number of expired streams, including blocked ones
+	Waits   map[string]int // number of blocked streams, by group name or ReasonTimer
+	More    bool           // counting stopped at the time limit
 }
 
-// CountExpiring counts the streams that the rule ends at now, a time of the log. It stops early if that takes longer than patience.
-// It uses up the search, so don't call Next afterwards.
+// CountExpiring counts the streams that have expired at log time now. It stops early once patience has elapsed. It
+// consumes the search, so do not call Next afterwards.
 func (s *ExpirySearch) CountExpiring(ctx context.Context, now int64, patience time.Duration) (found Expiring, err error) {
 	v := s.Machine.View(0)
 	defer v.Close()
@@ -298,7 +300,8 @@ func (s *ExpirySearch) CountExpiring(ctx context.Context, now int64, patience ti
 	}
 }
 
-// ExpiryCommand returns the command that sets the rule of a category. An *event.InvalidError says what is wrong with it.
+// ExpiryCommand returns the command that sets a category's expiry rule, or an *event.InvalidError if the category is
+// invalid.
 func ExpiryCommand(category string, after time.Duration) (event.Command, error) {
 	if err := removed.CheckCategory(category); err != nil {
 		return event.Command{}, err
@@ -308,7 +311,8 @@ func ExpiryCommand(category string, after time.Duration) (event.Command, error) 
 	})
 }
 
-// ExpiryClockCommand returns the command that notes the leader's clock. ran is how long the leader has run since the last note.
+// ExpiryClockCommand returns the command that records the leader's clock. ran is how long the node has run since the
+// previous record.
 func ExpiryClockCommand(now int64, ran time.Duration) (event.Command, error) {
 	return event.SystemCommand(event.StreamDeletions, event.TypeExpiryClock, event.ExpiryClock{
 		Clock: time.Unix(0, now).UTC(), Ran: ran.Truncate(time.Millisecond).String(),

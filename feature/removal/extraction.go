@@ -12,33 +12,34 @@ import (
 	"cairn/fsm/projection"
 )
 
-// Rows keep what they have counted of deleted events. So before the payloads are removed, the leader finds the members of each
-// event that projections read, and writes them to '$extracts'. That is the event's extract. An expression gets the same values from
-// the extract as from the whole event. So folding again gives the same rows as before: on a node that rebuilds them, on a new node,
-// and in a read of the past.
+// Projection rows retain the effects of deleted events. Before the payloads are removed, the leader therefore copies
+// the fields that projections read to '$extracts'. This copy is the event's extract. Expressions get the same values
+// from the extract as from the full event, so replay produces the same rows in a rebuild, on a new node and in a
+// historical read.
 
 const (
-	// extractsTogether is the size of extracts, in bytes, at which a search ends.
+	// extractsTogether is the total size of extracts, in bytes, at which a release batch is full.
 	extractsTogether = 8 << 20
 	// maxExtracts limits the extracts of one deletion, in bytes. If they would be larger, its payloads are not released.
 	maxExtracts = 128 << 20
-	// rewrittenTogether is how many events with extracts are written again at once.
+	// rewrittenTogether is the maximum number of '$extracts' events rewritten per batch.
 	rewrittenTogether = 64
 )
 
-// extraction looks for what projections read of deleted events.
+// extraction collects the fields of deleted events that projections read.
 type extraction struct {
 	view        *fsm.View
 	catalog     *projection.Catalog
 	generations []*projection.Generation
-	reads       map[string]*projection.Reads // a cache, by the event's type after its upcast and the generations that count it
+	reads       map[string]*projection.Reads // cache, keyed by upcast event type and the generations that apply it
 
 	found []event.Extract
-	bytes int             // size of found
-	held  map[string]bool // projections that need whole events of the deletion
+	bytes int             // total size of the extracts in found
+	held  map[string]bool // projections that need the full payloads of the current deletion
 }
 
-// addDeletion adds the extracts of the events that a deletion deletes. If a projection needs the whole events, it notes that in held.
+// addDeletion adds extracts for the events of one deletion. If any projection needs the full payloads, it adds none and
+// records the projection in x.held.
 func (x *extraction) addDeletion(ctx context.Context, body *event.StreamsDeleted) error {
 	x.held = map[string]bool{}
 	from, before, payloads := len(x.found), x.bytes, 0
@@ -85,8 +86,8 @@ func (x *extraction) hold(all []*projection.Generation) {
 	}
 }
 
-// counting returns the generations that may have counted events of a deleted stream. It leaves out those in which the stream's row
-// has ended since.
+// counting returns the projection generations that may have applied events of a deleted stream, except those whose row
+// was removed with the stream.
 func (x *extraction) counting(d *event.DeletedStream) (all []*projection.Generation, err error) {
 	for _, g := range x.generations {
 		filter := g.Filter()
@@ -106,8 +107,8 @@ func (x *extraction) counting(d *event.DeletedStream) (all []*projection.Generat
 	return all, nil
 }
 
-// add adds the extract of an event, if one of the generations counts the event. If no single extract serves them all, it adds them
-// to held.
+// add adds the extract of e if any of the given generations applies e. If no single extract serves them all, it adds
+// them to x.held instead.
 func (x *extraction) add(e *event.Event, some []*projection.Generation) {
 	var counting []*projection.Generation
 	var folded *event.Event
@@ -126,7 +127,7 @@ func (x *extraction) add(e *event.Event, some []*projection.Generation) {
 		same = same && err == nil && sameForm(brought, folded)
 		counting, ofRow, of = append(counting, g), ofRow || g.ByStream(), binary.AppendUvarint(of, g.ID)
 	}
-	complete := x.catalog.Complete() // if not, a generation that is being replaced may still have an erased event
+	complete := x.catalog.Complete() // if false, a generation awaiting replacement may still depend on an erased event
 	if len(counting) == 0 || e.Erased && complete {
 		return
 	}
@@ -176,7 +177,7 @@ func withoutErased(ctx context.Context, m *fsm.Machine, through uint64, id strin
 	var again []event.Extract
 	var erased []uint64
 	err = v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: event.StreamExtracts}}, func(e *event.Event) (bool, error) {
-		whole, err := v.Log().Read(e.Position) // the view hides it
+		whole, err := v.Log().Read(e.Position) // bypass the view, which hides the payload
 		if err != nil {
 			return false, err
 		}

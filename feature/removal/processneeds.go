@@ -12,14 +12,14 @@ import (
 	"cairn/fsm/group"
 )
 
-// NeedingProcess is a process that has not ended, and needs something that is about to be deleted or erased.
+// NeedingProcess is an unfinished workflow that depends on data about to be deleted or erased.
 type NeedingProcess struct {
-	Name, Tag string // such as fulfil and order:71
-	Events    bool   // it needs events: those of its stream, the one that started it, or ones that it may wait for
-	Timer     bool   // it needs the timer that ends its wait
+	Name, Tag string // definition name and instance tag, such as fulfil and order:71
+	Events    bool   // depends on affected events: its history, its start event or events it may wait for
+	Timer     bool   // depends on an affected timer to end its wait
 }
 
-// NeedingDeleted returns the processes that need what a deletion would delete, ordered by name and tag.
+// NeedingDeleted returns the workflows that depend on events selected by t, ordered by name and tag.
 func NeedingDeleted(ctx context.Context, m *fsm.Machine, t DeleteTarget) ([]NeedingProcess, error) {
 	n := newNeeds(m)
 	defer n.view.Close()
@@ -38,7 +38,7 @@ func NeedingDeleted(ctx context.Context, m *fsm.Machine, t DeleteTarget) ([]Need
 	return n.sorted(), nil
 }
 
-// NeedingErased returns the processes that need the data of the events at some positions, ordered by name and tag.
+// NeedingErased returns the workflows that need the data of the events at positions, ordered by name and tag.
 func NeedingErased(ctx context.Context, m *fsm.Machine, positions []uint64) ([]NeedingProcess, error) {
 	n := newNeeds(m)
 	defer n.view.Close()
@@ -62,7 +62,7 @@ func NeedingErased(ctx context.Context, m *fsm.Machine, positions []uint64) ([]N
 	return n.sorted(), nil
 }
 
-// EndsWait reports whether the append of a timer would wake a process that is still waiting.
+// EndsWait reports whether the scheduled append a would wake a workflow that is still waiting.
 func EndsWait(ctx context.Context, m *fsm.Machine, a *event.Append) (bool, error) {
 	n := newNeeds(m)
 	defer n.view.Close()
@@ -81,14 +81,14 @@ func NeedsOfProcesses(v *fsm.View) *process.Needs {
 	})
 }
 
-// processNeeds collects the processes that need some events.
+// processNeeds collects the workflows that depend on a set of events.
 type processNeeds struct {
 	*neededEvents
 	deleting bool                       // whole events are deleted, instead of only their payloads
-	found    map[string]*NeedingProcess // by the stream of a process
+	found    map[string]*NeedingProcess // by workflow stream
 }
 
-// newNeeds opens a view, which the caller closes.
+// newNeeds returns an empty processNeeds. The caller must close its view.
 func newNeeds(m *fsm.Machine) *processNeeds {
 	return &processNeeds{neededEvents: newNeededEvents(m.View(0), m.Groups()), found: map[string]*NeedingProcess{}}
 }
@@ -100,7 +100,7 @@ func (n *processNeeds) sorted() (all []NeedingProcess) {
 	return all
 }
 
-// note returns the entry of a process, and adds it if it is new.
+// note returns a workflow's entry, creating it if necessary.
 func (n *processNeeds) note(g *process.Group, tag string) *NeedingProcess {
 	stream := g.Stream(tag)
 	if n.found[stream] == nil {
@@ -109,7 +109,7 @@ func (n *processNeeds) note(g *process.Group, tag string) *NeedingProcess {
 	return n.found[stream]
 }
 
-// add notes the processes of a group that need an event.
+// add records the workflows of g that depend on e.
 func (n *processNeeds) add(ctx context.Context, g *process.Group, e *event.Event) error {
 	if e.Stream == event.StreamTimers && e.Type == event.TypeTimerAppend && !e.Erased {
 		due, _, err := group.TimerState(n.view.State(), e.Position-1)
@@ -123,7 +123,7 @@ func (n *processNeeds) add(ctx context.Context, g *process.Group, e *event.Event
 		return n.addTimer(ctx, g, &c.Append)
 	}
 	tags, err := n.needs.Data(ctx, g, e)
-	if err == nil && len(tags) == 0 && n.deleting { // an erased event is still handed out, and a deleted one isn't
+	if err == nil && len(tags) == 0 && n.deleting { // erased events are still delivered, but deleted events are not
 		tags, err = n.needs.Delivery(ctx, g, e)
 	}
 	for _, tag := range tags {
@@ -132,7 +132,7 @@ func (n *processNeeds) add(ctx context.Context, g *process.Group, e *event.Event
 	return err
 }
 
-// addTimer notes the process of a group that sleeps until an append comes.
+// addTimer records the workflows of g that are waiting for the scheduled append a.
 func (n *processNeeds) addTimer(ctx context.Context, g *process.Group, a *event.Append) error {
 	tags, err := n.needs.Timer(ctx, g, a)
 	for _, tag := range tags {
@@ -141,10 +141,10 @@ func (n *processNeeds) addTimer(ctx context.Context, g *process.Group, a *event.
 	return err
 }
 
-// A process is a function that survives crashes. It keeps all that it knows in events, and package process says which of them it
-// still needs. A rule of expiry does not delete these events until the process has ended.
+// A durable workflow keeps all its state in events, and package process determines which ones it still needs. Expiry
+// does not delete those events until the workflow has ended.
 
-// neededEvents finds the processes that need a stream.
+// neededEvents finds the workflows that depend on a stream.
 type neededEvents struct {
 	view   *fsm.View
 	groups []*process.Group
@@ -162,7 +162,7 @@ func newNeededEvents(v *fsm.View, all *group.Registry) *neededEvents {
 	return n
 }
 
-// groupNeeding returns the name of a group with a process that needs events of a stream, or "" if there is none.
+// groupNeeding returns the name of a consumer group with a workflow that depends on events in stream, or "".
 func (n *neededEvents) groupNeeding(ctx context.Context, stream string) (string, error) {
 	for _, g := range n.groups {
 		var tags []string

@@ -12,9 +12,9 @@ import (
 	"cairn/fsm/removed"
 )
 
-// Payloads stay on the disks until no projection needs them, and no node can go back to a state that does. Then the leader releases
-// them. fsm.Machine.Unneeded finds the erasures that are ready for that, and FindUnreleased finds the deletions. removed.Removals
-// explains why the two differ.
+// Payloads stay on disk until no projection needs them and no node can revert to a state that does. The leader then
+// releases them for physical removal. fsm.Machine.Unneeded finds the releasable erasures, and FindUnreleased the
+// releasable deletions. removed.Removals explains why the two differ.
 
 // ReleaseErased returns the command that releases the erasures up to last. But if the log still has extracts of their events, it
 // returns the commands that erase these extracts instead. That is one more erasure, and the release follows it.
@@ -26,14 +26,14 @@ func ReleaseErased(ctx context.Context, m *fsm.Machine, last removed.ErasedPart)
 	return []event.Command{c}, err
 }
 
-// Unreleased says which deletions can be released, and why others can't.
+// Unreleased lists the deletions whose payloads can be released for removal, and the projections that block the others.
 type Unreleased struct {
 	Free    []uint64       // positions of deletions whose payloads no projection needs; event.MaxErased at most
-	Held    map[string]int // by projection: number of deletions whose payloads it needs to be built again
+	Held    map[string]int // by projection: number of deletions whose payloads a rebuild would need
 	Through uint64         // the log was read as of this position
 	Next    uint64         // the next search continues after this position; 0 = this one has seen all deletions
 
-	extracts []event.Extract // of the events that the deletions in Free delete
+	extracts []event.Extract // fields that projections read from the events covered by Free
 }
 
 // Commands returns the commands that write the extracts of the events. They must be accepted before the release.
@@ -58,11 +58,11 @@ func extractCommands(found []event.Extract) (all []event.Command, err error) {
 	return all, nil
 }
 
-// FindUnreleased checks the deletions that are not released yet, after one position and up to another. It ends early when it has
-// found as much as one release takes, or when patience has passed. It always finishes one deletion, so a slow one can't hold up the
-// search for ever. With an error it returns what it has found so far.
+// FindUnreleased examines the unreleased deletions at positions in (after, through]. It stops early when a release
+// batch is full or patience has elapsed. It always finishes at least one deletion, so that a slow one cannot stall the
+// search. On error it returns a partial result.
 //
-// Before a caller releases deletions, it must make sure that no node can go back to a state from before them.
+// Before releasing the deletions, the caller must ensure that no node can revert to a state that precedes them.
 func FindUnreleased(ctx context.Context, m *fsm.Machine, after, through uint64, patience time.Duration) (found Unreleased, err error) {
 	begun := time.Now()
 	v := m.View(0).WithDeleted()

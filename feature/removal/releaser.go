@@ -13,46 +13,47 @@ import (
 	"cairn/fsm/removed"
 )
 
-// After a removal of deleted payloads the leader rests releaseShare times as long as that took. So streams that are
-// deleted or expire all the time are removed together, and files are not written again for each of them.
+// releaseShare throttles the removal of deleted payloads: after each removal, the leader pauses for releaseShare times
+// its duration. This batches continuous deletions, so that files are not rewritten for every stream.
 const releaseShare = 20
 
-// releaser is what the leader knows about deletions that are not released yet. Erasures need no such thing: they are found at
-// once, and must not wait. Only the eraser's loop uses it.
+// releaser is the leader's state for releasing deleted payloads for removal. Erasures need no such state, because they
+// are cheap to find and must not be delayed. Only the Eraser's loop uses it.
 type releaser struct {
-	free    *Unreleased // deletions that no projection needs; they are released as soon as all nodes have a snapshot. nil = none
-	needed  uint64      // position that these snapshots must have reached
-	looked  uint64      // deletions up to here were looked at; 0 = none, or all
-	next    time.Time   // when to look for more
-	removes time.Time   // when the removal began that is under way; zero = there is none
+	free    *Unreleased // deletions to release once all live nodes have a snapshot; nil if none
+	needed  uint64      // minimum position of those snapshots
+	looked  uint64      // position at which the search resumes; 0 if no search is in progress
+	next    time.Time   // earliest time of the next search
+	removes time.Time   // start time of the removal in progress; zero if none
 
-	// What was there when it looked last. Without a change there is nothing to find.
+	// These are the inputs of the last search, which is repeated only if one of them changes.
 	deletions *removed.Deletions
 	catalog   *projection.Catalog
 	through   uint64
 
-	ripe   uint64 // the deletions up to here are old enough to be released
-	ripens int64  // log time before which no other one is
+	ripe   uint64 // deletions up to this position are old enough to be released
+	ripens int64  // earliest log time at which another deletion becomes old enough
 }
 
-// rest sets when to look again, after work that began at a time.
+// rest delays the next search in proportion to the time elapsed since begun.
 func (s *releaser) rest(begun time.Time) { s.next = time.Now().Add(releaseShare * time.Since(begun)) }
 
-// again has findFree look at all deletions again.
+// again makes findFree re-examine all deletions.
 func (s *releaser) again() { s.free, s.looked, s.deletions = nil, 0, nil }
 
-// release says in the log which payloads may be wiped, if this node is the leader. Other nodes take the snapshots that the leader
-// waits for. through is fsm.Machine.Removable.
+// release proposes, on the leader, the events that permit wiping payloads. On other nodes it takes the snapshots that
+// the leader waits for. through comes from fsm.Machine.Removable.
 func (r *Eraser) release(ctx context.Context, through uint64) error {
 	if leader, _ := r.cluster.Leader(); leader == r.id {
 		return errors.Join(r.releaseErased(ctx), r.releaseDeleted(ctx, through))
 	}
 	r.releaser = releaser{next: r.releaser.next}
-	_, needed := r.machine.Unneeded() // a leader with an older program doesn't ask for this one, but only waits for it
+	_, needed := r.machine.Unneeded() // leaders of older releases wait for this snapshot without requesting it
 	return errors.Join(r.saveFor(ctx, needed), r.saveFor(ctx, r.saves.wanted.Load()))
 }
 
-// releaseErased is step 5 in feature/removal/ERASURE.md.
+// releaseErased permits wiping erased payloads once all live nodes have a snapshot that does not need them (step 5 in
+// ERASURE.md).
 func (r *Eraser) releaseErased(ctx context.Context) error {
 	last, needed := r.machine.Unneeded()
 	if needed == 0 {
@@ -68,13 +69,14 @@ func (r *Eraser) releaseErased(ctx context.Context) error {
 	return r.propose(ctx, commands...)
 }
 
-// releaseDeleted is steps 2 and 3 in feature/removal/DELETION.md.
+// releaseDeleted stores the fields that projections read from deleted events, then permits wiping the payloads (steps 2
+// and 3 in DELETION.md).
 func (r *Eraser) releaseDeleted(ctx context.Context, through uint64) error {
 	s := &r.releaser
 	if r.machine.Deletions() == nil {
 		return nil
 	}
-	if r.machine.Wiped() < through && r.own.Load() < through { // the archive may take longer
+	if r.machine.Wiped() < through && r.own.Load() < through { // wait for local removal only; the archive may take longer
 		if s.removes.IsZero() {
 			s.removes = time.Now()
 		}
@@ -103,7 +105,7 @@ func (r *Eraser) releaseDeleted(ctx context.Context, through uint64) error {
 	return err
 }
 
-// propose proposes commands, one after the other. A refusal is an error.
+// propose proposes commands sequentially, and treats a rejection as an error.
 func (r *Eraser) propose(ctx context.Context, commands ...event.Command) error {
 	ctx, cancel := context.WithTimeout(ctx, eraseTimeout)
 	defer cancel()
@@ -139,8 +141,8 @@ func (r *Eraser) ripe(ctx context.Context) (uint64, error) {
 	return s.ripe, err
 }
 
-// findFree looks for deletions that no projection needs, if something has changed. It writes into the log what projections read of
-// their events.
+// findFree searches for deletions whose payloads no projection needs, and appends their extracts to the log. It skips
+// the search if nothing has changed.
 func (r *Eraser) findFree(ctx context.Context) error {
 	s, deletions, catalog := &r.releaser, r.machine.Deletions(), r.machine.Catalog()
 	ripe, err := r.ripe(ctx)
