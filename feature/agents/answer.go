@@ -16,24 +16,25 @@ import (
 )
 
 const (
-	// maxAnswer is the most bytes of an answer. Models pay for each of them, and some clients cut off more.
+	// maxAnswer is the maximum size of a tool result in bytes. Results consume model tokens, and some MCP clients
+	// truncate larger ones.
 	maxAnswer = 8 << 10
-	// maxHints is how much of it is kept for what Cairn itself says after the lines of others.
+	// maxHints is the part of maxAnswer reserved for Cairn's hints, which follow the quoted content.
 	maxHints = 1 << 10
-	// quotePrefix begins each line that others wrote.
+	// quotePrefix marks each line of untrusted content, such as event data.
 	quotePrefix = "| "
 )
 
-// answer is the text that a tool answers with.
+// answer builds the text of a tool result.
 type answer struct{ b strings.Builder }
 
-// printf adds a line of Cairn's own.
+// printf adds an unquoted line of text written by Cairn.
 func (a *answer) printf(format string, args ...any) {
 	a.b.WriteString(fmt.Sprintf(format, args...))
 	a.b.WriteByte('\n')
 }
 
-// quote adds a line that others wrote. It returns false if there is no room for it.
+// quote adds a line of untrusted content. It returns false if the line does not fit.
 func (a *answer) quote(line string) bool {
 	if a.b.Len()+len(quotePrefix)+len(line) >= maxAnswer-maxHints {
 		return false
@@ -44,12 +45,12 @@ func (a *answer) quote(line string) bool {
 	return true
 }
 
-// room is how long a line of others can still be.
+// room returns the maximum length of the next quoted line.
 func (a *answer) room() int { return max(0, maxAnswer-maxHints-a.b.Len()-len(quotePrefix)-1) }
 
 func (a *answer) text() string { return clip(a.b.String(), maxAnswer) }
 
-// clip returns the beginning of s, at most n bytes, which ends at a whole character.
+// clip truncates s to at most n bytes, at a rune boundary.
 func clip(s string, n int) string {
 	if len(s) <= n {
 		return s
@@ -60,7 +61,7 @@ func clip(s string, n int) string {
 	return s[:n]
 }
 
-// cut is clip that shows when something is missing.
+// cut is like clip, but appends an ellipsis if it truncates s.
 func cut(s string, n int) string {
 	if len(s) <= n {
 		return s
@@ -68,8 +69,8 @@ func cut(s string, n int) string {
 	return clip(s, n) + "…"
 }
 
-// plain returns text of others on one line, without characters that can't be seen, such as line ends
-// of other scripts, or those that change the direction of what follows. In JSON they stay what they are.
+// plain makes untrusted text safe to print on one line by escaping non-printable characters, such as Unicode line
+// separators and bidirectional overrides. It uses \u escapes, so JSON strings keep their value.
 func plain(s string) string {
 	if !strings.ContainsFunc(s, isHidden) {
 		return s
@@ -91,7 +92,7 @@ func plain(s string) string {
 
 func isHidden(r rune) bool { return !unicode.IsPrint(r) }
 
-// word returns a name as one word.
+// word quotes s if that is necessary for it to be read as a single field.
 func word(s string) string {
 	if s == "" || strings.ContainsAny(s, " \"[]@") || strings.ContainsFunc(s, isHidden) {
 		return strconv.Quote(s)
@@ -102,7 +103,7 @@ func word(s string) string {
 // maxTags is how many bytes of an event's tags are shown.
 const maxTags = 400
 
-// head returns everything about an event but its data.
+// head formats an event's position, time, stream, version, type and tags.
 func head(e *event.Event) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d %s %s@%d %s ", e.Position, time.Unix(0, e.Time).UTC().Format(time.RFC3339), word(e.Stream), e.Version, word(e.Type))
@@ -116,7 +117,7 @@ func head(e *event.Event) string {
 	return b.String()
 }
 
-// content returns an event's data as text. Of what is no JSON, it is only the size.
+// content returns an event's data as text. For non-JSON data it returns only the size and content type.
 func content(e *event.Event) string {
 	switch {
 	case e.Erased:
@@ -127,19 +128,20 @@ func content(e *event.Event) string {
 	return string(e.Data)
 }
 
-// listable returns what people read of an event: what was said in it, or else its data. rest is how many bytes more it has.
+// listable returns a preview of e, limited to most bytes: its conversation text if it has any, otherwise its data. rest
+// is the number of omitted bytes.
 func listable(e *event.Event, most int) (text string, rest int) {
-	if said, ok := conversation.Text(e); ok { // data of a framework are hard to read
+	if said, ok := conversation.Text(e); ok { // an agent framework's raw data is hard to read
 		return excerpt(said, 0, most)
 	}
 	text, rest = excerpt(content(e), 0, most)
-	if e.DataSize > 0 && e.ContentType == "" { // it has only the beginning
+	if e.DataSize > 0 && e.ContentType == "" { // e.Data is itself a truncated preview
 		rest += int(e.DataSize) - len(e.Data)
 	}
 	return text, rest
 }
 
-// whole returns what was said in an event, and its data unless they are a framework's checkpoint.
+// whole returns an event's conversation text followed by its data. It omits the data of agent framework checkpoints.
 func whole(e *event.Event) string {
 	said, _ := conversation.Text(e)
 	if conversation.IsCheckpoint(e) {
@@ -148,21 +150,21 @@ func whole(e *event.Event) string {
 	return strings.TrimSpace(said + " " + content(e))
 }
 
-// excerpt returns a part of a JSON text after the first skip bytes, which takes at most so many bytes, and
-// how many bytes of the text are left.
+// excerpt returns the part of s that starts at offset skip and fits in most bytes after escaping. left is the number of
+// bytes of s after that part.
 func excerpt(s string, skip, most int) (part string, left int) {
 	for skip = min(skip, len(s)); skip > 0 && skip < len(s) && !utf8.RuneStart(s[skip]); {
 		skip--
 	}
 	s = s[skip:]
 	n := len(clip(s, max(most, 0)))
-	for part = plain(s[:n]); len(part) > max(most, 0); part = plain(s[:n]) { // what is escaped is longer
+	for part = plain(s[:n]); len(part) > max(most, 0); part = plain(s[:n]) { // escaping makes the text longer
 		n = len(clip(s, n*max(most, 0)/len(part)))
 	}
 	return part, len(s) - n
 }
 
-// explain returns the answer to a call that failed.
+// explain converts an error to a tool result.
 func explain(err error) *answer {
 	a := new(answer)
 	var p *client.Problem
@@ -171,19 +173,19 @@ func explain(err error) *answer {
 		a.printf("%s", plain(err.Error()))
 	case client.IsUnknown(err):
 		a.printf("It is not known whether this was written: %s", plain(err.Error()))
-		a.printf("Look with find_events before you try again.")
+		a.printf("Check with find_events before you retry.")
 	case errors.As(err, &p) && p.Right != "":
-		a.printf("Your token does not allow this. It lacks the right: %s. describe_log says what it allows.", plain(p.Right))
+		a.printf("Your token does not allow this. Missing permission: %s. describe_log lists your permissions.", plain(p.Right))
 	case errors.As(err, &p):
 		a.printf("%s", plain(p.Detail))
 	default:
-		a.printf("This did not work: %s", plain(err.Error()))
+		a.printf("The call failed: %s", plain(err.Error()))
 	}
 	return a
 }
 
-// quoteText adds a line of others that begins with head, and has as much of a JSON text after its first skip
-// bytes as there is room for, but at most so many bytes. It returns how many bytes of the text are left.
+// quoteText adds a quoted line consisting of head and the text from offset skip, truncated to most bytes or to the
+// available space. It returns the number of remaining bytes of text.
 func (a *answer) quoteText(head, text string, skip, most int) (left int) {
 	shown, left := excerpt(text, skip, min(most, a.room()-len(head)))
 	a.quote(head + shown)

@@ -15,8 +15,8 @@ import (
 	"cairn/event"
 )
 
-// agentTag and the name that an agent gives itself are a tag of its events. Several agents may share a
-// token, so that says less.
+// agentTag is the prefix of the tag that records an agent's self-declared name. The token is not enough to identify an
+// agent, because several agents may share it.
 const agentTag = "agent:"
 
 // newEvent is an event that an agent wants to append.
@@ -75,11 +75,11 @@ func (b *toolset) appendEvents(ctx context.Context, a appendArguments) (*answer,
 	return answerAppend(&r, events, a.LookedAt.log, err)
 }
 
-// newEvents returns the events as they are appended. Their ids are new: if they were made of the arguments,
-// two agents that say the same would both be told that they were first.
+// newEvents validates the drafts and converts them to events with fresh IDs. If the IDs were derived from the
+// arguments, identical appends by two agents would be deduplicated, and both agents would believe they had won.
 func (b *toolset) newEvents(ctx context.Context, as string, drafts []newEvent, cause *event.Event) ([]event.Event, error) {
 	if as == "" {
-		return nil, argumentErrorf("as: say your name")
+		return nil, argumentErrorf("as: specify your agent name")
 	}
 	first := event.NewID()
 	because, process := "", first
@@ -95,7 +95,7 @@ func (b *toolset) newEvents(ctx context.Context, as string, drafts []newEvent, c
 			return nil, argumentErrorf("events: %s can't be appended to %s here, only what %s allows", word(d.Type), word(d.Stream), strings.Join(b.here.Rights.Append, " or "))
 		}
 		if containsJSON(d.Data) {
-			return nil, argumentErrorf("events: data of %s is a text that contains JSON, and programs would read it as text: give the JSON itself, without quotes around it. A text that must stay one goes into an object, such as {\"text\": …}", word(d.Type))
+			return nil, argumentErrorf("events: data of %s is a string that contains JSON, so applications would read it as a string: pass the JSON itself, without quotes around it. To store such a string, wrap it in an object, such as {\"text\": …}", word(d.Type))
 		}
 		tags := slices.Clone(d.Tags)
 		if name := agentTag + as; !slices.Contains(tags, name) {
@@ -108,7 +108,7 @@ func (b *toolset) newEvents(ctx context.Context, as string, drafts []newEvent, c
 				return nil, fmt.Errorf("undoes: %w", err)
 			}
 			if e.Stream != d.Stream {
-				return nil, argumentErrorf("undoes: the event at position %d is of another stream", e.Position)
+				return nil, argumentErrorf("undoes: the event at position %d belongs to another stream", e.Position)
 			}
 			undone = e.ID
 		}
@@ -118,8 +118,8 @@ func (b *toolset) newEvents(ctx context.Context, as string, drafts []newEvent, c
 	return events, nil
 }
 
-// containsJSON reports whether the data of an event are a text with a JSON object or array. Models often write one
-// instead of the object.
+// containsJSON reports whether data is a string that contains a JSON object or array. Models often double-encode data
+// in this way.
 func containsJSON(data jsontext.Value) bool {
 	if data.Kind() != '"' {
 		return false
@@ -129,8 +129,8 @@ func containsJSON(data jsontext.Value) bool {
 	return err == nil && (inner.Kind() == '{' || inner.Kind() == '[') && inner.IsValid()
 }
 
-// versions returns the version that each stream had when the agent looked. It adds the log if looked names
-// none.
+// versions returns the version of each event's stream at the position of the agent's last read. It sets looked.log to
+// the current log ID if it is empty.
 func (b *toolset) versions(ctx context.Context, events []event.Event, looked *logPosition) (map[string]uint64, error) {
 	if looked.log == "" {
 		var err error
@@ -145,7 +145,7 @@ func (b *toolset) versions(ctx context.Context, events []event.Event, looked *lo
 			continue
 		}
 		var p client.Page
-		if looked.position > 0 { // as of position 0 would be as of now
+		if looked.position > 0 { // AtPosition 0 would read the current state
 			var err error
 			p, err = b.c.ReadStream(ctx, stream, client.ReadOptions{AtPosition: looked.position, Log: looked.log, Descending: true, Limit: 1, Preview: 1})
 			if err != nil && !client.IsNotFound(err) {
@@ -157,8 +157,8 @@ func (b *toolset) versions(ctx context.Context, events []event.Event, looked *lo
 	return seen, nil
 }
 
-// answerAppend answers what became of an append. That the log refuses it is an ordinary answer: some programs of
-// agents end at an error.
+// answerAppend formats the outcome of an append. A rejection other than a permission error is a normal tool result,
+// because some agent runtimes abort on a tool error.
 func answerAppend(r *client.Result, events []event.Event, log string, err error) (*answer, error) {
 	out := new(answer)
 	if err != nil {
@@ -180,19 +180,19 @@ func answerAppend(r *client.Result, events []event.Event, log string, err error)
 	return out, nil
 }
 
-// refused says why the cluster did not take an append.
+// refused adds the reason why the cluster rejected an append.
 func (out *answer) refused(p *client.Problem) {
 	out.printf("Nothing was appended: %s", plain(cut(p.Detail, maxListed)))
 	for _, e := range p.Errors[:min(len(p.Errors), 10)] {
 		out.printf("- %s: %s", plain(e.Path), plain(cut(e.Message, maxListed)))
 	}
 	if p.Code == client.CodeGuardFailed {
-		out.printf("read_state with projection=%s and key=%s has the state that this rule looks at.", word(p.Projection), word(p.Key))
+		out.printf("read_state with projection=%s and key=%s returns the state that this guard checks.", word(p.Projection), word(p.Key))
 	}
 }
 
-// answerConflict answers with what came in streams after the versions that an agent saw, and with the events that
-// match a query after the position as of which it had read.
+// answerConflict lists the events that caused a conflict: those after the stream versions in seen, and those after
+// looked that match tagged.
 func (b *toolset) answerConflict(ctx context.Context, seen map[string]uint64, tagged event.Query, looked logPosition) (*answer, error) {
 	position, log, err := b.c.Position(ctx)
 	if err != nil {
@@ -205,7 +205,7 @@ func (b *toolset) answerConflict(ctx context.Context, seen map[string]uint64, ta
 			return nil
 		}
 		news = append(news, p.Events...)
-		if p.Next != "" && len(p.Events) > 0 { // the agent sees no further than this page
+		if p.Next != "" && len(p.Events) > 0 { // looked_at must not advance past this page
 			now.position = min(now.position, p.Events[len(p.Events)-1].Position)
 		}
 		return err
@@ -227,7 +227,7 @@ func (b *toolset) answerConflict(ctx context.Context, seen map[string]uint64, ta
 	slices.SortFunc(news, func(a, b event.Event) int { return cmp.Compare(a.Position, b.Position) })
 	news = slices.CompactFunc(news, func(a, b event.Event) bool { return a.Position == b.Position })
 	out := new(answer)
-	out.printf("Nothing was appended. This came since you looked:")
+	out.printf("Nothing was appended. These events were appended since your last read:")
 	last := looked.position
 	for i := range news {
 		if news[i].Position > now.position {
@@ -242,7 +242,7 @@ func (b *toolset) answerConflict(ctx context.Context, seen map[string]uint64, ta
 		}
 		last = news[i].Position
 	}
-	out.printf("If you still want to append, decide again with it in mind.")
+	out.printf("Review them before you decide whether to append again.")
 	out.looked(now)
 	return out, nil
 }

@@ -15,7 +15,7 @@ import (
 	"cairn/internal/uuidtext"
 )
 
-// argumentError says what is wrong with the arguments of a call.
+// argumentError reports invalid arguments of a tool call.
 type argumentError struct{ text string }
 
 func (e *argumentError) Error() string { return e.text }
@@ -24,7 +24,7 @@ func argumentErrorf(format string, args ...any) error {
 	return &argumentError{fmt.Sprintf(format, args...)}
 }
 
-// members returns the names of the arguments that a call has.
+// members returns the sorted names of the non-null arguments.
 func members(arguments jsontext.Value) ([]string, error) {
 	var all map[string]jsontext.Value
 	if err := json.Unmarshal(arguments, &all); err != nil {
@@ -40,8 +40,8 @@ func members(arguments jsontext.Value) ([]string, error) {
 	return names, nil
 }
 
-// with returns f with decoded arguments. Unknown ones are refused: an agent that misspells tags would
-// otherwise get events of all tags, and not notice. Numbers in the data of events keep their digits.
+// with adapts f to take JSON arguments. It rejects unknown arguments, because an agent that misspells "tags" would
+// otherwise silently get unfiltered events. Numbers in event data keep their precision.
 func with[A any](f func(*toolset, context.Context, A) (*answer, error)) func(*toolset, context.Context, jsontext.Value) (*answer, error) {
 	return func(b *toolset, ctx context.Context, arguments jsontext.Value) (*answer, error) {
 		var a A
@@ -52,7 +52,7 @@ func with[A any](f func(*toolset, context.Context, A) (*answer, error)) func(*to
 	}
 }
 
-// integers reads whole numbers as JSON Schema has them. Models also write 1.0 for 1.
+// integers decodes integers as JSON Schema defines them, because models sometimes write 1.0 for 1.
 var integers = json.WithUnmarshalers(json.JoinUnmarshalers(json.UnmarshalFunc(integer[int]), json.UnmarshalFunc(integer[uint64])))
 
 func integer[N int | uint64](b []byte, n *N) error {
@@ -68,7 +68,7 @@ func integer[N int | uint64](b []byte, n *N) error {
 func explainArguments(err error) error {
 	var wrong *json.SemanticError
 	if !errors.As(err, &wrong) {
-		return argumentErrorf("the arguments are not as they should be: %v", err)
+		return argumentErrorf("invalid arguments: %v", err)
 	}
 	name := strings.TrimPrefix(string(wrong.JSONPointer), "/")
 	var own *argumentError
@@ -81,16 +81,16 @@ func explainArguments(err error) error {
 	return argumentErrorf("%s: can't be a JSON %s", name, wrong.JSONKind)
 }
 
-// logPosition is a position in a log: 12@0198c5b2-…, or 12 alone.
+// logPosition is a position with an optional log ID, written as 12@0198c5b2-… or 12.
 type logPosition struct {
 	position uint64
-	log      string // "" = the present one
+	log      string // log ID; empty means the current log
 	given    bool
 }
 
 func (p logPosition) String() string { return strconv.FormatUint(p.position, 10) + "@" + p.log }
 
-// UnmarshalJSON also takes a number, which models like to send.
+// UnmarshalJSON accepts a number as well as a string, because models often send one.
 func (p *logPosition) UnmarshalJSON(b []byte) error {
 	text := event.Digits(string(b))
 	if jsontext.Value(b).Kind() == '"' {
@@ -106,13 +106,14 @@ func (p *logPosition) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-// parsePosition also takes the comma and the words that stand behind a log id in some answers.
+// parsePosition parses a logPosition. It ignores a comma and any text after the log ID, which a model may copy from a
+// tool result.
 func parsePosition(text string) (logPosition, error) {
 	digits, log, named := strings.Cut(strings.TrimSpace(text), "@")
 	log, _, _ = strings.Cut(log, ",")
 	n, err := strconv.ParseUint(digits, 10, 64)
 	if _, known := uuidtext.Parse(log); err != nil || named && !known {
-		return logPosition{}, argumentErrorf("must be a place such as 12@0198c5b2-7f3a-7c11-9d0e-2f4b6a8c1e35, as answers have it in looked_at")
+		return logPosition{}, argumentErrorf("must be a position such as 12@0198c5b2-7f3a-7c11-9d0e-2f4b6a8c1e35, as returned in looked_at")
 	}
 	return logPosition{position: n, log: log, given: true}, nil
 }

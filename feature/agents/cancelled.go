@@ -9,8 +9,8 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 )
 
-// quiet is a transport on which a cancelled call gets no answer, as MCP asks for. The SDK sends one to programs
-// that speak a version of MCP before 2026-07-28.
+// quiet is a transport that drops responses to cancelled calls, as MCP specifies. The SDK sends such responses to
+// clients that use a protocol version before 2026-07-28.
 type quiet struct{ mcp.Transport }
 
 func (t quiet) Connect(ctx context.Context) (mcp.Connection, error) {
@@ -24,7 +24,7 @@ func (t quiet) Connect(ctx context.Context) (mcp.Connection, error) {
 type quietConnection struct {
 	mcp.Connection
 	mu    sync.Mutex
-	calls map[jsonrpc.ID]bool // those without an answer; true = cancelled
+	calls map[jsonrpc.ID]bool // in-flight calls; true if cancelled
 }
 
 func (c *quietConnection) Read(ctx context.Context) (jsonrpc.Message, error) {

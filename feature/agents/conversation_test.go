@@ -106,7 +106,7 @@ func TestWork_OfProcesses(t *testing.T) {
 		if s := a.ask("describe_log", nil); !strings.Contains(s, "agents: 1 waiting") || strings.Contains(s, "refund: ") {
 			t.Errorf("%s", s)
 		}
-		const why = "group refund wakes processes"
+		const why = "group refund drives workflows"
 		if s, failed := a.try("take_work", arguments{"as": "Ada", "group": "refund"}); !failed || !strings.Contains(s, why) {
 			t.Errorf("%s", s)
 		}

@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// maxSample is how many of the newest events describe_log looks at for types and tags.
+	// maxSample is the number of recent events that describe_log samples for types and tags.
 	maxSample = 300
 	// maxExample is how many bytes of data an example shows.
 	maxExample = 150
 	// maxNames is how many names a list shows.
 	maxNames = 40
-	// maxRare is for how many types without an event among the newest describe_log looks for one.
+	// maxRare limits the extra example events that describe_log fetches for types missing from the sample.
 	maxRare = 20
 )
 
@@ -47,12 +47,12 @@ func (b *toolset) describeLog(ctx context.Context, a describeArguments) (*answer
 		out.printf("There are no events that you may read yet.")
 		return out, nil
 	}
-	b.largest(ctx, out, "category", "Streams, by what stands before the first - of their names, with the number of their events:")
+	b.largest(ctx, out, "category", "Stream categories (the name before the first -), with the number of their events:")
 	types := b.largest(ctx, out, "type", "Types, with the number of their events:")
 	seen = append(seen, b.rare(ctx, types, seen)...)
 	shown := make(map[string]bool)
 	for i := range seen {
-		if e := &seen[i]; !shown[e.Type] && len(shown) < maxNames { // it is the example of its type
+		if e := &seen[i]; !shown[e.Type] && len(shown) < maxNames { // e will be shown as the example of its type
 			shown[e.Type] = true
 			if err := b.withMeta(ctx, e); err != nil {
 				return nil, err
@@ -63,8 +63,8 @@ func (b *toolset) describeLog(ctx context.Context, a describeArguments) (*answer
 	return out, nil
 }
 
-// largest lists the names of a kind that most events have, except those of the store's own streams. Types are
-// only for callers that may read everything.
+// largest lists the categories or types with the most events, omitting system names. Only callers that may read all
+// streams can list types.
 func (b *toolset) largest(ctx context.Context, out *answer, kind, title string) []client.Name {
 	names, err := b.c.Largest(ctx, kind, 2*maxNames)
 	if err != nil {
@@ -76,7 +76,7 @@ func (b *toolset) largest(ctx context.Context, out *answer, kind, title string) 
 			continue
 		}
 		if list.Len() > maxListed {
-			list.WriteString("…") // a number that is cut off would be another number
+			list.WriteString("…") // stop between entries, because a truncated count would mislead
 			break
 		}
 		fmt.Fprintf(&list, "%s %d, ", word(n.Name), n.Events)
@@ -88,7 +88,8 @@ func (b *toolset) largest(ctx context.Context, out *answer, kind, title string) 
 	return names
 }
 
-// rare returns the newest event of types that none of the newest events has. One program may have written all of those.
+// rare returns the latest event of each type that is missing from seen. One busy application may have written the
+// entire sample.
 func (b *toolset) rare(ctx context.Context, types []client.Name, seen []event.Event) []event.Event {
 	var all []event.Event
 	for _, t := range types {
@@ -115,7 +116,7 @@ func (a *answer) rights(me *client.Identity, here []string) {
 	} else {
 		a.printf("Your token: %s. You may read: %s", word(me.Name), list(me.Rights.Read))
 		if !slices.Contains(me.Rights.Read, "*") && len(me.Rights.Read) > 0 {
-			a.printf("Name one of these as stream in find_events.")
+			a.printf("Pass one of these as stream to find_events.")
 		}
 		if len(here) > 0 {
 			a.printf("The token may append to: %s", list(me.Rights.Append))
@@ -129,7 +130,8 @@ func (a *answer) rights(me *client.Identity, here []string) {
 	}
 }
 
-// sample returns the newest events that the caller may read, of every stream that its rights name.
+// sample returns recent events that the caller may read. For a restricted token it samples the first eight readable
+// stream patterns.
 func (b *toolset) sample(ctx context.Context, me *client.Identity) ([]event.Event, error) {
 	streams := []string{""}
 	if me.Required && !me.Rights.Admin && !slices.Contains(me.Rights.Read, "*") {
@@ -147,7 +149,7 @@ func (b *toolset) sample(ctx context.Context, me *client.Identity) ([]event.Even
 	return all, nil
 }
 
-// sampled says which types and tags events have, the newest first.
+// sampled adds one example of each tag kind and event type. events is ordered newest first.
 func (a *answer) sampled(events []event.Event) {
 	examples, tags := make(map[string]*event.Event), make(map[string]string)
 	var order []string
@@ -183,7 +185,7 @@ func (a *answer) sampled(events []event.Event) {
 	}
 }
 
-// projections lists the projections. Callers who may not see the list may still read some of them.
+// projections lists the projections. It ignores errors: a caller that may not list projections may still read some.
 func (b *toolset) projections(ctx context.Context, out *answer) {
 	all, err := b.c.Projections(ctx)
 	if err != nil || len(all) == 0 {
@@ -197,7 +199,7 @@ func (b *toolset) projections(ctx context.Context, out *answer) {
 	out.quote(cut(strings.Join(names, " "), maxListed))
 }
 
-// groups lists the groups, with how much work there is.
+// groups lists the consumer groups and their backlogs, omitting workflow groups.
 func (b *toolset) groups(ctx context.Context, out *answer) {
 	var lines []string
 	for g, err := range b.c.Groups(ctx) {
@@ -207,7 +209,7 @@ func (b *toolset) groups(ctx context.Context, out *answer) {
 		if wakesProcesses(&g) {
 			continue
 		}
-		lines = append(lines, fmt.Sprintf("%s: %d waiting, %d under way", word(g.Name), g.Waiting, g.UnderWay))
+		lines = append(lines, fmt.Sprintf("%s: %d waiting, %d in flight", word(g.Name), g.Waiting, g.UnderWay))
 	}
 	if len(lines) > 0 {
 		out.printf("Groups, for take_work:")
@@ -215,7 +217,7 @@ func (b *toolset) groups(ctx context.Context, out *answer) {
 	}
 }
 
-// about tells everything that has a name.
+// about describes the event type, projection and consumer group with the given name, where they exist.
 func (b *toolset) about(ctx context.Context, name string) (*answer, error) {
 	out := new(answer)
 	if types, err := b.c.Types(ctx); err == nil {
@@ -236,10 +238,10 @@ func (b *toolset) about(ctx context.Context, name string) (*answer, error) {
 		out.quoteText("", string(p.Definition), 0, maxAnswer/2)
 	}
 	if g, err := b.c.Group(ctx, name); err == nil {
-		out.printf("Group: %d waiting, %d under way, %d wait for a person. It hands out events that match:", g.Waiting, g.UnderWay, g.Parked)
+		out.printf("Group: %d waiting, %d in flight, %d parked. It delivers events that match:", g.Waiting, g.UnderWay, g.Parked)
 		out.quoteText("", string(g.Match), 0, maxAnswer/4)
 		if wakesProcesses(&g) {
-			out.printf("It wakes processes, which are functions of programs. Its work is not for agents.")
+			out.printf("It drives workflows (processes), which run in applications. Its work is not for agents.")
 		}
 	}
 	w := selectEvents("", []string{name}, nil, "")

@@ -1,15 +1,14 @@
-// Package agents lets agents, programs that a language model steers, use a log: as six tools of the
-// Model Context Protocol (MCP). Serve offers them to one program over its standard input and output,
-// Handler to many over HTTP.
+// Package agents exposes the event log to LLM agents as six Model Context Protocol (MCP) tools. Serve serves one MCP
+// client over stdio, and Handler serves many over HTTP.
 //
-// The tools are a client like any other. So the cluster decides what the caller's token allows, and
-// appends are as atomic, and as safe to repeat, as those of other programs.
+// The tools use the ordinary Go client, so the cluster enforces the caller's permissions, and appends have the usual
+// atomicity and retry guarantees.
 //
-//   - Each answer is one text of at most maxAnswer bytes, which says how to get the rest.
-//   - What events say begins its lines with "| ", and never has a line end: an event can't pass for an
-//     answer of Cairn.
-//   - An append says when its agent last looked. If others were faster, nothing is written, and the
-//     answer has what came since.
+//   - Each result is a text of at most maxAnswer bytes. A truncated result explains how to get the rest.
+//   - Event content is prefixed with "| " and its line breaks are escaped, so an event cannot impersonate Cairn's
+//     output.
+//   - Appends use optimistic concurrency, based on the position of the agent's last read. On a conflict nothing is
+//     written, and the result lists the newer events.
 //
-// tools.json has what models read about the tools.
+// tools.json contains the tool descriptions that models see.
 package agents

@@ -14,17 +14,17 @@ import (
 )
 
 const (
-	// maxLines is how many events an answer lists.
+	// maxLines is the maximum number of events in a tool result.
 	maxLines = 30
 	// maxListed is how many bytes of an event's data a list shows.
 	maxListed = 600
-	// maxScanned is how many events of a stream a call looks through for those of some types or tags.
+	// maxScanned limits the events of a stream that one call scans when filtering by type or tag.
 	maxScanned = 5000
-	// maxWait is how long a call waits for events. Programs of agents give up after a minute.
+	// maxWait is the longest that a call waits for events. MCP clients time out after a minute.
 	maxWait = 25 * time.Second
 	// connectTimeout is how long a call waits for a node that responds.
 	connectTimeout = 10 * time.Second
-	// batchDelay is how long a call that waited for an event waits for others of the same time.
+	// batchDelay is how long a waiting call collects further events after the first one arrives.
 	batchDelay = 50 * time.Millisecond
 )
 
@@ -40,11 +40,11 @@ type findArguments struct {
 	Skip     int         `json:"skip"`
 }
 
-// selection says which events a call wants.
+// selection holds the server-side and local event filters of a tool call.
 type selection struct {
-	filter event.Filter // what a node is asked for: of a single stream it returns all events
+	filter event.Filter // server-side filter; does not filter within a single stream
 	wanted event.Filter
-	typed  bool // the call names types
+	typed  bool // the call specifies event types
 }
 
 func selectEvents(stream string, types, tags []string, correlationID string) selection {
@@ -54,12 +54,13 @@ func selectEvents(stream string, types, tags []string, correlationID string) sel
 		return selection{filter: f, wanted: f, typed: len(types) > 0}
 	}
 	if len(types)+len(tags) == 0 {
-		f.Query = event.Query{} // which the store's own streams match, too
+		f.Query = event.Query{} // the empty query also matches system streams
 	}
 	return selection{filter: event.Filter{Stream: stream}, wanted: f, typed: len(types) > 0}
 }
 
-// matches leaves out checkpoints in which nothing was said, unless the call names their type. Most events of a thread are such.
+// matches reports whether e is selected. It skips agent checkpoints without conversation text, which make up most of a
+// thread, unless the call specifies their type.
 func (w *selection) matches(e *event.Event) bool {
 	return w.wanted.Matches(e) && (w.typed || !conversation.IsSilent(e))
 }
@@ -72,9 +73,9 @@ func (b *toolset) findEvents(ctx context.Context, a findArguments) (*answer, err
 	case a.Position != 0:
 		return b.answerEvent(ctx, a.Position, max(a.Skip, 0))
 	case a.Skip != 0:
-		return nil, argumentErrorf("skip goes with position")
+		return nil, argumentErrorf("skip requires position")
 	case a.After.given && a.Before.given:
-		return nil, argumentErrorf("name after or before, not both")
+		return nil, argumentErrorf("specify after or before, not both")
 	}
 	w := selectEvents(a.Stream, a.Types, a.Tags, a.Case)
 	if a.After.given {
@@ -90,7 +91,7 @@ func (b *toolset) findEvents(ctx context.Context, a findArguments) (*answer, err
 	out := new(answer)
 	if out.newest(&n) == 0 {
 		if w.filter.Stream != "" {
-			out.printf("No such event in the stream %s. For all streams whose names begin so, end the name with *.", word(w.filter.Stream))
+			out.printf("No such event in the stream %s. To match all streams with this prefix, end the name with *.", word(w.filter.Stream))
 			out.looked(n.looked)
 			return out, nil
 		}
@@ -107,7 +108,7 @@ func waiting(seconds int) (time.Duration, error) {
 	return 0, argumentErrorf("wait: must be a number of seconds from 0 to %d", int(maxWait/time.Second))
 }
 
-// answerEvent answers with one event.
+// answerEvent shows the event at position, omitting the first skip bytes of its content.
 func (b *toolset) answerEvent(ctx context.Context, position uint64, skip int) (*answer, error) {
 	e, err := b.c.Event(ctx, position)
 	if err != nil {
@@ -123,7 +124,7 @@ func (b *toolset) answerEvent(ctx context.Context, position uint64, skip int) (*
 	return out, nil
 }
 
-// page reads events of one stream, or of several.
+// page reads one page of the events that match f.
 func (b *toolset) page(ctx context.Context, f event.Filter, o client.ReadOptions) (client.Page, error) {
 	if f.Stream != "" {
 		return b.c.ReadStream(ctx, f.Stream, o)
@@ -131,7 +132,8 @@ func (b *toolset) page(ctx context.Context, f event.Filter, o client.ReadOptions
 	return b.c.Events(ctx, f, o)
 }
 
-// withMeta reads an event again if its preview lacks the meta, which has what was said. One that was deleted meanwhile stays as it is.
+// withMeta rereads e if the preview omitted its metadata, which holds the conversation text. It leaves e unchanged if
+// the event has since been deleted.
 func (b *toolset) withMeta(ctx context.Context, e *event.Event) error {
 	if e.MetaSize == 0 {
 		return nil
@@ -146,12 +148,12 @@ func (b *toolset) withMeta(ctx context.Context, e *event.Event) error {
 	return err
 }
 
-// newest are the newest events before a position.
+// newest holds the latest matching events before a position.
 type newest struct {
-	lines     []string    // the newest first
-	positions []uint64    // of their events
-	older     bool        // there may be older ones
-	looked    logPosition // as of which they were read
+	lines     []string    // formatted events, newest first
+	positions []uint64    // event position of each line
+	older     bool        // older matching events may exist
+	looked    logPosition // log position at which the events were read
 }
 
 func (b *toolset) newest(ctx context.Context, w *selection, before logPosition) (newest, error) {
@@ -190,7 +192,7 @@ func (b *toolset) newest(ctx context.Context, w *selection, before logPosition) 
 	return n, err
 }
 
-// newest adds the newest events that there is room for, the oldest first. It returns how many.
+// newest adds as many of the latest events as fit, oldest first, and returns their number.
 func (a *answer) newest(n *newest) int {
 	fit, size := 0, a.b.Len()
 	for fit < len(n.lines) {
@@ -208,7 +210,7 @@ func (a *answer) newest(n *newest) int {
 	return fit
 }
 
-// listed returns an event as a line of a list.
+// listed formats an event as one line of a list.
 func listed(e *event.Event) string {
 	data, rest := listable(e, maxListed)
 	if rest > 0 {
@@ -217,7 +219,7 @@ func listed(e *event.Event) string {
 	return head(e) + data
 }
 
-// next answers with the events after a position. If there are none it waits for some.
+// next lists the matching events after a position. If there are none, it blocks for up to wait.
 func (b *toolset) next(ctx context.Context, w *selection, after logPosition, wait time.Duration) (*answer, error) {
 	if after.log == "" {
 		_, log, err := b.c.Position(ctx)
@@ -249,11 +251,11 @@ func (b *toolset) next(ctx context.Context, w *selection, after logPosition, wai
 	return out, nil
 }
 
-// errEnough ends a follower that has what it was to get.
+// errEnough cancels a subscription once the call has collected its result.
 var errEnough = errors.New("enough")
 
-// follow calls visit for each event after looked, and moves looked on, until there are no more or visit wants
-// no more. If visit has chosen none it waits for the first.
+// follow calls visit for each event after looked and advances looked, until it has caught up or visit stops it. If
+// visit has chosen no event by then, follow waits up to wait for one.
 func (b *toolset) follow(ctx context.Context, filter event.Filter, looked *logPosition, wait time.Duration, visit func(*event.Event) (chosen, goOn bool)) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
@@ -269,7 +271,7 @@ func (b *toolset) follow(ctx context.Context, filter event.Filter, looked *logPo
 		time.AfterFunc(wait, func() { end(errEnough) })
 	}
 	o.Interrupted = func(err error) {
-		if live { // the agent asks again, and then gets a node that responds
+		if live { // return early; the agent's next call reaches a healthy node
 			end(errEnough)
 		} else if time.Since(begun) > connectTimeout {
 			end(err)
@@ -294,10 +296,10 @@ func (b *toolset) follow(ctx context.Context, filter event.Filter, looked *logPo
 	return nil
 }
 
-// looked adds the position at which the next append or call begins.
+// looked adds the looked_at position, which the agent passes to its next append or read.
 func (a *answer) looked(at logPosition) { a.printf("looked_at: %s", at) }
 
-// noEvents is the answer that there was no event.
+// noEvents returns the tool result for a search without matches.
 func noEvents(looked logPosition) *answer {
 	out := new(answer)
 	out.printf("No such event.")

@@ -9,12 +9,11 @@ import (
 	"cairn/client"
 )
 
-// Handler offers the tools over MCP's transport streamable HTTP, without sessions: each request stands for
-// itself, so any node may answer it. The parameter append of its URL has patterns for Options.Append, which
-// the caller has checked.
+// Handler serves the tools over MCP's Streamable HTTP transport. It is stateless, so any node can serve any request.
+// The "append" query parameters supply Options.Append, and the caller must have validated them.
 //
-// The tools use api, the HTTP API of the same node, in memory and with the token of the request. So what
-// holds for a client of the API holds for agents.
+// The tools call api, this node's HTTP API, in-process with the request's token. Agents are therefore subject to the
+// same rules as any API client.
 func Handler(api http.Handler, version string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		local := &transport{api: api, caller: r}
@@ -32,7 +31,8 @@ func Handler(api http.Handler, version string) http.Handler {
 		b := newToolset(c, &Options{Append: r.URL.Query()["append"]})
 		b.remote = true
 		server := b.server(version)
-		// The API has checked Host and Origin already, also for names that the SDK does not know.
+		// Disable the SDK's localhost protection: the API has already checked Host and Origin, and allows names that
+		// the SDK does not know.
 		mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server }, &mcp.StreamableHTTPOptions{
 			Stateless: true, JSONResponse: true, DisableLocalhostProtection: true, PropagateRequestCancellation: true,
 		}).ServeHTTP(w, r)

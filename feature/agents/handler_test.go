@@ -53,12 +53,12 @@ func TestHandler_Rights(t *testing.T) {
 	if s := a.ask("describe_log", nil); !strings.Contains(s, "| task 1\n") || !strings.Contains(s, "You may read: task-*") || strings.Contains(s, "order-1") || !strings.Contains(s, "task-1@1 TaskAdded") {
 		t.Errorf("%s", s)
 	}
-	if s, failed := a.try("find_events", nil); !failed || !strings.Contains(s, "It lacks the right: read *") {
+	if s, failed := a.try("find_events", nil); !failed || !strings.Contains(s, "Missing permission: read *") {
 		t.Errorf("%s", s)
 	}
 	looked := value(t, a.ask("find_events", arguments{"stream": "task-*"}), "looked_at")
 	add := arguments{"as": "Ada", "looked_at": looked, "events": []any{arguments{"stream": "order-1", "type": "X"}}}
-	if s, failed := a.try("append_events", add); !failed || !strings.Contains(s, "lacks the right") {
+	if s, failed := a.try("append_events", add); !failed || !strings.Contains(s, "Missing permission") {
 		t.Errorf("%s", s)
 	}
 	add["events"] = []any{arguments{"stream": "task-1", "type": "X"}}

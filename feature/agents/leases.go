@@ -9,28 +9,28 @@ import (
 )
 
 const (
-	// maxLease is how long a delivery stays with an agent that says nothing. It may have forgotten it, while
-	// the program that runs it lives on.
+	// maxLease limits how long a silent agent keeps a delivery. The model may forget the delivery while its host
+	// application keeps running.
 	maxLease = time.Hour
-	// shutdownTimeout is how long giving deliveries back may take at the end.
+	// shutdownTimeout limits the time spent releasing deliveries at shutdown.
 	shutdownTimeout = 3 * time.Second
 )
 
-// leases keeps deliveries with the agents of one program while that lives: a model may think for minutes.
-// nil keeps none.
+// leases renews the leases of one MCP client while it is connected, because a model may think for minutes. A nil
+// *leases renews nothing.
 type leases struct {
 	c   *client.Client
 	all sync.WaitGroup
 
 	mu        sync.Mutex
-	extending map[string]*time.Timer // by reference; each ends the work of extend
+	extending map[string]*time.Timer // by delivery reference; renewal stops when the timer fires
 }
 
 func newLeases(c *client.Client) *leases {
 	return &leases{c: c, extending: make(map[string]*time.Timer)}
 }
 
-// extend lengthens a delivery until release, close, or maxLease is over.
+// extend renews the lease of d in the background until release or close is called, or maxLease elapses.
 func (l *leases) extend(d *client.Delivery) {
 	ctx, cancel := context.WithCancel(context.Background())
 	l.mu.Lock()
@@ -53,7 +53,7 @@ func (l *leases) extend(d *client.Delivery) {
 	})
 }
 
-// again begins maxLease anew, if the delivery is extended.
+// again restarts the maxLease timer of d if its lease is being renewed.
 func (l *leases) again(d *client.Delivery) {
 	if l == nil {
 		return
@@ -65,7 +65,7 @@ func (l *leases) again(d *client.Delivery) {
 	}
 }
 
-// release ends extend. It does nothing if the delivery is not extended.
+// release stops renewing the lease of d, if it is being renewed.
 func (l *leases) release(d *client.Delivery) {
 	if l == nil {
 		return
@@ -78,13 +78,13 @@ func (l *leases) release(d *client.Delivery) {
 	}
 }
 
-// close gives the deliveries back, so that other agents get them at once.
+// close releases all deliveries, so that other agents can take them immediately.
 func (l *leases) close() {
 	l.mu.Lock()
 	var left []string
 	for ref, end := range l.extending {
 		end.Reset(0)
-		delete(l.extending, ref) // so that again does not begin it anew
+		delete(l.extending, ref) // prevents l.again from restarting the timer
 		left = append(left, ref)
 	}
 	l.mu.Unlock()
@@ -93,7 +93,7 @@ func (l *leases) close() {
 	defer cancel()
 	for _, ref := range left {
 		if d, err := delivery(ref); err == nil {
-			_ = l.c.Settle(ctx, d, client.RetryIn(0, "the agent's program ended")) // otherwise its time runs out
+			_ = l.c.Settle(ctx, d, client.RetryIn(0, "the agent's program ended")) // if this fails, the lease expires
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"cairn/client"
 )
 
-// Serve offers the tools to the program at the other end of in and out, as MCP's transport stdio. It returns
-// when the program closes in, or ctx ends. Meanwhile what its agents take stays theirs.
+// Serve serves the tools over MCP's stdio transport until the client closes in or ctx is done. Meanwhile it renews the
+// leases that the agents take.
 func Serve(ctx context.Context, c *client.Client, o Options, in io.ReadCloser, out io.WriteCloser) error {
 	if err := o.Check(); err != nil {
 		return err

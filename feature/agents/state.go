@@ -22,7 +22,7 @@ type stateArguments struct {
 
 func (b *toolset) readState(ctx context.Context, a stateArguments) (*answer, error) {
 	if (a.Stream == "") == (a.Projection == "" || a.Key == "") {
-		return nil, argumentErrorf("name a stream, or a projection and a key")
+		return nil, argumentErrorf("specify a stream, or a projection and a key")
 	}
 	o, err := b.moment(ctx, a.AsOf)
 	if err != nil {
@@ -56,7 +56,8 @@ func (b *toolset) readState(ctx context.Context, a stateArguments) (*answer, err
 	return out, nil
 }
 
-// moment returns as of when to read. "" is now: a position, which the answer can name.
+// moment converts asOf, a time or position, to read options. An empty asOf selects the current position explicitly, so
+// that the result can report it.
 func (b *toolset) moment(ctx context.Context, asOf string) (client.StateOptions, error) {
 	position, log, err := b.c.Position(ctx)
 	if err != nil || asOf == "" {
@@ -100,17 +101,17 @@ func stateAnswer(title, state string, a *stateArguments, origins *client.Origins
 	return out
 }
 
-// origins says which events set the values of a state.
+// origins lists the events that set the values of a state.
 func (a *answer) origins(o *client.Origins) {
 	a.printf("Set by, the newest first: position time stream@version type: values")
 	for i, e := range o.Events {
 		values := plain(cut(strings.Join(e.Set, " "), maxListed))
 		if !a.quote(fmt.Sprintf("%d %s %s@%d %s: %s", e.Position, e.Time.UTC().Format(time.RFC3339), word(e.Stream), e.Version, word(e.Type), values)) {
-			a.printf("%d more events set values: find_events has them.", len(o.Events)-i)
+			a.printf("%d more events set values: use find_events to read them.", len(o.Events)-i)
 			return
 		}
 	}
 	if !o.Complete {
-		a.printf("Other values are of deleted events, or older than the last %d.", o.LookedAt)
+		a.printf("Other values were set by deleted events, or by events older than the last %d.", o.LookedAt)
 	}
 }

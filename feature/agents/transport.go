@@ -8,15 +8,15 @@ import (
 	"sync"
 )
 
-// transport sends the requests of a client to a handler in the same process. The response goes on while the
-// client reads it, as over a network. No request outlives that of the caller, which calls end at its end.
+// transport is an http.RoundTripper that calls a handler in-process and streams its response. The caller must call end
+// before it returns, so that no request outlives the MCP request.
 type transport struct {
 	api     http.Handler
-	caller  *http.Request // in whose name the requests are
+	caller  *http.Request // the MCP request on whose behalf requests are made
 	running sync.WaitGroup
 
 	mu    sync.Mutex
-	ended bool // no request begins any more
+	ended bool // new requests are rejected
 }
 
 func (t *transport) end() {
@@ -26,7 +26,7 @@ func (t *transport) end() {
 	t.running.Wait()
 }
 
-// run runs f beside the caller, unless that has ended.
+// run starts f in a goroutine. It returns false without doing so if end has been called.
 func (t *transport) run(f func()) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -56,7 +56,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		defer cancel()
 		defer func() {
 			err := io.EOF
-			if fault := recover(); fault != nil { // the handler broke the response off
+			if fault := recover(); fault != nil { // the handler aborted the response
 				err = io.ErrUnexpectedEOF
 			}
 			w.WriteHeader(http.StatusOK)
@@ -80,7 +80,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}, nil
 }
 
-// reader ends the request when the client closes the response.
+// reader is a response body that cancels the request when it is closed.
 type reader struct {
 	*io.PipeReader
 	cancel context.CancelFunc
@@ -91,7 +91,7 @@ func (r *reader) Close() error {
 	return r.PipeReader.Close()
 }
 
-// response is the http.ResponseWriter of a request in memory. One goroutine uses it at a time.
+// response is the http.ResponseWriter for an in-process request. It is not safe for concurrent use.
 type response struct {
 	header http.Header
 	body   *io.PipeWriter
@@ -114,5 +114,5 @@ func (w *response) Write(b []byte) (int, error) {
 	return w.body.Write(b)
 }
 
-// Flush does nothing: each piece is read as soon as it is written.
+// Flush only sends the header, because the body is unbuffered.
 func (w *response) Flush() { w.WriteHeader(http.StatusOK) }

@@ -41,15 +41,15 @@ func (b *toolset) takeWork(ctx context.Context, a takeArguments) (*answer, error
 	d := all[0]
 	out.printf("This is yours, at attempt %d:", d.Attempt)
 	if d.Redelivered {
-		out.printf("Somebody may have begun it before. Look at what was done already, so that nothing happens twice.")
+		out.printf("Another worker may have started it. Check what was already done, so that nothing happens twice.")
 	}
 	if left := out.quoteText(head(&d.Event), whole(&d.Event), 0, maxAnswer/2); left > 0 {
 		out.printf("%d bytes of the data are left: find_events with position=%d.", left, d.Event.Position)
 	}
-	if s, err := b.c.StreamState(ctx, d.Event.Stream, client.StateOptions{}); err == nil && s.Version > d.Event.Version { // without the right to read it, the event must do
-		out.printf("The state of its stream, where more has happened since:")
+	if s, err := b.c.StreamState(ctx, d.Event.Stream, client.StateOptions{}); err == nil && s.Version > d.Event.Version { // optional: the worker may lack permission to read the stream
+		out.printf("The current state of its stream, which has newer events:")
 		if left := out.quoteText("", string(s.State), 0, maxAnswer); left > 0 {
-			out.printf("%d bytes of the state are left: read_state has them.", left)
+			out.printf("%d bytes of the state are left: use read_state to read them.", left)
 		}
 	}
 	out.printf("delivery: %s", reference(d))
@@ -61,49 +61,49 @@ func (b *toolset) takeWork(ctx context.Context, a takeArguments) (*answer, error
 		out.printf("It stays yours until settle_work, for up to an hour. If you can't finish it, give it back with retry.")
 	default:
 		left := time.Until(d.Expires).Round(time.Second)
-		out.printf("It is yours until %s, in %s. For more time, call settle_work with extend before.", d.Expires.UTC().Format(time.RFC3339), left)
+		out.printf("It is yours until %s, in %s. For more time, call settle_work with extend before then.", d.Expires.UTC().Format(time.RFC3339), left)
 	}
 	return out, nil
 }
 
-// checkGroup refuses groups that wake processes. Such a process reads the log to know what to do. If an agent settled its event, the
-// process would never hear of it.
+// checkGroup rejects consumer groups that drive workflows. If an agent acknowledged one of their events, the workflow
+// would never be woken for it.
 func (b *toolset) checkGroup(ctx context.Context, name string) error {
-	if g, err := b.c.Group(ctx, name); err == nil && wakesProcesses(&g) { // an error comes again with the work
-		return argumentErrorf("group %s wakes processes, which are functions of programs. Its work is not for agents", word(name))
+	if g, err := b.c.Group(ctx, name); err == nil && wakesProcesses(&g) { // the following request reports any error
+		return argumentErrorf("group %s drives workflows (processes), which run in applications. Its work is not for agents", word(name))
 	}
 	return nil
 }
 
-// wakesProcesses reports whether a group hands out events to processes.
+// wakesProcesses reports whether a consumer group delivers events to workflows.
 func wakesProcesses(g *client.Group) bool {
 	return strings.HasPrefix(g.Key, "tag:") && strings.Contains(string(g.Match), strconv.Quote(g.Name+".Woken"))
 }
 
-// explainNoWork says why a group hands nothing out although events wait.
+// explainNoWork adds the reason why a consumer group cannot deliver its pending events.
 func (b *toolset) explainNoWork(ctx context.Context, out *answer, group string) {
 	g, err := b.c.Group(ctx, group)
 	switch {
-	case err != nil: // the first line must do
+	case err != nil: // the explanation is optional
 	case g.Held:
-		out.printf("The cluster was restored or recovered, and a person has to let groups go on: cairn resume.")
+		out.printf("The cluster was restored or recovered, and an operator must resume consumer groups: cairn resume.")
 	case g.Paused:
-		out.printf("The group is paused. A person can let it go on: cairn group resume.")
+		out.printf("The group is paused. An operator can resume it: cairn group resume.")
 	case g.Parked > 0:
-		out.printf("Parked events: %d. Waiting events: %d. Those behind a parked one come when a person has decided: cairn group parked.", g.Parked, g.Waiting)
+		out.printf("Parked events: %d. Waiting events: %d. Events behind a parked one are blocked until an operator retries or drops it: cairn group parked.", g.Parked, g.Waiting)
 	case len(g.Delays) > 0:
-		out.printf("Waiting events: %d. The next one that was given back comes at %s.", g.Waiting, g.Delays[0].Until.UTC().Format(time.RFC3339))
+		out.printf("Waiting events: %d. The next retry is due at %s.", g.Waiting, g.Delays[0].Until.UTC().Format(time.RFC3339))
 	case g.UnderWay > 0:
-		out.printf("Events that other workers have: %d. Waiting events: %d.", g.UnderWay, g.Waiting)
+		out.printf("Events leased to other workers: %d. Waiting events: %d.", g.UnderWay, g.Waiting)
 	}
 }
 
-// reference returns a text that names a delivery: GROUP:POSITION:FENCE@LOG.
+// reference encodes a delivery as GROUP:POSITION:FENCE@LOG.
 func reference(d *client.Delivery) string {
 	return fmt.Sprintf("%s:%d:%d@%s", d.Group, d.Event.Position, d.Fence, d.Log)
 }
 
-// delivery returns what reference was made of.
+// delivery parses a string returned by reference.
 func delivery(ref string) (*client.Delivery, error) {
 	rest, log, _ := cutLast(ref, "@")
 	rest, fence, _ := cutLast(rest, ":")
@@ -113,7 +113,7 @@ func delivery(ref string) (*client.Delivery, error) {
 	d.Event.Position, badPosition = strconv.ParseUint(position, 10, 64)
 	d.Fence, badFence = strconv.ParseUint(fence, 10, 64)
 	if errors.Join(badPosition, badFence) != nil || group == "" || log == "" {
-		return nil, argumentErrorf("delivery: must be as take_work gave it")
+		return nil, argumentErrorf("delivery: must be the value returned by take_work")
 	}
 	return d, nil
 }
@@ -139,7 +139,7 @@ func (b *toolset) settleWork(ctx context.Context, a settleArguments) (*answer, e
 		return nil, err
 	}
 	if len(a.Events) > 0 && a.Result != "done" {
-		return nil, argumentErrorf("events: go only with the result done")
+		return nil, argumentErrorf("events: allowed only with the result done")
 	}
 	if err := b.checkGroup(ctx, d.Group); err != nil {
 		return nil, err
@@ -174,7 +174,7 @@ func (b *toolset) settleWork(ctx context.Context, a settleArguments) (*answer, e
 		return nil, err
 	case a.Result == "extend":
 		b.leases.again(d)
-		out.printf("You have as much time again as at first.")
+		out.printf("Your lease was renewed for its original duration.")
 		return out, nil
 	}
 	b.leases.release(d)
@@ -182,13 +182,13 @@ func (b *toolset) settleWork(ctx context.Context, a settleArguments) (*answer, e
 	return out, nil
 }
 
-// errRefused says that the answer tells why the events were refused.
+// errRefused indicates that the append was rejected, and that the accompanying tool result explains why.
 var errRefused = errors.New("refused")
 
-// answerWork settles a delivery with events, in one step.
+// answerWork atomically appends events and acknowledges the delivery.
 func (b *toolset) answerWork(ctx context.Context, d *client.Delivery, a *settleArguments) (*answer, error) {
 	var cause *event.Event
-	if e, err := b.c.Event(ctx, d.Event.Position); err == nil { // a worker may have no right to read it again
+	if e, err := b.c.Event(ctx, d.Event.Position); err == nil { // the worker may lack permission to read the event
 		cause = &e
 	}
 	events, err := b.newEvents(ctx, a.As, a.Events, cause)
@@ -206,22 +206,22 @@ func (b *toolset) answerWork(ctx context.Context, d *client.Delivery, a *settleA
 	return out, failed
 }
 
-// answerLeaseLost answers that work belongs to another worker now, or is settled.
+// answerLeaseLost returns the tool result for a delivery whose lease was lost or that is already settled.
 func (b *toolset) answerLeaseLost(ctx context.Context, d *client.Delivery, why error) *answer {
 	out := new(answer)
 	switch who := b.currentWorker(ctx, d); {
 	case client.IsAlreadySettled(why):
 		out.printf("Nothing was written: this work is settled already.")
 	case who != "":
-		out.printf("Nothing was written: %s has this work now, because your time was over.", word(who))
+		out.printf("Nothing was written: %s has this work now, because your lease expired.", word(who))
 	default:
-		out.printf("Nothing was written: this is not your work any more, because your time was over.")
+		out.printf("Nothing was written: this is not your work any more, because your lease expired.")
 	}
 	return out
 }
 
-// currentWorker returns the name of the worker that got an event after d, "" if the caller may not know it, or
-// there is none.
+// currentWorker returns the worker that leased d's event after d. It returns "" if there is none or the caller may not
+// read the group's stream.
 func (b *toolset) currentWorker(ctx context.Context, d *client.Delivery) string {
 	p, err := b.c.ReadStream(ctx, event.StreamGroupPrefix+d.Group, client.ReadOptions{Descending: true, Limit: 100})
 	if err != nil {

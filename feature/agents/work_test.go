@@ -98,15 +98,15 @@ func TestWork_OverHTTP(t *testing.T) {
 	n := board(t, nodeAt(t, now.Load), "task-1")
 	a := overHTTP(t, n, "?append=task-*")
 	taken := a.ask("take_work", arguments{"as": "Ada", "group": "agents"})
-	if !strings.Contains(taken, "for up to an hour") || strings.Contains(taken, "begun it before") {
+	if !strings.Contains(taken, "for up to an hour") || strings.Contains(taken, "may have started it") {
 		t.Errorf("%s", taken)
 	}
 	now.Add(int64(maxLease - time.Minute))
-	if s := a.ask("take_work", arguments{"as": "Grace", "group": "agents"}); !strings.HasPrefix(s, "There is no work") || !strings.Contains(s, "other workers have: 1.") {
+	if s := a.ask("take_work", arguments{"as": "Grace", "group": "agents"}); !strings.HasPrefix(s, "There is no work") || !strings.Contains(s, "leased to other workers: 1.") {
 		t.Fatalf("%s", s)
 	}
 	mine := arguments{"as": "Ada", "delivery": value(t, taken, "delivery"), "result": "extend"}
-	if s := a.ask("settle_work", mine); !strings.Contains(s, "as much time again") {
+	if s := a.ask("settle_work", mine); !strings.Contains(s, "lease was renewed") {
 		t.Errorf("%s", s)
 	}
 	now.Add(int64(maxLease - time.Minute))
@@ -114,7 +114,7 @@ func TestWork_OverHTTP(t *testing.T) {
 		t.Fatalf("%s", s)
 	}
 	now.Add(int64(2 * time.Minute))
-	if s := a.ask("take_work", arguments{"as": "Grace", "group": "agents", "wait": 20}); !strings.Contains(s, "at attempt 2") || !strings.Contains(s, "begun it before") {
+	if s := a.ask("take_work", arguments{"as": "Grace", "group": "agents", "wait": 20}); !strings.Contains(s, "at attempt 2") || !strings.Contains(s, "may have started it") {
 		t.Fatalf("%s", s)
 	}
 	mine["result"], mine["events"] = "done", []any{arguments{"stream": "task-1", "type": "TaskCompleted"}}
@@ -235,7 +235,7 @@ func TestAppend_TextWithJSON(t *testing.T) {
 			return a.try("append_events", arguments{"as": "Ada", "looked_at": "0", "events": []any{arguments{"stream": "task-9", "type": "TaskAdded", "data": data}}})
 		}
 		for _, data := range []string{`{"owner":"Bob"}`, ` [1]`} {
-			if s, failed := add(data); !failed || !strings.Contains(s, "give the JSON itself") {
+			if s, failed := add(data); !failed || !strings.Contains(s, "pass the JSON itself") {
 				t.Errorf("%s", s)
 			}
 		}
