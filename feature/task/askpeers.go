@@ -10,27 +10,27 @@ import (
 	"cairn/internal/parallel"
 )
 
-// Members says which nodes the cluster has. It is a *cluster.Node.
+// Members provides the cluster membership. *cluster.Node implements it.
 type Members interface {
-	// Status returns the members, as far as this node knows them.
+	// Status returns this node's view of the membership.
 	Status(context.Context) membership.Status
 	// Peers returns the URLs of the other live nodes by id.
 	Peers() map[string]string
 }
 
-// Others asks the other nodes of the cluster what only they know.
+// Others queries the other nodes for their local state.
 type Others struct {
 	cluster Members
 	peers   *PeerClient
-	id      string // of this server
+	id      string // this server's ID
 }
 
-// NewOthers returns the other nodes, as the server with an id sees them.
+// NewOthers returns an Others for the server with the given ID.
 func NewOthers(cluster Members, peers *PeerClient, id string) *Others {
 	return &Others{cluster, peers, id}
 }
 
-// AskOthers calls f for all other members of the cluster at the same time. url is "" for those that are not alive.
+// AskOthers calls f concurrently for every member except own. url is empty for members that are down.
 func AskOthers[R any](ctx context.Context, c Members, own string, f func(m membership.Member, url string) R) []R {
 	urls := c.Peers()
 	others := slices.DeleteFunc(c.Status(ctx).Members, func(m membership.Member) bool { return m.ID == own })
@@ -42,8 +42,8 @@ func AskOthers[R any](ctx context.Context, c Members, own string, f func(m membe
 	})
 }
 
-// Ask sends a GET to all other nodes, and returns the bodies by node. A body is nil if its node is away, doesn't know
-// the path, or fails.
+// Ask sends a GET request to all other nodes and returns the response bodies by node. A body is nil if the node is
+// down, responds with 404 or fails.
 func (o *Others) Ask(ctx context.Context, path string) map[string][]byte {
 	type answer struct {
 		node string
@@ -53,7 +53,7 @@ func (o *Others) Ask(ctx context.Context, path string) map[string][]byte {
 	for _, a := range AskOthers(ctx, o.cluster, o.id, func(m membership.Member, url string) answer {
 		a := answer{node: nodeid.Of(m.ID)}
 		if url != "" && o.peers.Get(ctx, url+path, &a.body) != nil {
-			a.body = nil // it came only in part
+			a.body = nil // discard a partial response
 		}
 		return a
 	}) {

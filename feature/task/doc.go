@@ -1,10 +1,10 @@
-// Package task has what the background tasks of a node have in common. A task is a Loop. It looks at the node's
-// state machine, may ask the other nodes how far they are, and proposes events of the store's own.
+// Package task provides the building blocks of a node's background tasks. A task is a Loop that inspects the state
+// machine, may query the progress of other nodes, and proposes system events.
 //
-// A loop calls its step on one goroutine, so fields that only the step uses need no lock. Close returns when
-// the last step has ended. Nothing here makes sure that only one node of the cluster does a task: a node may
-// believe that it leads when it no longer does. So the state machine checks every command that a task proposes.
+// A Loop calls its step function on a single goroutine, so fields that only the step uses need no lock. Close waits for
+// the last step. This package does not guarantee that only one node runs a task, because a deposed leader may still
+// believe it leads. The state machine therefore validates every command that a task proposes.
 //
-// The features and package server/node call it. Any goroutine may call its functions and methods, but a pace
-// from YieldToAppends belongs to one goroutine.
+// The feature packages and server/node use this package. It is safe for concurrent use, except for the function
+// returned by YieldToAppends.
 package task

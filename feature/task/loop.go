@@ -14,8 +14,8 @@ type Loop struct {
 	running sync.WaitGroup
 }
 
-// StartLoop calls step at once and then again and again, with a pause between two calls, until step
-// returns false or Close is called. The context of step is done when Close is called.
+// StartLoop calls step immediately and then repeatedly, pausing between calls, until step returns false or Close is
+// called. Close cancels step's context.
 func StartLoop(pause time.Duration, step func(context.Context) (more bool)) *Loop {
 	l := &Loop{}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -28,7 +28,7 @@ func StartLoop(pause time.Duration, step func(context.Context) (more bool)) *Loo
 	return l
 }
 
-// Close ends the loop and waits for it. A loop that was never started is nil.
+// Close stops the loop and waits for it to exit. It is a no-op on a nil Loop.
 func (l *Loop) Close() {
 	if l != nil {
 		l.cancel()
@@ -36,7 +36,7 @@ func (l *Loop) Close() {
 	}
 }
 
-// Await waits for a change of something on which a step depends. It returns false when the loop ends.
+// Await blocks until changed is signalled. It returns false if ctx is done first.
 func Await(ctx context.Context, changed <-chan struct{}) bool {
 	select {
 	case <-changed:

@@ -10,19 +10,21 @@ import (
 )
 
 const (
-	// BusyShare is how many times slower files are read and sent while appends wait for the disk.
+	// BusyShare is the factor by which background file reads and transfers slow down while appends are waiting for the
+	// disk.
 	BusyShare = 8
-	// While events are appended, paced work takes one in paceShare parts of all processors' time.
+	// paceShare limits throttled work to 1/paceShare of total CPU time while events are being appended.
 	paceShare = 64
-	// leastPause is the shortest pause between two blocks. Shorter ones add up.
+	// leastPause is the minimum pause between blocks. Shorter pauses accumulate until they reach it.
 	leastPause = 10 * time.Millisecond
-	// mostWork is the most time that counts for one block. If a block took longer it has waited, for example for
-	// another change of the segments.
+	// mostWork caps the time counted as work for one block. A block that took longer was waiting, for example for
+	// another segment rewrite.
 	mostWork = 250 * time.Millisecond
 )
 
-// YieldToAppends returns the pace of work on segments, which begins now. It pauses in proportion to how long the work took,
-// and longer while events are appended. It skips the pauses while hurry returns true; hurry may be nil. writes is cluster.Node.Writes.
+// YieldToAppends returns a throttle for background work on segments that starts now. It pauses in proportion to the
+// time worked, and longer while events are being appended. It skips pauses while hurry returns true; hurry may be nil.
+// writes is cluster.Node.Writes.
 func YieldToAppends(writes func() (time.Duration, int64), hurry func() bool) eventlog.Pace {
 	began, owed := time.Now(), time.Duration(0)
 	return func(ctx context.Context, _ int) error {

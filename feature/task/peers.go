@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// AskTimeout bounds one question to another node.
+	// AskTimeout is the timeout for one request to another node.
 	AskTimeout = time.Second
-	// maxAnswer bounds what is read of a response, in bytes. The status of a projection may have two definitions.
+	// maxAnswer limits the size of a peer's response in bytes. It must fit a projection status with two definitions.
 	maxAnswer = 1 << 20
 )
 
-// PeerClient asks other nodes for the state of their work, over the port between nodes.
+// PeerClient queries the status of other nodes over the peer port.
 type PeerClient struct{ http *http.Client }
 
 // NewPeerClient returns a client that connects with dial.
@@ -26,11 +26,11 @@ func NewPeerClient(dial Dialer) *PeerClient {
 	return &PeerClient{&http.Client{Timeout: AskTimeout, Transport: &http.Transport{DialContext: dial, IdleConnTimeout: time.Minute}}}
 }
 
-// Close closes its idle connections.
+// Close closes the client's idle connections.
 func (p *PeerClient) Close() { p.http.CloseIdleConnections() }
 
-// Get decodes the response to a GET into v. A node that does not know yet what it is asked for leaves v
-// as it is.
+// Get sends a GET request and decodes the response into v. On 404 it returns nil and leaves v unchanged, because the
+// peer may not know the resource yet.
 func (p *PeerClient) Get(ctx context.Context, url string, v any) error {
 	ctx, cancel := context.WithTimeout(ctx, AskTimeout)
 	defer cancel()
@@ -56,8 +56,8 @@ func (p *PeerClient) Get(ctx context.Context, url string, v any) error {
 	return nil
 }
 
-// Dialer connects to the host of a URL from Members.Peers; nil = to any address.
+// Dialer connects to the host of a URL from Members.Peers. A nil Dialer uses the default network dialer.
 type Dialer = func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// ErrNoPeers says that this node knows no other one that is alive, for example just after its start.
+// ErrNoPeers indicates that this node knows no live peer, for example just after startup.
 var ErrNoPeers = errors.New("no other node is alive")

@@ -7,13 +7,14 @@ import (
 	"cairn/fsm"
 )
 
-// Proposer proposes events of the store's own. It is a *cluster.Node.
+// Proposer proposes system events. *cluster.Node implements it.
 type Proposer interface {
-	// ProposeSystem has a command decided. After an error it may have been written, and may be proposed again.
+	// ProposeSystem proposes a command and waits for its outcome. After an error the command may still have committed;
+	// it is safe to propose it again.
 	ProposeSystem(context.Context, event.Command) (event.Outcome, error)
 }
 
-// Propose has an event of the store's own decided. A refusal is an error, too.
+// Propose proposes a system command, and converts a rejection into an error.
 func Propose(ctx context.Context, c Proposer, command event.Command) (event.Outcome, error) {
 	out, err := c.ProposeSystem(ctx, command)
 	if err == nil {
