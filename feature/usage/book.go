@@ -13,24 +13,24 @@ import (
 // NoToken is the name under which requests without a valid token are counted.
 const NoToken = "(none)"
 
-// Book has an account for each valid token that has used this node.
+// Book holds a usage account for each valid token that has made requests to this node.
 type Book struct {
 	tokens func() *access.Registry
 
-	mu       sync.RWMutex // guards all below
+	mu       sync.RWMutex // guards the fields below
 	accounts map[uint64]*Account
 	names    map[string]*counts
-	labelled int      // how many of names have a label in the metrics
-	gone     api.Used // of names without a label that were removed, so that the sum of those never falls
+	labelled int      // number of token names with their own metric label
+	gone     api.Used // usage of removed unlabelled tokens; keeps the "(others)" counters monotonic
 	sweepAt  int      // number of accounts at which the next sweep is due
 }
 
-// NewBook returns an empty book. tokens returns the tokens as the node knows them now.
+// NewBook returns an empty Book. tokens returns the node's current token registry.
 func NewBook(tokens func() *access.Registry) *Book {
 	return &Book{tokens: tokens, accounts: map[uint64]*Account{}, names: map[string]*counts{}}
 }
 
-// Account returns the account of the token with a number; 0 = that of requests without one.
+// Account returns the account for a token number. Number 0 is the account for unauthenticated requests.
 func (b *Book) Account(number uint64) *Account {
 	b.mu.RLock()
 	a := b.accounts[number]
@@ -46,7 +46,7 @@ func (b *Book) Account(number uint64) *Account {
 	return b.accountLocked(number)
 }
 
-// accountLocked returns an account, which it makes if there is none.
+// accountLocked returns an account, creating it if necessary.
 func (b *Book) accountLocked(number uint64) *Account {
 	if a := b.accounts[number]; a != nil {
 		return a
@@ -66,7 +66,7 @@ func (b *Book) accountLocked(number uint64) *Account {
 	return a
 }
 
-// sweepLocked forgets the tokens that were revoked, and their names. So a name that is erased is in no report afterwards.
+// sweepLocked removes revoked tokens and their names, so that an erased name no longer appears in reports.
 func (b *Book) sweepLocked() {
 	tokens := b.tokens()
 	maps.DeleteFunc(b.accounts, func(number uint64, _ *Account) bool { return number != 0 && !tokens.IsValid(number) })
@@ -88,7 +88,7 @@ func (b *Book) sweepLocked() {
 	b.sweepAt = 2 * len(b.accounts)
 }
 
-// Totals returns what each name has used since the node started, with the limit of its newest token.
+// Totals returns the usage since startup for each token name, with the limit of the newest token of that name.
 func (b *Book) Totals() []api.TokenUsage {
 	b.mu.Lock()
 	defer b.mu.Unlock()

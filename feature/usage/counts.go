@@ -6,10 +6,10 @@ import (
 	"cairn/client/api"
 )
 
-// Kind is something that is counted.
+// Kind identifies a usage counter.
 type Kind int
 
-// The kinds are those of api.Used.
+// The kinds correspond to the fields of api.Used.
 const (
 	Requests Kind = iota
 	Appended
@@ -21,14 +21,13 @@ const (
 	kinds
 )
 
-// fieldsOf returns the fields of u by their kinds.
+// fieldsOf returns pointers to the fields of u, indexed by Kind.
 func fieldsOf(u *api.Used) [kinds]*float64 {
 	return [kinds]*float64{
 		Requests: &u.Requests, Appended: &u.Appended, Read: &u.Read, Received: &u.Received, Sent: &u.Sent, Limited: &u.Limited, Refused: &u.Refused,
 	}
 }
 
-// add adds more to sum.
 func add(sum *api.Used, more api.Used) {
 	to := fieldsOf(sum)
 	for kind, n := range fieldsOf(&more) {
@@ -36,10 +35,10 @@ func add(sum *api.Used, more api.Used) {
 	}
 }
 
-// counts are those of all tokens with one name. So they go on when a token is replaced.
+// counts holds the counters shared by all tokens with one name, so that they survive token rotation.
 type counts struct {
 	name          string
-	labelled      bool // the metrics have its name; this never changes
+	labelled      bool // the name has its own metric label; immutable
 	totals        [kinds]atomic.Uint64
 	subscriptions atomic.Int64
 }
@@ -51,7 +50,7 @@ func (c *counts) used() (u api.Used) {
 	return u
 }
 
-// Count adds n to what the token has used.
+// Count adds n to one of the token's usage counters.
 func (a *Account) Count(kind Kind, n int) { a.counts.totals[kind].Add(uint64(n)) }
 
 // Subscribe counts a subscription until end is called.

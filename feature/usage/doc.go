@@ -1,11 +1,12 @@
-// Package usage counts what each token asks of one node, and keeps a token within its limit there.
+// Package usage meters each token's requests to one node and enforces its rate limit.
 //
-// Nothing here is stored or replicated: counts begin at 0 when the node starts, and a rate holds on each node by itself. Only the
-// limits come from the log. Package httpapi/request calls it for every request. Any number of goroutines may use it.
+// Only the limits come from the log. Nothing else is persisted or replicated: counters start at 0 when the node starts,
+// and each node enforces a rate limit independently. Package httpapi/request calls this package for every request. It
+// is safe for concurrent use.
 //
-//	book.go      the accounts of all tokens
-//	counts.go    what is counted
-//	limit.go     the rate of a token, and its pause
-//	metrics.go   the same for Prometheus, and when tokens expire
-//	report.go    what happened on several nodes between two moments
+//	book.go      per-token accounts
+//	counts.go    usage counters
+//	limit.go     rate limiting and paused tokens
+//	metrics.go   Prometheus metrics for usage and token expiry
+//	report.go    usage across nodes between two samples
 package usage

@@ -12,58 +12,61 @@ import (
 	"cairn/fsm/access"
 )
 
-// A token with a rate pays for everything with time: 1/rate seconds for a request, for each further event of an append, for each
-// BytesPerRequest, and for each thousand steps of guards. What it has not paid yet is its debt. It is served as long as the debt from
-// before is small, whatever the new cost is. So an append with more events than the rate gets through, and the token waits afterwards.
+// The rate limiter is a leaky bucket measured in time. An access token is charged 1/rate seconds for each request, each
+// additional event in an append, each BytesPerRequest, and each thousand guard evaluation steps. Charged time that has
+// not elapsed yet is the token's debt. A request is admitted if the existing debt is small, regardless of its own cost.
+// An append with more events than the rate therefore succeeds, and later requests wait.
 
-// BytesPerRequest is how many bytes of a request or its response count as much as a request. So much takes a node about as
-// long to read and send as a small request does.
+// BytesPerRequest is the number of request or response bytes charged as one request. Transferring that much costs a
+// node about as much as a small request.
 const BytesPerRequest = 16 << 10
 
-// Terms say when a token is served.
+// Terms is an admission policy for rate-limited work.
 type Terms struct {
-	Debt     time.Duration // while its debt is less than this
-	Patience time.Duration // it may wait less than this for that, and is refused otherwise
+	Debt     time.Duration // admit immediately while the token's rate-limit debt is below this
+	Patience time.Duration // maximum wait for the debt to fall; reject if it would take this long
 }
 
-// patience is well below the 3 s after which clients give a silent node up.
+// patience is the maximum rate-limit delay. It is well below the 3 s after which clients give up on a silent node.
 const patience = 1500 * time.Millisecond
 
 var (
-	// AtOnce are the terms of a request. A token that has rested can use the rate of a whole second at once.
+	// AtOnce is the policy for ordinary requests, which never wait. An idle token can burst one second's worth of its
+	// rate.
 	AtOnce = Terms{Debt: time.Second}
-	// Rest are the terms for the further events of an append, whose number is known only after its request was taken. It would
-	// never get through if it were refused because smaller ones came while its body arrived.
+	// Rest is the policy for the additional events of an append, whose number is known only after the request is
+	// admitted. It waits, because smaller requests that arrive while the body is read could otherwise starve a large
+	// append.
 	Rest = Terms{Debt: time.Second, Patience: patience}
-	// Flowing are the terms of a connection whose parts have an order. It waits rather than being refused. It makes less debt than
-	// requests may, so that those of the same token get through beside it.
+	// Flowing is the policy for ordered streaming connections, which wait rather than being rejected. It allows less
+	// debt than AtOnce, so that the token's ordinary requests are still admitted.
 	Flowing = Terms{Debt: 100 * time.Millisecond, Patience: patience}
 )
 
-// Account is what one token has used of this node, and what it owes.
+// Account tracks one token's usage and rate-limit state on this node.
 type Account struct {
 	number uint64
 	tokens func() *access.Registry
 	counts *counts
 
-	*debt        // a user has an account for each set of its roles, and one debt for them all
-	rate  uint32 // under mu; at which this account has made debt
+	*debt        // shared by all of a user's accounts, of which there is one per set of roles
+	rate  uint32 // rate limit at which the debt was incurred; guarded by mu
 
-	quick *rate.Limiter // refusals that are sent at once
-	held  atomic.Int32  // requests whose refusal waits
+	quick *rate.Limiter // budget for rejections sent without delay
+	held  atomic.Int32  // number of requests whose rejection is being delayed
 }
 
-// debt is what a token or a user has not paid yet.
+// debt is the rate-limit state of a token or user: the charged time that has not elapsed yet.
 type debt struct {
 	mu   sync.Mutex
-	paid time.Time // under mu; when it will be paid
+	paid time.Time // when the debt reaches zero; guarded by mu
 }
 
 func newAccount(number uint64, tokens func() *access.Registry, c *counts) *Account {
 	return &Account{number: number, tokens: tokens, counts: c, debt: &debt{}, quick: rate.NewLimiter(quickRefusals, quickRefusals)}
 }
 
-// Limit returns the limit that the token has now.
+// Limit returns the token's current rate limit.
 func (a *Account) Limit() event.Limit {
 	if a.number == 0 {
 		return event.Limit{}
@@ -71,14 +74,14 @@ func (a *Account) Limit() event.Limit {
 	return a.tokens().Limit(a.number)
 }
 
-// Verdict says whether a token is served.
+// Verdict is the rate limiter's admission decision.
 type Verdict struct {
-	Limit   event.Limit   // that it has
-	Refused bool          // then nothing was charged
-	Wait    time.Duration // before it is served. If it is refused: before it would be served at once, 0 if it is paused
+	Limit   event.Limit   // the token's current limit
+	Refused bool          // the request is rejected, and nothing was charged
+	Wait    time.Duration // delay before serving or, if Refused, before retrying; 0 if the token is paused
 }
 
-// Take charges the token for a number of requests, unless it is refused.
+// Take decides whether to admit work that counts as cost requests, and charges the token if so.
 func (a *Account) Take(cost int, t Terms) Verdict {
 	limit := a.Limit()
 	if limit.Paused || limit.Rate == 0 {
@@ -94,7 +97,8 @@ func (a *Account) Take(cost int, t Terms) Verdict {
 	return Verdict{Limit: limit, Wait: max(wait, 0)}
 }
 
-// debtLocked returns the debt. One that was made at another rate is forgotten, so that a new rate holds at once.
+// debtLocked returns the current debt. It resets the debt if the rate has changed, so that a new limit takes effect
+// immediately.
 func (a *Account) debtLocked(rate uint32, now time.Time) time.Duration {
 	if a.rate != 0 && rate != a.rate || a.paid.Before(now) {
 		a.paid = now
@@ -107,13 +111,14 @@ func (a *Account) chargeLocked(cost int) {
 	a.paid = a.paid.Add(time.Duration(cost) * time.Second / time.Duration(a.rate))
 }
 
-// Bill is a debt that a long response waits for before it goes on. It doesn't wait for later ones, or it might never go on.
+// Bill records when a throttled streaming response may continue. Later charges do not extend it, because they could
+// starve the response.
 type Bill struct {
 	rate uint32
 	due  time.Time
 }
 
-// Charge charges the token for what can't be refused. It returns nil if the token has no rate.
+// Charge charges the token for work that cannot be rejected. It returns nil if the token has no rate limit.
 func (a *Account) Charge(cost int) *Bill {
 	rate := a.Limit().Rate
 	if rate == 0 {
@@ -126,14 +131,15 @@ func (a *Account) Charge(cost int) *Bill {
 	return &Bill{rate: rate, due: a.paid.Add(-Flowing.Debt)}
 }
 
-// lookAgain is how soon a response that waits learns that the limit has changed.
+// lookAgain is the interval at which a throttled response rechecks the token's limit.
 const lookAgain = 500 * time.Millisecond
 
-// Delay returns how long a long response has to wait before it asks again; 0 = it may go on. b is its last bill, or nil.
+// Delay returns how long a streaming response must wait before calling Delay again, or 0 if it may continue. b is its
+// latest Bill, or nil.
 func (a *Account) Delay(b *Bill) time.Duration {
 	limit := a.Limit()
 	switch {
-	case limit.Paused, a.number != 0 && !a.tokens().IsValid(a.number): // the response of a revoked token is about to be ended
+	case limit.Paused, a.number != 0 && !a.tokens().IsValid(a.number): // a revoked token's response is about to be closed
 		return lookAgain
 	case b == nil || b.rate != limit.Rate:
 		return 0
@@ -142,16 +148,17 @@ func (a *Account) Delay(b *Bill) time.Duration {
 }
 
 const (
-	// quickRefusals is how many refusals a token gets at once in a second. The others are held back for between shortestHold and
-	// longestHold, which is all that slows a client that ignores Retry-After. The time is random, so that they don't come back together.
+	// quickRefusals is the number of immediate rejections per token per second. Further rejections are delayed by
+	// shortestHold to longestHold, which is the only way to slow a client that ignores Retry-After. The delay is
+	// jittered so that retries do not synchronize.
 	quickRefusals = 10
 	shortestHold  = 250 * time.Millisecond
 	longestHold   = time.Second
-	// maxHeld is how many requests of a token may be held back together. They count among those that the node serves at once.
+	// maxHeld limits a token's concurrently delayed rejections, because they count toward the node's concurrency limit.
 	maxHeld = 1024
 )
 
-// Hold returns how long a refusal is to be held back.
+// Hold returns how long to delay a rate-limit rejection.
 func (a *Account) Hold() time.Duration {
 	if a.quick.Allow() {
 		return 0
@@ -159,7 +166,7 @@ func (a *Account) Hold() time.Duration {
 	return shortestHold + rand.N(longestHold-shortestHold)
 }
 
-// HoldRequest is Hold for a request of its own. The caller calls done when the time is over.
+// HoldRequest is like Hold for a whole HTTP request, subject to maxHeld. The caller must call done after the delay.
 func (a *Account) HoldRequest() (hold time.Duration, done func()) {
 	if a.held.Add(1) <= maxHeld {
 		hold = a.Hold()

@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// maxLabels is how many names of tokens a metric has at most. The first tokens that use the node keep theirs until they are
-	// revoked. The rest is counted together as others.
+	// maxLabels caps the cardinality of the token label. The first tokens to use the node keep their labels until they
+	// are revoked. The rest are aggregated as "(others)".
 	maxLabels = 100
 	others    = "(others)"
 
-	// The expiry of a token is reported if it was made for at least longLived, and until pastExpiry after it. Nobody needs a warning
-	// about a token for an hour.
+	// A token's expiry is exported only if its lifetime is at least longLived, because short-lived tokens need no
+	// alert. It is exported until pastExpiry after the token expires.
 	longLived  = 24 * time.Hour
 	pastExpiry = 24 * time.Hour
 )
@@ -29,17 +29,17 @@ func describe(name, help string) *prometheus.Desc {
 
 var (
 	totalOf = [kinds]*prometheus.Desc{
-		Requests: describe("requests_total", "Requests of a token to this node. Each line with an append or a read counts as one."),
-		Appended: describe("appended_events_total", "Events of a token that were accepted through this node."),
-		Read:     describe("read_events_total", "Events that this node sent to the readers, subscribers and workers of a token."),
-		Received: describe("received_bytes_total", "Bytes of the bodies of a token's requests."),
-		Sent:     describe("sent_bytes_total", "Bytes of the bodies of the responses to a token."),
-		Limited:  describe("limited_requests_total", "Requests that were refused because of the token's rate, or because it is paused."),
-		Refused:  describe("refused_requests_total", "Requests of a token that got another problem."),
+		Requests: describe("requests_total", "Requests to this node, by token. Each append or read on a multiplexed connection counts as one."),
+		Appended: describe("appended_events_total", "Events appended through this node, by token."),
+		Read:     describe("read_events_total", "Events sent by this node to readers, subscribers and workers, by token."),
+		Received: describe("received_bytes_total", "Request body bytes received, by token."),
+		Sent:     describe("sent_bytes_total", "Response body bytes sent, by token."),
+		Limited:  describe("limited_requests_total", "Requests rejected because the token exceeded its rate limit or is paused."),
+		Refused:  describe("refused_requests_total", "Requests that failed for a reason other than rate limiting, by token."),
 	}
-	subscriptions = describe("subscriptions", "Subscriptions of a token that are open at this node.")
-	expires       = describe("expiry_timestamp_seconds", "When a token expires, in seconds since 1970: the next 100 of those that were made for a day or more.")
-	created       = describe("created_timestamp_seconds", "When such a token was made, in seconds since 1970.")
+	subscriptions = describe("subscriptions", "Open subscriptions on this node, by token.")
+	expires       = describe("expiry_timestamp_seconds", "Unix time at which a token expires. Covers the next 100 to expire among tokens with a lifetime of at least a day.")
+	created       = describe("created_timestamp_seconds", "Unix time at which a token was created, for each token whose expiry is reported.")
 )
 
 // Describe implements prometheus.Collector.
@@ -60,7 +60,7 @@ func (b *Book) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// metrics returns the counts of all names.
+// metrics returns the usage metrics for all token names.
 func (b *Book) metrics() (all []prometheus.Metric) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -86,7 +86,8 @@ func (b *Book) metrics() (all []prometheus.Metric) {
 	return all
 }
 
-// expiring returns the tokens whose expiry is reported. Of those with one name only the newest counts, which has replaced the others.
+// expiring returns the tokens whose expiry is exported. Only the newest token of each name counts, because it replaces
+// the older ones.
 func expiring(oldestFirst []*access.Caller, now time.Time) []*access.Caller {
 	newest := map[string]*access.Caller{}
 	for _, c := range oldestFirst {

@@ -9,10 +9,10 @@ import (
 	"cairn/client/api"
 )
 
-// Sample has the totals of nodes at one moment, by their ids; nil = a node didn't answer.
+// Sample holds each node's usage totals at one time, by node ID. A nil value means that the node did not respond.
 type Sample map[string]*api.Usage
 
-// Report returns what the nodes did between two samples, and their totals. With no time between them it has only the totals.
+// Report aggregates the nodes' totals, and their rates between two samples. If between is 0, it reports only totals.
 func Report(before, after Sample, between time.Duration) api.Usage {
 	r := report{seconds: between.Seconds(), tokens: map[string]api.TokenUsage{}, projections: map[string]api.ProjectionUsage{}}
 	all := api.Usage{Seconds: r.seconds, Nodes: []string{}}
@@ -34,21 +34,21 @@ func Report(before, after Sample, between time.Duration) api.Usage {
 	return all
 }
 
-// load is about what a rate would count.
+// load approximates what the rate limiter would charge for u.
 func load(u api.Used) float64 {
 	return max(u.Requests, u.Appended) + (u.Received+u.Sent)/BytesPerRequest
 }
 
 func busy(s api.Spent) float64 { return s.Folding + s.Guards }
 
-// report collects the figures of nodes by name.
+// report aggregates usage across nodes, by token and projection name.
 type report struct {
 	seconds     float64
 	tokens      map[string]api.TokenUsage
 	projections map[string]api.ProjectionUsage
 }
 
-// perSecond returns how fast a total has grown. If it has fallen, it began at 0 again in between.
+// perSecond returns a counter's rate of increase. It treats a decrease as a counter reset.
 func (r *report) perSecond(before, after float64) float64 {
 	if r.seconds == 0 {
 		return 0
