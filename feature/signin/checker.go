@@ -13,37 +13,40 @@ import (
 	"cairn/fsm/access"
 )
 
-// Log is the stream '$access'.
+// Log reads and appends to the '$access' system stream.
 type Log interface {
-	// Access returns what this node has applied.
+	// Access returns the access-control state that this node has applied.
 	Access() *access.Registry
-	// CatchUp returns when this node has applied all that was acknowledged before the call, and the position that it has then.
+	// CatchUp waits until this node has applied everything acknowledged before the call, and returns the applied
+	// position.
 	CatchUp(ctx context.Context) (uint64, error)
-	// Append appends an event in nobody's name, and returns when this node has applied it, or the event that it repeats.
+	// Append appends an event without a caller identity. It returns once this node has applied the event or, for a
+	// duplicate, the original.
 	Append(ctx context.Context, typ string, body any) error
 }
 
-// Options are those of a Checker. All are required.
+// Options configures a Checker. All fields are required.
 type Options struct {
 	Log    Log
 	Now    func() time.Time
 	Logger *slog.Logger
-	// Go starts a goroutine that asks a provider. The owner waits for these after Ending is done.
+	// Go starts a goroutine that queries an identity provider. The owner waits for these goroutines after cancelling
+	// Ending.
 	Go     func(func())
 	Ending context.Context
 }
 
-// Checker finds out who has a JWT. NewChecker makes it.
+// Checker authenticates callers by their JWTs. Create one with NewChecker.
 type Checker struct {
 	Options
 
 	mu       sync.Mutex
-	verified map[string]*verified // by the text of the JWT, because a signature costs more than the rest of a request
-	bytes    int                  // of these texts
-	readings map[string]*reading  // the last one of each provider, by name
+	verified map[string]*verified // cache by raw JWT; checking a signature costs more than the rest of a request
+	bytes    int                  // total size of the cached JWTs
+	readings map[string]*reading  // latest key fetch, by provider name
 }
 
-// verified is a JWT that is good, as long as its time lasts and its provider stays the same.
+// verified is a JWT that has passed verification. It remains valid until it expires or its provider changes.
 type verified struct {
 	*jwt
 	provider *access.Provider
@@ -51,16 +54,17 @@ type verified struct {
 }
 
 const (
-	maxVerified = 8 << 20         // bytes of JWTs that are remembered
-	patience    = 2 * time.Second // for each wait of a request: for the leader, or for new keys
+	maxVerified = 8 << 20         // capacity of the JWT cache in bytes
+	patience    = 2 * time.Second // timeout for each wait for the leader or for new keys
 )
 
-// NewChecker returns a Checker that has asked no provider yet.
+// NewChecker returns a Checker. It does not contact any provider.
 func NewChecker(o Options) *Checker {
 	return &Checker{Options: o, verified: map[string]*verified{}, readings: map[string]*reading{}}
 }
 
-// Caller returns the caller with a JWT. An *access.Error says why it is refused. Any other error means that this node can't tell now.
+// Caller authenticates a JWT and returns its caller. It returns an *access.Error if the JWT is rejected. Any other
+// error means that this node cannot currently decide.
 func (c *Checker) Caller(ctx context.Context, text string) (*access.Caller, error) {
 	caller, err := c.caller(ctx, text, 0)
 	if !errors.Is(err, errBehind) {
@@ -75,10 +79,11 @@ func (c *Checker) Caller(ctx context.Context, text string) (*access.Caller, erro
 	return c.caller(ctx, text, max(current, 1))
 }
 
-// errBehind means that the outcome may be another one when this node has caught up.
+// errBehind indicates that the result may change once this node has caught up.
 var errBehind = errors.New("this node may be behind")
 
-// caller is Caller with what this node has applied. current is the position to which it has just caught up; 0 = it has not.
+// caller authenticates against this node's applied state. current is the position to which the node has just caught up,
+// or 0 if it has not.
 func (c *Checker) caller(ctx context.Context, text string, current uint64) (*access.Caller, error) {
 	v, err := c.verify(ctx, text, current > 0)
 	if err != nil {
@@ -112,7 +117,7 @@ func (c *Checker) caller(ctx context.Context, text string, current uint64) (*acc
 	return &caller, nil
 }
 
-// grant has a user with some roles added to the log.
+// grant records the user's roles in the log, and first adds the user if it is new.
 func (c *Checker) grant(ctx context.Context, v *verified, roles []uint64, current uint64) (*access.Caller, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*patience)
 	defer cancel()
@@ -139,7 +144,7 @@ func (c *Checker) grant(ctx context.Context, v *verified, roles []uint64, curren
 	return nil, errors.New("the user or a role was revoked meanwhile")
 }
 
-// shown returns what a JWT says about the claims that roles ask for. It does not tell which values they ask for.
+// shown formats the JWT's values for the claims that the roles require. It does not reveal the required values.
 func shown(c claims, roles []*access.Caller) string {
 	var parts []string
 	for _, role := range roles {
@@ -163,7 +168,7 @@ func shown(c claims, roles []*access.Caller) string {
 	return strings.Join(parts, "; ")
 }
 
-// verify checks all of a JWT but its times.
+// verify validates a JWT, except for its time claims.
 func (c *Checker) verify(ctx context.Context, text string, isCurrent bool) (*verified, error) {
 	c.mu.Lock()
 	v := c.verified[text]
@@ -184,12 +189,12 @@ func (c *Checker) verify(ctx context.Context, text string, isCurrent bool) (*ver
 	if err != nil && !isCurrent {
 		return nil, errBehind
 	}
-	// If a JWT does not name its key, an unknown key looks like a wrong signature.
+	// Without a key ID in the JWT, an unknown key is indistinguishable from a bad signature.
 	keyIsUnknown := errors.Is(err, errKey) || errors.Is(err, errSignature) && t.header.KeyID == ""
 	switch mayAsk := p != nil && p.Keys == ""; {
 	case mayAsk && keyIsUnknown:
 		p, err = c.verifyWithNewKeys(ctx, t, p)
-	case mayAsk && errors.Is(err, errSignature): // some providers give a new key the name of the old one
+	case mayAsk && errors.Is(err, errSignature): // some providers reuse the key ID when they rotate keys
 		if newer, again := c.verifyWithNewKeys(ctx, t, p); again == nil {
 			p, err = newer, nil
 		}
@@ -207,7 +212,7 @@ func (c *Checker) verify(ctx context.Context, text string, isCurrent bool) (*ver
 	return v, nil
 }
 
-// providerOf returns the provider that a JWT names, nil if there is none.
+// providerOf returns the provider that matches the JWT's issuer, or nil.
 func (c *Checker) providerOf(t *jwt) *access.Provider {
 	for _, p := range c.Log.Access().Providers() {
 		if p.Issuer == t.claim("iss") {

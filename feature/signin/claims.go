@@ -13,16 +13,16 @@ import (
 	"cairn/fsm/access"
 )
 
-// claims are what a JWT says. Its numbers are json.Number.
+// claims is the decoded payload of a JWT. Numbers are json.Number values.
 type claims map[string]any
 
-// CheckRole returns the first rule that a role violates. A token with a secret has an empty one.
+// CheckRole validates a role and returns the first error. The zero Role, which secret-based tokens have, is valid.
 func CheckRole(r event.Role) error {
 	switch {
 	case r.Provider == "" && len(r.Claims) > 0:
 		return &event.InvalidError{Field: "claims", Reason: "need a provider"}
 	case r.Provider != "" && len(r.Claims) == 0:
-		return &event.InvalidError{Field: "claims", Reason: "must say who gets the rights, such as 'groups=billing'"}
+		return &event.InvalidError{Field: "claims", Reason: "must specify which users get the permissions, such as 'groups=billing'"}
 	}
 	for i, claim := range r.Claims {
 		field := fmt.Sprintf("claims[%d]", i)
@@ -30,7 +30,7 @@ func CheckRole(r event.Role) error {
 		case name == "" || value == "":
 			return &event.InvalidError{Field: field, Reason: "must be a name and a value, such as 'groups=billing'"}
 		case strings.Contains(value, "*"):
-			return &event.InvalidError{Field: field, Reason: "must have a whole value, because '*' matches nothing here"}
+			return &event.InvalidError{Field: field, Reason: "must have an exact value: '*' is not a wildcard here"}
 		case len(claim) > 512:
 			return &event.TooLargeError{Field: field, Size: len(claim), Limit: 512}
 		}
@@ -38,7 +38,7 @@ func CheckRole(r event.Role) error {
 	return nil
 }
 
-// pick reports whether the claims have all that a role asks for.
+// pick reports whether c contains every claim that the role requires.
 func (c claims) pick(r *event.Role) bool {
 	for _, claim := range r.Claims {
 		if name, value, _ := strings.Cut(claim, "="); !slices.Contains(c.values(name), value) {
@@ -48,8 +48,8 @@ func (c claims) pick(r *event.Role) bool {
 	return len(r.Claims) > 0
 }
 
-// values returns the values of a claim as texts. An e-mail address counts only if it is verified, because some providers let
-// their users type in any.
+// values returns a claim's values as strings. It ignores an unverified email address, because some providers let users
+// enter any address.
 func (c claims) values(name string) (texts []string) {
 	if name == "email" && !slices.Contains(c.values("email_verified"), "true") {
 		return nil
@@ -72,8 +72,8 @@ func (c claims) values(name string) (texts []string) {
 	return texts
 }
 
-// find returns the value at a path with dots, nil if there is none. Names may have dots themselves, as the first one in
-// 'kubernetes.io.namespace' has.
+// find returns the value at a dotted path, or nil. Keys may themselves contain dots, like "kubernetes.io" in
+// "kubernetes.io.namespace".
 func find(object map[string]any, path string) any {
 	if value, ok := object[path]; ok {
 		return value
@@ -91,7 +91,7 @@ func find(object map[string]any, path string) any {
 	return nil
 }
 
-// subjectOf returns what tells a user from all others.
+// subjectOf returns a user's unique identifier, a hash of the issuer and subject.
 func subjectOf(issuer, sub string) []byte {
 	sum := sha256.Sum256([]byte(issuer + "\x00" + sub))
 	return sum[:]
@@ -100,7 +100,8 @@ func subjectOf(issuer, sub string) []byte {
 // suffix is how many bytes FreeName may add.
 const suffix = len("~12345678")
 
-// userName returns the name for a new user. It begins with that of the provider, so that nobody can pass for a token.
+// userName returns the name for a new user. It is prefixed with the provider's name, so that a user cannot impersonate
+// a token.
 func userName(p *event.Provider, c claims, subject []byte) string {
 	first := p.NameClaim
 	if first == "" {
@@ -114,7 +115,8 @@ func userName(p *event.Provider, c claims, subject []byte) string {
 	return p.Name + ":" + hex.EncodeToString(subject[:8])
 }
 
-// FreeName returns a user's name, with a part of its subject if somebody else has it or had it.
+// FreeName returns name, with a suffix derived from subject if the name is taken or belonged to a different, revoked
+// user.
 func FreeName(name string, subject []byte, known *access.Registry) string {
 	if before := known.RevokedUser(name); known.Find(name) != nil || before != nil && !slices.Equal(before, subject) {
 		return name + "~" + hex.EncodeToString(subject[:4])

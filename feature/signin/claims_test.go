@@ -83,10 +83,10 @@ func TestCheckRole(t *testing.T) {
 	checkError(t, signin.CheckRole(event.Role{Claims: []string{"a=b"}}), "need a provider")
 	for asks, want := range map[string]string{
 		"a=b c.d=e=f":                   "",
-		"":                              "must say who gets the rights",
+		"":                              "must specify which users get the permissions",
 		"a=b c":                         "claims[1]: must be a name and a value",
 		"=b":                            "must be a name and a value",
-		"email=*@example.com":           "must have a whole value",
+		"email=*@example.com":           "must have an exact value",
 		"a=" + strings.Repeat("b", 511): "512",
 	} {
 		checkError(t, signin.CheckRole(event.Role{Provider: "co", Claims: strings.Fields(asks)}), want)

@@ -1,9 +1,9 @@
-// Package signin lets people and programs in who have a JWT of a provider of OpenID Connect.
+// Package signin authenticates users and applications with JWTs from OpenID Connect providers.
 //
-// A Checker turns a JWT into a caller. It checks the JWT with the keys that are in the log, finds the roles that its claims
-// pick, and has the user and the grant added to the log if they are new. So Apply never asks a provider, and all nodes know the
-// same keys, also after a restart while the provider is away. A Checker does not learn that the provider has removed a user:
-// a JWT is good until it expires.
+// A Checker maps a JWT to a caller. It verifies the JWT with the keys stored in the log, matches its claims to roles,
+// and appends the user and the role grant to the log if they are new. Apply therefore never contacts a provider, and
+// all nodes have the same keys, even after a restart during a provider outage. A Checker does not detect that the
+// provider has removed a user: a JWT stays valid until it expires.
 //
-// A Flow gets a JWT for a person, for 'cairn login' and for the web UI. Any number of goroutines may use both.
+// A Flow obtains a JWT interactively, for 'cairn login' and the web UI. Both types are safe for concurrent use.
 package signin

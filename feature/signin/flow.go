@@ -15,17 +15,17 @@ import (
 	"cairn/fsm/access"
 )
 
-// Flow gets sessions from a provider, as a public client.
+// Flow obtains sessions from an OpenID Connect provider, as an OAuth 2.0 public client.
 type Flow api.SignInProvider
 
-// RefusedError says that a provider gives no session. To ask again in the same way does not help.
+// RefusedError indicates that the provider did not issue a usable session. Retrying the same request will not help.
 type RefusedError struct{ Provider, Reason string }
 
 func (e *RefusedError) Error() string {
-	return fmt.Sprintf("the provider %q gives no session: %s", e.Provider, e.Reason)
+	return fmt.Sprintf("the provider %q did not issue a session: %s", e.Provider, e.Reason)
 }
 
-// ForPeople returns what people need to sign in with a provider.
+// ForPeople returns the provider settings that clients need for interactive sign-in.
 func ForPeople(p *access.Provider) api.SignInProvider {
 	scopes := p.Scopes
 	if len(scopes) == 0 {
@@ -43,8 +43,8 @@ func (f Flow) config(redirect string) *oauth2.Config {
 	}}
 }
 
-// Address returns where a browser signs in, and the verifier that Exchange needs. The browser comes back to redirect with
-// the state and a code.
+// Address returns the authorization URL to open in a browser, and the PKCE verifier to pass to Exchange. The provider
+// sends the browser to redirect with state and an authorization code.
 func (f Flow) Address(redirect, state string) (address, verifier string, err error) {
 	if !isSafe(f.AuthURL) {
 		return "", "", fmt.Errorf("the provider %q has no address with https://", f.Name)
@@ -59,16 +59,17 @@ func (f Flow) Exchange(ctx context.Context, code, verifier, redirect string) (ap
 	return f.session(f.config(redirect).Exchange(ctx, code, oauth2.VerifierOption(verifier)))
 }
 
-// Renew returns the next session. The refresh token may not work a second time.
+// Renew exchanges a refresh token for a new session. The refresh token may be single-use.
 func (f Flow) Renew(ctx context.Context, refresh string) (api.Session, error) {
 	ctx, _ = withClient(ctx, f.CA)
 	return f.session(f.config("").TokenSource(ctx, &oauth2.Token{RefreshToken: refresh}).Token())
 }
 
-// Device calls show with an address and a code, and returns the session when the person has typed it in there.
+// Device runs the device authorization flow. It calls show with the verification URL and user code, and returns once
+// the user has entered the code.
 func (f Flow) Device(ctx context.Context, show func(address, code string)) (api.Session, error) {
 	ctx, _ = withClient(ctx, f.CA)
-	// Some providers ask for PKCE here, too. The others ignore it.
+	// Some providers require PKCE in the device flow too. The others ignore it.
 	config, verifier := f.config(""), oauth2.GenerateVerifier()
 	begun, err := config.DeviceAuth(ctx, oauth2.S256ChallengeOption(verifier))
 	if err != nil {
@@ -78,7 +79,7 @@ func (f Flow) Device(ctx context.Context, show func(address, code string)) (api.
 	return f.session(config.DeviceAccessToken(ctx, begun, oauth2.VerifierOption(verifier)))
 }
 
-// session returns what a provider has given, or explains why it has not.
+// session converts the provider's token response to a session or a descriptive error.
 func (f Flow) session(given *oauth2.Token, err error) (api.Session, error) {
 	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok && refusal.ErrorCode != "" && isFinal(refusal.Response.StatusCode) {
 		return api.Session{}, &RefusedError{f.Name, fmt.Sprintf("%.300s (%.50s)", refusal.ErrorDescription, refusal.ErrorCode)}
@@ -93,11 +94,11 @@ func (f Flow) session(given *oauth2.Token, err error) (api.Session, error) {
 	case s.Token == "":
 		return api.Session{}, &RefusedError{f.Name, "its response has no ID token"}
 	case len(s.Token) > maxJWT:
-		return api.Session{}, &RefusedError{f.Name, fmt.Sprintf("its ID token has %d bytes, and the limit is %d; have it name fewer groups", len(s.Token), maxJWT)}
+		return api.Session{}, &RefusedError{f.Name, fmt.Sprintf("its ID token has %d bytes, and the limit is %d; configure it to include fewer groups", len(s.Token), maxJWT)}
 	case err != nil:
-		return api.Session{}, &RefusedError{f.Name, "its ID token is no signed JWT; it must not be encrypted"}
+		return api.Session{}, &RefusedError{f.Name, "its ID token is not a signed JWT; it must not be encrypted"}
 	}
-	// Both times are the provider's, so the clock of this machine may be wrong.
+	// Use the provider's timestamps, so that the lifetime does not depend on the local clock.
 	life := t.time("exp").Sub(cmp.Or(t.time("iat"), time.Now()))
 	s.RenewAfter = uint32(max(time.Second, min(life*3/4, 24*time.Hour)).Seconds())
 	return s, nil

@@ -15,19 +15,20 @@ import (
 	"cairn/fsm/access"
 )
 
-// skew is how far the clocks of a provider and of the cluster may differ.
+// skew is the tolerated clock skew between a provider and the cluster.
 const skew = time.Minute
 
-// maxJWT is the most bytes of a JWT.
+// maxJWT is the maximum size of a JWT in bytes.
 const maxJWT = 32 << 10
 
-// algorithms are those with a public key. With any other, whoever can check a JWT could make one.
+// algorithms lists the accepted signature algorithms, all asymmetric. With a symmetric one, anyone able to verify a JWT
+// could forge one.
 var algorithms = []string{oidc.RS256, oidc.RS384, oidc.RS512, oidc.ES256, oidc.ES384, oidc.ES512, oidc.PS256, oidc.PS384, oidc.PS512, oidc.EdDSA}
 
 // IsJWT reports whether a token has the form of a JWT. Cairn's own tokens have no dots.
 func IsJWT(token string) bool { return strings.Count(token, ".") == 2 }
 
-// jwt is what a JWT says. Nothing of it is true until verify has passed.
+// jwt is a parsed JWT. Its contents are untrusted until verify succeeds.
 type jwt struct {
 	text   string
 	header struct {
@@ -63,13 +64,13 @@ func decodePart(part string, to any) error {
 	return d.Decode(to)
 }
 
-// claim returns a claim that is a text, or "".
+// claim returns a string claim, or "".
 func (t *jwt) claim(name string) string {
 	value, _ := t.claims[name].(string)
 	return value
 }
 
-// time returns a claim that is a time; zero = there is none.
+// time returns a timestamp claim, or the zero time if it is missing.
 func (t *jwt) time(name string) time.Time {
 	number, _ := t.claims[name].(json.Number)
 	seconds, err := number.Float64()
@@ -79,22 +80,23 @@ func (t *jwt) time(name string) time.Time {
 	return time.Unix(int64(max(0, min(seconds, 1<<34))), 0).UTC()
 }
 
-// errSignature and errKey are the refusals that newer keys of the provider may end.
+// errSignature and errKey are the failures that refreshing the provider's keys may resolve.
 var (
 	errSignature = refuse("the signature of the JWT is wrong")
 	errKey       = refuse("the JWT has the signature of a key that its provider does not publish")
 )
 
-// verify checks all of a JWT but its times.
+// verify validates the JWT, except for its time claims.
 func (t *jwt) verify(ctx context.Context, p *access.Provider) error {
 	if !slices.Contains(algorithms, t.header.Algorithm) {
-		return refuse("the signature of the JWT has the algorithm %.20q, and only those with a public key are taken", t.header.Algorithm)
+		return refuse("the signature of the JWT has the algorithm %.20q, and only public-key algorithms are accepted", t.header.Algorithm)
 	}
 	keys := &oidc.StaticKeySet{PublicKeys: keysFor(&p.Published, t.header.KeyID)}
 	if len(keys.PublicKeys) == 0 {
 		return errKey
 	}
-	// Audience and times are checked here, because a provider has several audiences, and each refusal says its reason.
+	// This package checks the audience and times itself, to support several audiences per provider and to return
+	// specific errors.
 	verified, err := oidc.NewVerifier(p.Issuer, keys, &oidc.Config{SupportedSigningAlgs: algorithms, SkipClientIDCheck: true, SkipExpiryCheck: true}).Verify(ctx, t.text)
 	if err != nil {
 		if _, wrong := keys.VerifySignature(ctx, t.text); wrong != nil {
@@ -114,7 +116,7 @@ func (t *jwt) verify(ctx context.Context, p *access.Provider) error {
 	return nil
 }
 
-// checkTimes returns when a JWT ends, or why it is not good now.
+// checkTimes returns the JWT's expiry plus the allowed skew, or an error if the JWT is not valid at now.
 func (t *jwt) checkTimes(now time.Time) (end time.Time, err error) {
 	expires, begins := t.time("exp"), t.time("nbf")
 	if begins.IsZero() {
@@ -126,7 +128,7 @@ func (t *jwt) checkTimes(now time.Time) (end time.Time, err error) {
 	case !now.Before(end):
 		err = refuse("the JWT expired at %s; here it is %s", expires.Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	case now.Add(skew).Before(begins):
-		err = refuse("the JWT is not good before %s; here it is %s", begins.Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+		err = refuse("the JWT is not valid before %s; here it is %s", begins.Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	}
 	return end, err
 }

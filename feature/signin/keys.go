@@ -11,23 +11,24 @@ import (
 	"cairn/fsm/access"
 )
 
-// A node asks a provider for its keys only while its JWTs come. If they have changed, it appends them to the log.
+// A node refreshes a provider's keys only while it receives that provider's JWTs. It appends changed keys to the log.
 const (
-	readEvery = 5 * time.Minute // so that a key ends which the provider has withdrawn
-	readPause = 5 * time.Second // between two readings, however many JWTs name unknown keys
+	readEvery = 5 * time.Minute // routine refresh interval, so that withdrawn keys stop working
+	readPause = 5 * time.Second // minimum interval between refreshes triggered by unknown keys
 )
 
-// reading is one attempt to get the keys of a provider.
+// reading is one attempt to fetch a provider's keys.
 type reading struct {
 	begun   time.Time
-	overdue bool // nobody has asked for long, so requests wait for it
-	// The first reading for an unknown key does not wait for readPause after a routine one.
+	overdue bool // the keys have not been refreshed recently, so requests wait for this fetch
+	// forKey is true if an unknown key triggered the fetch. Such a fetch may follow a routine one without waiting for
+	// readPause.
 	forKey bool
 	done   chan struct{}
-	err    error // when done
+	err    error // valid once done is closed
 }
 
-// read returns the last reading of a provider, or begins another one if it is time.
+// read starts a fetch of the provider's keys if one is due, and returns the latest fetch.
 func (c *Checker) read(p *access.Provider, forKey bool) *reading {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -55,7 +56,7 @@ func (c *Checker) read(p *access.Provider, forKey bool) *reading {
 		}
 		if r.err = err; err != nil && c.Ending.Err() == nil {
 			c.Logger.Warn("can't renew the keys of a provider", "provider", p.Name, "err", err,
-				"hint", "JWTs with known keys go on working; see whether this node can reach the provider")
+				"hint", "JWTs signed with known keys still work; check that this node can reach the provider")
 		}
 	})
 	return r
@@ -70,7 +71,7 @@ func (r *reading) ended() bool {
 	}
 }
 
-// wait reports whether the reading has ended within some time.
+// wait waits up to most for the fetch, and reports whether it has finished.
 func (r *reading) wait(ctx context.Context, most time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
@@ -81,8 +82,8 @@ func (r *reading) wait(ctx context.Context, most time.Duration) bool {
 	return r.ended()
 }
 
-// kept keeps the keys of a provider current, and returns the provider as it is then; nil = there is none. Only the first requests
-// after a long time wait for that, and only for a moment.
+// kept refreshes the provider's keys if that is due, and returns the current provider, or nil if it no longer exists.
+// Only the first requests after a long idle period wait for the refresh, and only briefly.
 func (c *Checker) kept(ctx context.Context, p *access.Provider) *access.Provider {
 	if p == nil || p.Keys != "" {
 		return p
@@ -93,7 +94,7 @@ func (c *Checker) kept(ctx context.Context, p *access.Provider) *access.Provider
 	return c.again(p)
 }
 
-// again returns a provider as it is now; nil = it was removed, or has another issuer.
+// again returns the current version of p, or nil if it was removed or its issuer changed.
 func (c *Checker) again(p *access.Provider) *access.Provider {
 	if now := c.Log.Access().Provider(p.Name); now != nil && now.Issuer == p.Issuer {
 		return now
@@ -101,14 +102,14 @@ func (c *Checker) again(p *access.Provider) *access.Provider {
 	return nil
 }
 
-// verifyWithNewKeys verifies a JWT whose key is unknown, after the provider was asked.
+// verifyWithNewKeys refreshes the provider's keys and verifies the JWT again.
 func (c *Checker) verifyWithNewKeys(ctx context.Context, t *jwt, p *access.Provider) (*access.Provider, error) {
 	came := c.Now()
 	r := c.read(p, true)
 	if !r.wait(ctx, patience) {
 		return nil, fmt.Errorf("its key is unknown, and the provider %q has not answered yet", p.Name)
 	}
-	if r.err != nil { // the cause may name addresses of the cluster's network, and anybody can get here
+	if r.err != nil { // hide the cause from unauthenticated clients; it may contain internal addresses
 		return nil, fmt.Errorf("its key is unknown, and the provider %q can't be read; the node's log says why", p.Name)
 	}
 	if p = c.again(p); p == nil {

@@ -23,14 +23,14 @@ import (
 )
 
 const (
-	askTimeout = 8 * time.Second // for one request to a provider
-	maxKeys    = 128 << 10       // bytes of a provider's keys
+	askTimeout = 8 * time.Second // timeout for one request to a provider
+	maxKeys    = 128 << 10       // maximum size of a provider's key set in bytes
 )
 
-// usualScopes are asked for if the provider offers them.
+// usualScopes are the default scopes, requested if the provider supports them.
 var usualScopes = []string{"email", "profile", "groups", oidc.ScopeOfflineAccess}
 
-// CheckProvider returns the first rule that the settings of a provider violate.
+// CheckProvider validates a provider's settings and returns the first error.
 func CheckProvider(p *event.Provider) error {
 	if err := event.CheckName(p.Name); err != nil {
 		return &event.InvalidError{Field: "name", Reason: "must be 1 to 64 of the characters a-z, 0-9, '_', '.' and '-', the first a letter or digit"}
@@ -41,16 +41,16 @@ func CheckProvider(p *event.Provider) error {
 	case p.ClientID == "" && len(p.Audiences) == 0:
 		return &event.InvalidError{Field: "body", Reason: "needs a client_id or audiences, because a JWT for another service must not work here"}
 	case slices.Contains(p.Audiences, ""):
-		return &event.InvalidError{Field: "audiences", Reason: "has an empty one"}
+		return &event.InvalidError{Field: "audiences", Reason: "must not contain an empty value"}
 	case p.ClientID != "" && p.Keys != "":
-		return &event.InvalidError{Field: "keys", Reason: "can't go with a client_id, because people need a provider that can be asked"}
+		return &event.InvalidError{Field: "keys", Reason: "can't be combined with a client_id, because interactive sign-in requires OpenID Connect discovery"}
 	case p.CA != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(p.CA)):
 		return &event.InvalidError{Field: "ca", Reason: "has no certificate"}
 	}
 	return nil
 }
 
-// isSafe reports whether nobody on the network can change what comes from an address.
+// isSafe reports whether a URL is safe from network tampering: it uses HTTPS, or HTTP on loopback.
 func isSafe(address string) bool {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {
@@ -60,9 +60,9 @@ func isSafe(address string) bool {
 	return u.Scheme == "https" || u.Scheme == "http" && (u.Hostname() == "localhost" || ip.IsLoopback())
 }
 
-// withClient returns a context with the HTTP client for a provider, where the packages oidc and oauth2 look for it.
+// withClient creates an HTTP client for a provider, and stores it in the context for packages oidc and oauth2.
 func withClient(ctx context.Context, ca string) (context.Context, *http.Client) {
-	// Providers are asked rarely, so no connection is kept.
+	// Requests to providers are rare, so keep-alives are disabled.
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
 	if ca != "" {
 		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
@@ -72,7 +72,7 @@ func withClient(ctx context.Context, ca string) (context.Context, *http.Client) 
 	return oidc.ClientContext(ctx, c), c
 }
 
-// safeTransport refuses addresses without HTTPS, also those that a provider redirects to.
+// safeTransport rejects non-HTTPS requests except to loopback, including redirects.
 type safeTransport struct{ http.RoundTripper }
 
 func (t safeTransport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -82,7 +82,8 @@ func (t safeTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.RoundTripper.RoundTrip(r)
 }
 
-// Read asks a provider for its keys and addresses. One with keys in its settings is not asked.
+// Read fetches a provider's keys and endpoints through OpenID Connect discovery. It does not contact a provider that is
+// configured with static keys.
 func Read(ctx context.Context, p *event.Provider) (published event.Published, err error) {
 	if p.Keys != "" {
 		if published.Keys, err = publicKeys([]byte(p.Keys)); err != nil {
@@ -91,7 +92,7 @@ func Read(ctx context.Context, p *event.Provider) (published event.Published, er
 		return published, err
 	}
 	if published, err = discover(ctx, p); err != nil {
-		err = fmt.Errorf("read the provider at %s: %.500s", p.Issuer, err.Error()) // it may have a whole web page
+		err = fmt.Errorf("read the provider at %s: %.500s", p.Issuer, err.Error()) // truncated, because the error may contain an entire web page
 	}
 	return published, err
 }
@@ -112,7 +113,7 @@ func discover(ctx context.Context, p *event.Provider) (published event.Published
 	if p.ClientID != "" {
 		at := found.Endpoint()
 		if !isSafe(at.AuthURL) || !isSafe(at.TokenURL) {
-			return published, errors.New("it names no addresses with https:// at which people sign in; for programs, give an audience instead of a client id")
+			return published, errors.New("it publishes no https:// sign-in endpoints; for applications, specify an audience instead of a client id")
 		}
 		published.AuthURL, published.TokenURL, published.DeviceURL = at.AuthURL, at.TokenURL, at.DeviceAuthURL
 		for _, scope := range usualScopes {
@@ -152,16 +153,16 @@ func get(ctx context.Context, client *http.Client, address string) ([]byte, erro
 	return body, err
 }
 
-// publicKeys returns the public keys for signatures that a JSON Web Key Set has. The same keys always give the same bytes.
+// publicKeys extracts the public signing keys from a JSON Web Key Set, in a canonical encoding.
 func publicKeys(set []byte) (json.RawMessage, error) {
 	var all struct{ Keys []json.RawMessage }
 	if err := json.Unmarshal(set, &all); err != nil {
-		return nil, fmt.Errorf("this is no JSON Web Key Set: %w", err)
+		return nil, fmt.Errorf("invalid JSON Web Key Set: %w", err)
 	}
 	var kept jose.JSONWebKeySet
 	for _, raw := range all.Keys {
 		var key jose.JSONWebKey
-		if key.UnmarshalJSON(raw) != nil || key.Use == "enc" { // one key of an unknown kind must not spoil the others
+		if key.UnmarshalJSON(raw) != nil || key.Use == "enc" { // skip unsupported keys rather than rejecting the set
 			continue
 		}
 		if public := key.Public(); public.Valid() {
@@ -178,7 +179,7 @@ func publicKeys(set []byte) (json.RawMessage, error) {
 // keysFor returns the keys of a provider that may have signed a JWT with a key id.
 func keysFor(published *event.Published, id string) (keys []crypto.PublicKey) {
 	var set jose.JSONWebKeySet
-	_ = json.Unmarshal(published.Keys, &set) // publicKeys wrote it; without keys every JWT is refused
+	_ = json.Unmarshal(published.Keys, &set) // written by publicKeys; on failure there are no keys, so every JWT is rejected
 	for _, key := range set.Keys {
 		if id == "" || key.KeyID == "" || key.KeyID == id {
 			keys = append(keys, key.Key)

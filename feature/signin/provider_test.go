@@ -33,11 +33,11 @@ func TestCheckProvider(t *testing.T) {
 func TestRead_Faults(t *testing.T) {
 	p := signintest.Start(t, time.Now)
 	for want, settings := range map[string]event.Provider{
-		"certificate":         {Issuer: p.Issuer},
-		"404":                 {Issuer: p.Issuer + "/other", CA: p.CA},
-		"did not match":       {Issuer: p.Issuer + "/", CA: p.CA},
-		"no JSON Web Key Set": {Keys: "text"},
-		"no public key":       {Keys: `{"keys":[{"kty":"oct","k":"AAAA"}]}`},
+		"certificate":              {Issuer: p.Issuer},
+		"404":                      {Issuer: p.Issuer + "/other", CA: p.CA},
+		"did not match":            {Issuer: p.Issuer + "/", CA: p.CA},
+		"invalid JSON Web Key Set": {Keys: "text"},
+		"no public key":            {Keys: `{"keys":[{"kty":"oct","k":"AAAA"}]}`},
 	} {
 		_, err := signin.Read(t.Context(), &settings)
 		checkError(t, err, want)

@@ -1,4 +1,5 @@
-// Package signintest is a small provider of OpenID Connect on loopback, for tests. It signs everybody in without asking.
+// Package signintest provides a minimal OpenID Connect provider on loopback for tests. It approves every sign-in
+// without prompting.
 package signintest
 
 import (
@@ -20,31 +21,31 @@ import (
 	"golang.org/x/oauth2"
 )
 
-// ClientID is the audience of its JWTs.
+// ClientID is the default audience of the test provider's JWTs.
 const ClientID = "cairn"
 
-// Claims are those of a JWT.
+// Claims is the payload of a JWT.
 type Claims = map[string]any
 
-// Provider is a provider with HTTPS and an authority of its own. Start makes it.
+// Provider is a test provider that serves HTTPS with its own CA. Create one with Start.
 type Provider struct {
 	Issuer, CA string
-	Browser    *http.Client // trusts it
-	Away       atomic.Bool  // it answers nothing but 503
-	Readings   atomic.Int64 // how often it was asked for its addresses, also while it was away
+	Browser    *http.Client // HTTP client that trusts the CA
+	Away       atomic.Bool  // simulates an outage: every response is 503
+	Readings   atomic.Int64 // number of discovery requests, including those during an outage
 
-	IDToken atomic.Pointer[string] // if set, sessions have this in place of a good ID token
+	IDToken atomic.Pointer[string] // if set, replaces the valid ID token in sessions
 
 	t   testing.TB
 	now func() time.Time
 
 	mu        sync.Mutex
 	key       jose.JSONWebKey
-	challenge string // of the last code
+	challenge string // PKCE challenge of the latest authorization code
 	refresh   string // the only refresh token that works
 }
 
-// Start starts a provider that ends with the test.
+// Start starts a provider that is shut down when the test ends.
 func Start(t testing.TB, now func() time.Time) *Provider {
 	p := &Provider{t: t, now: now}
 	p.ChangeKey()
@@ -55,7 +56,7 @@ func Start(t testing.TB, now func() time.Time) *Provider {
 	return p
 }
 
-// ChangeKey withdraws the key, and signs with a new one.
+// ChangeKey rotates the signing key and withdraws the old one.
 func (p *Provider) ChangeKey() {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -66,7 +67,7 @@ func (p *Provider) ChangeKey() {
 	p.key = jose.JSONWebKey{Key: key, KeyID: rand.Text()}
 }
 
-// ReplaceKey is ChangeKey, but the new key has the name of the old one.
+// ReplaceKey is like ChangeKey, but reuses the key ID.
 func (p *Provider) ReplaceKey() {
 	p.mu.Lock()
 	name := p.key.KeyID
@@ -77,15 +78,15 @@ func (p *Provider) ReplaceKey() {
 	p.key.KeyID = name
 }
 
-// Keys returns the public key as a JSON Web Key Set, beside one of an unknown kind.
+// Keys returns a JSON Web Key Set with the public key and one key of an unsupported type.
 func (p *Provider) Keys() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	key, _ := p.key.Public().MarshalJSON() // it is a valid key
+	key, _ := p.key.Public().MarshalJSON() // cannot fail for a valid key
 	return `{"keys":[{"kty":"new"},` + string(key) + `]}`
 }
 
-// JWT returns a JWT that is good for an hour. The given claims replace the usual ones, and nil leaves one out.
+// JWT returns a JWT that is valid for an hour. The given claims override the defaults, and a nil value removes a claim.
 func (p *Provider) JWT(subject string, given Claims) string {
 	claims := Claims{"iss": p.Issuer, "aud": ClientID, "sub": subject, "iat": p.now().Unix(), "exp": p.now().Add(time.Hour).Unix()}
 	maps.Copy(claims, given)
@@ -95,7 +96,7 @@ func (p *Provider) JWT(subject string, given Claims) string {
 	return Sign(jose.SigningKey{Algorithm: jose.ES256, Key: p.key}, claims)
 }
 
-// Sign returns a JWT with any key.
+// Sign returns a JWT signed with the given key.
 func Sign(key jose.SigningKey, claims Claims) string {
 	signed := must(must(jose.NewSigner(key, nil)).Sign(must(json.Marshal(claims))))
 	return must(signed.CompactSerialize())
@@ -116,7 +117,7 @@ func (p *Provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	answer := func(status int, body any) {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(status)
-		_ = json.NewEncoder(w).Encode(body) // the caller may have left
+		_ = json.NewEncoder(w).Encode(body) // the client may have disconnected
 	}
 	switch {
 	case p.Away.Load():
@@ -140,7 +141,7 @@ func (p *Provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// session gives a JWT of ann, who is in the group staff.
+// session handles the token endpoint. It issues a JWT for user "ann" in group "staff".
 func (p *Provider) session(r *http.Request) (status int, body Claims) {
 	jwt := p.JWT("ann", Claims{"groups": []string{"staff"}})
 	if other := p.IDToken.Load(); other != nil {
