@@ -64,7 +64,7 @@ allowed() {
 }
 
 # harness PACKAGE: whether only tests may import it. It may import anything.
-harness() { [[ $1 == fsm/fsmtest || $1 == httpapi/apitest || $1 == server/node/nodetest ]]; }
+harness() { [[ $1 == client/internal/clienttest || $1 == fsm/fsmtest || $1 == httpapi/apitest || $1 == server/node/nodetest ]]; }
 
 # owner PACKAGE: the entry of the table above that it falls under.
 owner() {
@@ -106,9 +106,9 @@ while read -r from to; do
   esac
 done < <(printf '%s\n' "$imports" | sed '/^$/d')
 
-# The floors of ARCHITECTURE.md: a package imports only from below.
+# The layers in ARCHITECTURE.md: a package may import only from lower layers.
 while read -r line; do
-  complain "ARCHITECTURE.md has it on a lower floor, or beside: $line"
+  complain "import from the same or a higher layer of ARCHITECTURE.md: $line"
 done < <(printf '%s\n' "$imports" | awk '
   function place(path) {
     if (!sub(/^cairn\//, "", path)) return ""

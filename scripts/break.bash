@@ -16,7 +16,7 @@ fail() {
 begin() {
   case ${CAIRN_NODE:-} in
     '' | *127.0.0.1:70[1-9]0* | *localhost:70[1-9]0*) ;;
-    *) fail "CAIRN_NODE points to another cluster, but this script only injects faults into the nodes of scripts/cluster.sh. To test your own cluster, see docs/drill.md" ;;
+    *) fail "CAIRN_NODE points to another cluster, but this script only injects faults into the nodes of scripts/cluster.sh. To test your own cluster, see docs/verification.md#fault-injection" ;;
   esac
   if [[ $("$cluster" status 2>/dev/null) != *leader* ]]; then
     say "no cluster is running: starting three nodes"

@@ -129,7 +129,7 @@ drive up
 grep -q '^already up' "$out" || fail "a second up does not say so"
 say "\$ break-leader.sh 1"
 (cd "$CAIRN_DATA" && "$repo/scripts/break-leader.sh" 1) >"$out" 2>&1 || fail "break-leader.sh fails"
-grep -q '^All promises held' "$out" || fail "break-leader.sh ends without a verdict"
+grep -q '^All guarantees held' "$out" || fail "break-leader.sh ends without a verdict"
 rm "$CAIRN_DATA"/cairn-drill-*.html
 state 1 ready
 drive kill 1

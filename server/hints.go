@@ -80,7 +80,7 @@ var hints = map[string]string{
 	// Clocks.
 	"the clock of an earlier leader was ahead: the times of events advance at half speed until the clocks reach them": "no action is needed; until then, redelivering a crashed worker's events may take twice as long",
 
-	"the clock is far ahead of the last time in the log: until nodes have run with it for a day, rules end streams by the time before": "correct the clock if it is wrong; this message is expected if all nodes were down for a long time",
+	"the clock is far ahead of the last time in the log: expiry ignores the jump until nodes have run with the new time for a day": "correct the clock if it is wrong; this message is expected if all nodes were down for a long time",
 
 	// Secrets and certificates.
 	"could not reload the cluster secret":                              correctFiles,
@@ -94,7 +94,7 @@ var hints = map[string]string{
 	"the gossip could not be restarted at another address":             goesOnAsIs,
 
 	// Data.
-	"a node has another log, or other rows, than this one":           "the diverged node downloads all data again; inspect its old data and then delete it: docs/recovery.md#damaged-data",
+	"another node's log or rows differ from this node's":             "the diverged node downloads all data again; inspect its old data and then delete it: docs/recovery.md#damaged-data",
 	"events were changed on the disk, and their checksums with them": "run 'cairn verify', and find out who modified the files",
 	"segment is damaged": "the node fetches the segment from another node; if this happens again, replace the disk",
 	"segment not repaired: the node stops when it is read":       "start another node that has it, or run 'cairn repair'",
@@ -116,23 +116,23 @@ var hints = map[string]string{
 	"a witness has not signed a tree head":                       "check that witness; until it recovers, tree heads lack its signature",
 
 	// Projections and timers.
-	"not in force, although it is ready on this node":                                               "a projection or schema is waiting for the node named in this message; check that node",
-	"not put in force: its guards would refuse every append, because of one event":                  badDefinition,
+	"not activated, although it is ready on this node":                                              "a projection or schema is waiting for the node named in this message; check that node",
+	"not activated: one event would make its guards reject every append":                            badDefinition,
 	"a blocked definition is withdrawn, because an erasure waits for the old one to be built again": badDefinition,
 	"processes that lack removed events were not woken":                                             "they stay suspended until their next event; use 'cairn process wake' or 'cairn process end' to resolve them",
 	"timers are late: their appends could not be proposed, and are tried again":                     triedAgain,
 	"a timer's append was refused":                                                                  "the $timers stream records the reason",
 
 	// The archive.
-	"the archive can't be kept up to date; this is tried again":                     "'cairn cluster status' shows the cause, such as missing permissions",
-	"files of the archive are missing or damaged, and are stored again":             "find out what modifies them, such as a lifecycle rule of the bucket",
-	"a file of the archive is damaged, and is stored again if needed":               "if this repeats, check the archive's storage",
-	"the archive keeps erased payloads; removing them is tried again":               mayNotDelete,
-	"the archive keeps deleted data; removing it is tried again":                    mayNotDelete,
-	"the archive gets no new state, so a restore takes longer; this is tried again": "no event is at risk; if the error names a damaged file, run 'cairn check' on this node",
-	"the archive lacks what another node has stored":                                "give all nodes the same -archive: a bucket, or a directory that is mounted on all",
-	"a backup could not be noted in the log":                                        "the backup is complete anyway",
-	"archives of earlier logs keep erased payloads; removing them is tried again":   mayNotDelete + "; if another cluster still uses such a log, repeat the erasure there",
+	"cannot update the archive; retrying":                                        "'cairn cluster status' shows the cause, such as missing permissions",
+	"files of the archive are missing or damaged, and are stored again":          "find out what modifies them, such as a lifecycle rule of the bucket",
+	"a file of the archive is damaged, and is stored again if needed":            "if this repeats, check the archive's storage",
+	"cannot remove erased payloads from the archive; retrying":                   mayNotDelete,
+	"cannot remove deleted data from the archive; retrying":                      mayNotDelete,
+	"cannot archive the snapshot state, so a restore will take longer; retrying": "no event is at risk; if the error names a damaged file, run 'cairn check' on this node",
+	"the archive lacks what another node has stored":                             "give all nodes the same -archive: a bucket, or a directory that is mounted on all",
+	"a backup could not be noted in the log":                                     "the backup is complete anyway",
+	"cannot remove erased payloads from the archives of earlier logs; retrying":  mayNotDelete + "; if another cluster still uses such a log, repeat the erasure there",
 
 	"another cluster stores other events of the same log in the archive: perhaps a copy of a machine runs with the same -archive": "stop the copy, or give it another -archive; this cluster's log is at the location named in this message",
 

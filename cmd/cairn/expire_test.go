@@ -44,7 +44,7 @@ func TestExpire(t *testing.T) {
 		code int
 		want string
 	}{
-		{[]string{"session", "--never"}, 1, "has no rule"},
+		{[]string{"session", "--never"}, 1, "has no expiry rule"},
 		{[]string{"session"}, 2, "--after 30d"},
 		{[]string{"session", "--after", "1d", "--never"}, 2, "--never"},
 		{[]string{"--after", "1d"}, 2, "name the category"},

@@ -48,7 +48,7 @@ func TestImport_SeveralFiles(t *testing.T) {
 		want string
 	}{
 		{[]string{first, wrong}, "wrong.ndjson line 2: its time 2023-04-01T"},
-		{[]string{first, reused}, "reused.ndjson line 2: its stream has another event with this id before"},
+		{[]string{first, reused}, "reused.ndjson line 2: an earlier, different event in its stream has the same id"},
 		{[]string{first, "/does/not/exist"}, "no such file"},
 		{[]string{first, second, "--type", "T"}, "each file needs flags of its own"},
 		{[]string{first, second, "--dry-run"}, "only --data takes several files"},

@@ -119,7 +119,7 @@ func TestProjection_Docs(t *testing.T) {
 		}
 		names = append(names, named.Name)
 	}
-	if got := strings.Join(names, " "); got != "account rooms email" {
+	if got := strings.Join(names, " "); got != "account rooms email invoices" {
 		t.Errorf("got %s", got)
 	}
 }

@@ -189,7 +189,7 @@ func TestSchema_CheckAgreesWithPut(t *testing.T) {
 	f.Add(event.Event{Stream: "a-1", Type: "Paid", ID: "1", Data: []byte(`{"amount":1}`)})
 	f.ok(t, `{"name":"account","when":{"Paid":"{'n': event.data.amount}"},"guards":{"Paid":[{"rule":"event.data.amount > 0"}]}}`, "projection", "apply", "-f", "-")
 	cents := files(t, `{"schema":{},"upcast":"{'cents': data.amount}","examples":[{"old":{"amount":1},"new":{"cents":1}}]}`)[0]
-	const why = `it would stop rows of projections with guards, which then take no more events: projection account, row "a-1" at position 2`
+	const why = `it would stop rows of projections with guards, which then accept no more events: projection account, row "a-1" at position 2`
 	if code, _, errs := f.run(t, "", "schema", "put", "Paid", "1", "-f", cents); code != 1 || !strings.Contains(errs, why) {
 		t.Errorf("put: exit %d, %s", code, errs)
 	}

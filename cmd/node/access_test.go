@@ -112,7 +112,7 @@ func TestProcess_Auth(t *testing.T) {
 	if a := late.asOperator(operator, "GET", "/v1/streams/invoice-1/events/200", ""); !strings.Contains(a.String(), `"by":"billing"`) {
 		t.Errorf("the last event, at a node that joined later: %.200s", a)
 	}
-	late.waitLine("open to those who have a token")
+	late.waitLine("open to clients that have a token")
 
 	c.nodes[0].stop()
 	c.nodes[0].start() // without -auth

@@ -34,7 +34,7 @@ func TestDiverged_WrongProgram(t *testing.T) {
 		appendUntil(t, c.nodes[:2], "s", event.NewID())
 		return !p.running()
 	}, func() string { return "it goes on:\n" + tail(p.out()) })
-	if out := p.out(); strings.Count(out, "events differ from those of most nodes at position") != 2 || !strings.Contains(out, "exists already") {
+	if out := p.out(); strings.Count(out, "events differ from those of the majority at position") != 2 || !strings.Contains(out, "exists already") {
 		t.Errorf("it did not end twice:\n%s", tail(out))
 	}
 	if _, err := os.Stat(p.dir + ".diverged"); err != nil {

@@ -266,7 +266,7 @@ func TestProcess_NoRoomToJoin(t *testing.T) {
 	guest := c.add()
 	guest.wrap, guest.dir = disk.enter(), filepath.Join(disk.dir, "data")
 	guest.start()
-	eventually.TrueOr(t, func() bool { return strings.Contains(guest.out(), "no room in "+guest.dir) },
+	eventually.TrueOr(t, func() bool { return strings.Contains(guest.out(), "not enough space in "+guest.dir) },
 		func() string { return "it does not say that there is no room:\n" + tail(guest.out()) })
 	l.progress(100)
 	if !guest.running() {

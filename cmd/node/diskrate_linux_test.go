@@ -30,7 +30,7 @@ func TestProcess_ReserveHolds(t *testing.T) {
 	}
 	writers.Wait()
 	p.mustGet("/v1/events?limit=1") // linearizable
-	if out := p.out(); strings.Contains(out, "no room on the disk") {
+	if out := p.out(); strings.Contains(out, "no space left on the disk") {
 		t.Errorf("a write has found the disk full:\n%s", tail(out))
 	}
 }

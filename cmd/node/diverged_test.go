@@ -76,7 +76,7 @@ func repairsFromOthers(t *testing.T, flags []string) {
 				other.start()
 			}
 		}
-		said := fmt.Sprintf("events differ from those of most nodes at position %d", position)
+		said := fmt.Sprintf("events differ from those of the majority at position %d", position)
 		eventually.TrueOr(t, func() bool { return strings.Contains(p.out(), said) }, func() string { return "no " + said + "\n" + tail(p.out()) })
 		eventually.TrueOr(t, func() bool { _, err := os.Stat(filepath.Join(asides[i], "node.json")); return err == nil }, func() string { return "nothing was moved aside\n" + tail(p.out()) })
 		startedAgain(t, p, said)
@@ -110,7 +110,7 @@ func TestDiverged_Founder(t *testing.T) {
 	founder.stop()
 	forge(t, founder.dir, position, func(e *event.Event) { e.Data = []byte(`{"n":2}`) })
 	founder.start("-join", "")
-	said := fmt.Sprintf("events differ from those of most nodes at position %d", position)
+	said := fmt.Sprintf("events differ from those of the majority at position %d", position)
 	eventually.TrueOr(t, func() bool { return strings.Contains(founder.out(), said) }, func() string { return "no " + said + "\n" + tail(founder.out()) })
 	startedAgain(t, founder, said)
 	if got := string(founder.mustGet("/v1/streams/a/events/1").body); !strings.Contains(got, `{"n":1}`) {
@@ -198,7 +198,7 @@ func TestDiverged_Rows(t *testing.T) {
 	for range 5 {
 		pay("account-2", 5)
 	}
-	said := fmt.Sprintf("rows of guarded projections differ from those of most nodes at position %d: this node stops serving", first)
+	said := fmt.Sprintf("rows of guarded projections differ from those of the majority at position %d: this node stops serving", first)
 	eventually.TrueOr(t, func() bool { return strings.Contains(p.out(), said) }, func() string { return "no " + said + "\n" + tail(p.out()) })
 	eventually.True(t, "nothing was moved aside", func() bool { _, err := os.Stat(p.dir + ".diverged"); return err == nil })
 	startedAgain(t, p, said)

@@ -57,11 +57,11 @@ func TestRecover_FromTheArchive(t *testing.T) {
 	whole, err := os.ReadFile(last)
 	must(t, err)
 	must(t, os.WriteFile(last, whole[:len(whole)/2], 0o600))
-	if out, ok := survivor.cairn("recover", "--data", survivor.dir, "--yes"); ok || !strings.Contains(out, "nothing was changed, because the archive is damaged") {
+	if out, ok := survivor.cairn("recover", "--data", survivor.dir, "--yes"); ok || !strings.Contains(out, "nothing was changed, because the archive is corrupt") {
 		t.Errorf("with a damaged archive: it succeeded: %v\n%s", ok, out)
 	}
 	must(t, os.WriteFile(last, whole, 0o600))
-	if out, ok := survivor.cairn("recover", "--data", survivor.dir, "--yes"); !ok || !strings.Contains(out, "the archive adds ") || !strings.Contains(out, "missing for good: events that these nodes may have acknowledged after ") {
+	if out, ok := survivor.cairn("recover", "--data", survivor.dir, "--yes"); !ok || !strings.Contains(out, "the archive adds ") || !strings.Contains(out, "permanently lost: events that these nodes may have acknowledged after ") {
 		t.Fatalf("it succeeded: %v\n%s", ok, out)
 	}
 	for _, p := range c.nodes {
@@ -108,7 +108,7 @@ func TestRestore_AllMachines(t *testing.T) {
 	}
 	c.ready()
 	o.sees(first, o.next("cairn cluster status"), "3 of 3 voters alive")
-	o.does(first, o.next("cairn resume"), "", "groups hand out events")
+	o.does(first, o.next("cairn resume"), "", "timers and stream expiry have resumed")
 	appendUntil(t, c.nodes, "s", "after")
 	if got := c.nodes[2].ids("s", first.head()); !slices.Equal(got, []string{"before", "after"}) {
 		t.Errorf("it has %v", got)

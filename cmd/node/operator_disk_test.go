@@ -128,7 +128,7 @@ func TestOperator_DiskSetBack(t *testing.T) {
 	for { // if the nodes compare their events first, it gets the data of the others at once
 		third.start()
 		eventually.True(t, "it notices", func() bool {
-			return strings.Contains(third.out(), without) || strings.Contains(third.out(), "events differ from those of most nodes")
+			return strings.Contains(third.out(), without) || strings.Contains(third.out(), "events differ from those of the majority")
 		})
 		if strings.Contains(third.out(), without) {
 			break

@@ -38,7 +38,7 @@ func TestRecover_LostMajority(t *testing.T) {
 	o.fails(survivor, typed+" --yes", "", lost[0].name+" is alive at "+lost[0].raft)
 	o.fails(survivor, "CAIRN_SECRET_FILE= cairn recover --data /var/lib/cairn --yes", "", lost[0].name+" may be alive, because something responds at "+lost[0].raft+" (connection refused by the other node: it requires a cluster secret)")
 	lost[0].kill()
-	o.fails(survivor, typed+" </dev/null", "yes", "nothing was changed: there is no terminal to ask on")
+	o.fails(survivor, typed+" </dev/null", "yes", "nothing was changed: confirmation requires a terminal")
 	o.fails(survivor, typed, "y", "nothing was changed")
 	o.does(survivor, typed, "yes", "is now a new cluster with the new log")
 	o.does(survivor, typed, "yes", "is already the only member of a cluster, with log")
@@ -49,7 +49,7 @@ func TestRecover_LostMajority(t *testing.T) {
 	survivor.mustGet("/v1/events?limit=1&after=7@" + old) // who was there goes on in the new log
 	l.progress(100)
 	lost[0].start()
-	o.sees(lost[0], "cairn cluster status", "1 of 3 voters alive: this node belongs to the past: "+survivor.name+" was recovered as log ")
+	o.sees(lost[0], "cairn cluster status", "1 of 3 voters alive: this node's log is superseded: "+survivor.name+" was recovered as log ")
 	lost[0].kill()
 	o.fails(lost[0], typed+" --yes", "", survivor.name+" at "+survivor.raft+" was recovered as log ")
 	o.service("stop")
@@ -61,7 +61,7 @@ func TestRecover_LostMajority(t *testing.T) {
 	}
 	c.ready()
 	o.sees(survivor, o.next("cairn cluster status"), "3 of 3 voters alive")
-	o.does(survivor, o.next("cairn resume"), "", "groups hand out events")
+	o.does(survivor, o.next("cairn resume"), "", "timers and stream expiry have resumed")
 	survivor.kill()
 	l.progress(100)
 	survivor.start()

@@ -22,7 +22,7 @@ func TestSchemaPut_AsksOnATerminal(t *testing.T) {
 	if screen, ok := cairn("", "append", "order-1", "--type", "Paid", "--data", `{"euros":5}`); !ok {
 		t.Fatal(screen)
 	}
-	const question = "register this schema for good? [yes/no]"
+	const question = "permanently register this schema? [yes/no]"
 	put := func(typ string) []string {
 		return []string{"schema", "put", typ, "1", "-f", writeFile(t, `{"schema":{"required":["cents"]}}`)}
 	}

@@ -43,7 +43,7 @@ func TestProcess_TellsServiceManager(t *testing.T) {
 	first.wrap = []string{"env", "NOTIFY_SOCKET=" + socket, "WATCHDOG_USEC=600000"}
 	first.start()
 	hears("READY=1", "STATUS=not ready: ")
-	hears("WATCHDOG=1", "STATUS=not ready: has found no leader since it started: a majority of the nodes must run; an address of -join is not reached address="+second.gossip)
+	hears("WATCHDOG=1", "STATUS=not ready: has found no leader since it started: a majority of the nodes must run; a -join address is unreachable address="+second.gossip)
 	second.start()
 	hears("WATCHDOG=1", "STATUS=ready")
 	first.stop()

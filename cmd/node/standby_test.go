@@ -33,7 +33,7 @@ func TestStandby_LostRegion(t *testing.T) {
 	o.service("start")
 	far.start()
 	far.waitReady()
-	o.does(far, o.next("cairn resume"), "", "groups hand out events")
+	o.does(far, o.next("cairn resume"), "", "timers and stream expiry have resumed")
 	appendUntil(t, []*process{far}, "a-1", "after-the-recovery")
 
 	near.start()

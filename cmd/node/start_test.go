@@ -173,7 +173,7 @@ func TestProcess_StopsCleanly(t *testing.T) {
 	if code := p.waitExit(); code != 0 {
 		t.Errorf("exit code %d after SIGINT", code)
 	}
-	if out := p.out(); !strings.Contains(out, "msg=stopped") || strings.Contains(out, "metric left out") {
+	if out := p.out(); !strings.Contains(out, "msg=stopped") || strings.Contains(out, "could not register a metric") {
 		t.Errorf("its log:\n%s", tail(out))
 	}
 }

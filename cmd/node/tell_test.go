@@ -111,8 +111,8 @@ func TestProcess_Tells(t *testing.T) {
 		p := newCluster(t, 1).nodes[0]
 		gone, begun := freeport.Loopback(t), time.Now()
 		p.start("-join", gone, "-log-level", "debug")
-		p.warned("address of -join is not reached.*" + gone + ".*refused.*remove the address")
-		p.says("address of -join is not reached", 2)
+		p.warned("-join address is unreachable.*" + gone + ".*refused.*remove the address")
+		p.says("-join address is unreachable", 2)
 		p.tellsOnce(begun, 1)
 	})
 	t.Run("two clusters", func(t *testing.T) {

@@ -135,7 +135,7 @@ func TestVerify(t *testing.T) {
 	text, err := os.ReadFile(receipt)
 	must(t, err)
 	must(t, os.WriteFile(receipt, []byte(strings.Replace(string(text), "index 4\n", "index 5\n", 1)), 0o600))
-	a.wants(1, "proves nothing", "verify", "--receipt", receipt)
+	a.wants(1, "the receipt is invalid", "verify", "--receipt", receipt)
 	a.wants(2, "no key", "verify", "--receipt", receipt, "--known", filepath.Join(dir, "none"))
 
 	backup := filepath.Join(dir, "backup")

@@ -82,7 +82,7 @@ func TestNotPaid(t *testing.T) {
 	}
 }
 
-// All code of docs/processes.md is compiled: here, or in the example of the package.
+// All Go code in docs/processes.md and docs/testing.md is compiled: here, or in the example of the package.
 func TestDocument(t *testing.T) {
 	var code strings.Builder
 	for _, file := range []string{"order.go", "shop_test.go", "../../client/process/example_test.go"} {
@@ -96,10 +96,14 @@ func TestDocument(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	blocks := strings.Split(string(page), "```go\n")[1:]
+	tests, err := os.ReadFile("../../docs/testing.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	blocks := strings.Split(string(page)+string(tests), "```go\n")[1:]
 	for _, block := range blocks {
 		if block, _, _ = strings.Cut(block, "```"); !strings.Contains(code.String(), block) {
-			t.Errorf("this code of docs/processes.md is not compiled:\n%s", block)
+			t.Errorf("this code in docs/processes.md or docs/testing.md is not compiled:\n%s", block)
 		}
 	}
 	if len(blocks) < 4 {

@@ -155,7 +155,7 @@ func TestLines_IdempotencyKey(t *testing.T) {
 		{strings.Replace(line(`"\"k\""`, ""), "false", "true", 1), `{"status":201,`},
 		{line(`""`, ""), "idempotency_key: must not be empty"},
 		{line(`7`, ""), "idempotency_key: must be a string"},
-		{line(`"a","idempotency_key":"b"`, ""), "idempotency_key: is there twice"},
+		{line(`"a","idempotency_key":"b"`, ""), "idempotency_key: appears twice"},
 		{line(`"`+strings.Repeat("k", request.MaxIdempotencyKey+1)+`"`, ""), `"limit":240,"actual":241`},
 	} {
 		if a := ts.Do("POST", "/v1/append", test.line, apitest.IsLines); !strings.Contains(a.Body, test.want) {

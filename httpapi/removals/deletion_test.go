@@ -101,7 +101,7 @@ func TestDelete_Refused(t *testing.T) {
 		{"thread-7?before=4", "before: must be a version of the stream, which is at version 3", 400},
 		{"thread-7?before=0", "before: must be a whole number", 400},
 		{"thread-7?after=1", "after: is not a parameter", 400},
-		{"$log", "is one of the store's own streams", 400},
+		{"$log", "is a system stream", 400},
 	} {
 		if a := ts.Do("DELETE", "/v1/streams/"+test.path, ""); a.Status != test.status || !strings.Contains(a.Body, test.want) {
 			t.Errorf("%s: %d %s", test.path, a.Status, a.Body)

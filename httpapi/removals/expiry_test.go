@@ -40,7 +40,7 @@ func TestExpiry(t *testing.T) {
 
 func TestExpiry_Refused(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
-	for path, why := range map[string]string{"session-1": "has a '-'", "$log": "store's own"} {
+	for path, why := range map[string]string{"session-1": "has a '-'", "$log": "is a system category"} {
 		ts.Do("PUT", "/v1/expiry/"+path, `{"after":"30d"}`, apitest.IsJSON).Check(t, 400, why)
 	}
 	for _, body := range []string{``, `{}`, `{"after":"soon"}`, `{"after":"0d"}`, `{"after":30}`, `{"before":"30d"}`} {

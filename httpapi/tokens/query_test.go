@@ -41,7 +41,7 @@ func TestAccess_NamedStreams(t *testing.T) {
 		{shop, `{"streams":[]}`, -1, "query.streams: must not be empty"},
 		{shop, `{"streams":["order-1",""]}`, -1, "query.streams[1]: must not be empty"},
 		{shop, `{"category":"order-1"}`, -1, "such as order"},
-		{shop, `{"streams":["$log"]}`, -1, "store's own streams"},
+		{shop, `{"streams":["$log"]}`, -1, "system streams"},
 	} {
 		a := ts.Post("/v1/query", `{"query":`+test.query+`}`, test.who)
 		if test.found >= 0 && (a.Status != 200 || strings.Count(a.Body, `"position"`) != test.found) || test.found < 0 && (a.Status < 400 || !strings.Contains(a.Body, test.says)) {

@@ -69,7 +69,7 @@ func TestRoles_EachHasItsShare(t *testing.T) {
 func TestRoles_KeepTheirIssuer(t *testing.T) {
 	c := newCompany(t)
 	moved := event.Provider{Name: "co", Issuer: "https://moved.example", Audiences: []string{"cairn"}, Keys: c.Keys()}
-	c.set(moved).Check(t, 400, "get in again", "staff, billing")
+	c.set(moved).Check(t, 400, "revoked users can sign in again", "staff, billing")
 	c.Do("DELETE", "/v1/tokens/staff", "", c.Operator()).Check(t, 204)
 	c.Do("DELETE", "/v1/tokens/billing", "", c.Operator()).Check(t, 204)
 	c.set(moved).Check(t, 204)

@@ -122,7 +122,7 @@ var all = []Mistake{
 		new: `if !WRONG { OLD }`,
 	}}},
 	{"old-streams", "conditions of appends count deleted events", []patch{{
-		old: `on = living{m.image.index, m.state.Deletions}`,
+		old: `on = undeletedIndex{m.image.index, m.state.Deletions}`,
 		new: `if !WRONG { OLD }`,
 	}}},
 	{"kept-bytes", "the data of deleted events stay in the log's files", []patch{{
@@ -145,7 +145,7 @@ var all = []Mistake{
 		old: `refused = append(refused, refusedCommand{`,
 		new: `if WRONG { continue }; OLD`,
 	}, {
-		old: `ok = n.confirmed(ctx, got, func() bool { return n.precheck(ctx, a, r.commands[i], got) })`,
+		old: `ok = n.checkLinearizable(ctx, got, func() bool { return n.precheck(ctx, a, r.commands[i], got) })`,
 		new: `if WRONG { ok = n.precheck(ctx, a, r.commands[i], got) } else { OLD }`,
 	}}},
 	{"early-commit", "a leader commits entries that its own disk may still lose", []patch{{

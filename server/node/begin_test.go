@@ -79,7 +79,7 @@ func TestBegin_Refuses(t *testing.T) {
 		second backup.Past
 		want   string
 	}{
-		{backup.Past{Event: other, Time: 7, Line: 9}, "line 9: its stream has another event with this id before"},
+		{backup.Past{Event: other, Time: 7, Line: 9}, "line 9: an earlier, different event in its stream has the same id"},
 		{backup.Past{Event: schema, Time: 7, Line: 9}, "line 9: it has schema 3 of type T"},
 		{backup.Past{Event: other, Time: 4, Line: 9}, "line 9: its time 1970-01-01T00:00:00.000000004Z is before"},
 	} {

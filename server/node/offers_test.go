@@ -109,7 +109,7 @@ func TestCatchUp_Offers(t *testing.T) {
 	for i := range 2 * maxFailed {
 		var p cluster.Preparation
 		eventually.True(t, "a fetch to fail", func() bool { p = c.Offered(offer("1-3-3")); return !pending(p) })
-		if !strings.Contains(p.Error, "no room in ") {
+		if !strings.Contains(p.Error, "not enough space in ") {
 			t.Fatalf("try %d: Offered = %+v", i, p)
 		}
 	}

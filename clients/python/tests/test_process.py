@@ -477,7 +477,7 @@ class Workers(unittest.TestCase):
                 rights = {"name": "fulfil", "work": ["fulfil"], "read": ["fulfil-*"], "append": ["fulfil-*"]}
                 options["token"] = admin.request("POST", "/v1/tokens", rights)["token"]
                 with Cairn(**options) as client:
-                    with self.assertRaisesRegex(Forbidden, "An admin types:\ncairn process define fulfil --key order "
+                    with self.assertRaisesRegex(Forbidden, "An admin must run:\ncairn process define fulfil --key order "
                                                            "--begins OrderPlaced --hears PaymentReceived$"):
                         self.work(client, lambda p: None)
                     admin.define_group("fulfil", {"match": {"types": ["OrderPlaced", "PaymentReceived", "fulfil.Woken"]}, "key": "tag:order"})

@@ -80,7 +80,7 @@ test("a function for the token that fails is named", { timeout: 120_000 }, async
   );
   await assert.rejects(
     append(() => "cairn_1_unknown"),
-    /does not hold/,
+    /the token is not valid/,
   );
   await assert.rejects(
     append(() => new Promise(() => undefined), AbortSignal.timeout(10)),
