@@ -65,7 +65,7 @@ func BenchmarkCommit(b *testing.B) {
 
 // written returns how many bytes Pebble has written.
 func written(x *Index) uint64 {
-	m := x.store.db.Metrics()
+	m := dbOf(&x.store).Metrics()
 	n := m.WAL.BytesWritten
 	for _, l := range m.Levels {
 		n += l.TableBytesFlushed + l.TableBytesCompacted

@@ -130,7 +130,7 @@ func (c *committer) fill(o *overlay, sp *Savepoint) error {
 
 // terms writes the overlay's index terms in key order, so their existing head records are also read in key order.
 func (c *committer) terms(o *overlay) (err error) {
-	c.heads, err = c.committed.snap.NewIter(&pebble.IterOptions{UseL6Filters: true})
+	c.heads, err = snapshotOf(c.committed).NewIter(&pebble.IterOptions{UseL6Filters: true})
 	if err != nil {
 		return fmt.Errorf("read heads: %w", err)
 	}

@@ -72,7 +72,7 @@ func TestCommit_AllSorts(t *testing.T) {
 	if err := x.Commit(Savepoint{Index: 1, Position: 300}); err != nil {
 		t.Fatal(err)
 	}
-	it, err := x.committed.snap.NewIter(nil)
+	it, err := snapshotOf(x.committed).NewIter(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -166,19 +166,19 @@ func TestOpen_IsExclusive(t *testing.T) {
 // level, where most keys are, must answer them too.
 func TestHead_MissingIsAnsweredByFilters(t *testing.T) {
 	x := build(t, defaultLimits, tagged(5000, func(int) string { return "t" }), 2)
-	if err := x.store.db.Compact(t.Context(), []byte{0}, []byte{255}, false); err != nil {
+	if err := dbOf(&x.store).Compact(t.Context(), []byte{0}, []byte{255}, false); err != nil {
 		t.Fatal(err)
 	}
-	if m := x.store.db.Metrics(); m.Levels[6].TablesCount == 0 {
+	if m := dbOf(&x.store).Metrics(); m.Levels[6].TablesCount == 0 {
 		t.Fatal("nothing is in the last level")
 	}
-	before := x.store.db.Metrics().Filter.Hits
+	before := dbOf(&x.store).Metrics().Filter.Hits
 	for i := range 100 {
 		if v, err := x.Version(fmt.Sprintf("s-%d-new", i)); err != nil || v != 0 {
 			t.Fatalf("Version = %d, %v", v, err)
 		}
 	}
-	if hits := x.store.db.Metrics().Filter.Hits - before; hits < 90 {
+	if hits := dbOf(&x.store).Metrics().Filter.Hits - before; hits < 90 {
 		t.Errorf("filters answered %d of 100 look-ups", hits)
 	}
 }
@@ -223,7 +223,7 @@ func TestOpen_RefusesUnknownForms(t *testing.T) {
 		string(headKey(nil, appendTerm(nil, kindTag, "bad"))):     {1, 3, 1},
 	}
 	for key, value := range bad {
-		if err := x.store.db.Set([]byte(key), value, pebble.Sync); err != nil {
+		if err := dbOf(&x.store).Set([]byte(key), value, pebble.Sync); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -258,7 +258,7 @@ func TestOpen_RefusesUnknownForms(t *testing.T) {
 		it.Close()
 	}
 	v.Close()
-	if err := x.store.db.Set([]byte{prefixSavepoint}, []byte{99}, pebble.Sync); err != nil {
+	if err := dbOf(&x.store).Set([]byte{prefixSavepoint}, []byte{99}, pebble.Sync); err != nil {
 		t.Fatal(err)
 	}
 	if err := x.Close(); err != nil {

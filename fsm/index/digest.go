@@ -117,7 +117,7 @@ const maxDifferences = 20
 func (x *Index) Compare(ctx context.Context, d *Digest, progress func(records uint64)) (differences []string, err error) {
 	d.flush()
 	c := comparer{d: &Digest{seed: d.seed}, committed: x.committed}
-	it, err := x.committed.snap.NewIter(nil)
+	it, err := snapshotOf(x.committed).NewIter(nil)
 	if err != nil {
 		return nil, fmt.Errorf("index: read: %w", err)
 	}

@@ -84,7 +84,7 @@ func TestDigest_FindsEveryChange(t *testing.T) {
 	}
 	type record struct{ key, value []byte }
 	var all []record
-	it, err := x.store.db.NewIter(nil)
+	it, err := dbOf(&x.store).NewIter(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,12 +95,12 @@ func TestDigest_FindsEveryChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	set := func(key, value []byte) {
-		if err := x.store.db.Set(key, value, pebble.NoSync); err != nil {
+		if err := dbOf(&x.store).Set(key, value, pebble.NoSync); err != nil {
 			t.Fatal(err)
 		}
 	}
 	remove := func(key []byte) {
-		if err := x.store.db.Delete(key, pebble.NoSync); err != nil {
+		if err := dbOf(&x.store).Delete(key, pebble.NoSync); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -138,7 +138,7 @@ func TestIndex_EverySortOfAnswerComesUp(t *testing.T) {
 // checkBlocks reads the whole store: each list's blocks are full but for the
 // last, their ordinals follow one another, and the head says what they hold.
 func checkBlocks(t reporter, x *Index) {
-	it, err := x.committed.snap.NewIter(&pebble.IterOptions{LowerBound: []byte{prefixHead}, UpperBound: []byte{prefixHead + 1}})
+	it, err := snapshotOf(x.committed).NewIter(&pebble.IterOptions{LowerBound: []byte{prefixHead}, UpperBound: []byte{prefixHead + 1}})
 	if err != nil {
 		t.Fatalf("iterate: %v", err)
 	}
@@ -150,7 +150,7 @@ func checkBlocks(t reporter, x *Index) {
 		if err != nil || kind(term[0]) == kindStream && uint64(len(h.tail)) >= 2*smallLimits.spill {
 			t.Fatalf("head of %q: %v, a tail of %d", term, err, len(h.tail))
 		}
-		blocks, err := x.committed.snap.NewIter(&pebble.IterOptions{LowerBound: blockKey(nil, term, 0), UpperBound: blockKey(nil, term, math.MaxUint64)})
+		blocks, err := snapshotOf(x.committed).NewIter(&pebble.IterOptions{LowerBound: blockKey(nil, term, 0), UpperBound: blockKey(nil, term, math.MaxUint64)})
 		if err != nil {
 			t.Fatalf("iterate: %v", err)
 		}

@@ -180,7 +180,7 @@ func (l *list) close() {
 
 // blockReader reads the blocks of one posting list and caches the most recently read block.
 type blockReader struct {
-	it       *pebble.Iterator
+	it       keyIterator
 	key      []byte // scratch buffer for block keys
 	cur      blockHead
 	postings []uint64 // postings of the current block; valid if cur.count > 0
@@ -319,7 +319,7 @@ func (r *blockReader) open(l *list) bool {
 	}
 	low := blockKey(nil, l.term, 0)
 	high := blockKey(nil, l.term, l.head.block.first+1)
-	it, err := l.v.committed.snap.NewIter(&pebble.IterOptions{LowerBound: low, UpperBound: high})
+	it, err := newKeyIterator(snapshotOf(l.v.committed), &pebble.IterOptions{LowerBound: low, UpperBound: high})
 	if err != nil {
 		l.fail(fmt.Errorf("index: read: %w", err))
 		return false

@@ -86,7 +86,7 @@ func (g *committed) findID(key []byte) (position uint64, err error) {
 // findLastUUID returns the greatest stored UUID key. On a read error it returns a key above all UUID keys, so that
 // every lookup reads from Pebble and reports the error.
 func (g *committed) findLastUUID() []byte {
-	it, err := g.snap.NewIter(&pebble.IterOptions{LowerBound: []byte{prefixUUID}, UpperBound: []byte{prefixUUID + 1}})
+	it, err := snapshotOf(g).NewIter(&pebble.IterOptions{LowerBound: []byte{prefixUUID}, UpperBound: []byte{prefixUUID + 1}})
 	if err != nil {
 		return []byte{prefixUUID + 1}
 	}

@@ -32,7 +32,7 @@ func TestMerger_OpensOldStores(t *testing.T) {
 		t.Fatal(err)
 	}
 	commit(x, 0, 1500)
-	if err := errors.Join(x.store.db.Flush(), x.Close()); err != nil {
+	if err := errors.Join(dbOf(&x.store).Flush(), x.Close()); err != nil {
 		t.Fatal(err)
 	}
 	old, err := pebble.Open("state", &pebble.Options{FS: fs, FormatMajorVersion: formatMajorVersion, Logger: pebbleLogger{&x.store}})
@@ -202,7 +202,7 @@ func TestMerger_DamageInTheStore(t *testing.T) {
 	}
 	for range 2 { // the same versions twice
 		h := head{before: 3, count: 1, first: 20, tail: []uint64{20}}
-		if err := x.store.db.Merge(headKey(nil, appendTerm(nil, kindStream, "s")), h.encode(nil), pebble.NoSync); err != nil {
+		if err := dbOf(&x.store).Merge(headKey(nil, appendTerm(nil, kindStream, "s")), h.encode(nil), pebble.NoSync); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -224,7 +224,7 @@ func TestMerger_DamageInTheStore(t *testing.T) {
 	}
 	it.Close()
 	v.Close()
-	if err := x.store.guard(x.store.db.Flush); !errors.As(err, &corrupt) {
+	if err := x.store.guard(dbOf(&x.store).Flush); !errors.As(err, &corrupt) {
 		t.Errorf("flush: %v, want a CorruptError", err)
 	}
 	if err := <-told; !errors.As(err, &corrupt) {
@@ -261,9 +261,9 @@ func TestMerge_AnySplitGivesTheSame(t *testing.T) {
 			}
 			switch rng.IntN(6) {
 			case 0:
-				err = x.store.db.Flush()
+				err = dbOf(&x.store).Flush()
 			case 1:
-				err = x.store.db.Compact(t.Context(), []byte{0}, []byte{255}, false)
+				err = dbOf(&x.store).Compact(t.Context(), []byte{0}, []byte{255}, false)
 			}
 			if err != nil {
 				t.Fatalf("seed %d: %v", seed, err)

@@ -160,7 +160,7 @@ func (v *View) addedNames(k kind, prefix, from string, limit int) []string {
 func (v *View) storedNames(k kind, prefix, from string, found func(name string, h *head) (more bool, err error)) (err error) {
 	lower := headKey(nil, appendTerm(nil, k, from))
 	upper := headKey(nil, []byte{byte(k) + 1})
-	it, err := v.committed.snap.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+	it, err := snapshotOf(v.committed).NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
 		return err
 	}

@@ -85,7 +85,7 @@ func (o *output) begin() error {
 		return err
 	}
 	o.paths = append(o.paths, path)
-	o.table = sstable.NewWriter(objstorageprovider.NewFileWritable(f), s.options.MakeWriterOptions(0, s.db.TableFormat()))
+	o.table = sstable.NewWriter(objstorageprovider.NewFileWritable(f), optionsOf(s).MakeWriterOptions(0, dbOf(s).TableFormat()))
 	return nil
 }
 
@@ -116,11 +116,11 @@ func (o *output) ingest() error {
 	s := o.store
 	err := s.guard(func() error {
 		if s.wroteRows.Swap(false) { // sync the WAL, because a commit must also make earlier WriteRows calls durable
-			if err := s.db.LogData(nil, pebble.Sync); err != nil {
+			if err := dbOf(s).LogData(nil, pebble.Sync); err != nil {
 				return err
 			}
 		}
-		return s.db.Ingest(context.Background(), o.paths)
+		return dbOf(s).Ingest(context.Background(), o.paths)
 	})
 	return o.failed(err)
 }
@@ -143,7 +143,7 @@ func (o *output) close() error {
 func (s *store) awaitCompaction() error {
 	for {
 		err := s.guard(func() error {
-			s.above.Store(int64(s.db.Metrics().Levels[0].Sublevels))
+			s.above.Store(int64(dbOf(s).Metrics().Levels[0].Sublevels))
 			return nil
 		})
 		if err != nil || s.above.Load() < l0StopWrites {

@@ -36,11 +36,11 @@ func (x *Index) Purge(ctx context.Context, from, to []byte) error {
 
 func (s *store) purge(ctx context.Context, from, to []byte) error {
 	// Wait for older Pebble snapshots to close, because compactions keep the rows that are visible to them.
-	err := await(ctx, func() (bool, error) { return s.db.Metrics().Snapshots.Count <= 1, s.failed() })
+	err := await(ctx, func() (bool, error) { return dbOf(s).Metrics().Snapshots.Count <= 1, s.failed() })
 	if err != nil {
 		return fmt.Errorf("an older view of the index is still open: %w", err)
 	}
-	err = s.guard(func() error { return errors.Join(s.db.Flush(), s.db.Compact(ctx, from, to, false)) })
+	err = s.guard(func() error { return errors.Join(dbOf(s).Flush(), dbOf(s).Compact(ctx, from, to, false)) })
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (s *store) purge(ctx context.Context, from, to []byte) error {
 // many entries as there are sstables, but keeps the previous one. Compacting the dummy sstables adds as many entries
 // again.
 func (s *store) renew(ctx context.Context, files []string) error {
-	merge := func() error { return s.db.Compact(ctx, []byte{prefixNothing}, []byte{prefixNothing + 1}, false) }
+	merge := func() error { return dbOf(s).Compact(ctx, []byte{prefixNothing}, []byte{prefixNothing + 1}, false) }
 	begun, merged := s.manifests.Load(), false
 	var took time.Duration
 	for n := uint64(0); len(files) > 0; n++ {
@@ -81,7 +81,7 @@ func (s *store) renew(ctx context.Context, files []string) error {
 		start := time.Now()
 		nothing := binary.BigEndian.AppendUint64([]byte{prefixNothing}, n) // distinct keys keep the dummy sstables from overlapping
 		err := s.guard(func() error {
-			err := errors.Join(s.db.Delete(nothing, pebble.NoSync), s.db.Flush())
+			err := errors.Join(dbOf(s).Delete(nothing, pebble.NoSync), dbOf(s).Flush())
 			if err == nil && !merged && s.manifests.Load() > begun {
 				merged = true
 				err = merge()
@@ -106,7 +106,7 @@ func (s *store) outdated() (tables, others []string, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	levels, err := s.db.SSTables()
+	levels, err := dbOf(s).SSTables()
 	if err != nil {
 		return nil, nil, err
 	}

@@ -66,7 +66,7 @@ func purged(t *testing.T, fs vfs.FS) (x *Index, commit func()) {
 		if err := x.WriteRows(pairs); err != nil {
 			t.Fatal(err)
 		}
-		if err := x.store.db.Flush(); err != nil {
+		if err := dbOf(&x.store).Flush(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -133,7 +133,7 @@ func TestPurge_BesideCompactions(t *testing.T) {
 			t.Fatal(err)
 		}
 		commit()
-		if err := errors.Join(x.store.db.Flush(), x.store.db.Compact(t.Context(), rowKey(nil, nil), []byte{prefixRow + 1}, false)); err != nil {
+		if err := errors.Join(dbOf(&x.store).Flush(), dbOf(&x.store).Compact(t.Context(), rowKey(nil, nil), []byte{prefixRow + 1}, false)); err != nil {
 			t.Fatal(err)
 		}
 		v.Close()
@@ -156,7 +156,7 @@ func TestPurge_Again(t *testing.T) {
 			t.Fatal(err)
 		}
 		var tables int64
-		for _, level := range x.store.db.Metrics().Levels {
+		for _, level := range dbOf(&x.store).Metrics().Levels {
 			tables += level.TablesCount
 		}
 		most = max(most, tables)

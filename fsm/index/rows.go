@@ -69,7 +69,7 @@ func (x *Index) Values(keys ...[]byte) (values [][]byte, position uint64, err er
 
 // addedValues fills in the values found in the in-memory overlays. It returns the indexes of the remaining keys and, if
 // there are any, a Pebble iterator to read them.
-func (x *Index) addedValues(keys, values [][]byte) (it *pebble.Iterator, missing []int, position uint64, err error) {
+func (x *Index) addedValues(keys, values [][]byte) (it keyIterator, missing []int, position uint64, err error) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	if x.closed {
@@ -130,8 +130,8 @@ type rowsMoment struct {
 	position  uint64
 	added     []Pair // overlay rows in key order; a nil Value is a tombstone for a stored row
 	also      []byte
-	alsoAdded bool             // the extra key (also) was found in an overlay
-	stored    *pebble.Iterator // iterator over all rows in Pebble
+	alsoAdded bool        // the extra key (also) was found in an overlay
+	stored    keyIterator // iterator over all rows in Pebble
 }
 
 // rowsMoment reads the overlays and opens a Pebble iterator in one critical section. It sorts most overlay rows
@@ -214,7 +214,7 @@ func (m *rowsMoment) merge(prefix, from, to []byte, limit int) (pairs []Pair, er
 // WriteRows does not fsync. A crash may lose the most recent WriteRows and DropRows calls, each as a whole, but none
 // that returned before a successful Commit. After a storage failure, every call fails.
 func (x *Index) WriteRows(pairs []Pair) error {
-	return x.writeRows(func(b *pebble.Batch) error {
+	return writeRows(x, func(b *pebble.Batch) error {
 		var key []byte
 		for _, p := range pairs {
 			key = rowKey(key[:0], p.Key)
@@ -229,12 +229,12 @@ func (x *Index) WriteRows(pairs []Pair) error {
 // DropRows deletes every stored row whose key has the prefix, with the same durability as WriteRows. Rows in the
 // in-memory overlays are unaffected and are still committed.
 func (x *Index) DropRows(prefix []byte) error {
-	return x.writeRows(func(b *pebble.Batch) error {
+	return writeRows(x, func(b *pebble.Batch) error {
 		return b.DeleteRange(rowKey(nil, prefix), rowsEnd(prefix), nil)
 	})
 }
 
-func (x *Index) writeRows(fill func(*pebble.Batch) error) error {
+func writeRows(x *Index, fill func(*pebble.Batch) error) error {
 	x.open.RLock()
 	defer x.open.RUnlock()
 	if x.isClosed() {
@@ -243,7 +243,7 @@ func (x *Index) writeRows(fill func(*pebble.Batch) error) error {
 	x.writes()
 	err := x.store.failed()
 	if err == nil {
-		b := x.store.db.NewBatch()
+		b := dbOf(&x.store).NewBatch()
 		if err = fill(b); err == nil {
 			err = x.store.guard(func() error { return b.Commit(pebble.NoSync) })
 			x.store.wroteRows.Store(true) // set after the write, so that a commit that sees the flag syncs these rows
@@ -339,14 +339,14 @@ func mergeRows(lists [][]*overlayRow, prefix, to string, limit int) (merged []Pa
 }
 
 // storedRowsLocked opens an iterator over the rows currently in Pebble. It performs no I/O.
-func (x *Index) storedRowsLocked() (*pebble.Iterator, error) {
-	return x.store.db.NewIter(&pebble.IterOptions{
+func (x *Index) storedRowsLocked() (keyIterator, error) {
+	return newKeyIterator(dbOf(&x.store), &pebble.IterOptions{
 		LowerBound: []byte{prefixRow}, UpperBound: []byte{prefixRow + 1}, UseL6Filters: true,
 	})
 }
 
 // storedRow returns the value of a key, nil if there is none.
-func storedRow(it *pebble.Iterator, key []byte) ([]byte, error) {
+func storedRow(it keyIterator, key []byte) ([]byte, error) {
 	var buf [600]byte
 	if !it.SeekPrefixGE(rowKey(buf[:0], key)) {
 		return nil, it.Error()

@@ -54,7 +54,7 @@ func (x *Index) Stats() Stats {
 	if closed || x.store.failed() != nil { // after a failure Pebble may never release its locks
 		return s
 	}
-	m := x.store.db.Metrics()
+	m := dbOf(&x.store).Metrics()
 	s.DiskBytes = m.DiskSpaceUsage()
 	s.CacheBytes, s.CacheHits, s.CacheMisses = m.BlockCache.Size, m.BlockCache.Hits, m.BlockCache.Misses
 	s.Flushes, s.Compactions = uint64(m.Flush.Count), uint64(m.Compact.Count)

@@ -46,10 +46,10 @@ const (
 
 // store wraps the Pebble database and tracks whether it has failed.
 type store struct {
-	db      *pebble.DB
+	db      any // *pebble.DB; see opaque.go
 	fs      vfs.FS
 	dir     string
-	options *pebble.Options
+	options any // *pebble.Options
 	logger  *slog.Logger
 	stalls  atomic.Uint64
 	above   atomic.Int64    // number of L0 sublevels at the last commit
@@ -167,11 +167,11 @@ func (s *store) open(opts *Options, memTable uint64) error {
 func (s *store) checkpoint(dir string) error {
 	return s.guard(func() error {
 		if s.manifests.Load() == 0 {
-			if err := s.db.Flush(); err != nil {
+			if err := dbOf(s).Flush(); err != nil {
 				return err
 			}
 		}
-		return s.db.Checkpoint(dir, pebble.WithFlushedWAL())
+		return dbOf(s).Checkpoint(dir, pebble.WithFlushedWAL())
 	})
 }
 
@@ -236,7 +236,7 @@ func (l pebbleLogger) Fatalf(format string, args ...any) {
 // committed is a reference-counted Pebble snapshot as of one commit. The index holds a reference until the next commit.
 type committed struct {
 	store *store
-	snap  *pebble.Snapshot
+	snap  any    // *pebble.Snapshot; see opaque.go
 	base  uint64 // position of the last event in the snapshot
 	refs  atomic.Int64
 
@@ -248,7 +248,7 @@ type committed struct {
 
 // idleIter is a pooled iterator. Lookups reuse iterators, because creating one costs more than most reads.
 type idleIter struct {
-	it    *pebble.Iterator
+	it    keyIterator
 	epoch uint64 // store.epoch when the iterator was created
 }
 
@@ -257,7 +257,7 @@ const maxIdle = 8
 func (s *store) newCommitted(base uint64) (*committed, error) {
 	g := &committed{store: s, base: base}
 	g.refs.Store(1)
-	err := s.guard(func() error { g.snap = s.db.NewSnapshot(); return nil })
+	err := s.guard(func() error { g.snap = dbOf(s).NewSnapshot(); return nil })
 	if err == nil {
 		g.lastUUID = g.findLastUUID()
 	}
@@ -268,7 +268,7 @@ func (g *committed) release() error {
 	if g.refs.Add(-1) > 0 {
 		return nil
 	}
-	return g.store.guard(func() error { return errors.Join(g.dropIdle(), g.snap.Close()) })
+	return g.store.guard(func() error { return errors.Join(g.dropIdle(), snapshotOf(g).Close()) })
 }
 
 // get returns the value of key, appended to dst[:0]. Unlike Pebble's Get, it also uses the last level's Bloom filters,
@@ -290,7 +290,7 @@ func (g *committed) get(key, dst []byte) (value []byte, ok bool, err error) {
 	return value, ok, g.putBack(it, epoch)
 }
 
-func (g *committed) borrow() (*pebble.Iterator, uint64, error) {
+func (g *committed) borrow() (keyIterator, uint64, error) {
 	epoch := g.store.epoch.Load()
 	g.mu.Lock()
 	if n := len(g.idle); n > 0 && g.idle[n-1].epoch == epoch {
@@ -300,11 +300,11 @@ func (g *committed) borrow() (*pebble.Iterator, uint64, error) {
 		return it, epoch, nil
 	}
 	g.mu.Unlock()
-	it, err := g.snap.NewIter(&pebble.IterOptions{UseL6Filters: true})
+	it, err := newKeyIterator(snapshotOf(g), &pebble.IterOptions{UseL6Filters: true})
 	return it, epoch, err
 }
 
-func (g *committed) putBack(it *pebble.Iterator, epoch uint64) error {
+func (g *committed) putBack(it keyIterator, epoch uint64) error {
 	g.mu.Lock()
 	if len(g.idle) < maxIdle && epoch == g.store.epoch.Load() {
 		g.idle = append(g.idle, idleIter{it, epoch})
@@ -336,5 +336,5 @@ func (s *store) close() error {
 	if s.failed() != nil {
 		return nil
 	}
-	return s.guard(s.db.Close)
+	return s.guard(dbOf(s).Close)
 }

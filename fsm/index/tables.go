@@ -15,7 +15,7 @@ import (
 // the sorting and merging that a Pebble iterator would do.
 
 // openTable opens an sstable directly. Corruption found this way bypasses Pebble's corruption handler.
-func (s *store) openTable(info *pebble.SSTableInfo) (*sstable.Reader, error) {
+func openTable(s *store, info *pebble.SSTableInfo) (*sstable.Reader, error) {
 	f, err := s.fs.Open(s.fs.PathJoin(s.dir, info.BackingSSTNum.String()+".sst"))
 	if err != nil {
 		return nil, err
@@ -24,7 +24,7 @@ func (s *store) openTable(info *pebble.SSTableInfo) (*sstable.Reader, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	r, err := sstable.NewReader(context.Background(), readable, s.options.MakeReaderOptions())
+	r, err := sstable.NewReader(context.Background(), readable, optionsOf(s).MakeReaderOptions())
 	if err != nil {
 		return nil, errors.Join(err, readable.Close())
 	}
@@ -35,7 +35,7 @@ func (s *store) openTable(info *pebble.SSTableInfo) (*sstable.Reader, error) {
 // only in the blocks they read. The index must be opened with Options.ReadOnly. Ingested sstables that are still queued
 // behind a memtable flush are not checked.
 func (x *Index) VerifyTables(ctx context.Context) error {
-	levels, err := x.store.db.SSTables()
+	levels, err := dbOf(&x.store).SSTables()
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (x *Index) VerifyTables(ctx context.Context) error {
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			r, err := x.store.openTable(&level[i])
+			r, err := openTable(&x.store, &level[i])
 			if err == nil {
 				err = errors.Join(r.ValidateBlockChecksums(), r.Close())
 			}
@@ -65,7 +65,7 @@ type tables struct {
 }
 
 func (s *store) streamTables() (*tables, error) {
-	levels, err := s.db.SSTables()
+	levels, err := dbOf(s).SSTables()
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +108,7 @@ func (t *tables) between(first, end []byte, visit func(key, value []byte) error)
 }
 
 func (t *tables) read(info *pebble.SSTableInfo, first, end []byte, visit func(key, value []byte) error) (err error) {
-	r, err := t.store.openTable(info)
+	r, err := openTable(t.store, info)
 	if err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ func layered(t *testing.T, fs vfs.FS, streams int) history {
 			t.Fatal(err)
 		}
 		if round == 6 {
-			if err := x.store.db.Compact(t.Context(), []byte{0}, []byte{255}, false); err != nil {
+			if err := dbOf(&x.store).Compact(t.Context(), []byte{0}, []byte{255}, false); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -48,7 +48,7 @@ func TestLoadVersions_OfEveryLevel(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer x.Close()
-	if levels, err := x.store.db.SSTables(); err != nil || len(levels[0]) == 0 || len(levels[len(levels)-1]) == 0 {
+	if levels, err := dbOf(&x.store).SSTables(); err != nil || len(levels[0]) == 0 || len(levels[len(levels)-1]) == 0 {
 		t.Fatalf("tables are not at several levels: %v", err)
 	}
 	c := x.loadVersions()
