@@ -67,30 +67,21 @@ url() { echo "http${CAIRN_TLS_CERT:+s}://$(http "$1")"; }
 
 # --- binaries ---------------------------------------------------------------
 
-# build makes bin/ when it is missing or older than any source.
+# build PROGRAM… builds each program that is missing from bin/ or older than a source file.
 build() {
   if [ -n "${CAIRN_BIN:-}" ]; then
     [ -x "$bin/cairn-node" ] || fail "there is no cairn-node in CAIRN_BIN=$CAIRN_BIN"
     return 0
   fi
-  if [ -x "$bin/cairn-node" ] && [ -x "$bin/cairn" ]; then
-    local newer
-    newer=$(find "$repo" \( -name .git -o -name bin -o -name '.cairn*' \) -prune -o \
-      \( -name '*.go' -o -name go.mod -o -name go.sum -o -name '*.json' -o -name '*.yaml' \) -newer "$bin/cairn-node" -print | head -n 1)
-    [ -n "$newer" ] || return 0
-  fi
-  command -v go >/dev/null 2>&1 || fail "Go is not installed; it is needed to build bin/cairn-node (https://go.dev/dl)"
-  say "building bin/cairn-node and bin/cairn; the first time this takes some minutes"
-  (
-    # Before || errexit is off: each step must say that it failed.
-    cd "$repo" || exit
-    version=$(scripts/version.sh)
-    export CGO_ENABLED=0 GOFLAGS=-trimpath # as make build does
-    mkdir -p bin &&
-      go build -ldflags "-s -X main.version=$version" -o bin/cairn-node ./cmd/node &&
-      go build -ldflags "-s -X main.version=$version" -o bin/cairn ./cmd/cairn &&
-      touch bin/cairn-node bin/cairn
-  ) || fail "the build failed"
+  local program newer
+  for program in "$@"; do
+    if [ -x "$bin/$program" ]; then
+      newer=$(find "$repo" \( -name .git -o -name bin -o -name '.cairn*' \) -prune -o \
+        \( -name '*.go' -o -name go.mod -o -name go.sum -o -name '*.json' -o -name '*.yaml' \) -newer "$bin/$program" -print | head -n 1)
+      [ -n "$newer" ] || continue
+    fi
+    "$repo/scripts/build.sh" "$program" || fail "the build failed"
+  done
 }
 
 # --- processes --------------------------------------------------------------
@@ -240,7 +231,6 @@ wait_ready() {
 bring_up() {
   local i n=$1 all=''
   started=
-  build
   mkdir -p "$data"
   [ -n "$(expected)" ] || echo "expect=$n" >>"$made"
   [ -n "$(running_nodes)" ] || say "starting $(plural "$n"), data in $data"
@@ -312,6 +302,7 @@ halt() {
 cmd_up() {
   local n
   n=$(how_many "${1:-}") || exit 1
+  build cairn-node cairn
   bring_up "$n"
   if [ -z "$started" ]; then
     say "already up:"
@@ -341,6 +332,7 @@ cmd_run() {
   if [ -n "$(running_nodes)" ]; then
     fail "a cluster with these data is running already: node$(running_nodes). Stop it with: scripts/cluster.sh down"
   fi
+  build cairn-node
   # Only from here on is there something to stop. The flag keeps a second
   # Ctrl-C from cutting the clean stop short.
   trap stop_run INT TERM HUP
@@ -353,7 +345,9 @@ cmd_run() {
   say ""
   try_lines "$n"
   say ""
-  say "Ctrl-C stops the cluster; started again, it goes on with the same data."
+  say "Ctrl-C stops the cluster; its data is kept for the next start."
+  # The nodes do not need the CLI, whose SQLite and Postgres drivers are slow to compile.
+  (build cairn) || say "bin/cairn was not built, but the cluster is running. To retry: make build"
   watch_nodes
 }
 
@@ -420,7 +414,7 @@ cmd_status() {
     fi
     printf '%-5s %-8s %-9s %s\n' "$i" "$pid" "$state" "$(url "$i")"
   done
-  [ -z "$running" ] || "$bin/cairn" cluster status --node "${running#,}" --timeout 2s --output text || true
+  [ -z "$running" ] || [ ! -x "$bin/cairn" ] || "$bin/cairn" cluster status --node "${running#,}" --timeout 2s --output text || true
 }
 
 cmd_start() {
@@ -431,7 +425,7 @@ cmd_start() {
     return 0
   fi
   [ -n "$(expected)" ] || fail "there is no cluster yet (cluster.sh up)"
-  build
+  build cairn-node
   launch "$i"
   local end=$((SECONDS + leader_seconds))
   while [ $SECONDS -lt $end ] && pid_of "$i" >/dev/null && ! ready "$i"; do sleep 0.1; done
