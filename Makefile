@@ -24,25 +24,27 @@ BEFORE    ?=
 
 # staticcheck must be at least as new as the Go that go.mod names.
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
-# These tests repeat one thing many times, one after the other: a crash, a damage or a commit. With the race detector
-# they would take minutes, and it sees the same code in other tests. 'make test' runs them.
+# These tests repeat a crash, a corruption or a commit many times on one goroutine. They would take minutes under the race
+# detector, which sees the same code in other tests.
 NO_RACE := ^Test(Crash_|Error_|Digest_FindsEveryChange|Check_EveryBit|.*DamageAnywhere|Restore_BeforeDamage
 NO_RACE := $(NO_RACE)|Fold_GoesOnAfterACrash|Merge_TailsStayShort|Index_EverySortOfAnswerComesUp)
-# The packages that start goroutines; the longest begin first.
-RACE := ./jepsen-lite/sim ./server/... ./fsm ./feature/rows/... ./feature/removal ./httpapi/... ./fsm/index ./cmd/cairn/... ./cluster/... \
-	./jepsen-lite/lab ./client/... ./feature/archive/... ./feature/backup ./feature/offline ./feature/work/... ./feature/integrity ./feature/agents \
-	./feature/signin ./feature/usage ./internal/space ./jepsen-lite ./jepsen-lite/disk ./jepsen-lite/workload ./log ./snapshot
+# 'make race' covers the append and read paths, and whole nodes through the simulation. The slowest packages start first.
+RACE := ./jepsen-lite/sim ./server/node ./fsm ./cluster/... ./client/... ./httpapi ./httpapi/appends ./httpapi/reads ./httpapi/tokens \
+	./feature/work/... ./fsm/index ./log ./snapshot
+# 'make soak' covers every package that starts goroutines.
+RACE_ALL := $(RACE) ./server/... ./feature/rows/... ./feature/removal ./httpapi/... ./cmd/cairn/... ./jepsen-lite/lab ./feature/archive/... \
+	./feature/backup ./feature/offline ./feature/integrity ./feature/agents ./feature/signin ./feature/usage ./internal/space ./jepsen-lite \
+	./jepsen-lite/disk ./jepsen-lite/workload
 
 .DEFAULT_GOAL := help
-.PHONY: help build install dist image run test modules race generate lint fuzz bench bench-peers bench-scale jepsen sim check clean
+.PHONY: help build install dist image run test soak modules race generate lint fuzz bench bench-peers bench-scale jepsen sim check clean
 
 help: ## show this list
 	@echo 'make TARGET'
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build bin/cairn-node and bin/cairn
-	go build -ldflags '$(LDFLAGS)' -o bin/cairn-node ./cmd/node
-	go build -ldflags '$(LDFLAGS)' -o bin/cairn ./cmd/cairn
+	@GO_LDFLAGS='$(LDFLAGS)' scripts/build.sh cairn-node cairn
 
 install: build ## install below PREFIX (default /usr/local): programs, manual pages, completions
 	install -d '$(DESTDIR)$(PREFIX)/bin' '$(DESTDIR)$(PREFIX)/share/bash-completion/completions' \
@@ -71,17 +73,20 @@ test-programs:
 	go build -buildvcs=false -ldflags '-s -X main.version=v0.0.0-test' -o '$(TEST_NODE)' ./cmd/node
 	go build -buildvcs=false -ldflags '-s -X main.version=v0.0.0-test' -o '$(TEST_CAIRN)' ./cmd/cairn
 
-# They take the longest, so they begin first: none of them is left alone at the end. Those that wait take turns with those that work.
-LONGEST := ./cmd/node ./fsm ./jepsen-lite/lab ./feature/rows ./server/node ./feature/removal ./log ./client ./jepsen-lite/sim ./cmd/cairn \
-	./feature/archive/archiver ./httpapi ./cluster ./feature/offline ./clients/cases/proxy ./feature/backup ./cluster/membership ./fsm/index \
-	./cmd/cairn/mirror ./snapshot
+# The slowest packages start first, so that none runs alone at the end. Packages that mostly wait alternate with CPU-bound ones.
+LONGEST := ./cmd/node ./jepsen-lite/lab ./fsm ./cmd/cairn ./server/node ./feature/removal ./cluster ./feature/rows ./clients/cases/proxy \
+	./jepsen-lite/sim ./feature/archive/archiver ./cluster/membership ./log ./cmd/cairn/mirror ./httpapi/projections ./httpapi ./client/... \
+	./fsm/index ./feature/backup
 
-# The linter vets. Many tests mostly wait, so three packages share two processors. With more, nodes wait
-# longer for each other, and take more processor time. They need little memory, so garbage is collected less often.
-GOTEST = go test -vet=off -ldflags=-s -p $$(((3 * $$(getconf _NPROCESSORS_ONLN) + 1) / 2)) -timeout 20m
-test: export GOGC := 400
-test: test-programs ## run all tests (TESTFLAGS=-short for fewer rounds)
-	$(GOTEST) $(TESTFLAGS) $(LONGEST) ./...
+# The compiler, the linters and the tests use little memory, and run faster with fewer garbage collections.
+test race modules test-programs lint fuzz generate: export GOGC := 400
+
+test: test-programs ## run every test, with a random sample of the exhaustive ones (TEST_SEED=N repeats a run)
+	@scripts/test.sh $(TESTFLAGS) $(LONGEST) ./...
+
+soak: ## run the exhaustive tests, and the race detector on all concurrent packages; required before a release
+	TEST_FULL=1 $(MAKE) test TESTFLAGS='-count=1 $(TESTFLAGS)'
+	TEST_FULL=1 $(MAKE) race TESTFLAGS='-count=1 $(TESTFLAGS)' RACE='$(RACE_ALL)'
 
 # Two at a time: they wait for nodes, and for npm.
 modules: test-programs ## test the modules of their own: examples, and what programs rely on
@@ -90,8 +95,8 @@ modules: test-programs ## test the modules of their own: examples, and what prog
 
 # The detector clears its notes on a large allocation by mapping new pages, which costs more than overwriting them.
 race: export GORACE ?= clear_shadow_mmap_threshold=67108864
-race: test-programs ## run the tests of what is concurrent with the race detector
-	CGO_ENABLED=1 $(GOTEST) -race -tags pebblegozstd -short -skip '$(NO_RACE)' $(TESTFLAGS) $(RACE)
+race: test-programs ## run the core packages under the race detector
+	@CGO_ENABLED=1 scripts/test.sh -race -tags pebblegozstd -short -skip '$(NO_RACE)' $(TESTFLAGS) $(RACE)
 
 # The API stands in the routes of httpapi/ and in the types that they name; flags stand in the commands. In this order,
 # because each reads what the one before has written.
@@ -144,7 +149,7 @@ jepsen: ## break five real nodes for two minutes and check the result (JEPSENFLA
 	@scripts/jepsen.sh $(JEPSENFLAGS)
 
 sim: ## simulate failures in virtual time: SEEDS clusters, from seed SEED on
-	go test -c -o bin/sim.test ./jepsen-lite/sim
+	go test -vet=off -c -o bin/sim.test ./jepsen-lite/sim
 	cd jepsen-lite/sim && GOGC=400 GOMEMLIMIT=2GiB ../../bin/sim.test -test.run '^TestSim$$' -test.timeout $$((10 + $(SEEDS) / 4))m -seed $(SEED) -seeds $(SEEDS) $(SIMFLAGS)
 
 check: lint test race ## lint, test and race: what CI runs

@@ -19,6 +19,8 @@ import (
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/yaml"
+
+	"cairn/internal/built"
 )
 
 // manifests are what the file has, by kind.
@@ -132,10 +134,8 @@ func value(c core.Container, name string) string {
 // cairn-node knows all variables, and takes their values together, whatever addresses pods have.
 func TestKubernetes_Settings(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "cairn-node")
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", program, "./cmd/node")
-	build.Dir = ".."
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
+	if err := built.Node(program); err != nil {
+		t.Fatal(err)
 	}
 	help, err := exec.CommandContext(t.Context(), program, "-help").Output()
 	if err != nil {

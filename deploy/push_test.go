@@ -10,6 +10,8 @@ import (
 
 	apps "k8s.io/api/apps/v1"
 	"sigs.k8s.io/yaml"
+
+	"cairn/internal/built"
 )
 
 // Kubernetes takes the manifest, its pods find their secret, and cairn takes its arguments.
@@ -29,10 +31,8 @@ func TestPush(t *testing.T) {
 	}
 	dir := t.TempDir()
 	program, secret := filepath.Join(dir, "cairn"), filepath.Join(dir, "secret")
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", program, "./cmd/cairn")
-	build.Dir = ".."
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
+	if err := built.Cairn(program); err != nil {
+		t.Fatal(err)
 	}
 	if err := os.WriteFile(secret, []byte("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 	"cairn/feature/rows"
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
+	"cairn/internal/sample"
 )
 
 const countingGuard = `{"match":{"category":"account"},"key":"event.stream","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.amount}"},
@@ -134,9 +135,7 @@ func TestErase_WipedAndWholeDecideAlike(t *testing.T) {
 			}
 		}
 	}
-	for rounds := 0; (wiped == 0 || crashes == 0 || refused == 0 || released == 0) && rounds < 20 && !t.Failed(); rounds++ { // with -short, one has few histories
-		rapid.Check(t, check)
-	}
+	sample.CheckUntil(t, check, func() bool { return min(wiped, crashes, refused, released) > 0 })
 	t.Logf("%d wipes, %d crashes, %d appends refused, %d releases of deletions", wiped, crashes, refused, released)
 	if wiped == 0 || crashes == 0 || refused == 0 || released == 0 {
 		t.Error("the test tested nothing")

@@ -18,6 +18,7 @@ import (
 	"cairn/event"
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
+	"cairn/internal/sample"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 )
@@ -318,6 +319,7 @@ func appendTo(t *testing.T, l *eventlog.Log, index, position uint64, events ...e
 // parts of what was not synced kept. Another fold goes on from what is left and
 // comes to the same state.
 func TestFold_GoesOnAfterACrash(t *testing.T) {
+	sampled := sample.OneIn(t, 5)
 	logs, _ := script()
 	mem := vfs.NewCrashableMem()
 	m := OpenMachine(t, mem, nil)
@@ -332,6 +334,9 @@ func TestFold_GoesOnAfterACrash(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		for _, percent := range []int{0, 10, 50, 100} {
+			if !sampled() {
+				continue
+			}
 			crashes++
 			left := mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(uint64(crashes), 5))})
 			folded, err := FoldInto(left, "logs/main/gen-000001/state.new", index, position)

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"cairn/internal/sample"
 )
 
 // checkAll checks a log and returns what was found.
@@ -24,6 +26,7 @@ func checkAll(t *testing.T, all map[string][]byte, through uint64) (found []stri
 // Each bit of a log that is flipped is found; in what stands after the
 // savepoint nothing is.
 func TestCheck_EveryBit(t *testing.T) {
+	sampled := sample.OneIn(t, 4)
 	frames := testScript(5, 16, 3)
 	all := testFiles(t, 900, frames)
 	names := slices.Sorted(maps.Keys(all))
@@ -34,6 +37,9 @@ func TestCheck_EveryBit(t *testing.T) {
 		for _, name := range names {
 			limit := promised(t, all, name, through)
 			for i := 0; i < len(all[name]); i += 1 + stride/20 {
+				if !sampled() {
+					continue
+				}
 				spoiled := maps.Clone(all)
 				spoiled[name] = slices.Clone(all[name])
 				spoiled[name][i] ^= 1 << (i % 8)

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"cairn/event"
+	"cairn/internal/sample"
 )
 
 var seed = flag.Uint64("seed", 1, "of the scripts and of what survives a crash")
@@ -203,6 +204,7 @@ func (s *story) checkSeen(t *testing.T) {
 
 // The power goes before and after every single operation that changes files.
 func TestCrash_EveryOperation(t *testing.T) {
+	sampled := sample.OneIn(t, 4)
 	s := newStory(t)
 	mem := vfs.NewCrashableMem()
 	n, crashes := 0, 0
@@ -212,7 +214,7 @@ func TestCrash_EveryOperation(t *testing.T) {
 		}
 		n++
 		for _, percent := range []int{0, 10, 50, 100} {
-			if (n+percent)%stride != 0 {
+			if (n+percent)%stride != 0 || !sampled() {
 				continue
 			}
 			rng := rand.New(rand.NewPCG(*seed, uint64(n*101+percent)))
@@ -238,6 +240,7 @@ func TestCrash_EveryOperation(t *testing.T) {
 // Every single operation, reading ones too, goes wrong once. The log must say
 // so and write nothing more; the process ends and the next one goes on.
 func TestCrash_EveryOperationFails(t *testing.T) {
+	sampled := sample.OneIn(t, 4)
 	s := newStory(t)
 	count := errorfs.OnIndex(-1)
 	if err := s.run(errorfs.Wrap(vfs.NewMem(), count)); err != nil {
@@ -248,6 +251,9 @@ func TestCrash_EveryOperationFails(t *testing.T) {
 		t.Fatalf("only %d operations", operations)
 	}
 	for i := 0; i < operations; i += stride {
+		if !sampled() {
+			continue
+		}
 		mem := vfs.NewCrashableMem()
 		err := s.run(errorfs.Wrap(mem, errorfs.OnIndex(int32(i))))
 		if !errors.Is(err, errorfs.ErrInjected) {

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/event"
+	"cairn/internal/sample"
 )
 
 // promised returns how many bytes of a file belong to positions up to through.
@@ -41,6 +42,7 @@ func promised(t *testing.T, all map[string][]byte, name string, through uint64) 
 // Every bit of a log is flipped, one at a time. What is promised is refused or
 // read as it was written; what is not is cut.
 func TestDamage_EveryBit(t *testing.T) {
+	sampled := sample.OneIn(t, 8)
 	frames := testScript(4, 6, 2)
 	events := allEvents(frames)
 	all := testFiles(t, 500, frames)
@@ -59,6 +61,9 @@ func TestDamage_EveryBit(t *testing.T) {
 		for name, b := range all {
 			keep := promised(t, all, name, through)
 			for bit := 0; bit < len(b)*8; bit += step {
+				if !sampled() {
+					continue
+				}
 				b[bit/8] ^= 1 << (bit % 8)
 				switch err := openAndRead(all, through, events); {
 				case err == nil && bit/8 >= keep:

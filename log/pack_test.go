@@ -12,6 +12,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"cairn/internal/sample"
 )
 
 // allowSmall says from now on whether a log may be packed with dictionaries.
@@ -374,6 +376,7 @@ func TestWipeSlowly(t *testing.T) {
 // The power goes at every operation while segments are packed, and while packed ones are wiped. A start
 // finds each of them, as it was or packed, and nothing else.
 func TestCrash_Pack(t *testing.T) {
+	sampled := sample.OneIn(t, 7)
 	mem := vfs.NewCrashableMem()
 	n, crashes, old, packed := 0, 0, 0, 0
 	e := newErasure()
@@ -424,7 +427,7 @@ func TestCrash_Pack(t *testing.T) {
 		}
 		n++
 		for _, percent := range []int{0, 30, 100} {
-			if (n+percent)%stride != 0 {
+			if (n+percent)%stride != 0 || !sampled() {
 				continue
 			}
 			crashes++

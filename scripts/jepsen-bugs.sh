@@ -4,6 +4,7 @@
 # Arguments: names of mistakes, to try only these.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+export CGO_ENABLED=0 GOFLAGS=-trimpath # as in the Makefile, so that nothing is compiled twice
 mkdir -p bin
 go build -o bin/jepsen-lite ./jepsen-lite
 out=$(mktemp -d)

@@ -51,5 +51,6 @@ step vet go vet ./...
 step staticcheck go run "$1" ./...
 step modules modules "$1"
 step arrows scripts/arrows.sh
+step client-deps scripts/client-deps.sh
 step scripts scripts_parse
 exit $failed

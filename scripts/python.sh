@@ -6,10 +6,10 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export CGO_ENABLED=0 GOFLAGS=-trimpath # as in the Makefile, so that nothing is compiled twice
 test=$PWD/bin/test
 mkdir -p "$test"
-go build -o "$test/cases-proxy" ./clients/cases/proxy
+make --no-print-directory test-programs
+go build -ldflags=-s -o "$test/cases-proxy" ./clients/cases/proxy
 export CASES_PROXY=$test/cases-proxy
-export CAIRN_BIN=$test/python/cairn # ProcessTest starts it
-go build -buildvcs=false -ldflags=-s -o "$CAIRN_BIN" ./cmd/cairn
+export CAIRN_BIN=$test/cairn # ProcessTest starts it
 
 python=/usr/bin/python3 # Debian's
 cd clients/python
@@ -59,7 +59,6 @@ adapter openai_agents openai-agents=0.10.5 cryptography # for the SDK's Encrypte
 
 # The desk of agents has workers in both languages, and a real node.
 if [ -e "$test/langgraph/made-for" ]; then
-	make --no-print-directory -C ../.. test-programs
 	[ -d ../typescript/node_modules ] || (cd ../typescript && npm ci --no-audit --no-fund)
 	"$test/langgraph/bin/mypy" ../../examples/desk/*.py
 	PYTHONPATH=$PWD TEST_CAIRN=$test/cairn "$test/cairn" dev --single -- "$test/langgraph/bin/python" ../../examples/desk/test_story.py
@@ -71,4 +70,4 @@ fi
 rm -rf "$test/pip"
 "$python" -m pip wheel --quiet --no-index --no-deps --no-build-isolation --wheel-dir "$test/pip" .
 cd ../..
-PIP_WHEELS=$test/pip go test -count=1 -run TestForPip ./clients
+PIP_WHEELS=$test/pip go test -vet=off -count=1 -run TestForPip ./clients

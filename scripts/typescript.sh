@@ -6,7 +6,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export CGO_ENABLED=0 GOFLAGS=-trimpath # as in the Makefile, so that nothing is compiled twice
 bin=$PWD/bin/test
 make --no-print-directory test-programs
-go build -o "$bin/cases-proxy" ./clients/cases/proxy
+go build -ldflags=-s -o "$bin/cases-proxy" ./clients/cases/proxy
 npm install --prefix "$bin/runtimes" --no-audit --no-fund deno@2 bun@1
 
 cd clients/typescript

@@ -6,25 +6,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
-)
 
-// testSeed seeds what a crash keeps; CAIRN_TEST_SEED repeats a run.
-func testSeed(t testing.TB) uint64 {
-	seed := uint64(1)
-	if s := os.Getenv("CAIRN_TEST_SEED"); s != "" {
-		var err error
-		seed, err = strconv.ParseUint(s, 10, 64)
-		must(t, err)
-	}
-	t.Logf("CAIRN_TEST_SEED=%d", seed)
-	return seed
-}
+	"cairn/internal/sample"
+)
 
 // live stands for a crash that loses nothing: what was not synced was written
 // all the same, and removed too, which a CrashClone undoes at any percentage.
@@ -144,7 +133,7 @@ func oldNode(t testing.TB) (*vfs.MemFS, *model) {
 }
 
 func TestCrash_Local(t *testing.T) {
-	seed := testSeed(t)
+	seed := sample.Seed(t)
 	mem, old := oldNode(t)
 	next := newModel(20, []int{6000, 700}, 5000, 4500, map[string]int{"000004.sst": 5000, "000021.sst": 6100, "MANIFEST-000022": 10})
 	// Nothing of the checkpoint is durable but what the state had before.
@@ -193,7 +182,7 @@ func (k *keepCheckpoint) RemoveAll(path string) error {
 }
 
 func TestCrash_Install(t *testing.T) {
-	seed := testSeed(t)
+	seed := sample.Seed(t)
 	mem, old := oldNode(t)
 	sent := bigModel(30)
 	stream := sent.stream("gen-000005")
@@ -258,7 +247,7 @@ func TestCrash_RemovalOrder(t *testing.T) {
 
 // After a crash an install can be done again, whatever the first try left.
 func TestCrash_InstallAgain(t *testing.T) {
-	seed := testSeed(t)
+	seed := sample.Seed(t)
 	mem, _ := oldNode(t)
 	sent := bigModel(30)
 	stream := sent.stream("gen-000005")
@@ -283,7 +272,7 @@ func TestCrash_InstallAgain(t *testing.T) {
 }
 
 func TestCrash_CreateImages(t *testing.T) {
-	seed := testSeed(t)
+	seed := sample.Seed(t)
 	mem := vfs.NewCrashableMem()
 	must(t, MakeDir(mem, testLogs, 0o755))
 	done := false

@@ -14,6 +14,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"cairn/internal/sample"
 )
 
 // What this node has is linked and all else fetched, both verified; the install
@@ -153,7 +155,7 @@ func TestPrepare_BadSource(t *testing.T) {
 
 // A source that does anything at random, over restarts and crashes.
 func TestPrepare_RandomSource(t *testing.T) {
-	seed := testSeed(t)
+	seed := sample.Seed(t)
 	sent := bigModel(30)
 	failures := 0
 	for round := range uint64(40) {

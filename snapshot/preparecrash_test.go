@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/internal/sample"
 )
 
 // prepareAndInstall is what a node does that catches up.
@@ -18,7 +20,7 @@ func (n *node) prepareAndInstall(m *model) error {
 // Crashes in the start-up are those of TestCrash_Install: it does not touch what
 // a preparation leaves.
 func TestCrash_Prepare(t *testing.T) {
-	seed := testSeed(t)
+	seed := sample.Seed(t)
 	mem, old := oldNode(t)
 	sent := bigModel(30)
 	var closed, seenOld, seenNew bool
@@ -58,7 +60,7 @@ func TestCrash_Prepare(t *testing.T) {
 
 // After a crash it can be done again, whatever the first try left.
 func TestCrash_PrepareAgain(t *testing.T) {
-	seed := testSeed(t)
+	seed := sample.Seed(t)
 	mem, _ := oldNode(t)
 	sent := bigModel(30)
 	crashEverywhere(t, mem, seed, []int{50, live}, func(fs vfs.FS) {

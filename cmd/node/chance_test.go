@@ -21,7 +21,7 @@ func TestDiverged_WrongProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	wrong := filepath.Join(t.TempDir(), "cairn-node")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-ldflags=-w", "-overlay", overlay, "-o", wrong, ".").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-ldflags=-s", "-overlay", overlay, "-o", wrong, ".").CombinedOutput(); err != nil {
 		t.Fatalf("go build with the patches in jepsen-lite/mistakes/list.go: %v\n%s", err, out)
 	}
 	c := newCluster(t, 3, small...)

@@ -13,9 +13,9 @@ import (
 	cehttp "github.com/cloudevents/sdk-go/v2/protocol/http"
 )
 
-// sample is a CloudEvent with all that one may have; data of another type than
+// cloudSample is a CloudEvent with all that one may have; data of another type than
 // JSON if media is not "".
-func sample(t *testing.T, id, media string) cloudevents.Event {
+func cloudSample(t *testing.T, id, media string) cloudevents.Event {
 	t.Helper()
 	e := cloudevents.NewEvent()
 	e.SetID(id)
@@ -113,7 +113,7 @@ func TestCloudEvents_SDK(t *testing.T) {
 		with func(context.Context) context.Context
 	}{{"binary", cloudevents.WithEncodingBinary}, {"structured", cloudevents.WithEncodingStructured}} {
 		for _, media := range []string{"", "image/png"} {
-			sent := sample(t, mode.name+media, media)
+			sent := cloudSample(t, mode.name+media, media)
 			if mode.name == "structured" { // headers have no types
 				sent.SetExtension("count", int32(3))
 				sent.SetExtension("flag", true)
@@ -142,7 +142,7 @@ func TestCloudEvents_SDK(t *testing.T) {
 			sameEvent(t, *got, sent, base+version, version)
 		}
 	}
-	batch := []cloudevents.Event{sample(t, "b1", ""), sample(t, "b2", "text/plain"), sample(t, "b3", "")}
+	batch := []cloudevents.Event{cloudSample(t, "b1", ""), cloudSample(t, "b2", "text/plain"), cloudSample(t, "b3", "")}
 	for _, want := range []int{201, 200} {
 		req, err := cehttp.NewHTTPRequestFromEvents(ctx, target, batch)
 		if err != nil {

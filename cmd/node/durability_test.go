@@ -3,6 +3,8 @@ package main
 import (
 	"testing"
 	"time"
+
+	"cairn/internal/sample"
 )
 
 // counters adds up counters over the lives of processes, which begin at zero
@@ -36,10 +38,7 @@ func (c *counters) ended(p *process) { delete(c.last, p) }
 // once. Nothing that was acknowledged may be lost, doubled or moved.
 func TestProcess_KillLeaderUnderLoad(t *testing.T) {
 	t.Parallel()
-	rounds := 10
-	if testing.Short() {
-		rounds = 3
-	}
+	rounds := sample.Size(3, 10)
 	c := newCluster(t, 3, small...)
 	c.up()
 	seen := newCounters()

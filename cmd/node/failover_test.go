@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cairn/internal/eventually"
+	"cairn/internal/sample"
 )
 
 // appendOnce appends one event with an id and reports whether it is in the log.
@@ -47,10 +48,7 @@ func (c *group) others(p *process) []*process {
 // cluster's TestFailover_KilledLeader knows how soon it has to be.
 func TestProcess_Failover(t *testing.T) {
 	t.Parallel()
-	rounds := 10
-	if testing.Short() {
-		rounds = 3
-	}
+	rounds := sample.Size(3, 10)
 	c := newCluster(t, 3)
 	c.up()
 	var took []time.Duration
@@ -70,10 +68,7 @@ func TestProcess_Failover(t *testing.T) {
 // next to no gap is for cluster's TestClose_HandsOver to say.
 func TestProcess_StopHandsOver(t *testing.T) {
 	t.Parallel()
-	rounds := 5
-	if testing.Short() {
-		rounds = 2
-	}
+	rounds := sample.Size(2, 5)
 	c := newCluster(t, 3, "-log-level", "debug")
 	c.up()
 	var gaps []time.Duration

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"cairn/internal/eventually"
+	"cairn/internal/sample"
 )
 
 var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 takes a new one")
@@ -37,10 +38,7 @@ func TestOperator_RemoveOneOfTwo(t *testing.T) {
 	seed := cmp.Or(*seedFlag, rand.Uint64())
 	rng := rand.New(rand.NewPCG(seed, 0))
 	t.Logf("-seed %d", seed)
-	clusters := make([]*departure, 20)
-	if testing.Short() {
-		clusters = clusters[:5]
-	}
+	clusters := make([]*departure, sample.Size(5, 20))
 	for i := range clusters {
 		d := &departure{group: newCluster(t, 2)}
 		for _, p := range d.nodes {

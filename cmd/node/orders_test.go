@@ -64,7 +64,7 @@ func TestOrders_SurviveKills(t *testing.T) {
 	must(t, err)
 
 	shop := filepath.Join(t.TempDir(), "shop")
-	if out, err := exec.Command("go", "build", "-o", shop, "cairn/examples/shop").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-ldflags=-s", "-o", shop, "cairn/examples/shop").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	bank := &provider{done: map[string]string{}}

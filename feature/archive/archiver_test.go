@@ -8,9 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -18,6 +16,7 @@ import (
 
 	"cairn/feature/archive"
 	"cairn/feature/archive/archivetest"
+	"cairn/internal/sample"
 )
 
 func must(t testing.TB, err error) {
@@ -86,13 +85,7 @@ func newArchiver(log archive.Log, store archive.Store) *archive.Archiver {
 // Whatever is appended, lost, late or repeated, and whoever stores it: after each upload the archive
 // has everything up to then.
 func TestArchiver_StoresEverything(t *testing.T) {
-	seed := uint64(1)
-	if s := os.Getenv("CAIRN_TEST_SEED"); s != "" {
-		var err error
-		seed, err = strconv.ParseUint(s, 10, 64)
-		must(t, err)
-	}
-	t.Logf("CAIRN_TEST_SEED=%d", seed)
+	seed := sample.Seed(t)
 	for round := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, round))
 		n, store := archivetest.New(t), newRemote(t)

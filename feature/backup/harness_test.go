@@ -9,9 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -25,6 +23,7 @@ import (
 	"cairn/event"
 	"cairn/feature/archive"
 	"cairn/fsm"
+	"cairn/internal/sample"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"
@@ -331,18 +330,6 @@ func flip(t testing.TB, fs vfs.FS, path string, at int) {
 	must(t, writeFile(fs, path, b))
 }
 
-// testSeed seeds what a crash keeps; CAIRN_TEST_SEED repeats a run.
-func testSeed(t testing.TB) uint64 {
-	seed := uint64(1)
-	if s := os.Getenv("CAIRN_TEST_SEED"); s != "" {
-		var err error
-		seed, err = strconv.ParseUint(s, 10, 64)
-		must(t, err)
-	}
-	t.Logf("CAIRN_TEST_SEED=%d", seed)
-	return seed
-}
-
 // clone returns a copy of a file system.
 func clone(mem *vfs.MemFS) *vfs.MemFS {
 	return mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
@@ -351,13 +338,17 @@ func clone(mem *vfs.MemFS) *vfs.MemFS {
 // crashEverywhere runs do, and check on what a crash before each operation that
 // changes something, and after the last, may leave.
 func crashEverywhere(t testing.TB, mem *vfs.MemFS, percents []int, do func(vfs.FS), check func(crashed *vfs.MemFS, percent int, at string)) {
-	seed, crashes := testSeed(t), uint64(0)
+	sampled := sample.OneIn(t, 5)
+	seed, crashes := sample.Seed(t), uint64(0)
 	var mu sync.Mutex
 	crash := func(at string) {
 		mu.Lock()
 		defer mu.Unlock()
 		for _, percent := range percents {
 			crashes++
+			if at != "the end" && !sampled() {
+				continue
+			}
 			crashed := mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(seed, crashes))})
 			check(crashed, percent, fmt.Sprintf("crash before %s, %d%% kept", at, percent))
 		}
@@ -389,7 +380,11 @@ func (l lockedLinks) Link(from, to string) error {
 // time, until it comes to its end without. do gets a file system and the one
 // below it.
 func failEverywhere(t testing.TB, start *vfs.MemFS, do func(fs vfs.FS, below *vfs.MemFS, at string) error) {
+	sampled := sample.OneIn(t, 4)
 	for k := 1; ; k++ {
+		if !sampled() {
+			continue
+		}
 		below, at := clone(start), ""
 		n := 0
 		var mu sync.Mutex

@@ -14,9 +14,10 @@ import (
 
 	"cairn/event"
 	"cairn/feature/archive"
+	"cairn/internal/sample"
 )
 
-var histories = flag.Uint64("histories", 8, "how many random histories TestModel runs; CAIRN_TEST_SEED is the seed of the first")
+var histories = flag.Uint64("histories", 8, "how many random histories TestModel runs; TEST_SEED is the seed of the first")
 
 // model does what operators do, and knows the truth.
 type model struct {
@@ -45,7 +46,7 @@ type era struct {
 //
 //	go test ./feature/backup -run TestModel -histories 2000
 func TestModel(t *testing.T) {
-	first := testSeed(t)
+	first := sample.Seed(t)
 	for seed := first; seed < first+*histories; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inWorld(t, func(w *world, s *site) {
@@ -53,7 +54,7 @@ func TestModel(t *testing.T) {
 				m.erased, m.deleted, m.revoked, m.forgotten = map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}
 				defer func() {
 					if w.t.Failed() {
-						w.t.Logf("CAIRN_TEST_SEED=%d did this:\n%s", seed, strings.Join(m.story, "\n"))
+						w.t.Logf("TEST_SEED=%d did this:\n%s", seed, strings.Join(m.story, "\n"))
 					}
 				}()
 				m.run()

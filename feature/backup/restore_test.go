@@ -21,6 +21,7 @@ import (
 	"cairn/event"
 	"cairn/feature/offline"
 	"cairn/internal/nodeid"
+	"cairn/internal/sample"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"
@@ -289,7 +290,7 @@ func TestRestore_BeforeDamage(t *testing.T) {
 	_, records := backedUpNode(t, mem)
 	m, err := Read(mem, testDir)
 	must(t, err)
-	seed := testSeed(t)
+	seed := sample.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 7))
 	refused, restored, timed := 0, 0, 0
 	restore := func(fs vfs.FS, o RestoreOptions, damaged string) error {

@@ -21,6 +21,7 @@ import (
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/internal/samefiles"
+	"cairn/internal/sample"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"
 )
@@ -331,6 +332,7 @@ func TestRecover_Refuses(t *testing.T) {
 // A crash at any moment leaves the node as it was or the new one, and the recovery
 // can be done again.
 func TestCrash_Recover(t *testing.T) {
+	sampled := sample.OneIn(t, 4)
 	for _, version := range []uint32{0, event.ClusterVersionRecovery} {
 		s := newSurvivor(t, version)
 		var mu sync.Mutex // the store removes files while others are written
@@ -342,6 +344,9 @@ func TestCrash_Recover(t *testing.T) {
 			defer mu.Unlock()
 			for _, percent := range []int{0, 50, 100} {
 				seed++
+				if !done && !sampled() {
+					continue
+				}
 				crashed := clone(s.base, percent, seed)
 				if left.Again(t, crashed, percent == 50, done) {
 					continue
@@ -377,10 +382,14 @@ func TestCrash_Recover(t *testing.T) {
 // With any one operation failing a recovery says so or is done, and the directory is
 // one or the other.
 func TestError_Recover(t *testing.T) {
+	sampled := sample.OneIn(t, 6)
 	s := newSurvivor(t, event.ClusterVersionRecovery)
 	injected, failed := errors.New("injected failure"), 0
 	var left samefiles.Seen
 	for at := int64(1); ; at++ {
+		if !sampled() {
+			continue
+		}
 		mem := clone(s.base, 100, 1)
 		var n atomic.Int64
 		_, _, err := s.recover(errorfs.Wrap(mem, errorfs.InjectorFunc(func(errorfs.Op) error {

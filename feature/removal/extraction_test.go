@@ -18,6 +18,7 @@ import (
 	"cairn/feature/rows"
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/projection"
+	"cairn/internal/sample"
 )
 
 // simpleRow is a row as somebody computes it who has the payloads of all events.
@@ -119,6 +120,7 @@ func expectSimple(t Failer, what string, m *Node, all []event.Event) (gone int) 
 // Rows keep what they have counted of deleted events whose payloads are gone, on every node: through restarts, crashes, rebuilds,
 // snapshots, erasures and new generations. Nothing shrinks, and nothing counts twice.
 func TestExtracts_EqualTheSimpleFold(t *testing.T) {
+	sample.Checks(t, 25)
 	releases, wipes, again, gone := 0, 0, 0, 0
 	check := func(t *rapid.T) {
 		l := NewLedger(t)
@@ -227,9 +229,7 @@ func TestExtracts_EqualTheSimpleFold(t *testing.T) {
 			r.Check(t)
 		}
 	}
-	for rounds := 0; min(releases, wipes, again, gone) == 0 && rounds < 20 && !t.Failed(); rounds++ { // with -short, one has few histories
-		rapid.Check(t, check)
-	}
+	sample.CheckUntil(t, check, func() bool { return min(releases, wipes, again, gone) > 0 })
 	t.Logf("%d releases, %d wipes, %d new generations, %d rows of the past gone", releases, wipes, again, gone)
 	if min(releases, wipes, again, gone) == 0 {
 		t.Error("the test tested nothing")

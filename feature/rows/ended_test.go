@@ -13,17 +13,15 @@ import (
 	"cairn/feature/rows"
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/projection"
+	"cairn/internal/sample"
 )
 
 // Events with many parts, rows that end and begin again or stop, schemas, erasures, restarts, rebuilds and
 // installed snapshots: lists, rows and histories are those of a plain fold without the erased events, now and as
 // of every position. That holds while the old generation is in force, and after the next one is.
 func TestEndedRows_EqualTheFold(t *testing.T) {
-	rounds := 0
+	sample.Checks(t, 15)
 	rapid.Check(t, func(t *rapid.T) {
-		if rounds++; RaceEnabled && rounds > 5 {
-			return
-		}
 		l := NewLedger(t)
 		steady := OpenMachine(t, vfs.NewMem(), nil)
 		defer func() { _ = steady.Close() }()

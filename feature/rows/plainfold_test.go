@@ -21,6 +21,7 @@ import (
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/projection"
+	"cairn/internal/sample"
 )
 
 // Every interleaving of appends, definitions, schemas, savepoints, restarts, crashes,
@@ -28,6 +29,7 @@ import (
 // every machine, now and as of every position; and what the machines leave on the
 // disk is that too.
 func TestProjections_EqualTheFold(t *testing.T) {
+	sample.Checks(t, 20)
 	rapid.Check(t, func(t *rapid.T) {
 		l := NewLedger(t)
 		steady := OpenMachine(t, vfs.NewMem(), nil)

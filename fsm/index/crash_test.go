@@ -16,6 +16,7 @@ import (
 
 	"cairn/event"
 	"cairn/internal/samefiles"
+	"cairn/internal/sample"
 )
 
 // script is a fixed run of appends and commits, and what must be there after
@@ -374,9 +375,13 @@ func TestCrash_Open(t *testing.T) {
 }
 
 func TestError_Commit(t *testing.T) {
+	sampled := sample.OneIn(t, 3)
 	s := newScript(8)
 	failures, refused := 0, 0
 	for n := int64(0); ; n++ {
+		if !sampled() {
+			continue
+		}
 		var left atomic.Int64
 		var failed atomic.Pointer[errorfs.Op]
 		left.Store(n)

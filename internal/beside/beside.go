@@ -1,4 +1,4 @@
-// Package beside lets tests that mostly wait run beside each other: for elections, restarts and copies.
+// Package beside raises the parallelism of test packages that mostly wait for elections, restarts and file transfers.
 package beside
 
 import (

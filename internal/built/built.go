@@ -1,4 +1,4 @@
-// Package built gives tests the programs cairn-node and cairn.
+// Package built provides the cairn-node and cairn binaries to tests.
 package built
 
 import (
@@ -40,7 +40,7 @@ func build(path, source string) error {
 	if err != nil {
 		return fmt.Errorf("find the module cairn: %w", err)
 	}
-	command := exec.Command("go", "build", "-buildvcs=false", "-ldflags", "-w -X main.version=v0.0.0-test", "-o", path, source)
+	command := exec.Command("go", "build", "-buildvcs=false", "-ldflags", "-s -X main.version=v0.0.0-test", "-o", path, source)
 	command.Dir = strings.TrimSpace(string(module))
 	if out, err := command.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build: %w\n%s", err, out)

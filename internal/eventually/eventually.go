@@ -1,6 +1,6 @@
-// Package eventually is for tests that wait for something whose time they don't know, such as an election on a busy
-// machine. Its functions try again until it has happened, and end the test if it takes longer than Limit. They pause
-// for a tenth of the time so far, because each try takes processor time from what the test waits for.
+// Package eventually lets tests wait for a condition whose timing is unpredictable, such as an election on a busy
+// machine. Its functions poll the condition and fail the test after Limit. They pause for a tenth of the elapsed time
+// between polls, because each poll takes CPU time from the work that the test is waiting for.
 package eventually
 
 import (

@@ -1,7 +1,6 @@
-// Package promises holds what programs may rely on since each release: the exported API of
-// the packages client, client/process and event, the flags of both commands, the HTTP routes with their
-// parameters, and what the clients for Python and TypeScript export. Its tests let only
-// additions pass. They need python3.
+// Package promises records the public interface of each release: the exported API of the packages client,
+// client/process and event, the flags of both commands, the HTTP routes with their parameters, and the exports of the
+// Python and TypeScript clients. Its tests allow only additions, and require python3.
 //
-// With a release comes a new one: go test . -new $(git log -1 --format=%h)
+// To record a release, run: go test . -new VERSION
 package promises

@@ -11,11 +11,13 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"cairn/internal/sample"
 )
 
 var (
-	seeds     = flag.Int("seeds", 12, "how many clusters to simulate")
-	firstSeed = flag.Uint64("seed", 1, "seed of the first one")
+	seeds     = flag.Int("seeds", sample.Size(3, 12), "how many clusters to simulate")
+	firstSeed = flag.Uint64("seed", 0, "seed of the first one; 0 = TEST_SEED")
 	length    = flag.Duration("length", 0, "virtual time with faults; 0 = 55s")
 	only      = flag.String("fault", "", "the only fault that happens, such as usurp; \"\" = all")
 	debug     = flag.Bool("debug", false, "keep the nodes' debug lines, for the log of a run that fails")
@@ -24,6 +26,9 @@ var (
 // TestSim simulates clusters, each in its own bubble. -parallel limits how many run at the same
 // time.
 func TestSim(t *testing.T) {
+	if *firstSeed == 0 {
+		*firstSeed = sample.Seed(t)
+	}
 	if testing.Short() {
 		*seeds = min(*seeds, 2)
 	}

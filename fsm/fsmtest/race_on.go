@@ -1,6 +1,0 @@
-//go:build race
-
-package fsmtest
-
-// RaceEnabled reports whether the race detector is on, which slows tests about tenfold.
-const RaceEnabled = true
