@@ -4,6 +4,7 @@
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 cluster=$repo/scripts/cluster.sh
 cairn=${CAIRN_BIN:-$repo/bin}/cairn
+[ -x "$cairn" ] || [ -n "${CAIRN_BIN:-}" ] || "$repo/scripts/build.sh" cairn # make run may not have built it yet
 started=
 
 say() { printf '\n== %s\n' "$*"; }
