@@ -7,98 +7,97 @@ class _Appended(TypedDict):
     first_position: int
     last_position: int
     versions: dict[str, int]
-    """Version of each stream that was appended to, after the append."""
+    """The version of each stream after the append."""
     time: str
     duplicate: bool
-    """This append was accepted before; the rest is the answer it got then."""
+    """The append had already been accepted. The other fields repeat the original result."""
 
 
 class Appended(_Appended, total=False):
-    """The outcome of an append. `version` is there when it was to one stream."""
+    """The result of an append. `version` is present if the append was to a single stream."""
     version: int
     erased: bool
-    """`true` with `duplicate`: at least one of the events is erased, so that its data could not be
+    """Set with `duplicate` if at least one of the events has been erased, so its data could not be
     compared."""
     deleted: bool
-    """`true` with `duplicate`: at least one of the events was deleted since. Nobody can read it, and nothing
-    was written."""
+    """Set with `duplicate` if at least one of the events has since been deleted. It cannot be read, and was
+    not written again."""
     receipts: list[str]
-    """With `receipt=true`: that of each event, as `/v1/receipts/{position}` gives it. Left out if they can't
-    be made in time."""
+    """With `receipt=true`, each event's receipt as returned by `/v1/receipts/{position}`. Omitted if the
+    receipts cannot be created in time."""
 
 
 class ClusterAncestors(TypedDict):
     log: str
-    """Id of that log."""
+    """ID of an earlier log that this log continues."""
     position: int
-    """Up to here both have the same events."""
+    """Both logs have the same events up to this position."""
 
 
 class MemberDisk(TypedDict):
-    """The disk of its data. Left out when the node can't say how full it is."""
+    """Free space on the node's data disk. Omitted if the node cannot determine it."""
     free: int
     """Bytes that the node can still write."""
     reserve: int
-    """Of them, those that appends leave free for what must go on."""
+    """Bytes that appends must leave free for essential operations."""
     state: Literal["ok", "low", "full"]
-    """`low`: less than the reserve is free. `full`: less than half of it; the node takes nothing that others
-    can take without it."""
+    """`low`: less than the reserve is free. `full`: less than half of the reserve is free, and the node
+    declines writes that the other nodes can commit without it."""
 
 
 class _Member(TypedDict):
     id: str
-    """Node id."""
+    """Node ID."""
     http: str
-    """Where clients reach it; empty when another server is there now, and for a standby."""
+    """Address for clients. Empty for a standby, or if another server has taken over the address."""
     role: Literal["leader", "voter", "non-voter"]
     alive: bool
     applied: int
-    """Position up to which it has applied the log."""
+    """Position up to which the node has applied the log."""
     lag: int
-    """Positions it is behind the leader."""
+    """Number of events by which the node lags behind the leader."""
     version: str
-    """Version of its program."""
+    """Cairn release that the node runs."""
 
 
 class Member(_Member, total=False):
     """One node of a cluster."""
     server: str
-    """Id of the server that the node is: it belongs to the node's disk, and is another one when that was
-    lost."""
+    """Server ID of the node. It is tied to the node's data directory, and changes if that is lost."""
     standby: bool
-    """It was started with `-standby`, and never becomes a voter. Its `applied` and `lag` may be a second old.
-    Left out otherwise."""
+    """The node was started with `-standby` and never becomes a voter. Its `applied` and `lag` may be one
+    second old. Omitted if false."""
     standby_http: str
-    """Where a standby is reached. It isn't in `http`, so that only those clients use a standby that were
-    given its address."""
+    """Address of a standby. It is kept out of `http` so that clients use a standby only if they are
+    configured with its address."""
     disk: MemberDisk
-    """The disk of its data. Left out when the node can't say how full it is."""
+    """Free space on the node's data disk. Omitted if the node cannot determine it."""
     clock_off: float
-    """Seconds by which its clock is ahead of most nodes', or behind them if it is below 0. Left out when it
-    is less than one."""
+    """Clock offset in seconds relative to the majority of nodes: positive if ahead, negative if behind.
+    Omitted if less than one second."""
     error: str
-    """Why it does not respond to the node that was asked. Left out if it does, or if nobody knows."""
+    """Why the responding node cannot reach this member. Omitted if it can, or if the reason is unknown."""
     archive_error: str
-    """Why it can't store the log in the archive. Left out when it can, or has none."""
+    """Why the node cannot upload to the archive. Omitted if uploads work or no archive is configured."""
     certificate_expires: str
-    """When the first of the certificates expires that it shows to clients and other nodes. Left out if it has
-    none, or doesn't say."""
+    """Earliest expiry among the certificates that the node presents to clients and peers. Omitted if it has
+    none or does not report it."""
 
 
 class _ClusterArchive(TypedDict):
     position: int
-    """Position of its last event at that time."""
+    """Position of the last archived event as of `restorable`."""
     node: str
-    """Id of the node that stored it."""
+    """ID of the node that made the upload."""
 
 
 class ClusterArchive(_ClusterArchive, total=False):
-    """The copy of the log that the nodes keep in a store (`-archive`). Left out when no live node has one."""
+    """Status of the log archive (`-archive`). Omitted if no live node has an archive configured."""
     restorable: str
-    """It has everything that was acknowledged before. Left out while no node knows."""
+    """The archive contains every event acknowledged before this time. Omitted if unknown."""
     notice: str
-    """Something to look at, although the log is stored: another cluster stores other events of the same log
-    there, for example. Left out if there is nothing."""
+    """A warning that does not prevent archiving, for example that another cluster is writing different events
+    of the same log to this archive. Omitted if there is none."""
 
 
 class _ClusterUpgrade(TypedDict):
@@ -106,107 +105,113 @@ class _ClusterUpgrade(TypedDict):
 
 
 class ClusterUpgrade(_ClusterUpgrade, total=False):
-    """The next cluster version that a program of the cluster knows; left out when there is none."""
+    """The pending upgrade to a higher cluster version that at least one node supports. Omitted if there is
+    none."""
     at: str
-    """When it comes into force by itself; left out when something else comes first."""
+    """When the version will be activated automatically. Omitted while the upgrade is blocked."""
     held: bool
-    """It does not rise until `POST /v1/cluster/upgrade` is sent without `hold`."""
+    """The upgrade is on hold until `POST /v1/cluster/upgrade` is sent without `hold`."""
     waits_for: list[str]
-    """Ids of nodes that are away, or run programs that do not know it."""
+    """IDs of the nodes that are unreachable or do not support the version."""
 
 
 class _ClusterSecret(TypedDict):
     in_use: str
-    """The one that the node uses which was asked."""
+    """Fingerprint of the secret that the responding node uses."""
 
 
 class ClusterSecret(_ClusterSecret, total=False):
-    """How far a change of the cluster's secret is; left out where there is none. Secrets go by names that
-    can't be turned back into them."""
+    """The progress of a rotation of the cluster secret. Omitted if the cluster has no secret. Secrets are
+    identified by one-way fingerprints."""
     next: str
-    """Given to some nodes, and used once all have it."""
+    """Fingerprint of the new secret, which becomes active once all nodes have it."""
     waits_for: list[str]
-    """Nodes that have to have the next one, or to use the one in use."""
+    """Nodes that have yet to receive the new secret or to switch to the active one."""
     former: bool
-    """An earlier one is still valid."""
+    """A previous secret is still accepted."""
     plain: list[str]
-    """Nodes with older programs: what is sent to them can be read on the way."""
+    """Nodes that run an older release, to which traffic is not encrypted."""
 
 
 class _Cluster(TypedDict):
     log: str
-    """Id of the log, empty before its birth."""
+    """ID of the log. Empty until the log has been created."""
     ancestors: list[ClusterAncestors]
-    """The logs from which this one goes on, oldest first: it was restored from a backup, or recovered."""
+    """The logs that this log descends from through restores or recoveries, oldest first."""
     leader: str
-    """Node id of the leader, empty if none is known."""
+    """Node ID of the leader. Empty if no leader is known."""
     term: int
     """Raft term."""
     size: int
-    """How many voters the cluster wants: `PUT /v1/cluster/size`. 0 = there is no cluster yet."""
+    """Target number of voters, set with `PUT /v1/cluster/size`. 0 until the cluster has formed."""
     survives: int
-    """How many voters may fail now until nothing can be written. One that is dead, or whose disk is full, has
-    failed already."""
+    """Number of additional voter failures that the cluster can tolerate and still accept writes. A voter that
+    is down or has a full disk counts as already failed."""
     members: list[Member]
     cluster_version: int
-    """Version of the forms in force, which all programs of the cluster must know. 0 = there is no log yet."""
+    """The active cluster version, which determines data formats and features. Every node must support it. 0
+    until the log has been created."""
 
 
 class Cluster(_Cluster, total=False):
-    """The state of a cluster, as one node sees it."""
+    """The status of a cluster as seen by one node."""
     time: str
-    """The cluster's time, near the median of its voters' clocks. Durations begin at it."""
+    """The cluster's current time, close to the median of the voters' clocks. Relative delays are measured
+    from it."""
     reason: str
-    """Why there is no cluster yet, or why most voters are missing, if it isn't enough to start them. Or why a
-    log takes no appends after a restore or a recovery. Left out otherwise, and while nodes are still finding
-    each other."""
+    """Why the cluster has not formed, why it lacks a quorum (if starting the missing voters is not enough),
+    or why it accepts no appends after a restore or recovery. Omitted otherwise, and while nodes are still
+    discovering each other."""
     disk_full: bool
-    """Appends are refused with `disk-full`, because too few voters have room. Left out when they are not."""
+    """Appends are rejected with `disk-full`, because too few voters have free disk space. Omitted if
+    false."""
     held: bool
-    """After a restore or a recovery: groups hand no events out, and no timer fires, until `POST
-    /v1/cluster/resume`. Left out when they do."""
+    """Consumer groups and timers are suspended after a restore or recovery, until `POST /v1/cluster/resume`.
+    Omitted if false."""
     removed: int
-    """Position of the newest event about erasures or deletions. When it rises, nobody gets some of the events
-    or their data any more: who shows events reads them again. Left out if there is none."""
+    """Position of the latest system event about erasures or deletions. When it increases, some events or
+    payloads have been removed, so clients that display events should reload them. Omitted if there is
+    none."""
     archive: ClusterArchive
-    """The copy of the log that the nodes keep in a store (`-archive`). Left out when no live node has one."""
+    """Status of the log archive (`-archive`). Omitted if no live node has an archive configured."""
     backup: str
-    """When the newest backup of `cairn backup` was complete. Left out if none is known."""
+    """When `cairn backup` last completed. Omitted if no backup is known."""
     time_ahead: float
-    """Seconds by which the time of the newest event is ahead of the nodes' clocks, because that of an earlier
-    leader was wrong. Until they are there, times only tell which event came first. Left out when it is less
-    than one."""
+    """Number of seconds by which the newest event's timestamp is ahead of the nodes' clocks, because an
+    earlier leader's clock was wrong. Until the clocks catch up, timestamps indicate only the order of events.
+    Omitted if less than one."""
     upgrade: ClusterUpgrade
     secret: ClusterSecret
 
 
 class ConditionVersion(TypedDict):
-    """The stream has exactly so many events; 0 = it does not exist."""
+    """Expected version (optimistic concurrency): the stream must be at exactly this version. 0 means that it
+    must not exist."""
     stream: str
     version: int
 
 
 class ConditionExists(TypedDict):
-    """The stream exists, or does not."""
+    """The stream must exist, or must not exist."""
     stream: str
     exists: bool
 
 
 class QueryItem(TypedDict, total=False):
-    """Matches an event whose type is one of `types`, if there are any, and whose tags include all of `tags`.
-    A query may have up to 256 items, types and tags together."""
+    """Matches events that have one of `types` (any type if empty) and all of `tags`. A query may contain up
+    to 256 items, types and tags in total."""
     types: list[str]
     tags: list[str]
 
 
 class Query(TypedDict, total=False):
-    """Matches an event that one of its items matches, if it is of `category` and one of `streams`, where
-    these are given. Without any member it matches every event. Events of `$` streams never match. A token
-    needs the right to read `category`, or each of `streams`; else `*`. In conditions, both need cluster
-    version 5."""
+    """Selects events that match any of `items`, restricted to `category` and `streams` if those are set. An
+    empty query matches every event. System events (`$` streams) never match. The token needs read permission
+    for `category` or for each of `streams`, and otherwise for `*`. In append conditions, `category` and
+    `streams` require cluster version 5."""
     items: list[QueryItem]
     category: str
-    """The part before the first `-` of the streams' names."""
+    """The part of a stream name before the first `-`."""
     streams: list[str]
 
 
@@ -215,9 +220,9 @@ class _ConditionQuery(TypedDict):
 
 
 class ConditionQuery(_ConditionQuery, total=False):
-    """No event that the query matches stands behind the position."""
+    """Dynamic consistency boundary (DCB): no event after the given position may match the query."""
     after: int
-    """0 if left out. `"123@<log id>"` says which log it was read in, as with `version`."""
+    """Defaults to 0. Like `version`, it can specify the log that it was read from: `"123@<log id>"`."""
 
 
 Condition: TypeAlias = ConditionVersion | ConditionExists | ConditionQuery
@@ -226,189 +231,199 @@ Condition: TypeAlias = ConditionVersion | ConditionExists | ConditionQuery
 class _Deletion(TypedDict):
     stream: str
     events: int
-    """How many events this request deleted; 0 = they were deleted already."""
+    """Number of events that this request deleted. 0 if they were already deleted."""
 
 
 class Deletion(_Deletion, total=False):
-    """What was deleted of a stream."""
+    """The result of deleting or truncating a stream."""
     first: int
-    """The version with which the stream begins now. It is not there if the stream has no event."""
+    """Oldest remaining version of the stream. Omitted if no events remain."""
 
 
 class _ExpiryWaiting(TypedDict):
     streams: int
-    """How many streams wait for it."""
+    """Number of streams that are waiting for this reason."""
 
 
 class ExpiryWaiting(_ExpiryWaiting, total=False):
-    """What streams that are due wait for."""
+    """A reason why expired streams have not been deleted yet."""
     group: str
-    """This group has yet to settle their events. It is not there if timers will append to them."""
+    """Consumer group that has yet to process their events. Omitted if pending timers are the reason."""
 
 
 class _ExpiryRule(TypedDict):
     category: str
     after: str
-    """How long after its last event a stream ends, such as `12h` or `30d`."""
+    """How long after its last event a stream is deleted, such as `12h` or `30d`."""
     streams: int
-    """How many streams are due now, with those that wait."""
+    """Number of streams that are due for deletion, including those in `waiting`."""
 
 
 class ExpiryRule(_ExpiryRule, total=False):
-    """A rule that ends the streams of a category some time after their last event."""
+    """A retention rule that deletes each stream of a category a fixed time after its last event."""
     set: str
-    """When the rule was set. It is not there in a dry run."""
+    """When the rule was set. Omitted in a dry run."""
     by: str
-    """The caller that has set it."""
+    """The caller that set the rule."""
     more: bool
-    """There are others: counting them would have taken too long."""
+    """`streams` is a lower bound, because counting timed out."""
     waiting: list[ExpiryWaiting]
     """Why streams that are due are not deleted yet."""
 
 
 class GroupMatch(TypedDict, total=False):
-    """All that is given must hold; `{}` is every event. Events of '$' streams never match."""
+    """Selects the events to deliver. All given criteria must match, and `{}` matches every event. Events of
+    system (`$`) streams never match."""
     streams: list[str]
-    """Any of them."""
+    """Matches events in any of these streams."""
     stream_prefix: str
     category: str
-    """What stands before the first '-' of the stream's name."""
+    """The part of a stream name before the first `-`."""
     types: list[str]
-    """Any of them."""
+    """Matches events of any of these types."""
     tags: list[str]
-    """All of them."""
+    """Matches events that have all of these tags."""
     within: list[str]
-    """Streams by name or pattern, as in the rights of tokens: `order-*`. Any of them. From cluster version 7
-    on."""
+    """Matches streams by any of these names or patterns, such as `order-*`, with the syntax of token
+    permissions. Requires cluster version 7."""
 
 
 class GroupLastWorker(TypedDict):
-    """The last worker that got or settled an event. Left out if there is none, or if it gave no name."""
+    """The worker that last leased or settled an event. Omitted if there is none or it gave no name."""
     name: str
     time: str
 
 
 class _DelayedEvent(TypedDict):
     position: int
-    """Of the event."""
+    """Position of the event."""
     stream: str
     type: str
-    """Of the event."""
+    """Event type."""
     attempts: int
-    """Those that count, as in a delivery."""
+    """Number of attempts that count toward the group's limit."""
     until: str
-    """Then it is handed out again. `POST /v1/groups/{name}/parked/retry` does that at once."""
+    """When the event is redelivered. `POST /v1/groups/{name}/parked/retry` skips the delay."""
 
 
 class DelayedEvent(_DelayedEvent, total=False):
-    """An event that a worker has given back, and that waits until a time."""
+    """An event that a worker has returned for redelivery at a later time."""
     key: str
-    """Whose events come in order; left out if the event waits for no other."""
+    """Ordering key. Omitted if the event is unordered."""
     reason: str
-    """That a worker gave last. Left out if there is none, or if it was erased."""
+    """Most recent reason given by a worker. Omitted if there is none or it was erased."""
 
 
 class _Group(TypedDict):
     name: str
     match: GroupMatch
-    """All that is given must hold; `{}` is every event. Events of '$' streams never match."""
+    """Selects the events to deliver. All given criteria must match, and `{}` matches every event. Events of
+    system (`$`) streams never match."""
     key: str
-    """Whose events are handed out in order: `stream`, `correlation_id`, or `tag:customer` for events with the
-    same tag that begins with `customer:`. An event without one waits for no other. Left out: `stream`."""
+    """Ordering key: events with the same key are delivered in order. Use `stream`, `correlation_id`, or for
+    example `tag:customer` to order by the tag that starts with `customer:`. Events without a key are
+    unordered. Defaults to `stream`."""
     lease: str
-    """How long a worker has for its events, from 1s to 24h. Left out: 30s."""
+    """How long a worker has to settle or extend a delivery, from 1s to 24h. Defaults to 30s."""
     attempts: int
-    """How often an event is handed out before it is parked. Left out: 20."""
+    """Number of delivery attempts before an event is parked (dead-lettered). Defaults to 20."""
     on_failure: Literal["hold", "skip"]
-    """Whether later events of its key then wait for a person (`hold`) or go on (`skip`). Left out: `hold`."""
+    """Whether a parked event blocks later events with the same key (`hold`) or lets them proceed (`skip`).
+    Defaults to `hold`."""
     defined: int
-    """The position of its definition. See `replaces` there."""
+    """Position of the group's current definition, for use as `replaces`."""
     after: int
-    """The position after which it began."""
+    """Position after which the group started."""
     cursor: int
-    """Later events were not handed out yet."""
+    """Events after this position have not been delivered yet."""
     under_way: int
-    """Events that workers have."""
+    """Number of events currently leased to workers."""
     waiting: int
-    """Events that are to be handed out, also those behind a parked one. Counted up to 10,000."""
+    """Number of events awaiting delivery, including those blocked by a parked event. Capped at 10,000."""
     parked: int
-    """Events that wait for a person. Counted up to 10,000."""
+    """Number of parked (dead-lettered) events. Capped at 10,000."""
 
 
 class Group(_Group, total=False):
-    """A group and its state."""
+    """A consumer group and its status."""
     paused: bool
-    """It hands nothing out until it is resumed."""
+    """The group delivers no events until it is resumed."""
     held: bool
-    """After a restore or a recovery no group hands anything out until `POST /v1/cluster/resume`."""
+    """All groups are suspended after a restore or recovery, until `POST /v1/cluster/resume`."""
     delayed: int
-    """Events that were given back, and wait until a time. Later ones of their keys wait for them. Left out if
-    there are none."""
+    """Number of events waiting for a delayed retry. They block later events with the same ordering key.
+    Omitted if zero."""
     oldest: str
-    """Time of the oldest event that a worker has or can get; left out if there is none."""
+    """Time of the oldest event that is leased or deliverable. Omitted if there is none."""
     first: int
-    """Position of the first event that is not done; parked ones count. Left out if there is none."""
+    """Position of the first unacknowledged event, including parked events. Omitted if there is none."""
     unattended: bool
-    """Events could be handed out, and no worker has taken any for a minute."""
+    """Events are deliverable, but no worker has leased any for a minute."""
     last_worker: GroupLastWorker
-    """The last worker that got or settled an event. Left out if there is none, or if it gave no name."""
+    """The worker that last leased or settled an event. Omitted if there is none or it gave no name."""
     delays: list[DelayedEvent]
-    """The first 100 delayed events, the earliest time first. Lists of groups leave it out."""
+    """The first 100 delayed events, earliest due time first. Omitted when listing groups."""
     warnings: list[str]
-    """A sentence for each name in the definition that can never match, or that looks like a pattern. Left out
-    if there is none."""
+    """One warning for each name in the definition that can never match or that looks like a pattern. Omitted
+    if there are none."""
 
 
 class GroupDefinitionMatch(TypedDict, total=False):
-    """All that is given must hold; `{}` is every event. Events of '$' streams never match."""
+    """Selects the events to deliver. All given criteria must match, and `{}` matches every event. Events of
+    system (`$`) streams never match."""
     streams: list[str]
-    """Any of them."""
+    """Matches events in any of these streams."""
     stream_prefix: str
     category: str
-    """What stands before the first '-' of the stream's name."""
+    """The part of a stream name before the first `-`."""
     types: list[str]
-    """Any of them."""
+    """Matches events of any of these types."""
     tags: list[str]
-    """All of them."""
+    """Matches events that have all of these tags."""
     within: list[str]
-    """Streams by name or pattern, as in the rights of tokens: `order-*`. Any of them. From cluster version 7
-    on."""
+    """Matches streams by any of these names or patterns, such as `order-*`, with the syntax of token
+    permissions. Requires cluster version 7."""
 
 
 class GroupDefinition(TypedDict, total=False):
-    """Which events a group hands out to workers, and how. The `key` of a group never changes, nor does
-    `match` before cluster version 5."""
+    """Defines which events a consumer group delivers to workers, and how. `key` cannot be changed. Changing
+    `match` requires cluster version 5."""
     match: GroupDefinitionMatch
-    """All that is given must hold; `{}` is every event. Events of '$' streams never match."""
+    """Selects the events to deliver. All given criteria must match, and `{}` matches every event. Events of
+    system (`$`) streams never match."""
     key: str
-    """Whose events are handed out in order: `stream`, `correlation_id`, or `tag:customer` for events with the
-    same tag that begins with `customer:`. An event without one waits for no other. Left out: `stream`."""
+    """Ordering key: events with the same key are delivered in order. Use `stream`, `correlation_id`, or for
+    example `tag:customer` to order by the tag that starts with `customer:`. Events without a key are
+    unordered. Defaults to `stream`."""
     start: str | int
-    """Where a new group begins: `beginning`, `now`, or the position after which it does. Has no effect on a
-    group that is there. Left out: `now`."""
+    """Where a new group starts: `beginning`, `now`, or the position after which to start. Ignored for an
+    existing group. Defaults to `now`."""
     lease: str
-    """How long a worker has for its events, from 1s to 24h. Left out: 30s."""
+    """How long a worker has to settle or extend a delivery, from 1s to 24h. Defaults to 30s."""
     attempts: int
-    """How often an event is handed out before it is parked. Left out: 20."""
+    """Number of delivery attempts before an event is parked (dead-lettered). Defaults to 20."""
     on_failure: Literal["hold", "skip"]
-    """Whether later events of its key then wait for a person (`hold`) or go on (`skip`). Left out: `hold`."""
+    """Whether a parked event blocks later events with the same key (`hold`) or lets them proceed (`skip`).
+    Defaults to `hold`."""
     replaces: int
-    """`defined` of the group that was read before, 0 = there was none. What the definition leaves out then
-    stays as it is. If the group was defined or deleted since, nothing changes: 409 `condition-failed`."""
+    """Makes the update conditional. Set it to the `defined` value that you read from the group, or to 0 if
+    the group did not exist. Omitted settings then keep their values. If the group has since been redefined or
+    deleted, the response is 409 `condition-failed`."""
     name: str
 
 
 class ProcessAnswer(TypedDict):
+    """The response to a workflow command."""
     process: str
-    """Its tag."""
+    """Tag that identifies the instance."""
     state: Literal["not-begun", "running", "retrying", "sleeping", "needs-person", "undoing", "ended"]
-    """In which the command found it."""
+    """State of the instance when the command arrived."""
     done: str
-    """What was done and what will happen, for people. The text follows the tag."""
+    """Human-readable description of the command's effect, worded to follow the tag in a sentence."""
 
 
 class Failure(TypedDict):
-    """The row stopped at this event."""
+    """The event that could not be applied to the row. The row is not updated past it."""
     position: int
     reason: str
 
@@ -416,11 +431,11 @@ class Failure(TypedDict):
 class _Row(TypedDict):
     key: str
     state: Any
-    """A JSON object, in canonical form."""
+    """The row's state, as a JSON object in canonical form."""
     events: int
-    """Events that are folded into it."""
+    """Number of events applied to the row."""
     position: int
-    """Of the last of them."""
+    """Position of the last event applied to the row."""
 
 
 class Row(_Row, total=False):
@@ -434,36 +449,37 @@ class _ValueOriginsEvents(TypedDict):
     stream: str
     time: str
     set: list[str]
-    """JSON pointers (RFC 6901) of values that no later event has set. An array is one value."""
+    """JSON pointers (RFC 6901) to the values that this event was the last to set. An array counts as one
+    value."""
 
 
 class ValueOriginsEvents(_ValueOriginsEvents, total=False):
     by: str
-    """Name of the token that appended it."""
+    """Name of the token that appended the event."""
 
 
 class ValueOrigins(TypedDict):
     events: list[ValueOriginsEvents]
-    """The newest first."""
+    """The events that set the state's values, newest first."""
     looked_at: int
-    """How many events were looked at."""
+    """Number of events examined."""
     complete: bool
-    """`true`: values that no event has set are from the definition's `init`. `false`: they may be from
-    deleted events, or from earlier ones."""
+    """If `true`, values not attributed to an event come from the definition's `init`. If `false`, they may
+    come from deleted or earlier events."""
 
 
 class _RowState(TypedDict):
     key: str
     state: Any
-    """A JSON object, in canonical form."""
+    """The row's state, as a JSON object in canonical form."""
     events: int
-    """Events that are folded into it."""
+    """Number of events applied to the row."""
     position: int
-    """Of the last of them."""
+    """Position of the last event applied to the row."""
     replayed: int
-    """Events that were folded for this answer."""
+    """Number of events replayed to compute this response."""
     final: bool
-    """No later event can belong to that moment."""
+    """No future event can change the state at the requested point in time."""
     as_of: int
     generation: int
 
@@ -474,12 +490,12 @@ class RowState(_RowState, total=False):
 
 
 class Settlement(TypedDict):
-    """An event that a group handed out."""
+    """A consumer group delivery to acknowledge."""
     group: str
     position: int
-    """Of the event."""
+    """Position of the delivered event."""
     fence: int
-    """Of its delivery."""
+    """Fencing token of the delivery."""
 
 
 class _StreamState(TypedDict):
@@ -487,13 +503,13 @@ class _StreamState(TypedDict):
     state: Any
     """The data of the stream's events, merged (RFC 7396)."""
     version: int
-    """Of the stream at that moment."""
+    """The stream's version at the requested point in time."""
     events: int
     position: int
     replayed: int
-    """Events that were folded for this answer."""
+    """Number of events replayed to compute this response."""
     final: bool
-    """No later event can belong to that moment."""
+    """No future event can change the state at the requested point in time."""
     as_of: int
 
 
@@ -503,30 +519,30 @@ class StreamState(_StreamState, total=False):
 
 class _Timer(TypedDict):
     id: str
-    """The timer's id."""
+    """ID of the timer."""
     at: str
-    """When the append is decided, or was due."""
+    """When the append is or was due."""
     set: str
     """When the timer was set."""
     state: Literal["waiting", "fired", "refused", "cancelled", "erased"]
-    """How it ended. `erased` means that its events were erased before it was due."""
+    """State of the timer. `erased` means that its events were erased before it was due."""
 
 
 class Timer(_Timer, total=False):
-    """An append that waits for its time, or did."""
+    """A scheduled append, either pending or finished."""
     position: int
     """Position of the first event of its append, if it has fired."""
     reason: str
-    """Why its append was refused."""
+    """Why the scheduled append was rejected."""
     by: str
-    """Name of the token that set it."""
+    """Name of the token that set the timer."""
     events: list[dict[str, Any]]
-    """The events of its append. They are missing if they were erased."""
+    """The events to append. Omitted if they were erased."""
 
 
 class TimerSet(TypedDict):
-    """The response to an append that waits for its time."""
+    """The response to scheduling an append."""
     timer: str
-    """The timer's id."""
+    """ID of the timer."""
     at: str
-    """When the append is decided."""
+    """When the append is due."""

@@ -1,97 +1,103 @@
-/** The outcome of an append. `version` is there when it was to one stream. */
+/** The result of an append. `version` is present if the append was to a single stream. */
 export type Appended = {
     first_position: Position;
     last_position: Position;
     version?: Version;
-    /** Version of each stream that was appended to, after the append. */
+    /** The version of each stream after the append. */
     versions: Record<string, Version>;
     time: Time;
-    /** This append was accepted before; the rest is the answer it got then. */
+    /** The append had already been accepted. The other fields repeat the original result. */
     duplicate: boolean;
-    /** `true` with `duplicate`: at least one of the events is erased, so that its data could not be compared. */
+    /** Set with `duplicate` if at least one of the events has been erased, so its data could not be compared. */
     erased?: boolean;
     /**
-     * `true` with `duplicate`: at least one of the events was deleted since. Nobody can read it, and nothing
-     * was written.
+     * Set with `duplicate` if at least one of the events has since been deleted. It cannot be read, and was
+     * not written again.
      */
     deleted?: boolean;
     /**
-     * With `receipt=true`: that of each event, as `/v1/receipts/{position}` gives it. Left out if they can't
-     * be made in time.
+     * With `receipt=true`, each event's receipt as returned by `/v1/receipts/{position}`. Omitted if the
+     * receipts cannot be created in time.
      */
     receipts?: string[];
 };
-/** The state of a cluster, as one node sees it. */
+/** The status of a cluster as seen by one node. */
 export type Cluster = {
-    /** Id of the log, empty before its birth. */
+    /** ID of the log. Empty until the log has been created. */
     log: string;
-    /** The cluster's time, near the median of its voters' clocks. Durations begin at it. */
+    /**
+     * The cluster's current time, close to the median of the voters' clocks. Relative delays are measured from
+     * it.
+     */
     time?: string;
-    /** The logs from which this one goes on, oldest first: it was restored from a backup, or recovered. */
+    /** The logs that this log descends from through restores or recoveries, oldest first. */
     ancestors: Array<{
-        /** Id of that log. */
+        /** ID of an earlier log that this log continues. */
         log: string;
-        /** Up to here both have the same events. */
+        /** Both logs have the same events up to this position. */
         position: number;
     }>;
-    /** Node id of the leader, empty if none is known. */
+    /** Node ID of the leader. Empty if no leader is known. */
     leader: string;
     /** Raft term. */
     term: number;
-    /** How many voters the cluster wants: `PUT /v1/cluster/size`. 0 = there is no cluster yet. */
+    /** Target number of voters, set with `PUT /v1/cluster/size`. 0 until the cluster has formed. */
     size: number;
     /**
-     * How many voters may fail now until nothing can be written. One that is dead, or whose disk is full, has
-     * failed already.
+     * Number of additional voter failures that the cluster can tolerate and still accept writes. A voter that
+     * is down or has a full disk counts as already failed.
      */
     survives: number;
     members: Member[];
     /**
-     * Why there is no cluster yet, or why most voters are missing, if it isn't enough to start them. Or why a
-     * log takes no appends after a restore or a recovery. Left out otherwise, and while nodes are still
-     * finding each other.
+     * Why the cluster has not formed, why it lacks a quorum (if starting the missing voters is not enough), or
+     * why it accepts no appends after a restore or recovery. Omitted otherwise, and while nodes are still
+     * discovering each other.
      */
     reason?: string;
-    /** Appends are refused with `disk-full`, because too few voters have room. Left out when they are not. */
+    /** Appends are rejected with `disk-full`, because too few voters have free disk space. Omitted if false. */
     disk_full?: boolean;
     /**
-     * After a restore or a recovery: groups hand no events out, and no timer fires, until `POST
-     * /v1/cluster/resume`. Left out when they do.
+     * Consumer groups and timers are suspended after a restore or recovery, until `POST /v1/cluster/resume`.
+     * Omitted if false.
      */
     held?: boolean;
     /**
-     * Position of the newest event about erasures or deletions. When it rises, nobody gets some of the events
-     * or their data any more: who shows events reads them again. Left out if there is none.
+     * Position of the latest system event about erasures or deletions. When it increases, some events or
+     * payloads have been removed, so clients that display events should reload them. Omitted if there is none.
      */
     removed?: number;
-    /** The copy of the log that the nodes keep in a store (`-archive`). Left out when no live node has one. */
+    /** Status of the log archive (`-archive`). Omitted if no live node has an archive configured. */
     archive?: {
-        /** It has everything that was acknowledged before. Left out while no node knows. */
+        /** The archive contains every event acknowledged before this time. Omitted if unknown. */
         restorable?: string;
-        /** Position of its last event at that time. */
+        /** Position of the last archived event as of `restorable`. */
         position: number;
-        /** Id of the node that stored it. */
+        /** ID of the node that made the upload. */
         node: string;
         /**
-         * Something to look at, although the log is stored: another cluster stores other events of the same log
-         * there, for example. Left out if there is nothing.
+         * A warning that does not prevent archiving, for example that another cluster is writing different
+         * events of the same log to this archive. Omitted if there is none.
          */
         notice?: string;
     };
-    /** When the newest backup of `cairn backup` was complete. Left out if none is known. */
+    /** When `cairn backup` last completed. Omitted if no backup is known. */
     backup?: string;
     /**
-     * Seconds by which the time of the newest event is ahead of the nodes' clocks, because that of an earlier
-     * leader was wrong. Until they are there, times only tell which event came first. Left out when it is less
-     * than one.
+     * Number of seconds by which the newest event's timestamp is ahead of the nodes' clocks, because an
+     * earlier leader's clock was wrong. Until the clocks catch up, timestamps indicate only the order of
+     * events. Omitted if less than one.
      */
     time_ahead?: number;
-    /** Version of the forms in force, which all programs of the cluster must know. 0 = there is no log yet. */
+    /**
+     * The active cluster version, which determines data formats and features. Every node must support it. 0
+     * until the log has been created.
+     */
     cluster_version: number;
     upgrade?: ClusterUpgrade;
     secret?: ClusterSecret;
 };
-/** What must hold for an append to be accepted, decided in the order of the log. */
+/** An append condition. The append is accepted only if the condition is true at its place in the log. */
 export type Condition = {
     stream: StreamName;
     version: number;
@@ -100,28 +106,28 @@ export type Condition = {
     exists: boolean;
 } | {
     query: Query;
-    /** 0 if left out. `"123@<log id>"` says which log it was read in, as with `version`. */
+    /** Defaults to 0. Like `version`, it can specify the log that it was read from: `"123@<log id>"`. */
     after?: number;
 };
-/** What was deleted of a stream. */
+/** The result of deleting or truncating a stream. */
 export type Deletion = {
     stream: StreamName;
-    /** How many events this request deleted; 0 = they were deleted already. */
+    /** Number of events that this request deleted. 0 if they were already deleted. */
     events: number;
-    /** The version with which the stream begins now. It is not there if the stream has no event. */
+    /** Oldest remaining version of the stream. Omitted if no events remain. */
     first?: number;
 };
-/** An event as it is read. */
+/** A stored event, as returned by reads. */
 export type Event = {
     position: Position;
     stream: StreamName;
     version: Version;
     time: Time;
-    /** What happened. */
+    /** The event type, such as `OrderPlaced`. */
     type: string;
     /**
-     * Any JSON value, up to 1 MiB; kept as it was sent but for insignificant white space. `null` if it is left
-     * out.
+     * Any JSON value, up to 1 MiB. It is stored as sent, except for insignificant whitespace. Defaults to
+     * `null`.
      */
     data?: unknown;
     /** Media type of `data_base64`, for content that is not JSON. */
@@ -129,259 +135,280 @@ export type Event = {
     /** Content that is not JSON, up to 1 MiB, in base64. */
     data_base64?: string;
     /**
-     * Unique in its stream. A retry with the same id and content, however that is spelt, finds the event
-     * instead of adding it again. If it is left out the event gets a UUIDv7, by which it is known as well.
+     * The event ID, unique within its stream. A retry with the same ID and equivalent content is deduplicated.
+     * If the client supplies no ID, the server generates a UUIDv7.
      */
     id: string;
-    /** What queries find the event by, besides its type. */
+    /** Tags that queries and append conditions can match. */
     tags?: string[];
-    /** An id the event can be found by. */
+    /** An ID shared by related events. Reads can filter by it. */
     correlation_id?: string;
-    /** An id the event can be found by. */
+    /** An ID shared by related events. Reads can filter by it. */
     causation_id?: string;
     /**
-     * W3C trace context of the request that appended the event. An append takes it from the header
-     * `traceparent` if the event has none. It is not part of the content.
+     * W3C trace context of the request that appended the event. Defaults to the `traceparent` header. It is
+     * ignored when detecting duplicates.
      */
     traceparent?: string;
-    /** The rest of the trace context. */
+    /** The `tracestate` part of the W3C trace context. */
     tracestate?: string;
-    /** Id of an event of the same stream. */
+    /** The ID of an event in the same stream that this event compensates. */
     compensates?: string;
-    /** Any JSON object, up to 64 KiB. */
+    /** Metadata: any JSON object, up to 64 KiB. */
     meta?: Record<string, unknown>;
-    /** Number of the type's schema that the data is valid under; 0 or left out = none. */
+    /** The schema version of the data. It is 0 or omitted if the event has none. */
     schema?: number;
-    /** `true`: the payload is erased. `data` is `null`, or `data_base64` empty, and there is no `meta`. */
+    /**
+     * If `true`, the payload has been erased: `data` is `null` or `data_base64` is empty, and `meta` is
+     * omitted.
+     */
     erased?: boolean;
-    /** What the append settled: events of groups, or the timer that it was; on its first event. */
+    /**
+     * The consumer group deliveries that the append acknowledged, or the timer that triggered it. Set only on
+     * the first event of an append.
+     */
     settles?: SettledBy[];
     /**
-     * Name of the token with which the event was appended, or `operator`. The server says so, never the
-     * client. Left out where the cluster did not ask, and of what it appended itself.
+     * Name of the token that appended the event, or `operator`. Only the server can set it. Omitted if
+     * authentication was off or the cluster appended the event itself.
      */
     by?: string;
     /**
-     * Why the event could not be brought to the newest schema of its type: type, data and schema are what is
-     * stored.
+     * Why upcasting to the latest schema version failed. If this is set, the type, data and schema are
+     * returned as stored.
      */
     upcast_error?: string;
-    /** Instead of `data`, with `preview`: its beginning, which is no JSON by itself. */
+    /** With `preview`, the start of the truncated data, in place of `data`. It is not valid JSON. */
     data_preview?: string;
-    /** With `preview`: how many bytes all of the data has, if it was shortened. */
+    /** With `preview`, the full size of truncated data in bytes. */
     data_size?: number;
-    /** With `preview`: how many bytes the meta has that was left out. */
+    /** With `preview`, the size of omitted metadata in bytes. */
     meta_size?: number;
 };
-/** A rule that ends the streams of a category some time after their last event. */
+/** A retention rule that deletes each stream of a category a fixed time after its last event. */
 export type ExpiryRule = {
     category: string;
-    /** How long after its last event a stream ends, such as `12h` or `30d`. */
+    /** How long after its last event a stream is deleted, such as `12h` or `30d`. */
     after: string;
-    /** When the rule was set. It is not there in a dry run. */
+    /** When the rule was set. Omitted in a dry run. */
     set?: string;
-    /** The caller that has set it. */
+    /** The caller that set the rule. */
     by?: string;
-    /** How many streams are due now, with those that wait. */
+    /** Number of streams that are due for deletion, including those in `waiting`. */
     streams: number;
-    /** There are others: counting them would have taken too long. */
+    /** `streams` is a lower bound, because counting timed out. */
     more?: boolean;
     /** Why streams that are due are not deleted yet. */
     waiting?: ExpiryWaiting[];
 };
-/** A group and its state. */
+/** A consumer group and its status. */
 export type Group = {
     name: ProjectionName;
-    /** All that is given must hold; `{}` is every event. Events of '$' streams never match. */
+    /**
+     * Selects the events to deliver. All given criteria must match, and `{}` matches every event. Events of
+     * system (`$`) streams never match.
+     */
     match: {
-        /** Any of them. */
+        /** Matches events in any of these streams. */
         streams?: StreamName[];
         stream_prefix?: string;
-        /** What stands before the first '-' of the stream's name. */
+        /** The part of a stream name before the first `-`. */
         category?: string;
-        /** Any of them. */
+        /** Matches events of any of these types. */
         types?: string[];
-        /** All of them. */
+        /** Matches events that have all of these tags. */
         tags?: string[];
         /**
-         * Streams by name or pattern, as in the rights of tokens: `order-*`. Any of them. From cluster version 7
-         * on.
+         * Matches streams by any of these names or patterns, such as `order-*`, with the syntax of token
+         * permissions. Requires cluster version 7.
          */
         within?: string[];
     };
     /**
-     * Whose events are handed out in order: `stream`, `correlation_id`, or `tag:customer` for events with the
-     * same tag that begins with `customer:`. An event without one waits for no other. Left out: `stream`.
+     * Ordering key: events with the same key are delivered in order. Use `stream`, `correlation_id`, or for
+     * example `tag:customer` to order by the tag that starts with `customer:`. Events without a key are
+     * unordered. Defaults to `stream`.
      */
     key: string;
-    /** How long a worker has for its events, from 1s to 24h. Left out: 30s. */
+    /** How long a worker has to settle or extend a delivery, from 1s to 24h. Defaults to 30s. */
     lease: string;
-    /** How often an event is handed out before it is parked. Left out: 20. */
+    /** Number of delivery attempts before an event is parked (dead-lettered). Defaults to 20. */
     attempts: number;
-    /** Whether later events of its key then wait for a person (`hold`) or go on (`skip`). Left out: `hold`. */
+    /**
+     * Whether a parked event blocks later events with the same key (`hold`) or lets them proceed (`skip`).
+     * Defaults to `hold`.
+     */
     on_failure: "hold" | "skip";
-    /** The position of its definition. See `replaces` there. */
+    /** Position of the group's current definition, for use as `replaces`. */
     defined: number;
-    /** The position after which it began. */
+    /** Position after which the group started. */
     after: number;
-    /** Later events were not handed out yet. */
+    /** Events after this position have not been delivered yet. */
     cursor: number;
-    /** It hands nothing out until it is resumed. */
+    /** The group delivers no events until it is resumed. */
     paused?: boolean;
-    /** After a restore or a recovery no group hands anything out until `POST /v1/cluster/resume`. */
+    /** All groups are suspended after a restore or recovery, until `POST /v1/cluster/resume`. */
     held?: boolean;
-    /** Events that workers have. */
+    /** Number of events currently leased to workers. */
     under_way: number;
-    /** Events that are to be handed out, also those behind a parked one. Counted up to 10,000. */
+    /** Number of events awaiting delivery, including those blocked by a parked event. Capped at 10,000. */
     waiting: number;
-    /** Events that wait for a person. Counted up to 10,000. */
+    /** Number of parked (dead-lettered) events. Capped at 10,000. */
     parked: number;
     /**
-     * Events that were given back, and wait until a time. Later ones of their keys wait for them. Left out if
-     * there are none.
+     * Number of events waiting for a delayed retry. They block later events with the same ordering key.
+     * Omitted if zero.
      */
     delayed?: number;
-    /** Time of the oldest event that a worker has or can get; left out if there is none. */
+    /** Time of the oldest event that is leased or deliverable. Omitted if there is none. */
     oldest?: string;
-    /** Position of the first event that is not done; parked ones count. Left out if there is none. */
+    /** Position of the first unacknowledged event, including parked events. Omitted if there is none. */
     first?: number;
-    /** Events could be handed out, and no worker has taken any for a minute. */
+    /** Events are deliverable, but no worker has leased any for a minute. */
     unattended?: boolean;
-    /** The last worker that got or settled an event. Left out if there is none, or if it gave no name. */
+    /** The worker that last leased or settled an event. Omitted if there is none or it gave no name. */
     last_worker?: {
         name: string;
         time: string;
     };
-    /** The first 100 delayed events, the earliest time first. Lists of groups leave it out. */
+    /** The first 100 delayed events, earliest due time first. Omitted when listing groups. */
     delays?: DelayedEvent[];
     /**
-     * A sentence for each name in the definition that can never match, or that looks like a pattern. Left out
-     * if there is none.
+     * One warning for each name in the definition that can never match or that looks like a pattern. Omitted
+     * if there are none.
      */
     warnings?: string[];
 };
 /**
- * Which events a group hands out to workers, and how. The `key` of a group never changes, nor does `match`
- * before cluster version 5.
+ * Defines which events a consumer group delivers to workers, and how. `key` cannot be changed. Changing
+ * `match` requires cluster version 5.
  */
 export type GroupDefinition = {
-    /** All that is given must hold; `{}` is every event. Events of '$' streams never match. */
+    /**
+     * Selects the events to deliver. All given criteria must match, and `{}` matches every event. Events of
+     * system (`$`) streams never match.
+     */
     match?: {
-        /** Any of them. */
+        /** Matches events in any of these streams. */
         streams?: StreamName[];
         stream_prefix?: string;
-        /** What stands before the first '-' of the stream's name. */
+        /** The part of a stream name before the first `-`. */
         category?: string;
-        /** Any of them. */
+        /** Matches events of any of these types. */
         types?: string[];
-        /** All of them. */
+        /** Matches events that have all of these tags. */
         tags?: string[];
         /**
-         * Streams by name or pattern, as in the rights of tokens: `order-*`. Any of them. From cluster version 7
-         * on.
+         * Matches streams by any of these names or patterns, such as `order-*`, with the syntax of token
+         * permissions. Requires cluster version 7.
          */
         within?: string[];
     };
     /**
-     * Whose events are handed out in order: `stream`, `correlation_id`, or `tag:customer` for events with the
-     * same tag that begins with `customer:`. An event without one waits for no other. Left out: `stream`.
+     * Ordering key: events with the same key are delivered in order. Use `stream`, `correlation_id`, or for
+     * example `tag:customer` to order by the tag that starts with `customer:`. Events without a key are
+     * unordered. Defaults to `stream`.
      */
     key?: string;
     /**
-     * Where a new group begins: `beginning`, `now`, or the position after which it does. Has no effect on a
-     * group that is there. Left out: `now`.
+     * Where a new group starts: `beginning`, `now`, or the position after which to start. Ignored for an
+     * existing group. Defaults to `now`.
      */
     start?: string | number;
-    /** How long a worker has for its events, from 1s to 24h. Left out: 30s. */
+    /** How long a worker has to settle or extend a delivery, from 1s to 24h. Defaults to 30s. */
     lease?: string;
-    /** How often an event is handed out before it is parked. Left out: 20. */
+    /** Number of delivery attempts before an event is parked (dead-lettered). Defaults to 20. */
     attempts?: number;
-    /** Whether later events of its key then wait for a person (`hold`) or go on (`skip`). Left out: `hold`. */
+    /**
+     * Whether a parked event blocks later events with the same key (`hold`) or lets them proceed (`skip`).
+     * Defaults to `hold`.
+     */
     on_failure?: "hold" | "skip";
     /**
-     * `defined` of the group that was read before, 0 = there was none. What the definition leaves out then
-     * stays as it is. If the group was defined or deleted since, nothing changes: 409 `condition-failed`.
+     * Makes the update conditional. Set it to the `defined` value that you read from the group, or to 0 if the
+     * group did not exist. Omitted settings then keep their values. If the group has since been redefined or
+     * deleted, the response is 409 `condition-failed`.
      */
     replaces?: number;
     name?: ProjectionName;
 };
-/** A worker's request for events of a group. */
+/** A worker's request to lease events from a consumer group. */
 export type LeaseRequest = {
-    /** A name for the worker, for people. */
+    /** Human-readable worker name. */
     worker?: string;
-    /** Most events. Left out: 1. */
+    /** Maximum number of events. Defaults to 1. */
     max?: number;
-    /** Most events of one key. The worker settles them in order. Left out: 1. */
+    /** Maximum number of events per ordering key, to be settled in order. Defaults to 1. */
     run?: number;
-    /** How long to wait if there are none, up to 60s. Left out: not at all. */
+    /** How long to wait if no event is available, up to 60s. Defaults to no wait. */
     wait?: string;
 };
-/** What a group hands out to a worker. */
+/** The set of events that a consumer group has leased to a worker. */
 export type Leased = {
-    /** Those of one key are in order. Empty when nothing came in time. */
+    /** Events with the same ordering key are in log order. Empty if the wait timed out. */
     deliveries: Delivery[];
 };
 /** One node of a cluster. */
 export type Member = {
-    /** Node id. */
+    /** Node ID. */
     id: string;
-    /** Id of the server that the node is: it belongs to the node's disk, and is another one when that was lost. */
+    /** Server ID of the node. It is tied to the node's data directory, and changes if that is lost. */
     server?: string;
-    /** Where clients reach it; empty when another server is there now, and for a standby. */
+    /** Address for clients. Empty for a standby, or if another server has taken over the address. */
     http: string;
     role: "leader" | "voter" | "non-voter";
     alive: boolean;
-    /** Position up to which it has applied the log. */
+    /** Position up to which the node has applied the log. */
     applied: number;
-    /** Positions it is behind the leader. */
+    /** Number of events by which the node lags behind the leader. */
     lag: number;
-    /** Version of its program. */
+    /** Cairn release that the node runs. */
     version: string;
     /**
-     * It was started with `-standby`, and never becomes a voter. Its `applied` and `lag` may be a second old.
-     * Left out otherwise.
+     * The node was started with `-standby` and never becomes a voter. Its `applied` and `lag` may be one
+     * second old. Omitted if false.
      */
     standby?: boolean;
     /**
-     * Where a standby is reached. It isn't in `http`, so that only those clients use a standby that were given
-     * its address.
+     * Address of a standby. It is kept out of `http` so that clients use a standby only if they are configured
+     * with its address.
      */
     standby_http?: string;
-    /** The disk of its data. Left out when the node can't say how full it is. */
+    /** Free space on the node's data disk. Omitted if the node cannot determine it. */
     disk?: {
         /** Bytes that the node can still write. */
         free: number;
-        /** Of them, those that appends leave free for what must go on. */
+        /** Bytes that appends must leave free for essential operations. */
         reserve: number;
         /**
-         * `low`: less than the reserve is free. `full`: less than half of it; the node takes nothing that others
-         * can take without it.
+         * `low`: less than the reserve is free. `full`: less than half of the reserve is free, and the node
+         * declines writes that the other nodes can commit without it.
          */
         state: "ok" | "low" | "full";
     };
     /**
-     * Seconds by which its clock is ahead of most nodes', or behind them if it is below 0. Left out when it is
-     * less than one.
+     * Clock offset in seconds relative to the majority of nodes: positive if ahead, negative if behind.
+     * Omitted if less than one second.
      */
     clock_off?: number;
-    /** Why it does not respond to the node that was asked. Left out if it does, or if nobody knows. */
+    /** Why the responding node cannot reach this member. Omitted if it can, or if the reason is unknown. */
     error?: string;
-    /** Why it can't store the log in the archive. Left out when it can, or has none. */
+    /** Why the node cannot upload to the archive. Omitted if uploads work or no archive is configured. */
     archive_error?: string;
     /**
-     * When the first of the certificates expires that it shows to clients and other nodes. Left out if it has
-     * none, or doesn't say.
+     * Earliest expiry among the certificates that the node presents to clients and peers. Omitted if it has
+     * none or does not report it.
      */
     certificate_expires?: string;
 };
-/** An event as it is appended to a stream that it names. */
+/** An event to append, with the name of its stream. */
 export type NewStreamEvent = {
     stream: StreamName;
-    /** What happened. */
+    /** The event type, such as `OrderPlaced`. */
     type: string;
     /**
-     * Any JSON value, up to 1 MiB; kept as it was sent but for insignificant white space. `null` if it is left
-     * out.
+     * Any JSON value, up to 1 MiB. It is stored as sent, except for insignificant whitespace. Defaults to
+     * `null`.
      */
     data?: unknown;
     /** Media type of `data_base64`, for content that is not JSON. */
@@ -389,237 +416,247 @@ export type NewStreamEvent = {
     /** Content that is not JSON, up to 1 MiB, in base64. */
     data_base64?: string;
     /**
-     * Unique in its stream. A retry with the same id and content, however that is spelt, finds the event
-     * instead of adding it again. If it is left out the event gets a UUIDv7, by which it is known as well.
+     * The event ID, unique within its stream. A retry with the same ID and equivalent content is deduplicated.
+     * If the client supplies no ID, the server generates a UUIDv7.
      */
     id?: string;
-    /** What queries find the event by, besides its type. */
+    /** Tags that queries and append conditions can match. */
     tags?: string[];
-    /** An id the event can be found by. */
+    /** An ID shared by related events. Reads can filter by it. */
     correlation_id?: string;
-    /** An id the event can be found by. */
+    /** An ID shared by related events. Reads can filter by it. */
     causation_id?: string;
     /**
-     * W3C trace context of the request that appended the event. An append takes it from the header
-     * `traceparent` if the event has none. It is not part of the content.
+     * W3C trace context of the request that appended the event. Defaults to the `traceparent` header. It is
+     * ignored when detecting duplicates.
      */
     traceparent?: string;
-    /** The rest of the trace context. */
+    /** The `tracestate` part of the W3C trace context. */
     tracestate?: string;
     /**
-     * Where an export found the event, as `<position>@<log id>`. Not stored: `cairn import` knows by it what
-     * is there already.
+     * The event's location in an exported log, as `<position>@<log id>`. It is not stored; `cairn import` uses
+     * it to skip events that already exist.
      */
     origin?: string;
-    /** Id of an event of the same stream. */
+    /** The ID of an event in the same stream that this event compensates. */
     compensates?: string;
-    /** Any JSON object, up to 64 KiB. */
+    /** Metadata: any JSON object, up to 64 KiB. */
     meta?: Record<string, unknown>;
     /**
-     * Number of the schema that the data is of. 0 or left out = that of the parameter `schema`; without it the
-     * one that the newest schema names as `unnamed`, or the newest, or else the newest that the data is valid
-     * under.
+     * The schema version of the data. If it is 0 or omitted, the `schema` query parameter applies. Without
+     * that, the server uses the latest schema's `unnamed` version, or the latest version, or else the latest
+     * version that accepts the data.
      */
     schema?: number;
     /**
-     * It is from before the first schema of its type, as `cairn export` writes it: it is stored without one,
-     * its data is not checked, and it is read through the upcasts from there on. Not with `schema`.
+     * Marks an event that predates the first schema of its type, as written by `cairn export`. It is stored
+     * without a schema version or validation, and is upcast from that state when read. Cannot be combined with
+     * `schema`.
      */
     before_schemas?: boolean;
     /**
-     * `true`: the copy of an erased event, without data and meta. It is stored as one, and no projection gets
+     * Marks a copy of an erased event, without data or metadata. It is stored as erased, and projections skip
      * it. Below cluster version 4 it is stored as an ordinary event.
      */
     erased?: boolean;
 };
 /**
- * What went wrong (RFC 9457). After every 4xx, 503 and 507 nothing was written. `outcome-unknown`: the
- * append may or may not have happened, and a retry with ids that the client chose is safe; so is one of any
- * other change.
+ * An error response (RFC 9457). A 4xx, 503 or 507 status guarantees that nothing was written. After
+ * `outcome-unknown`, the append may or may not have committed; retrying is safe if the client supplied event
+ * IDs. Other changes are safe to retry unless `detail` advises otherwise.
  */
 export type Problem = {
     type: "urn:cairn:error:invalid-request" | "urn:cairn:error:invalid-event" | "urn:cairn:error:unauthenticated" | "urn:cairn:error:forbidden" | "urn:cairn:error:not-found" | "urn:cairn:error:deleted" | "urn:cairn:error:method-not-allowed" | "urn:cairn:error:condition-failed" | "urn:cairn:error:id-reused" | "urn:cairn:error:guard-failed" | "urn:cairn:error:lease-lost" | "urn:cairn:error:already-settled" | "urn:cairn:error:schema-conflict" | "urn:cairn:error:cluster-conflict" | "urn:cairn:error:log-changed" | "urn:cairn:error:beyond-end" | "urn:cairn:error:too-large" | "urn:cairn:error:unsupported-media-type" | "urn:cairn:error:schema-unknown" | "urn:cairn:error:schema-violation" | "urn:cairn:error:fold-failed" | "urn:cairn:error:bad-definition" | "urn:cairn:error:overloaded" | "urn:cairn:error:rate-limited" | "urn:cairn:error:disk-full" | "urn:cairn:error:no-leader" | "urn:cairn:error:timeout" | "urn:cairn:error:projection-building" | "urn:cairn:error:not-attempted" | "urn:cairn:error:outcome-unknown" | "urn:cairn:error:corrupt" | "urn:cairn:error:internal";
-    /** The kind of problem, for people. */
+    /** A human-readable summary of the problem type. */
     title: string;
     status: number;
-    /** This problem, for people. Names the field that is at fault. */
+    /** A human-readable explanation, which names the invalid field if there is one. */
     detail?: string;
-    /** forbidden: the right that the caller's token lacks, such as `append invoice-7`. */
+    /** For `forbidden`: the permission that the token lacks, such as `append invoice-7`. */
     right?: string;
-    /** rate-limited: seconds to wait before the next attempt, as in the header `Retry-After`. */
+    /** For `rate-limited`: seconds to wait before retrying, as in the `Retry-After` header. */
     retry_after?: number;
-    /**
-     * condition-failed: place of the condition among those of the append, from 0; If-Match comes before
-     * If-None-Match.
-     */
+    /** For `condition-failed`: zero-based index of the failed condition. If-Match comes before If-None-Match. */
     condition?: number;
-    /** condition-failed, deleted: the stream the condition or the read is about. */
+    /** For `condition-failed` and `deleted`: the affected stream. */
     stream?: string;
-    /** deleted: the version with which the stream begins now, 0 = it has no event. */
+    /** For `deleted`: the stream's first remaining version, or 0 if it is empty. */
     first_version?: number;
-    /** condition-failed: the version it asks for, 0 = none; left out where any will do. */
+    /**
+     * For `condition-failed`: the expected version, where 0 means no stream. Omitted if any version would
+     * match.
+     */
     expected?: number;
-    /** condition-failed: the version the stream has. */
+    /** For `condition-failed`: the stream's current version. */
     actual?: number;
-    /** Of `too-large`: the most there may be; `actual` is what there is. */
+    /** For `too-large`: the limit. `actual` is the value that exceeded it. */
     limit?: number;
-    /** condition-failed, for a query: the first event in the way. */
+    /** For a failed query condition: position of the first conflicting event. */
     conflicting_position?: number;
-    /** condition-failed, for a query: the type of that event; left out if this node has not got it yet. */
+    /**
+     * For a failed query condition: type of the conflicting event. Omitted if this node has not applied it
+     * yet.
+     */
     conflicting_type?: string;
-    /** id-reused: ids that were appended before. outcome-unknown: ids that the client chose. */
+    /** For `id-reused`: the IDs that already exist. For `outcome-unknown`: the client-supplied IDs. */
     ids?: Array<{
         id: string;
         stream: string;
         position?: Position;
     }>;
-    /** log-changed: the id of the log there is. */
+    /** For `log-changed`: ID of the current log. */
     log?: string;
     /**
-     * log-changed: up to here the log that the client names and this one are the same. It is not there when
-     * this one does not go on from that one.
+     * For `log-changed`: the last position shared by the client's log and the current log. Omitted if the logs
+     * are unrelated.
      */
     common_position?: number;
-    /** beyond-end: position of the last event there is. */
+    /** For `beyond-end`: position of the last event in the log. */
     last_position?: number;
-    /**
-     * corrupt: the damaged file of the log. It is not there when the damage is in what is derived from the
-     * log.
-     */
+    /** For `corrupt`: the corrupt log file. Omitted if the corruption is in derived state. */
     file?: string;
-    /** corrupt: the byte of the file where the damage is. */
+    /** For `corrupt`: byte offset of the corruption in the file. */
     offset?: number;
-    /** guard-failed, fold-failed: name of the projection that refuses the append. */
+    /** For `guard-failed` and `fold-failed`: the projection that rejected the append. */
     projection?: string;
-    /** guard-failed, fold-failed, schema-violation: place of the event in the append, from 0. */
+    /** For `guard-failed`, `fold-failed` and `schema-violation`: zero-based index of the event in the append. */
     event?: number;
-    /** guard-failed, fold-failed: key of the row. */
+    /** For `guard-failed` and `fold-failed`: key of the read model row. */
     key?: string;
-    /** guard-failed: the rule that is not true. */
+    /** For `guard-failed`: the violated rule. */
     guard?: string;
-    /** guard-failed, fold-failed, bad-definition: why, for people. */
+    /** For `guard-failed`, `fold-failed` and `bad-definition`: a human-readable reason. */
     message?: string;
-    /** guard-failed: position of the last event in the state that the guard saw; 0 = there was none. */
+    /**
+     * For `guard-failed`: position of the last event in the state that the guard evaluated, or 0 if there was
+     * none.
+     */
     state_position?: number;
-    /** schema-violation, schema-unknown: type of the event. */
+    /** For `schema-violation` and `schema-unknown`: the event type. */
     event_type?: string;
-    /** schema-violation, schema-unknown: number of the schema. */
+    /** For `schema-violation` and `schema-unknown`: the schema version. */
     schema?: number;
-    /** schema-violation: the places in the data, as JSON pointers. */
+    /** For `schema-violation`: the validation errors, with JSON pointers into the data. */
     errors?: Array<{
         path: string;
         message: string;
     }>;
-    /** bad-definition: the place in the definition, such as `when.FundsDeposited`. */
+    /** For `bad-definition`: location of the error in the definition, such as `when.FundsDeposited`. */
     path?: string;
-    /** bad-definition: line in the expression at that place. */
+    /** For `bad-definition`: line within the expression at `path`. */
     line?: number;
-    /** bad-definition: column in that line. */
+    /** For `bad-definition`: column within `line`. */
     column?: number;
-    /** projection-building: how much is built, 0 to 1. */
+    /** For `projection-building`: build progress, from 0 to 1. */
     progress?: number;
-    /** Of schema-conflict: number of the type's newest schema, 0 = it has none. */
+    /** For `schema-conflict`: the type's latest schema version, or 0 if it has none. */
     newest?: number;
     /**
-     * schema-unknown: position of the event that the program can't read; none if it names a schema that does
-     * not exist. In the answer to a line with a `request`: what it is as of, as `Cairn-Position` says it
-     * elsewhere.
+     * For `schema-unknown`: position of the event that the client cannot read; omitted if the requested
+     * version does not exist. For an NDJSON line with a `request` ID: the position that the response reflects,
+     * like `Cairn-Position`.
      */
     position?: number;
     request?: LineRequest;
     /**
-     * In the answer to a line with a `request`: the URL of the leader, when another node leads than the client
-     * was told.
+     * The leader's URL, if it has changed since it was last reported. Only in responses to lines that have a
+     * `request` ID.
      */
     leader?: string;
-    /** already-settled, lease-lost: the group; `position` is that of the event. */
+    /** For `already-settled` and `lease-lost`: the consumer group. `position` identifies the event. */
     group?: string;
 };
+/** The response to a workflow command. */
 export type ProcessAnswer = {
-    /** Its tag. */
+    /** Tag that identifies the instance. */
     process: string;
-    /** In which the command found it. */
+    /** State of the instance when the command arrived. */
     state: "not-begun" | "running" | "retrying" | "sleeping" | "needs-person" | "undoing" | "ended";
-    /** What was done and what will happen, for people. The text follows the tag. */
+    /** Human-readable description of the command's effect, worded to follow the tag in a sentence. */
     done: string;
 };
-/** What a person tells a process. */
+/** An operator's command to a workflow instance. */
 export type ProcessCommand = {
-    /** Its tag, such as `order:71`. */
+    /** Tag that identifies the instance, such as `order:71`. */
     process: string;
-    /** A random text. A command that is sent again with it counts once. */
+    /** Idempotency key. A command that is resent with the same ID takes effect once. */
     id?: string;
-    /** Why it is cancelled or ended. A cancellation needs one. */
+    /** Reason for `cancel` (required) or `end` (optional). */
     reason?: string;
-    /** Of `retry`: the step that nobody knows about has happened, with this result. */
+    /** For `retry`: declares that the step with an unknown outcome succeeded, with this result. */
     result?: unknown;
-    /** Of `retry`: that step has not happened. */
+    /** For `retry`: declares that the step with an unknown outcome did not happen. */
     not_done?: boolean;
 };
+/** The definition of a durable workflow (process): which events start and wake its instances. */
 export type ProcessDefinition = {
-    /** What their tags begin with: `order` for `order:71`. */
+    /** Tag prefix that correlates events with instances: `order` for `order:71`. */
     key: string;
-    /** The type of the event that begins a process. */
+    /** Event type that starts an instance. */
     begins: string;
-    /** The types of the events that a process can wait for. */
+    /** Event types that an instance subscribes to and can wait for. */
     hears?: string[];
 };
-/** What a step or a wait returns. The time of a wait was up if it has neither `event` nor `row`. */
+/** The result of a workflow step or wait. A wait with neither `event` nor `row` has timed out. */
 export type ProcessOutcome = {
-    /** The position of its event. Left out if it needs none. */
+    /** Position of the event that stores the outcome. Omitted if none is needed. */
     at?: number;
     time: string;
-    /** The type of a step. */
+    /** For a step, its event type. */
     step?: string;
     n?: number;
     data?: unknown;
     failure?: string;
-    /** As the wait had it. Without `step`, `for` and `limit`, only the node knows what the outcome fits. */
+    /** Event types of the wait. Without `step`, `for` and `limit`, only the node can match the outcome. */
     for?: string[];
-    /** As the wait had it. */
+    /** Timeout of the wait. */
     limit?: string;
-    /** As the wait had it. */
+    /** Name of the wait. */
     name?: string;
     event?: Event;
-    /** The state of the row. */
+    /** State of the projection row that satisfied the wait. */
     row?: unknown;
 };
+/** The node's response to a report, which tells the worker how to continue the workflow. */
 export type ProcessReply = {
-    /** For the next report. */
+    /** Value to send as `last` in the next report. */
     last: number;
-    /** The next step needs no report `starts`, unless it must not be done twice. */
+    /** The worker may skip the `starts` report for the next step, unless it is at-most-once. */
     ahead?: boolean;
     begun?: Event;
-    /** In the order of the log. */
+    /** Stored outcomes of earlier steps and waits, in log order. */
     past?: ProcessOutcome[];
-    /** From which call on each change of the program is in force. */
+    /** For each named code change, the first check (`n`) to which it applies. */
     changes?: Record<string, number>;
     outcome?: ProcessOutcome;
     leave?: ProcessLeave;
 };
-/** What the function of a process came to. It has one of the members from `opens` on. */
+/**
+ * A worker's report of the point that a workflow function has reached. It has exactly one of `opens`,
+ * `starts`, `did`, `waits`, `reaches`, `restarts`, `fails` and `ends`.
+ */
 export type ProcessReport = {
-    /** As in the definition. */
+    /** Starting event type, from the worker's definition. */
     begins: string;
-    /** As in the definition. */
+    /** Subscribed event types, from the worker's definition. */
     hears?: string[];
-    /** A random text, which stays the same until the worker ends. */
+    /** Random ID that is constant for the lifetime of the worker. */
     worker: string;
-    /** Of the delivered event. */
+    /** Position of the delivered event. */
     position: number;
-    /** Of the delivery. */
+    /** Fencing token of the delivery. */
     fence: number;
-    /** Of the delivery. */
+    /** Attempt number of the delivery. */
     attempt: number;
-    /** As in the last reply. */
+    /** Value of `last` in the node's previous reply. */
     last?: number;
-    /** `at` of each outcome in `past` to which the function has not come. */
+    /** Positions (`at`) of the stored outcomes that the replay has not reached yet. */
     left?: number[];
-    /** Of the last outcome that the function got and that has one. */
+    /** Position (`at`) of the last stored outcome that the function received. */
     at?: number;
-    /** `time` of the last outcome that the function got, or that of `begun`. */
+    /** Time of the last outcome that the function received, or of the starting event. */
     now?: string;
-    /** The function is about to run. */
+    /** The worker is about to run the workflow function and requests its history. */
     opens?: boolean;
     starts?: ProcessStep;
     did?: ProcessStep;
@@ -629,55 +666,53 @@ export type ProcessReport = {
     fails?: ProcessFailure;
     ends?: ProcessEnd;
 };
-/** A step that is about to be done, or what came of it. */
+/** A workflow step that is about to run, or its outcome. */
 export type ProcessStep = {
     type: string;
-    /** How many steps of this type the function came to before. */
+    /** Number of earlier steps of this type in the workflow. */
     n: number;
-    /** It must not be done twice. */
+    /** The step must run at most once. */
     once?: boolean;
-    /** It is done because the function has failed. */
+    /** The step is a compensation, run because the workflow has failed. */
     undoes?: boolean;
-    /** What it returned. */
+    /** Result of the step. */
     data?: unknown;
-    /** Events for other streams, as in an append. */
+    /** Events to append to other streams atomically with the result. */
     also?: unknown[];
-    /** Why it has failed for good. */
+    /** Message of a non-retryable failure. */
     failure?: string;
-    /** Why what it returned has no JSON form. */
+    /** Why the result cannot be stored, for example because it has no JSON encoding. */
     unstorable?: string;
-    /** Another error of a step that must not be done twice. */
+    /** Message of any other error from an at-most-once step. */
     error?: string;
-    /** That error says that the step has not happened. */
+    /** The error guarantees that the step had no effect, so it may be retried. */
     again?: boolean;
 };
-/** A wait for events, for a row, or only for time. */
+/** A workflow's wait for an event, for a projection row, or for a time. */
 export type ProcessWait = {
-    /** Types of events. */
+    /** Event types to wait for. */
     for?: string[];
-    /** A duration, which may be negative, or a date. Left out: there is none. */
+    /** Timeout, as a duration (which may be negative) or a date. Omit to wait indefinitely. */
     limit?: string;
     row?: ProcessRow;
-    /**
-     * By which the nodes know the wait after a deploy. Left out: they go by its place, its types and its
-     * limit.
-     */
+    /** Identifies the wait across deployments. Without it, nodes match by order, types and timeout. */
     name?: string;
 };
 /**
- * Matches an event that one of its items matches, if it is of `category` and one of `streams`, where these
- * are given. Without any member it matches every event. Events of `$` streams never match. A token needs the
- * right to read `category`, or each of `streams`; else `*`. In conditions, both need cluster version 5.
+ * Selects events that match any of `items`, restricted to `category` and `streams` if those are set. An
+ * empty query matches every event. System events (`$` streams) never match. The token needs read permission
+ * for `category` or for each of `streams`, and otherwise for `*`. In append conditions, `category` and
+ * `streams` require cluster version 5.
  */
 export type Query = {
     items?: QueryItem[];
-    /** The part before the first `-` of the streams' names. */
+    /** The part of a stream name before the first `-`. */
     category?: string;
     streams?: StreamName[];
 };
 /**
- * Matches an event whose type is one of `types`, if there are any, and whose tags include all of `tags`. A
- * query may have up to 256 items, types and tags together.
+ * Matches events that have one of `types` (any type if empty) and all of `tags`. A query may contain up to
+ * 256 items, types and tags in total.
  */
 export type QueryItem = {
     types?: string[];
@@ -685,289 +720,311 @@ export type QueryItem = {
 };
 export type Row = {
     key: RowKey;
-    /** A JSON object, in canonical form. */
+    /** The row's state, as a JSON object in canonical form. */
     state: unknown;
-    /** Events that are folded into it. */
+    /** Number of events applied to the row. */
     events: number;
-    /** Of the last of them. */
+    /** Position of the last event applied to the row. */
     position: number;
     failed?: Failure;
 };
 export type RowState = {
     key: RowKey;
-    /** A JSON object, in canonical form. */
+    /** The row's state, as a JSON object in canonical form. */
     state: unknown;
-    /** Events that are folded into it. */
+    /** Number of events applied to the row. */
     events: number;
-    /** Of the last of them. */
+    /** Position of the last event applied to the row. */
     position: number;
     failed?: Failure;
-    /** Events that were folded for this answer. */
+    /** Number of events replayed to compute this response. */
     replayed: number;
-    /** No later event can belong to that moment. */
+    /** No future event can change the state at the requested point in time. */
     final: boolean;
     as_of: AsOf;
     generation: Generation;
     origins?: ValueOrigins;
 };
+/** A worker's report of the outcomes of leased events. */
 export type SettleRequest = {
-    /** A name for the worker, for people. */
+    /** Human-readable worker name. */
     worker?: string;
     results: Array<{
-        /** Of the event. */
+        /** Position of the event. */
         position: number;
-        /** Of its delivery. */
+        /** Fencing token of the delivery. */
         fence: number;
         /**
-         * `done`; `retry`: hand it out again; `park`: leave it to a person; `extend`: the worker needs more time
-         * for all events of the key. Those of one key are settled in order.
+         * `done` acknowledges the event, `retry` requests a redelivery, `park` dead-letters it, and `extend`
+         * renews the lease on all events with its ordering key. Events with the same key must be settled in
+         * order.
          */
         result: "done" | "retry" | "park" | "extend";
         /**
-         * For `retry`: how long it waits, up to 24h. The attempt does not count then. Otherwise the pause grows
-         * with each failure, from a second to ten minutes. For `extend`, from cluster version 5 on: how long the
-         * worker needs the events at least. Left out: as long as at first.
+         * For `retry`: the delay before redelivery, up to 24h. The attempt then does not count toward the limit.
+         * Without it, the delay grows with each failure, from one second to ten minutes. For `extend` (cluster
+         * version 5 or later): the minimum new lease duration, which defaults to the original duration.
          */
         in?: string;
-        /** For `retry` and `park`. The first 4,000 bytes are kept, until they are erased. */
+        /** Reason for `retry` or `park`. The first 4,000 bytes are stored, and can be erased. */
         reason?: string;
         /**
-         * For `retry`: false if no handler has begun the event, for example because the worker stops. The
-         * attempt does not count then, and there is no pause unless `in` names one. Left out: a handler has
-         * begun it. The later events of its key go back too, and count as not begun.
+         * For `retry`: set to false if no handler has started on the event, for example because the worker is
+         * shutting down. The attempt then does not count, and there is no delay unless `in` specifies one.
+         * Defaults to true. Later events with the same key are released too, and count as not started.
          */
         begun?: boolean;
     }>;
 };
+/** The response to a settle request. */
 export type Settled = {
     /**
-     * In the order of the request. After a request that was repeated, `already-settled` may be the work of the
-     * first one.
+     * One status per result, in request order. After a retry, `already-settled` may mean that the first
+     * request succeeded.
      */
     results: Array<{
-        /** Of the event. */
+        /** Position of the event. */
         position: number;
-        /** 409: the result did not count. */
+        /** 409 if the result was rejected. */
         status: 200 | 409;
-        /** Why it did not count. */
+        /** Why the result was rejected. */
         type?: "urn:cairn:error:already-settled" | "urn:cairn:error:lease-lost";
     }>;
 };
-/** An event that a group handed out. */
+/** A consumer group delivery to acknowledge. */
 export type Settlement = {
     group: ProjectionName;
-    /** Of the event. */
+    /** Position of the delivered event. */
     position: number;
-    /** Of its delivery. */
+    /** Fencing token of the delivery. */
     fence: number;
 };
 export type StreamState = {
     stream: StreamName;
     /** The data of the stream's events, merged (RFC 7396). */
     state: unknown;
-    /** Of the stream at that moment. */
+    /** The stream's version at the requested point in time. */
     version: number;
     events: number;
     position: number;
-    /** Events that were folded for this answer. */
+    /** Number of events replayed to compute this response. */
     replayed: number;
-    /** No later event can belong to that moment. */
+    /** No future event can change the state at the requested point in time. */
     final: boolean;
     as_of: AsOf;
     origins?: ValueOrigins;
 };
-/** An append that waits for its time, or did. */
+/** A scheduled append, either pending or finished. */
 export type Timer = {
-    /** The timer's id. */
+    /** ID of the timer. */
     id: string;
-    /** When the append is decided, or was due. */
+    /** When the append is or was due. */
     at: string;
     /** When the timer was set. */
     set: string;
-    /** How it ended. `erased` means that its events were erased before it was due. */
+    /** State of the timer. `erased` means that its events were erased before it was due. */
     state: "waiting" | "fired" | "refused" | "cancelled" | "erased";
     /** Position of the first event of its append, if it has fired. */
     position?: number;
-    /** Why its append was refused. */
+    /** Why the scheduled append was rejected. */
     reason?: string;
-    /** Name of the token that set it. */
+    /** Name of the token that set the timer. */
     by?: string;
-    /** The events of its append. They are missing if they were erased. */
+    /** The events to append. Omitted if they were erased. */
     events?: Array<Record<string, unknown>>;
 };
-/** The response to an append that waits for its time. */
+/** The response to scheduling an append. */
 export type TimerSet = {
-    /** The timer's id. */
+    /** ID of the timer. */
     timer: string;
-    /** When the append is decided. */
+    /** When the append is due. */
     at: string;
 };
-/** Place of an event in the whole log: 1, 2, 3, … without gaps, the same on every node. */
+/** An event's global position in the log. Positions start at 1, have no gaps and are the same on every node. */
 export type Position = number;
-/** Place of an event in its stream: 1, 2, 3, … without gaps. A stream at version n has had n events. */
+/**
+ * An event's sequence number in its stream. Versions start at 1 and have no gaps, so a stream at version n
+ * has had n events.
+ */
 export type Version = number;
-/** RFC 3339, UTC, nanoseconds. Never runs backwards from one position to the next. */
+/**
+ * An RFC 3339 time in UTC with nanosecond precision. Event times never decrease from one position to the
+ * next.
+ */
 export type Time = string;
-/** The next cluster version that a program of the cluster knows; left out when there is none. */
+/** The pending upgrade to a higher cluster version that at least one node supports. Omitted if there is none. */
 export type ClusterUpgrade = {
     version: number;
-    /** When it comes into force by itself; left out when something else comes first. */
+    /** When the version will be activated automatically. Omitted while the upgrade is blocked. */
     at?: string;
-    /** It does not rise until `POST /v1/cluster/upgrade` is sent without `hold`. */
+    /** The upgrade is on hold until `POST /v1/cluster/upgrade` is sent without `hold`. */
     held?: boolean;
-    /** Ids of nodes that are away, or run programs that do not know it. */
+    /** IDs of the nodes that are unreachable or do not support the version. */
     waits_for?: string[];
 };
 /**
- * How far a change of the cluster's secret is; left out where there is none. Secrets go by names that can't
- * be turned back into them.
+ * The progress of a rotation of the cluster secret. Omitted if the cluster has no secret. Secrets are
+ * identified by one-way fingerprints.
  */
 export type ClusterSecret = {
-    /** The one that the node uses which was asked. */
+    /** Fingerprint of the secret that the responding node uses. */
     in_use: string;
-    /** Given to some nodes, and used once all have it. */
+    /** Fingerprint of the new secret, which becomes active once all nodes have it. */
     next?: string;
-    /** Nodes that have to have the next one, or to use the one in use. */
+    /** Nodes that have yet to receive the new secret or to switch to the active one. */
     waits_for?: string[];
-    /** An earlier one is still valid. */
+    /** A previous secret is still accepted. */
     former?: boolean;
-    /** Nodes with older programs: what is sent to them can be read on the way. */
+    /** Nodes that run an older release, to which traffic is not encrypted. */
     plain?: string[];
 };
 /**
- * Up to 512 bytes of UTF-8 without control characters, not `.` or `..`. Names that begin with `$` are the
- * store's own: they can be read, not appended to.
+ * Up to 512 bytes of UTF-8 without control characters, other than `.` and `..`. Names that begin with `$`
+ * are system streams, which are read-only.
  */
 export type StreamName = string;
-/** An event of a group, or a timer, that an append has settled. */
+/** A consumer group delivery that an append acknowledged, or the timer that triggered the append. */
 export type SettledBy = {
-    /** Name of the group, or `$timers`. */
+    /** Name of the consumer group, or `$timers`. */
     group: string;
-    /** Of the event, or of the timer. */
+    /** Position of the delivered event or the timer. */
     position: number;
-    /** Of the delivery. */
+    /** Fencing token of the delivery. */
     fence?: number;
     /** When the timer was due. */
     due?: string;
 };
-/** What streams that are due wait for. */
+/** A reason why expired streams have not been deleted yet. */
 export type ExpiryWaiting = {
-    /** This group has yet to settle their events. It is not there if timers will append to them. */
+    /** Consumer group that has yet to process their events. Omitted if pending timers are the reason. */
     group?: string;
-    /** How many streams wait for it. */
+    /** Number of streams that are waiting for this reason. */
     streams: number;
 };
 export type ProjectionName = string;
-/** An event that a worker has given back, and that waits until a time. */
+/** An event that a worker has returned for redelivery at a later time. */
 export type DelayedEvent = {
-    /** Of the event. */
+    /** Position of the event. */
     position: number;
     stream: StreamName;
-    /** Of the event. */
+    /** Event type. */
     type: string;
-    /** Whose events come in order; left out if the event waits for no other. */
+    /** Ordering key. Omitted if the event is unordered. */
     key?: string;
-    /** Those that count, as in a delivery. */
+    /** Number of attempts that count toward the group's limit. */
     attempts: number;
-    /** Then it is handed out again. `POST /v1/groups/{name}/parked/retry` does that at once. */
+    /** When the event is redelivered. `POST /v1/groups/{name}/parked/retry` skips the delay. */
     until: string;
-    /** That a worker gave last. Left out if there is none, or if it was erased. */
+    /** Most recent reason given by a worker. Omitted if there is none or it was erased. */
     reason?: string;
 };
-/** An event that a worker has until it settles it, or its time is up. */
+/**
+ * An event that is leased to a worker until the worker settles it (acknowledges, retries or parks it) or the
+ * lease expires.
+ */
 export type Delivery = {
     event: Event;
-    /** Whose events come in order; left out if the event waits for no other. */
+    /** Ordering key. Omitted if the event is unordered. */
     key?: string;
     /**
-     * The number of this attempt. It counts those in which a worker failed or did not answer. An attempt does
-     * not count if the worker named the pause after it (`in`), or gave the event back before it began.
+     * Number of this delivery attempt. Failures and expired leases increment it. An attempt does not count if
+     * the worker specified the retry delay (`in`) or released the event without starting on it.
      */
     attempt: number;
     /**
-     * Identifies the delivery. It is higher each time an event is handed out, so other systems can refuse
-     * workers that are late by it.
+     * Fencing token that identifies the delivery. It increases with each delivery of an event, so external
+     * systems can use it to reject stale workers.
      */
     fence: number;
-    /** How long the worker has for it. */
+    /** Remaining duration of the lease. */
     expires_in: string;
     /**
-     * True if an earlier attempt may have begun the event. So its effects outside the log may have happened
-     * already: a card was charged, or a model was asked. It is left out only if the cluster knows that no
-     * handler has begun the event.
+     * True if an earlier attempt may have started handling the event, so that external side effects, such as
+     * charging a card, may already have happened. Omitted only if the cluster knows that no handler has
+     * started on the event.
      */
     redelivered?: boolean;
 };
 /**
- * What the client calls a line, up to 64 bytes of JSON; its answer has it too. Over HTTP/2, or with
- * `duplex=true`, with `on_error=continue`, not `ordered`, such a line waits for no other, of its own stream
- * neither, and is answered as soon as it is decided. Nodes whose `GET /v1/limits` lacks `request` refuse it.
+ * A client-supplied ID for an NDJSON line, up to 64 bytes of JSON, which the response echoes. In a
+ * full-duplex request (HTTP/2 or `duplex=true`) with `on_error=continue` and without `ordered`, such a line
+ * waits for no other line, even in the same stream, and gets its response as soon as it completes. Nodes
+ * whose `GET /v1/limits` lacks `request` reject this field.
  */
 export type LineRequest = number | string;
+/** An instruction to the worker to stop executing the workflow function. */
 export type ProcessLeave = {
     /**
-     * `settled`: the node has settled the delivery. `undo`: the function has failed with `reason`. The others
-     * are results for the delivery.
+     * `settled`: the node has already acknowledged the delivery. `undo`: fail the workflow with `reason` and
+     * run its compensations. For the other values, settle the delivery with that result.
      */
     how: "done" | "settled" | "retry" | "park" | "undo";
-    /** Of `retry`: a duration. */
+    /** For `retry`: the delay before redelivery. */
     in?: string;
     reason?: string;
 };
-/** A place where the function asks whether a change of the program is in force. */
+/**
+ * A version check, with which a workflow asks whether a named code change applies at this point in its
+ * history.
+ */
 export type ProcessChange = {
     name: string;
-    /** How often the function has asked for this name before. */
+    /** Number of earlier checks with this name in the workflow. */
     n: number;
 };
+/** A request to restart a workflow with an empty step history (continue-as-new). */
 export type ProcessRestart = {
-    /** The data of `begun` from then on. */
+    /** State to carry over, which becomes the data of `begun`. */
     state?: unknown;
 };
+/** A report that a workflow has failed, sent before its compensations run. */
 export type ProcessFailure = {
-    /** The types of the steps that undo others. */
+    /** Event types of the compensation steps. */
     undo?: string[];
 };
-/** The end of a process. */
+/** A report that a workflow instance has finished. */
 export type ProcessEnd = {
     failure?: string;
 };
-/** A row that has to fulfil a condition. */
+/** A projection row and the condition that a workflow waits for it to satisfy. */
 export type ProcessRow = {
     projection: string;
     key: string;
     /** An expression over `key` and `state`, such as `state.left > 0`. */
     where: string;
 };
-/** What the projection's key expression yields. */
+/** The key of a read model row, as computed by the projection's `key` expression. */
 export type RowKey = string;
-/** The row stopped at this event. */
+/** The event that could not be applied to the row. The row is not updated past it. */
 export type Failure = {
     position: Position;
     reason: string;
 };
-/** Position that the answer is as of. */
+/** The log position that the response reflects. */
 export type AsOf = number;
-/** Position of the event that defined it: a name for this definition of the projection. */
+/** Identifies one build of a projection by the position of the event that defined it. */
 export type Generation = number;
 export type ValueOrigins = {
-    /** The newest first. */
+    /** The events that set the state's values, newest first. */
     events: Array<{
         position: Position;
         version: Version;
         type: string;
         stream: StreamName;
         time: Time;
-        /** Name of the token that appended it. */
+        /** Name of the token that appended the event. */
         by?: string;
-        /** JSON pointers (RFC 6901) of values that no later event has set. An array is one value. */
+        /**
+         * JSON pointers (RFC 6901) to the values that this event was the last to set. An array counts as one
+         * value.
+         */
         set: string[];
     }>;
-    /** How many events were looked at. */
+    /** Number of events examined. */
     looked_at: number;
     /**
-     * `true`: values that no event has set are from the definition's `init`. `false`: they may be from deleted
-     * events, or from earlier ones.
+     * If `true`, values not attributed to an event come from the definition's `init`. If `false`, they may
+     * come from deleted or earlier events.
      */
     complete: boolean;
 };
