@@ -78,7 +78,7 @@ var WrongStates = map[string]func(m *Machine){
 	"log id":                  func(m *Machine) { m.state.logID = strings.Replace(m.state.logID, "1", "2", 1) },
 	"segment size":            func(m *Machine) { m.state.segmentSize++ },
 	"index of the last entry": func(m *Machine) { m.state.index = 3 },
-	"records":                 func(m *Machine) { m.image.index.Put(subtreeKey(3), []byte("root")) },
+	"state machine records":   func(m *Machine) { m.image.index.Put(subtreeKey(3), []byte("root")) },
 	"Merkle tree": func(m *Machine) {
 		m.state.tree = newTree()
 		for range m.state.position {

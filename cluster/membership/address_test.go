@@ -81,7 +81,7 @@ func TestMove(t *testing.T) {
 	dns.set("a.test", "127.0.0.2")
 	eventually.True(t, "b sees a where it is now", sees(b, "a", "127.0.0.2:"+port))
 	eventually.True(t, "a sees b", sees(a, "b", b.GossipAddress()))
-	if a.lines.count("another address") != 1 || a.lines.count("refused")+b.lines.count("refused") > 0 {
+	if a.lines.count("this node's address changed") != 1 || a.lines.count("refused")+b.lines.count("refused") > 0 {
 		t.Errorf("a says:\n%sb says:\n%s", a.lines.b.String(), b.lines.b.String())
 	}
 }

@@ -32,7 +32,7 @@ func TestExpire(t *testing.T) {
 	if out := f.ok(t, "", "expire", "-o", "json"); !strings.Contains(out, `"rules":[]`) {
 		t.Errorf("after a refusal: %s", out)
 	}
-	if code, out, errs := f.run(t, "", "expire", "session", "--after", "1m", "--yes", "-o", "text"); code != 0 || !strings.Contains(out, "ends 1m after its last event") {
+	if code, out, errs := f.run(t, "", "expire", "session", "--after", "1m", "--yes", "-o", "text"); code != 0 || !strings.Contains(out, "expires 1m after its last event") {
 		t.Errorf("a rule: %d %s %s", code, out, errs)
 	}
 	if out := f.ok(t, "", "expire", "-o", "text"); !strings.Contains(out, "2 streams") || !strings.Contains(out, "2 for group mailer") {

@@ -46,7 +46,7 @@ func TestGroup(t *testing.T) {
 	ok("2 waiting", "group", "show", "mailer")
 	ok(`match {"category":"order","types":["OrderPlaced"]}`, "group", "put", "billing", "--category", "order", "--type", "OrderPlaced", "--key", "tag:customer")
 	ok("match {\"category\":\"order\",\"types\":[\"OrderPlaced\"]}; delivered up to 2\nordered by tag:customer; lease 5s; an event is parked after 20 ", "group", "put", "billing", "--lease", "5s")
-	ok("lease 5s; after 7 ", "group", "put", "billing", "--attempts", "7")
+	ok("lease 5s; an event is parked after 7 ", "group", "put", "billing", "--attempts", "7")
 	ok("deleted group audit; to undo this, run:\n  cairn group put audit --key stream --lease 30s --attempts 20 --on-failure hold --start ", "group", "delete", "audit")
 	for _, tt := range []struct {
 		code int
@@ -107,7 +107,7 @@ func TestGroup_DeletedByMistake(t *testing.T) {
 	show := func() string { return n.ok(t, "", "group", "show", "mailer", "-o", "text") }
 	n.work(t, func() bool { return strings.Contains(show(), "0 in flight, 0 waiting, 1 parked") }, "work", "mailer", "--", "sh", "-c", `test "$CAIRN_KEY" != order-b`)
 	before := show()
-	_, back, _ := strings.Cut(n.ok(t, "", "group", "delete", "mailer", "-o", "text"), "type:\n  cairn ")
+	_, back, _ := strings.Cut(n.ok(t, "", "group", "delete", "mailer", "-o", "text"), "run:\n  cairn ")
 	words, err := exec.Command("sh", "-c", `printf '%s\n' `+back).Output()
 	if err != nil {
 		t.Fatal(err)

@@ -44,7 +44,7 @@ var before = map[string]string{
 	"cairn restore /backup/archive":    `until cairn check /backup/archive >/dev/null 2>&1; do sleep 0.1; done`,
 	"cairn context add prod":           `echo cairn_1_example >token`,
 	"cairn-node -http node-1.example":  `cairn cert ca; cairn cert node node-1.example`,
-	"cairn dev --single -- python3":    `python3 -m venv .venv; . .venv/bin/activate; pip install -q http://127.0.0.1:7010/clients/cairn_events-` + sources.Number + `-py3-none-any.whl`,
+	"cairn dev --single -- python3":    `curl -o client.whl http://127.0.0.1:7010/clients/cairn_events-` + sources.Number + `-py3-none-any.whl; export PYTHONPATH=$PWD/client.whl`, // start.md tests the slow installation with pip
 	"cairn dev --single -- node":       `curl -O http://127.0.0.1:7010/clients/cairn-events.tgz; npm install ./cairn-events.tgz`,
 	"cairn-node -auth -secret-file":    `head -c 32 /dev/urandom | base64 >/etc/cairn/secret`,
 }

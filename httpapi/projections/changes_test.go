@@ -36,7 +36,7 @@ func TestRowChanges_Compare(t *testing.T) {
 	ts.Do("PUT", "/v1/projections/counts", strings.Replace(apitest.Counting, "+ 1", "+ 2", 1), apitest.IsJSON).Check(t, http.StatusAccepted)
 	ts.Get(changesPath+"?after=63").Check(t, http.StatusOK, `{"compare":"definition","checkpoint":"65@`)
 	ts.Get(changesPath+"?after=65").Check(t, http.StatusOK, `{"rows":[],`)
-	for query, want := range map[string]string{"after=x": "after: must be the checkpoint", "wait=2m": "wait: must be", "limit=0": "limit: must be", "at_position=3&wait=1s": "wait: there is nothing"} {
+	for query, want := range map[string]string{"after=x": "after: must be the checkpoint", "wait=2m": "wait: must be", "limit=0": "limit: must be", "at_position=3&wait=1s": "wait: cannot be combined with at_position"} {
 		ts.Get(changesPath+"?"+query).Check(t, http.StatusBadRequest, want)
 	}
 	ts.Get("/v1/projections/none/changes").Check(t, http.StatusNotFound, "no such projection")

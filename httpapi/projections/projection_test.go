@@ -173,7 +173,7 @@ func TestProjection_Malformed(t *testing.T) {
 		{"PUT", "/v1/projections/a", `{}`, []string{"Content-Type: text/plain"}, 415, `Content-Type`},
 		{"PUT", "/v1/projections/a?x=1", `{}`, []string{apitest.IsJSON}, 400, `x: is not a parameter`},
 		{"PUT", "/v1/projections/a", strings.Repeat(" ", request.MaxDefinition+1), []string{apitest.IsJSON}, 413, `over the limit of 65536 bytes`},
-		{"POST", "/v1/projections/a", `{}`, []string{apitest.IsJSON}, 405, `takes PUT, GET, DELETE`},
+		{"POST", "/v1/projections/a", `{}`, []string{apitest.IsJSON}, 405, `supports only PUT, GET, DELETE`},
 		{"DELETE", "/v1/projections/a?x=1", ``, nil, 400, `x: is not`},
 		{"GET", "/v1/projections?limit=1", ``, nil, 400, `limit: is not`},
 		{"GET", "/v1/projections/counts/rows?at_version=1", ``, nil, 400, `at_version: is not a parameter`},
