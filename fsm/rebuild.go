@@ -58,8 +58,10 @@ type Folded struct {
 // starts from the savepoint in StateDir, or from an empty state. It is used for offline rebuilds, and by a node that
 // has fetched segments without the Raft entries that produced them.
 //
-// On success, StateDir holds a savepoint at (A, P) identical to that of a Machine that applied every entry up to A, and
-// a Machine that opens it continues with the next entry. The savepoint is durable, but the parent directory of StateDir
+// On success, StateDir holds a savepoint at (A, P), from which a Machine continues with the next entry. With o.Agreed,
+// it is identical to that of a Machine that applied every entry up to A.
+//
+// The savepoint is durable, but the parent directory of StateDir
 // is not synced. Fold verifies the CRCs, digest and frame of every record that it replays. It does not write to the
 // log.
 //

@@ -22,7 +22,8 @@ func compensates(a *event.Append) bool {
 }
 
 // checkCompensates refuses an append if one of its events compensates an event that is neither in
-// the stream nor earlier in the append.
+// the stream nor earlier in the append. In logs created before ClusterVersionPlaceIDs, an unknown UUID is accepted
+// if the stream is too long to scan.
 func (v *View) checkCompensates(a *event.Append) (*event.Outcome, error) {
 	if !compensates(a) {
 		return nil, nil

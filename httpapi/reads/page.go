@@ -28,7 +28,7 @@ type listing struct {
 	form    request.Converter
 	search  *textSearch // optional full-text filter
 	limit   int         // maximum number of events; 0 means unlimited
-	maxSize int         // maximum response size in bytes; 0 means unlimited
+	maxSize int         // approximate page size limit in bytes, which the first event may exceed; 0 means unlimited
 
 	out      *request.Buffer
 	part     int   // flush threshold for out, in bytes; 0 means chunkBytes
