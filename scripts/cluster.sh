@@ -12,30 +12,30 @@ usage() {
   cat <<'TEXT'
 Usage: scripts/cluster.sh COMMAND
 
-  up [N]      start N nodes (default 3, or as many as there are data of; at
+  up [N]      start N nodes (default 3, or the size of the existing cluster; at
               most 9) and wait until all are ready
   down        stop all nodes
-  run [N]     up, then wait; Ctrl-C stops the nodes, and so does a terminal that closes
-  status      a table of the nodes
+  run [N]     up, then wait; Ctrl-C or closing the terminal stops the nodes
+  status      show the state of each node
 
-  kill I      SIGKILL node I: it loses what it had only in memory
-  stop I      SIGTERM node I: it hands leadership over and saves its state
-  start I     start node I again, though it may have to wait for the others; a new I
+  kill I      SIGKILL node I: it loses its in-memory state
+  stop I      SIGTERM node I: it transfers leadership and saves its state
+  start I     restart node I, which may have to wait for a quorum; a new node
               joins the cluster
-  pause I     SIGSTOP node I: it stands still, its connections stay open
+  pause I     SIGSTOP node I: it is suspended, and its connections stay open
   resume I    SIGCONT node I
   logs I [-f] print the log of node I; -f follows it
 
   wipe        delete the data and logs of a cluster that is down
-  wipe I      delete those of node I; start I brings it back empty
+  wipe I      delete the data and log of node I; start I restarts it empty
 
 Node I serves HTTP on 127.0.0.1:70I0, Raft on 70I1 and gossip on 70I2.
 Environment:
-  CAIRN_DATA  folder of the data (default .cairn in the repository)
-  CAIRN_BIN   folder of cairn-node and cairn (default bin/, built when stale)
-Any other CAIRN_… variable that cairn-node knows reaches the nodes:
+  CAIRN_DATA  data directory (default .cairn in the repository)
+  CAIRN_BIN   directory of cairn-node and cairn (default bin/, built when stale)
+Other CAIRN_… variables are passed to the nodes:
   CAIRN_LOG_LEVEL=debug scripts/cluster.sh up
-With CAIRN_TLS_CERT the nodes speak HTTPS.
+With CAIRN_TLS_CERT the nodes serve HTTPS.
 TEXT
 }
 
@@ -142,8 +142,8 @@ expected() { sed -n 's/^expect=//p' "$made" 2>/dev/null; }
 need_node() { # checks that $1 is the number of a node
   case ${1:-} in
     [1-9]) ;;
-    '') fail "which node? for example: cluster.sh $command 2" ;;
-    *) fail "'$1' is not the number of a node (1 to $most)" ;;
+    '') fail "specify a node, for example: cluster.sh $command 2" ;;
+    *) fail "'$1' is not a valid node number (1 to $most)" ;;
   esac
 }
 
@@ -159,7 +159,7 @@ launch() {
   local i=$1 j join='' port pid id
   for port in "$(http "$i")" "$(raft "$i")" "$(gossip "$i")"; do
     if answers "$port"; then
-      fail "another program has $port, perhaps a node of another cluster, so node $i can't start"
+      fail "cannot start node $i: $port is already in use, possibly by another cluster"
     fi
   done
   for j in $( (nodes; seq 1 "$(expected)") | sort -nu); do
@@ -206,16 +206,16 @@ wait_ready() {
     for i in $still; do
       if ! pid_of "$i" >/dev/null; then
         if removed "$i"; then
-          say "node $i was removed from the cluster; to have it join as a new one: cluster.sh wipe $i, then start $i" >&2
+          say "node $i was removed from the cluster; to rejoin as a new node: cluster.sh wipe $i, then start $i" >&2
           continue
         fi
-        say "node $i has ended. The end of $data/node-$i.log:" >&2
+        say "node $i exited. Last lines of $data/node-$i.log:" >&2
         last_lines "$i" >&2
         return 1
       fi
       if [ $SECONDS -ge $end ]; then
         say "node $i is not ready after $ready_seconds s: $(why_not "$i")" >&2
-        say "The end of $data/node-$i.log:" >&2
+        say "Last lines of $data/node-$i.log:" >&2
         last_lines "$i" >&2
         return 1
       fi
@@ -248,7 +248,7 @@ bring_up() {
   done
   [ -z "$started" ] || wait_ready $all || {
     halt $started
-    fail "the cluster did not come up; what was started is stopped again"
+    fail "the cluster failed to start; the newly started nodes were stopped"
   }
 }
 
@@ -261,7 +261,7 @@ how_many() {
   fi
   case $n in
     [1-9]) echo "$n" ;;
-    *) fail "'$n' is not a number of nodes (1 to $most)" ;;
+    *) fail "'$n' is not a valid cluster size (1 to $most)" ;;
   esac
 }
 
@@ -287,7 +287,7 @@ halt() {
   for i in "$@"; do
     while pid=$(pid_of "$i"); do
       if [ $SECONDS -ge $end ]; then
-        say "node $i did not stop within $stop_seconds s, so it is killed" >&2
+        say "node $i did not stop within $stop_seconds s; sending SIGKILL" >&2
         kill -KILL "$pid" 2>/dev/null || true
         end=$((SECONDS + 5))
       fi
@@ -330,7 +330,7 @@ cmd_run() {
   local n
   n=$(how_many "${1:-}") || exit 1
   if [ -n "$(running_nodes)" ]; then
-    fail "a cluster with these data is running already: node$(running_nodes). Stop it with: scripts/cluster.sh down"
+    fail "a cluster is already running in this data directory: node$(running_nodes). Stop it with: scripts/cluster.sh down"
   fi
   build cairn-node
   # Only from here on is there something to stop. The flag keeps a second
@@ -378,7 +378,7 @@ stop_run() {
   say ""
   say "stopping"
   halt $(nodes)
-  say "stopped; the data stay in $data"
+  say "stopped; the data is kept in $data"
   exit 0
 }
 
@@ -393,13 +393,13 @@ watch_nodes() {
     [ "$now" = "$before" ] || say "running now:${now:- none}"
     before=$now
   done
-  say "every node has stopped; the data stay in $data"
+  say "every node has stopped; the data is kept in $data"
 }
 
 cmd_status() {
   local i pid state running=''
   [ -n "$(nodes)" ] || {
-    say "no cluster was made in $data yet (cluster.sh up)"
+    say "no cluster exists in $data yet (cluster.sh up)"
     return 0
   }
   printf '%-5s %-8s %-9s %s\n' NODE PID STATE URL
@@ -421,7 +421,7 @@ cmd_start() {
   local i=${1:-}
   need_node "$i"
   if pid_of "$i" >/dev/null; then
-    say "node $i is running already"
+    say "node $i is already running"
     return 0
   fi
   [ -n "$(expected)" ] || fail "there is no cluster yet (cluster.sh up)"
@@ -430,12 +430,12 @@ cmd_start() {
   local end=$((SECONDS + leader_seconds))
   while [ $SECONDS -lt $end ] && pid_of "$i" >/dev/null && ! ready "$i"; do sleep 0.1; done
   case $(why_not "$i") in *'found no leader'*)
-    say "node $i runs and waits until most of the nodes do (cluster.sh start I): $(url "$i")"
+    say "node $i is waiting for a quorum (start more nodes with cluster.sh start I): $(url "$i")"
     return 0
     ;;
   esac
   wait_ready "$i" || {
-    ! pid_of "$i" >/dev/null || fail "node $i goes on starting (cluster.sh status)"
+    ! pid_of "$i" >/dev/null || fail "node $i is still starting (cluster.sh status)"
     fail "node $i did not come up"
   }
   pid_of "$i" >/dev/null || exit 1
@@ -459,13 +459,13 @@ cmd_kill() {
 cmd_pause() {
   need_running "${1:-}"
   kill -STOP "$pid"
-  say "node $1 stands still (cluster.sh resume $1)"
+  say "node $1 is paused (cluster.sh resume $1)"
 }
 
 cmd_resume() {
   need_running "${1:-}"
   kill -CONT "$pid"
-  say "node $1 runs again"
+  say "node $1 has resumed"
 }
 
 cmd_logs() {
@@ -516,7 +516,7 @@ case $command in
   up | down | run | status | start | stop | kill | pause | resume | logs | wipe) "cmd_$command" "$@" ;;
   help | -h | --help) usage ;;
   *)
-    printf 'cluster.sh: there is no command "%s"\n\n' "$command" >&2
+    printf 'cluster.sh: unknown command "%s"\n\n' "$command" >&2
     usage >&2
     exit 2
     ;;

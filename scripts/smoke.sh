@@ -147,7 +147,7 @@ state 4 ready
 say "all nodes lose power, and come back one by one"
 for i in 1 2 3 4; do drive kill $i; done
 drive start 1
-grep -q 'waits until most' "$out" || fail "start 1 does not say what it waits for"
+grep -q 'waiting for a quorum' "$out" || fail "start 1 does not say what it waits for"
 state 1 'not ready'
 for i in 2 3 4; do drive start $i; done
 for i in 1 2 3 4; do state $i ready; done
