@@ -47,7 +47,7 @@ func checkAcknowledged(v *evidence, _ Options, verdict *Verdict) {
 		count(there, "append"), comma(refused), comma(unknown), comma(happened))
 }
 
-// misplaced says how the final log differs from the response to an append, or "".
+// misplaced returns how the final log differs from the response to an append, or "".
 func (v *evidence) misplaced(op *history.Op) string {
 	a := op.Append
 	if a.Last-a.First != uint64(len(a.Events)-1) || a.First == 0 || a.Last < a.First {
@@ -62,30 +62,30 @@ func (v *evidence) misplaced(op *history.Op) string {
 		}
 		got := &v.log[position-1]
 		if keyOf(got) != keyOf(e) {
-			return fmt.Sprintf("%s stands at position %d of the final log in place of %s, which stands %s", eventName(got), position, eventName(e), v.where(e))
+			return fmt.Sprintf("%s is at position %d of the final log instead of %s, which is %s", eventName(got), position, eventName(e), v.where(e))
 		}
 		if fault := differs(got, e); fault != "" {
-			return fmt.Sprintf("%s at position %d has another %s than was sent", eventName(e), position, fault)
+			return fmt.Sprintf("%s at position %d differs in %s from what was sent", eventName(e), position, fault)
 		}
 		versions[e.Stream] = got.Version
 	}
 	for _, e := range a.Events {
 		if got, ok := a.Versions[e.Stream]; !ok || got != versions[e.Stream] {
-			return fmt.Sprintf("answered was version %d of stream %q, which is at %d there", got, e.Stream, versions[e.Stream])
+			return fmt.Sprintf("the response reported version %d of stream %q, which is at %d there", got, e.Stream, versions[e.Stream])
 		}
 	}
 	if len(a.Versions) != len(versions) {
-		return "the answer has versions of streams that it did not write to"
+		return "the response has versions of streams that it did not write to"
 	}
 	return ""
 }
 
-// where says where the final log has an event.
+// where describes an event's location in the final log.
 func (v *evidence) where(e *history.Event) string {
 	if place, ok := v.at[keyOf(e)]; ok {
 		return fmt.Sprintf("at position %d", place+1)
 	}
-	return "nowhere in it"
+	return "missing"
 }
 
 // differs names the property in which a stored event differs from what was sent, or "".
@@ -113,8 +113,7 @@ func (v *evidence) triedBefore(i int) bool {
 	return false
 }
 
-// refusedButThere finds events in the final log that were only ever refused. If another attempt may
-// have written them, nothing is wrong.
+// refusedButThere reports events that are in the final log although every attempt to append them was rejected.
 func (v *evidence) refusedButThere(verdict *Verdict) {
 	possible := map[eventKey]bool{}
 	for i := range v.h.Ops {
@@ -132,7 +131,7 @@ func (v *evidence) refusedButThere(verdict *Verdict) {
 		for j := range op.Append.Events {
 			e := &op.Append.Events[j]
 			if place, ok := v.at[keyOf(e)]; ok && !possible[keyOf(e)] {
-				verdict.problem("%s was refused (%s), but %s stands at position %d", opName(op), op.Code, eventName(e), place+1)
+				verdict.problem("%s was refused (%s), but %s is stored at position %d", opName(op), op.Code, eventName(e), place+1)
 			}
 		}
 	}

@@ -4,12 +4,12 @@ import "fmt"
 
 var atomic = checker{
 	"atomic",
-	"The events of an append are all in the log, side by side, or none is. No read ended in the middle of an append.",
+	"The events of an append are stored contiguously or not at all. No read ended in the middle of an append.",
 	checkAtomic,
 }
 
 func checkAtomic(v *evidence, _ Options, verdict *Verdict) {
-	inside := make([]bool, len(v.log)) // by place: the event after it belongs to the same append
+	inside := make([]bool, len(v.log)) // by log index: whether the next event belongs to the same append
 	several := 0
 	for i := range v.groups {
 		g := &v.groups[i]
@@ -26,7 +26,7 @@ func checkAtomic(v *evidence, _ Options, verdict *Verdict) {
 		op := &v.h.Ops[g.tries[0]]
 		for j := range events {
 			if place, ok := v.at[keyOf(&events[j])]; ok {
-				verdict.problem("of the %d events of %s not all are side by side: %s, number %d, at position %d", len(events), opName(op), eventName(&events[j]), j+1, place+1)
+				verdict.problem("the %d events of %s are not stored contiguously: %s, number %d, is at position %d", len(events), opName(op), eventName(&events[j]), j+1, place+1)
 				break
 			}
 		}

@@ -25,11 +25,11 @@ func TestReads(t *testing.T) {
 		{"behind min_position", read(10, func(r *history.Read) { r.MinPosition = 5 }), "read as of position 4, not of at least 5"},
 		{"ahead of the final log", read(10, func(r *history.Read) { r.Position = 9 }), "read as of position 9, but the final log ends at 8"},
 		{"ahead of what was sent", read(10, func(r *history.Read) { r.Position = 8 }), `op 10 (append, client 1, n1, 1.000s to 1.050s) read as of position 8, but event "e3" of stream "s" at position 8 was sent later`},
-		{"an event is missing", read(9, func(r *history.Read) { r.Events = nil }), "op 9 (append, client 0, n1, 0.900s to 0.950s), as of position 7: 0 events in place of 1"},
-		{"too many", read(10, func(r *history.Read) { r.Limit = 1 }), "2 events in place of 1"},
-		{"beyond what is there", read(9, func(r *history.Read) { r.After = 1 << 63 }), "1 event in place of 0"},
-		{"other event", read(10, func(r *history.Read) { r.Events[1] = r.Events[0] }), `event 2 of the answer, event "o1" of stream "x", has another id than event "t1" of stream "x" at position 3`},
-		{"other content", read(10, func(r *history.Read) { r.Events[1].Sum = "0" }), `has another content`},
+		{"an event is missing", read(9, func(r *history.Read) { r.Events = nil }), "op 9 (append, client 0, n1, 0.900s to 0.950s), as of position 7: 0 events instead of 1"},
+		{"too many", read(10, func(r *history.Read) { r.Limit = 1 }), "2 events instead of 1"},
+		{"beyond what is there", read(9, func(r *history.Read) { r.After = 1 << 63 }), "1 event instead of 0"},
+		{"other event", read(10, func(r *history.Read) { r.Events[1] = r.Events[0] }), `event 2 of the response, event "o1" of stream "x", differs in id from event "t1" of stream "x" at position 3`},
+		{"other content", read(10, func(r *history.Read) { r.Events[1].Sum = "0" }), `differs in content`},
 		{"other version", read(9, func(r *history.Read) { r.Version = 3 }), `stream "s" is at version 2, not 3`},
 		{"no such stream", read(9, func(r *history.Read) { r.Stream = "none" }), `stream "none" is at version 0, not 2`},
 	})
@@ -43,24 +43,24 @@ func TestReads(t *testing.T) {
 
 func TestFollowers(t *testing.T) {
 	testBad(t, followers.alone, []bad{
-		{"gap", func(h *history.History) { h.Deliveries = slices.Delete(h.Deliveries, 4, 5) }, `delivery 5 of follower 1 (sse, connection 2, n1, at 2.005s) is event "e2" of stream "s" at position 6, but next was event "e1" of stream "s" at 5 (another id)`},
+		{"gap", func(h *history.History) { h.Deliveries = slices.Delete(h.Deliveries, 4, 5) }, `delivery 5 of follower 1 (sse, connection 2, n1, at 2.005s) is event "e2" of stream "s" at position 6, but should be event "e1" of stream "s" at 5 (different id)`},
 		{"twice", func(h *history.History) { h.Deliveries = slices.Insert(h.Deliveries, 1, h.Deliveries[0]) }, `delivery 2 of follower 1`},
 		{"out of order", func(h *history.History) {
 			h.Deliveries[0], h.Deliveries[1] = h.Deliveries[1], h.Deliveries[0]
 		}, `delivery 1 of follower 1`},
-		{"content", func(h *history.History) { h.Deliveries[2].Event.Sum = "" }, "another content"},
-		{"last one missing", func(h *history.History) { h.Deliveries = h.Deliveries[:len(h.Deliveries)-1] }, `follower 2 (ndjson) was never given event "e3" of stream "s" at position 8, and was told that it had all up to 8`},
-		{"one too many", func(h *history.History) { h.Deliveries = append(h.Deliveries, h.Deliveries[0]) }, `though the final log has no more for it`},
+		{"content", func(h *history.History) { h.Deliveries[2].Event.Sum = "" }, "different content"},
+		{"last one missing", func(h *history.History) { h.Deliveries = h.Deliveries[:len(h.Deliveries)-1] }, `follower 2 (ndjson) never received event "e3" of stream "s" at position 8, though it reached position 8`},
+		{"one too many", func(h *history.History) { h.Deliveries = append(h.Deliveries, h.Deliveries[0]) }, `though the final log has no more matching events`},
 		{"not matching", func(h *history.History) {
 			h.Deliveries = slices.Insert(h.Deliveries, 0, h.Deliveries[1])
 			h.Deliveries[0].Follower = 2
 		}, `delivery 1 of follower 2`},
 		{"before it was sent", func(h *history.History) { h.Deliveries[4].At = 299 * ms }, `is event "e1" of stream "s", which was sent later`},
-		{"not done", func(h *history.History) { h.Followers[0].Done = false }, "follower 1 (sse) was never told that it had everything"},
-		{"told too little", func(h *history.History) { h.Followers[1].Through = 6 }, "was told of nothing behind position 6, though 7 had been acknowledged"},
-		{"told too much", func(h *history.History) { h.Followers[1].Through = 9 }, "was told of position 9, but the final log ends at 8"},
-		{"unknown follower", func(h *history.History) { h.Followers = h.Followers[:1] }, "given to follower 2, which is not there"},
-		{"a follower twice", func(h *history.History) { h.Followers[1].ID = 1 }, "follower 1 is there twice"},
+		{"not done", func(h *history.History) { h.Followers[0].Done = false }, "follower 1 (sse) never caught up"},
+		{"told too little", func(h *history.History) { h.Followers[1].Through = 6 }, "only reached position 6, though 7 had been acknowledged"},
+		{"told too much", func(h *history.History) { h.Followers[1].Through = 9 }, "reached position 9, but the final log ends at 8"},
+		{"unknown follower", func(h *history.History) { h.Followers = h.Followers[:1] }, "delivered to follower 2, which is not in the history"},
+		{"a follower twice", func(h *history.History) { h.Followers[1].ID = 1 }, "follower 1 is recorded twice"},
 	})
 }
 
@@ -122,8 +122,8 @@ func TestProcesses(t *testing.T) {
 	testBad(t, processes.alone, []bad{
 		{"a find", func(h *history.History) { h.Finds = []string{"n1 is not ready after 1m0s"} }, "n1 is not ready after 1m0s"},
 		{"a panic", end(history.Itself, 2, "goroutine 1 [running]", 0), "n2 crashed with exit status 2"},
-		{"a panic that looks like a stop", end(history.Stopped, 2, "goroutine 1 [running]", 0), "n2 was stopped and ended with exit status 2"},
-		{"a fatal error without a fault", end(history.Itself, 1, "cairn-node: apply entry 7: no", 950*ms), "n2 ended by itself at 0.950s, without a fault that explains it"},
+		{"a panic that looks like a stop", end(history.Stopped, 2, "goroutine 1 [running]", 0), "n2 was stopped and exited with exit status 2"},
+		{"a fatal error without a fault", end(history.Itself, 1, "cairn-node: apply entry 7: no", 950*ms), "n2 exited on its own at 0.950s, without a fault that explains it"},
 		{"a handler's panic", func(h *history.History) { h.Nodes[0].Panics = 2 }, "n1: 2 panics of request handlers"},
 	})
 	h := good()
@@ -143,11 +143,11 @@ func TestMeaning(t *testing.T) {
 		{"no length", func(h *history.History) { h.Length = 0 }, "0.0 operations a second"},
 		{"a fault without effect", func(h *history.History) { h.Faults[0].Bit["ended"] = 0 }, "nothing shows that the nemesis kill took effect, in 1 fault"},
 		{"a kind that never struck", func(h *history.History) { h.Nemeses = []string{"kill", "pause"} }, "there was no fault of the nemesis pause"},
-		{"a bank that refuses nothing", func(h *history.History) { h.Workloads = []string{bankWorkload} }, "of the workload bank-guarded only 0 appends were refused by its guard"},
-		{"rows that nobody reads", func(h *history.History) { h.Workloads = []string{rowsWorkload} }, "of the workload projection only 0 reads of rows succeeded"},
-		{"no schema", func(h *history.History) { h.Workloads = []string{schemaWorkload} }, "no schema of the workload schema-change-under-load came into force"},
+		{"a bank that refuses nothing", func(h *history.History) { h.Workloads = []string{bankWorkload} }, "workload bank-guarded: only 0 appends were refused by its guard"},
+		{"rows that nobody reads", func(h *history.History) { h.Workloads = []string{rowsWorkload} }, "workload projection: only 0 reads of rows succeeded"},
+		{"no schema", func(h *history.History) { h.Workloads = []string{schemaWorkload} }, "workload schema-change-under-load: no schema became active"},
 		{"no restore", func(h *history.History) { h.Workloads, h.Nemeses = []string{processWorkload}, []string{"archive"} }, "no process went through a restore"},
-		{"a workload without success", func(h *history.History) { h.Workloads = []string{"unheard-of"} }, "of the workload unheard-of only 0 operations succeeded"},
+		{"a workload without success", func(h *history.History) { h.Workloads = []string{"unheard-of"} }, "workload unheard-of: only 0 operations succeeded"},
 		{"no installs", func(h *history.History) {
 			for i := range h.Nodes {
 				delete(h.Nodes[i].Worked, "installs")
@@ -178,9 +178,9 @@ func TestMeaning_Erasures(t *testing.T) {
 		tried        int
 		want         string
 	}{
-		"from the beginning":          {born: `{"cluster_version":3}`, want: "of the workload erasure only 0 erasures succeeded"},
+		"from the beginning":          {born: `{"cluster_version":3}`, want: "workload erasure: only 0 erasures succeeded"},
 		"never":                       {born: `{"cluster_version":2}`, tried: 50},
-		"from a time on":              {born: `{"cluster_version":2}`, raised: `{"version":3}`, tried: 4, want: "of the workload erasure only 0 erasures succeeded"},
+		"from a time on":              {born: `{"cluster_version":2}`, raised: `{"version":3}`, tried: 4, want: "workload erasure: only 0 erasures succeeded"},
 		"from a time on, hardly used": {born: `{"cluster_version":2}`, raised: `{"version":3}`, tried: 3},
 	} {
 		h := good()
@@ -207,13 +207,13 @@ func TestMeaning_Erasures(t *testing.T) {
 
 func TestLinearizable(t *testing.T) {
 	testBad(t, func(h *history.History) Verdict { return linearizable.run(newEvidence(h), Options{}) }, []bad{
-		{"lost", func(h *history.History) { logs(h, drop(7)) }, `stream "s": after 5 of 6 operations, at version 2, none can be next that had to be: op 13: append, not in the final log as answered`},
+		{"lost", func(h *history.History) { logs(h, drop(7)) }, `stream "s": after 5 of 6 operations, at version 2, none of these pending operations can be linearized next: op 13: append, not in the final log as answered`},
 		{"stale read", func(h *history.History) { h.Ops[8].Read.Version = 1 }, "op 9: at 1"},
 		{"read from nowhere", func(h *history.History) { h.Ops[8].Read.Version = 7 }, "op 9: at 7"},
 		{"read ahead", func(h *history.History) { h.Ops[8].Read.Version = 3 }, "op 9: at 3"},
 		{"accepted at another version", func(h *history.History) { h.Ops[2].Append.Conditions[0].Version = 1 }, "op 3"},
 		{"refused at the version asked for", func(h *history.History) { h.Ops[3].Append.Conditions[0].Version = 1 }, "op 4: refused, not at 1"},
-		{"two appends the wrong way round", func(h *history.History) { h.Ops[2].Start, h.Ops[2].End = 1400*ms, 1450*ms }, "at version 0, none can be next that had to be: op 4"},
+		{"two appends the wrong way round", func(h *history.History) { h.Ops[2].Start, h.Ops[2].End = 1400*ms, 1450*ms }, "at version 0, none of these pending operations can be linearized next: op 4"},
 		{"added twice", func(h *history.History) {
 			logs(h, func(log []history.Event) []history.Event {
 				return slices.Insert(log, 6, log[5])

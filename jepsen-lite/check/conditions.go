@@ -88,13 +88,13 @@ func (v *evidence) writer(g *group) *history.Op {
 func (v *evidence) broken(c history.Condition, place int, tagged map[string][]int) string {
 	if c.Tag == "" {
 		if got := v.shownAt(c.Stream, uint64(place), uint64(place)); got != c.Version {
-			return fmt.Sprintf("stream %q is at version %d, not at %d as it asked for", c.Stream, got, c.Version)
+			return fmt.Sprintf("stream %q is at version %d, not at the expected version %d", c.Stream, got, c.Version)
 		}
 		return ""
 	}
 	left := func(other int) bool { return v.deleted[other] == 0 || v.deleted[other] > uint64(place) }
 	if other, ok := firstTagged(tagged[c.Tag], c.After, left); ok && other < place {
-		return fmt.Sprintf("an event with tag %q stands already, at position %d, behind %d", c.Tag, other+1, c.After)
+		return fmt.Sprintf("an event with tag %q already exists at position %d, after %d", c.Tag, other+1, c.After)
 	}
 	return ""
 }

@@ -128,7 +128,7 @@ func checkDeleted(v *evidence, _ Options, verdict *Verdict) {
 	since := v.checkGone(verdict)
 	served := func(e *history.Event, asOf uint64, who func() string) {
 		if place, ok := v.at[keyOf(e)]; ok && v.deleted[place] > 0 && v.deleted[place] <= asOf {
-			verdict.problem("%s got %s as of position %d, though it is deleted since position %d", who(), eventName(e), asOf, v.deleted[place])
+			verdict.problem("%s got %s as of position %d, though it was deleted at position %d", who(), eventName(e), asOf, v.deleted[place])
 		}
 	}
 	for i := range v.h.Ops {
@@ -145,11 +145,11 @@ func checkDeleted(v *evidence, _ Options, verdict *Verdict) {
 		case r != nil && op.Code == codeDeleted:
 			verdict.Counts["told"]++
 			if !v.broke(r, v.most(op.End)) {
-				verdict.problem("%s was told that it can't read stream %q on from version %d, but nothing before it was deleted", opName(op), r.Stream, r.After+1)
+				verdict.problem("%s was told that it cannot resume stream %q from version %d, but nothing before it was deleted", opName(op), r.Stream, r.After+1)
 			}
 		case r != nil && op.Outcome == history.OK:
 			if r.Stream != "" && v.broke(r, r.Position) {
-				verdict.problem("%s read stream %q on from version %d, though events that it goes on from are deleted", opName(op), r.Stream, r.After+1)
+				verdict.problem("%s resumed stream %q from version %d, though a deletion should have prevented that", opName(op), r.Stream, r.After+1)
 			}
 			for j := range r.Events {
 				e := &r.Events[j]
@@ -163,7 +163,7 @@ func checkDeleted(v *evidence, _ Options, verdict *Verdict) {
 	for i := range v.h.Deliveries {
 		d := &v.h.Deliveries[i]
 		served(&d.Event, d.AsOf, func() string {
-			return fmt.Sprintf("follower %d, by %s at %.3fs,", d.Follower, d.Node, d.At.Seconds())
+			return fmt.Sprintf("follower %d, connected to %s at %.3fs,", d.Follower, d.Node, d.At.Seconds())
 		})
 	}
 	for i := range v.h.Nodes {
@@ -175,9 +175,9 @@ func checkDeleted(v *evidence, _ Options, verdict *Verdict) {
 		for j := range min(len(n.Events), len(v.log)) {
 			switch e := &n.Events[j]; {
 			case e.Deleted && v.deleted[j] == 0:
-				verdict.problem("%s did not return %s at position %d at the end, though nobody deleted it", n.Name, eventName(e), j+1)
+				verdict.problem("%s did not return %s at position %d at the end, though it was never deleted", n.Name, eventName(e), j+1)
 			case !e.Deleted && v.deleted[j] > 0:
-				verdict.problem("%s still returned %s at position %d at the end, which is deleted since position %d", n.Name, eventName(e), j+1, v.deleted[j])
+				verdict.problem("%s still returned %s at position %d at the end, though it was deleted at position %d", n.Name, eventName(e), j+1, v.deleted[j])
 			}
 		}
 	}
@@ -208,7 +208,7 @@ func (v *evidence) checkDeletions(verdict *Verdict) {
 			gone, err := d.Events()
 			places := v.byStream[d.Stream]
 			if err != nil || d.Through > v.versionAt(d.Stream, uint64(i)) || uint64(len(gone)) > d.Through {
-				verdict.problem("the deletion at position %d is not one of versions that stream %q had: %v", i+1, d.Stream, err)
+				verdict.problem("the deletion at position %d does not match the versions that stream %q had: %v", i+1, d.Stream, err)
 				continue
 			}
 			for k, p := range gone {
@@ -221,7 +221,7 @@ func (v *evidence) checkDeletions(verdict *Verdict) {
 				return op.Start <= v.seen[i] && (d.Whole && op.Delete.Before == 0 || !d.Whole && op.Delete.Before == d.Through+1)
 			})
 			if !asked {
-				verdict.problem("nobody requested the deletion of stream %q through version %d at position %d", d.Stream, d.Through, i+1)
+				verdict.problem("no client requested the deletion of stream %q through version %d at position %d", d.Stream, d.Through, i+1)
 			}
 		}
 	}
@@ -282,7 +282,7 @@ func (v *evidence) misrepeated(op *history.Op) string {
 	case first > 0 && op.Append.Deleted && first > v.most(op.End):
 		return fmt.Sprintf("was told that its events were deleted, which they were only later, at position %d", first)
 	case first > 0 && !op.Append.Deleted && first <= v.least(op):
-		return fmt.Sprintf("was not told that its events are deleted since position %d", first)
+		return fmt.Sprintf("was not told that its events were deleted at position %d", first)
 	case op.Append.Deleted && !op.Append.Duplicate:
 		return "was told that it appended events that are deleted"
 	}

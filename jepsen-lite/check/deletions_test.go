@@ -99,32 +99,32 @@ func TestDeletions(t *testing.T) {
 		bad
 	}{
 		{deletion.alone, bad{"served later", func(h *history.History) { h.Ops[10].Read.Events = append(h.Ops[10].Read.Events, old(h)) },
-			`op 11 (bank-guarded, client 1, n1, 1.100s to 1.150s) got event "a2" of stream "visit-a" as of position 10, though it is deleted since position 9`}},
+			`op 11 (bank-guarded, client 1, n1, 1.100s to 1.150s) got event "a2" of stream "visit-a" as of position 10, though it was deleted at position 9`}},
 		{deletion.alone, bad{"served from the past", func(h *history.History) {
 			h.Ops[6].Read.Position, h.Ops[6].Read.Events = 8, []history.Event{old(h)}
 		}, `got event "a2" of stream "visit-a", which op 6`}},
-		{deletion.alone, bad{"followed afterwards", func(h *history.History) { h.Deliveries[0].AsOf = 9 }, `follower 1, by n1 at 1.500s, got event "a1"`}},
+		{deletion.alone, bad{"followed afterwards", func(h *history.History) { h.Deliveries[0].AsOf = 9 }, `follower 1, connected to n1 at 1.500s, got event "a1"`}},
 		{deletion.alone, bad{"not all", body(func(d *event.DeletedStream) { d.Positions = event.DeletedPositions([]uint64{7}) }), `was acknowledged, but event "a1" of stream "visit-a" at position 6 is not deleted`}},
 		{deletion.alone, bad{"another stream's", body(func(d *event.DeletedStream) { d.Positions = event.DeletedPositions([]uint64{6, 8}) }), `has position 8 for version 2 of stream "visit-a", which is at 7`}},
-		{deletion.alone, bad{"asked for by nobody", func(h *history.History) { h.Ops[5].Delete.Before = 2 }, `nobody requested the deletion of stream "visit-a" through version 2`}},
-		{deletion.alone, bad{"a retry that isn't told", func(h *history.History) { h.Ops[8].Append.Deleted = false }, "op 9 (bank-guarded, client 1, n1, 0.900s to 0.950s) was not told that its events are deleted since position 9"}},
+		{deletion.alone, bad{"asked for by nobody", func(h *history.History) { h.Ops[5].Delete.Before = 2 }, `no client requested the deletion of stream "visit-a" through version 2`}},
+		{deletion.alone, bad{"a retry that isn't told", func(h *history.History) { h.Ops[8].Append.Deleted = false }, "op 9 (bank-guarded, client 1, n1, 0.900s to 0.950s) was not told that its events were deleted at position 9"}},
 		{deletion.alone, bad{"a new append that is told", func(h *history.History) { h.Ops[9].Append.Deleted = true }, "which they never were"}},
-		{deletion.alone, bad{"a reader that is sent away", func(h *history.History) { h.Ops[7].Read.Stream = "visit-b" }, `can't read stream "visit-b" on from version 3, but nothing`}},
+		{deletion.alone, bad{"a reader that is sent away", func(h *history.History) { h.Ops[7].Read.Stream = "visit-b" }, `cannot resume stream "visit-b" from version 3, but nothing`}},
 		{deletion.alone, bad{"a reader that goes on", func(h *history.History) {
 			h.Ops[7].Outcome, h.Ops[7].Code, h.Ops[7].Read.Position = history.OK, "", 9
-		}, `op 8 (bank-guarded, client 1, n1, 0.800s to 0.850s) read stream "visit-a" on from version 3`}},
+		}, `op 8 (bank-guarded, client 1, n1, 0.800s to 0.850s) resumed stream "visit-a" from version 3`}},
 		{deletion.alone, bad{"there at the end", func(h *history.History) { h.Nodes[1].Events[5].Deleted = false }, `n2 still returned event "a1"`}},
 		{deletion.alone, bad{"there in a file", func(h *history.History) { h.Nodes[1].Traces.Deleted = []string{"stream a, in x.seg"} }, "n2 still has the data of stream a, in x.seg"}},
 		{deletion.alone, bad{"missing at the end", func(h *history.History) { h.Nodes[1].Events[7].Deleted = true }, `n2 did not return event "b1"`}},
 		{deletion.alone, bad{"a total that shrinks", func(h *history.History) { h.Ops[11].State.Rows[0].Events = 2 }, "got a total of 2 events as of position 10, fewer than the 3 as of position 8"}},
 		{rows.alone, bad{"a total without them", func(h *history.History) { h.Ops[11].State.Rows[0].State = `{"n":2}` }, `but folding the log gives all {"n":4}`}},
 		{rows.alone, bad{"a row that goes on", func(h *history.History) { h.Nodes[0].Tables[1].Rows[0].State = `{"n":3}` }, `but folding the log gives visit-a {"n":1}`}},
-		{reads.alone, bad{"a living one missing", func(h *history.History) { h.Ops[10].Read.Events = nil }, "0 events in place of 1"}},
-		{reads.alone, bad{"missing before", func(h *history.History) { h.Ops[3].Read.Events = nil }, "0 events in place of 2"}},
+		{reads.alone, bad{"a living one missing", func(h *history.History) { h.Ops[10].Read.Events = nil }, "0 events instead of 1"}},
+		{reads.alone, bad{"missing before", func(h *history.History) { h.Ops[3].Read.Events = nil }, "0 events instead of 2"}},
 		{reads.alone, bad{"a version that goes back", func(h *history.History) { h.Ops[10].Read.Version = 1 }, `stream "visit-a" is at version 3, not 1`}},
-		{conditions.alone, bad{"a writer who knows the old stream", func(h *history.History) { h.Ops[9].Append.Conditions[0].Version = 2 }, `stream "visit-a" is at version 0, not at 2 as it asked for`}},
-		{linearizable.alone, bad{"a stream that is still there", func(h *history.History) { h.Ops[6].Read.Version = 2 }, "at version 2, deleted, none can be next"}},
-		{followers.alone, bad{"a living one not followed", func(h *history.History) { h.Deliveries = h.Deliveries[:1] }, `was never given event "a3"`}},
+		{conditions.alone, bad{"a writer who knows the old stream", func(h *history.History) { h.Ops[9].Append.Conditions[0].Version = 2 }, `stream "visit-a" is at version 0, not at the expected version 2`}},
+		{linearizable.alone, bad{"a stream that is still there", func(h *history.History) { h.Ops[6].Read.Version = 2 }, "at version 2, deleted, none of these pending operations can be linearized next"}},
+		{followers.alone, bad{"a living one not followed", func(h *history.History) { h.Deliveries = h.Deliveries[:1] }, `never received event "a3"`}},
 	} {
 		h := left()
 		tt.spoil(h)

@@ -92,7 +92,7 @@ func checkErasures(v *evidence, _ Options, verdict *Verdict) {
 	for i := range v.h.Deliveries {
 		d := &v.h.Deliveries[i]
 		compare(&d.Event, d.AsOf, v.most(d.At), func() string {
-			return fmt.Sprintf("follower %d, by %s at %.3fs,", d.Follower, d.Node, d.At.Seconds())
+			return fmt.Sprintf("follower %d, connected to %s at %.3fs,", d.Follower, d.Node, d.At.Seconds())
 		})
 	}
 	end := uint64(len(v.log))
@@ -154,7 +154,7 @@ func (v *evidence) checkAsked(asked map[string]*history.Op, verdict *Verdict) {
 		}
 		op := asked[body.Reason]
 		if op == nil || op.Start > v.seen[i] {
-			verdict.problem("nobody requested the erasure at position %d (%s)", i+1, body.Reason)
+			verdict.problem("no client requested the erasure at position %d (%s)", i+1, body.Reason)
 			continue
 		}
 		for _, p := range body.Positions {
@@ -180,7 +180,7 @@ func (v *evidence) misshown(e *history.Event, asOf, most uint64) string {
 	case e.Erased && (e.Sum != nothing || e.Amount != 0):
 		return "as erased, though with data"
 	case !e.Erased && by > 0 && by <= asOf:
-		return fmt.Sprintf("with its data as of position %d, though it is erased since position %d", asOf, by)
+		return fmt.Sprintf("with its data as of position %d, though it was erased at position %d", asOf, by)
 	}
 	return ""
 }

@@ -93,15 +93,15 @@ func TestErasures(t *testing.T) {
 		bad
 	}{
 		{erasures.alone, bad{"read afterwards", func(h *history.History) { h.Ops[6].Read.Events[1] = whole(h, 1) },
-			`op 7 (bank-guarded, client 1, n1, 0.700s to 0.750s) got event "p2" of stream "person-a" with its data as of position 7, though it is erased since position 7`}},
-		{erasures.alone, bad{"followed afterwards", func(h *history.History) { h.Deliveries[1].Event = whole(h, 1) }, `follower 1, by n1 at 1.000s, got event "p2"`}},
+			`op 7 (bank-guarded, client 1, n1, 0.700s to 0.750s) got event "p2" of stream "person-a" with its data as of position 7, though it was erased at position 7`}},
+		{erasures.alone, bad{"followed afterwards", func(h *history.History) { h.Deliveries[1].Event = whole(h, 1) }, `follower 1, connected to n1 at 1.000s, got event "p2"`}},
 		{erasures.alone, bad{"erased before", func(h *history.History) { h.Ops[3].Read.Events[0] = h.Nodes[0].Events[3] }, `op 4 (bank-guarded, client 1, n1, 0.400s to 0.450s) got event "p1" of stream "person-a" as erased, though it was not`}},
 		{erasures.alone, bad{"half gone", func(h *history.History) { h.Ops[6].Read.Events[0].Sum = "00" }, "as erased, though with data"}},
 		{erasures.alone, bad{"there on a node", func(h *history.History) { h.Nodes[1].Events[3] = whole(h, 0) }, `the read of everything from n2 at the end got event "p1"`}},
 		{erasures.alone, bad{"there in a file", func(h *history.History) { h.Nodes[1].Traces.Erased = []string{"x.seg"} }, "n2 still has erased data: x.seg"}},
 		{erasures.alone, bad{"not all", body(func(b *event.PayloadsErased) { b.Positions = []uint64{4} }), `op 6 (erasure, client 1, n1, 0.600s to 0.650s) was acknowledged, but event "p2" of stream "person-a" at position 5 is not erased`}},
 		{erasures.alone, bad{"more", body(func(b *event.PayloadsErased) { b.Positions = []uint64{4, 5, 6} }), "the erasure at position 7 erases position 6, which op 6"}},
-		{erasures.alone, bad{"asked for by nobody", body(func(b *event.PayloadsErased) { b.Reason = "other" }), "nobody requested the erasure at position 7 (other)"}},
+		{erasures.alone, bad{"asked for by nobody", body(func(b *event.PayloadsErased) { b.Reason = "other" }), "no client requested the erasure at position 7 (other)"}},
 		{erasures.alone, bad{"answered with another position", func(h *history.History) { h.Ops[5].Erase.Position = 6 }, "the final log has no erasure at position 6"}},
 		{func(h *history.History) Verdict {
 			return meaning.run(newEvidence(h), Options{Rate: -1, Worked: []string{}})

@@ -25,28 +25,28 @@ func checkFinalLog(v *evidence, _ Options, verdict *Verdict) {
 		}
 	}
 	versions := map[string]uint64{}
-	streamOf := map[string]string{} // by id, of the events that clients sent
+	streamOf := map[string]string{} // stream of each client event, by event ID
 	for i := range v.log {
 		e := &v.log[i]
 		position := uint64(i) + 1
 		if e.Position != position {
-			verdict.problem("%s has position %d in place %d of the log of %s", eventName(e), e.Position, position, v.node)
+			verdict.problem("%s has position %d, but is event %d in the log of %s", eventName(e), e.Position, position, v.node)
 		}
 		versions[e.Stream]++
 		if e.Version != versions[e.Stream] {
 			verdict.problem("%s at position %d has version %d, but is number %d of its stream", eventName(e), position, e.Version, versions[e.Stream])
 		}
 		if i > 0 && e.Time < v.log[i-1].Time {
-			verdict.problem("%s at position %d has a time %v before that of the event in front of it", eventName(e), position, time.Duration(v.log[i-1].Time-e.Time))
+			verdict.problem("%s at position %d has a timestamp %v earlier than the previous event", eventName(e), position, time.Duration(v.log[i-1].Time-e.Time))
 		}
 		if first := v.at[keyOf(e)]; first != i {
-			verdict.problem("%s stands twice, at positions %d and %d", eventName(e), first+1, position)
+			verdict.problem("%s is stored twice, at positions %d and %d", eventName(e), first+1, position)
 		}
-		if own(e.Stream) || event.Category(e.Stream) == orderGroup { // package process makes these, and the checker of orders knows them
+		if own(e.Stream) || event.Category(e.Stream) == orderGroup { // the orders checker covers workflow events
 			continue
 		}
 		if other, ok := streamOf[e.ID]; ok && other != e.Stream {
-			verdict.problem("%s at position %d has an id that an event of stream %q has", eventName(e), position, other)
+			verdict.problem("%s at position %d has the same id as an event of stream %q", eventName(e), position, other)
 		}
 		streamOf[e.ID] = e.Stream
 		if fault := unlike(e, sent[keyOf(e)]); fault != "" {
@@ -58,10 +58,11 @@ func checkFinalLog(v *evidence, _ Options, verdict *Verdict) {
 	verdict.Detail = fmt.Sprintf("%s in %s", count(len(v.log), "event"), count(len(versions), "stream"))
 }
 
-// unlike says how a stored event differs from all events that were sent with its id, or "".
+// unlike returns "" if a stored event matches one of the events sent with its ID, and otherwise describes the
+// difference.
 func unlike(stored *history.Event, sent []*history.Event) string {
 	if len(sent) == 0 {
-		return "was sent by nobody"
+		return "was not sent by any client"
 	}
 	var fault string
 	for _, e := range sent {
@@ -69,5 +70,5 @@ func unlike(stored *history.Event, sent []*history.Event) string {
 			return ""
 		}
 	}
-	return "has another " + fault + " than was sent"
+	return "differs in " + fault + " from what was sent"
 }

@@ -13,17 +13,17 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// definitions are what the streams '$projections', '$types' and '$erasures' of the final log
-// define, and the rows that all projections have according to that log. They are folded in memory,
-// from the first event to the last. Of the nodes' code only package projection is used.
+// definitions is the reference model of projections. It holds the catalogs defined by the streams $projections, $types
+// and $erasures of the final log, and the rows obtained by replaying that log in memory. It shares only package
+// projection with the nodes' implementation.
 type definitions struct {
 	events      []event.Event // the final log
 	catalogs    []catalogAt
-	generations []*generation // all that were ever in force, in that order
+	generations []*generation // every generation that became live, in activation order
 	faults      []string      // events that can't be decoded
 }
 
-// catalogAt is what is defined from a position on.
+// catalogAt is the catalog that takes effect at a position.
 type catalogAt struct {
 	position uint64
 	*projection.Catalog
@@ -34,13 +34,13 @@ type generation struct {
 	*projection.Generation
 	until  uint64 // the position at which another version replaced it; math.MaxUint64 = none
 	rows   map[string][]rowState
-	keys   []string // of rows, sorted
-	lost   bool     // an event from before it had guards may belong to any row
+	keys   []string // sorted row keys
+	lost   bool     // an event could not be assigned to a row, so any row may be incomplete
 	broken []string // accepted events that break its guards
 
-	events map[string][]*event.Event // of each row
+	events map[string][]*event.Event // applied events, by row key
 	hides  []uint64                  // positions of erasures, ascending, that hide events that it has folded
-	shown  map[uint64]*generation    // by such a position: what readers get from then on
+	shown  map[uint64]*generation    // the rows visible to readers after each erasure in hides
 }
 
 // rowState is the state of a row from a position on.
@@ -50,7 +50,7 @@ type rowState struct {
 	events   uint64
 	last     uint64
 	failed   uint64
-	ended    bool // by an event, or because its stream was deleted
+	ended    bool // the row was removed by an event or by the deletion of its stream
 }
 
 // defined returns the definitions. They are computed once.
@@ -96,8 +96,8 @@ func (v *evidence) fold(g *generation) {
 	g.keys = slices.Sorted(maps.Keys(g.rows))
 }
 
-// shown returns what readers get of a generation after the erasure at a position. The generation
-// itself keeps the erased events that it has folded.
+// shown returns the view of g that readers see after the erasures up to position by. g itself still reflects the erased
+// events.
 func (v *evidence) shown(g *generation, by uint64) *generation {
 	n, _ := slices.BinarySearch(g.hides, by+1)
 	if n == 0 {
@@ -128,8 +128,7 @@ func (v *evidence) shown(g *generation, by uint64) *generation {
 	return next
 }
 
-// shownWithin returns what readers may have got of a generation while the log ended between two
-// positions.
+// shownWithin returns every view of g that readers may have seen while the log's head was in [from, to].
 func (v *evidence) shownWithin(g *generation, from, to uint64) []*generation {
 	all := []*generation{v.shown(g, from)}
 	for _, by := range g.hides {
@@ -140,7 +139,7 @@ func (v *evidence) shownWithin(g *generation, from, to uint64) []*generation {
 	return all
 }
 
-// stored converts an event for the packages that fold it.
+// stored converts a recorded event to an event.Event.
 func stored(e *history.Event) event.Event {
 	return event.Event{
 		Position: e.Position, Version: e.Version, Time: e.Time, Stream: e.Stream, Type: e.Type, ID: e.ID,
@@ -148,7 +147,7 @@ func stored(e *history.Event) event.Event {
 	}
 }
 
-// take applies an event that defines or erases something.
+// take applies a definition or erasure event to the catalog.
 func (d *definitions) take(e *event.Event) {
 	next, err := d.last().With(e)
 	if err != nil {
@@ -168,17 +167,16 @@ func (d *definitions) take(e *event.Event) {
 	}
 }
 
-// last returns what is defined at the end.
+// last returns the catalog at the end of the log.
 func (d *definitions) last() *projection.Catalog { return d.catalogs[len(d.catalogs)-1].Catalog }
 
-// at returns what is defined as of a position.
+// at returns the catalog as of a position.
 func (d *definitions) at(position uint64) *projection.Catalog {
 	n := sort.Search(len(d.catalogs), func(i int) bool { return d.catalogs[i].position > position })
 	return d.catalogs[n-1].Catalog
 }
 
-// inForce returns the generations of a projection that were in force at any position from one to
-// another.
+// inForce returns the generations of a projection that were live at any position in [from, to].
 func (d *definitions) inForce(name string, from, to uint64) []*generation {
 	var found []*generation
 	for _, g := range d.generations {
@@ -189,7 +187,7 @@ func (d *definitions) inForce(name string, from, to uint64) []*generation {
 	return found
 }
 
-// was reports whether said is true of a projection at any position from one to another.
+// was reports whether the predicate said holds for a projection at any position in [from, to].
 func (d *definitions) was(name string, from, to uint64, said func(live, next *projection.Generation) bool) bool {
 	for i, c := range d.catalogs {
 		over := i+1 < len(d.catalogs) && d.catalogs[i+1].position <= from
@@ -204,7 +202,7 @@ func missing(live, next *projection.Generation) bool { return live == nil && nex
 
 func notLive(live, _ *projection.Generation) bool { return live == nil }
 
-// guards reports whether the generation had guards in force at a position.
+// guards reports whether the generation enforced guards at a position.
 func (g *generation) guards(position uint64) bool {
 	return g.Guarding() && g.Live < position && position < g.until
 }
@@ -255,7 +253,7 @@ func (g *generation) take(c *projection.Catalog, e *event.Event) {
 	case err != nil:
 		g.letIn(e, "can't be folded: "+err.Error())
 		g.stop(key, now, e)
-	case changed && next == nil: // the event ends the row
+	case changed && next == nil: // the event removes the row
 		g.rows[key] = append(g.rows[key], rowState{position: e.Position, last: e.Position, ended: true})
 	case changed:
 		now.state, now.events, now.last, now.position, now.ended = next, now.events+1, e.Position, e.Position, false
@@ -272,7 +270,7 @@ func (g *generation) stop(key string, now rowState, e *event.Event) {
 	g.rows[key] = append(g.rows[key], now)
 }
 
-// end ends the rows of the streams that an event deletes whole.
+// end removes the rows of the streams that e deletes entirely.
 func (g *generation) end(e *event.Event) {
 	body, err := event.DecodeDeletion(e)
 	if err != nil || !g.ByStream() {
@@ -286,10 +284,10 @@ func (g *generation) end(e *event.Event) {
 	}
 }
 
-// letIn notes an event that a guard should have refused.
+// letIn records an accepted event that a guard should have rejected.
 func (g *generation) letIn(e *event.Event, why string) {
 	if g.guards(e.Position) {
-		g.broken = append(g.broken, fmt.Sprintf("position %d (event %q of stream %q) was let in by projection %s, which guards since %d: it %s",
+		g.broken = append(g.broken, fmt.Sprintf("position %d (event %q of stream %q) was accepted by projection %s, whose guards are active from position %d: it %s",
 			e.Position, e.ID, e.Stream, g.Name, g.Live, why))
 	}
 }
@@ -313,8 +311,8 @@ func (g *generation) row(key string, position uint64) (row history.Row, ok bool)
 	return history.Row{Key: key, State: string(s.state), Events: s.events, Position: s.last, Failed: s.failed}, true
 }
 
-// list returns the rows as of a position whose keys begin with a prefix, as somebody gets them who knows the log up to another
-// position: nobody gets the past of a row that has ended with its stream since.
+// list returns the rows with a key prefix as of position, as served by a node that has applied the log up to known. It
+// omits rows whose streams were deleted in between, because their history is no longer readable.
 func (v *evidence) list(g *generation, prefix string, limit int, position, known uint64) []history.Row {
 	var found []history.Row
 	for _, key := range g.keys {

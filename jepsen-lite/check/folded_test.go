@@ -211,13 +211,13 @@ func TestGuards(t *testing.T) {
 	}
 	testFolded(t, guards.alone, []bad{
 		{"below zero", holds(5, data(`{"amount":-51}`)), `account "bank-a" is at -1 at version 2, position 5`},
-		{"let in", holds(5, data(`{"amount":-51}`)), `position 5 (event "w1" of stream "bank-a") was let in by projection bank, which guards since 3: it breaks its guard ` + bankRule},
+		{"let in", holds(5, data(`{"amount":-51}`)), `position 5 (event "w1" of stream "bank-a") was accepted by projection bank, whose guards are active from position 3: it breaks its guard ` + bankRule},
 		{"a text let in", holds(5, data(`{"amount":"x"}`)), `it can't be folded`},
 		{"behind a row that stopped", func(h *history.History) {
 			holds(4, data(`{"amount":"x"}`))(h)
-		}, `position 5 (event "w1" of stream "bank-a") was let in by projection bank, which guards since 3: it is for row "bank-a", which stopped at position 4`},
+		}, `position 5 (event "w1" of stream "bank-a") was accepted by projection bank, whose guards are active from position 3: it is for row "bank-a", which stopped at position 4`},
 		{"a text has no amount", holds(4, data(`{"amount":"x"}`)), `has no amount: {"amount":"x"}`},
-		{"refused for nothing", refusal(3, func(op *history.Op) { op.Append.Events[0].Data = json.RawMessage(`{"amount":-20}`) }), "op 3 (bank-guarded, client 1, n1, 0.300s to 0.350s) was refused (guard-failed), but event 0 breaks nothing"},
+		{"refused for nothing", refusal(3, func(op *history.Op) { op.Append.Events[0].Data = json.RawMessage(`{"amount":-20}`) }), "op 3 (bank-guarded, client 1, n1, 0.300s to 0.350s) was refused (guard-failed), but event 0 violates no guard"},
 		{"refused in a state that was over", refusal(3, func(op *history.Op) { op.Refusal.State = 4 }), "that ended with position 4"},
 		{"refused in a state that never was", refusal(3, func(op *history.Op) { op.Refusal.State = 0 }), "that ended with position 0"},
 		{"refused in a state of its own that can't be", refusal(4, func(op *history.Op) { op.Refusal.State = 9 }), "that ended with position 9"},
@@ -227,8 +227,8 @@ func TestGuards(t *testing.T) {
 			op.Append.Events[0].Type, op.Append.Events[0].Data = "Withdrawn", json.RawMessage(`{"amount":-99}`)
 		}), "op 4"},
 		{"refused for another row", refusal(3, func(op *history.Op) { op.Refusal.Key = "bank-b" }), `for row "bank-b"`},
-		{"refused by nobody", refusal(3, func(op *history.Op) { op.Refusal.Projection = "other" }), `projection "other" did not guard anything then`},
-		{"no reason", refusal(3, func(op *history.Op) { op.Refusal = nil }), `does not say for which event`},
+		{"refused by nobody", refusal(3, func(op *history.Op) { op.Refusal.Projection = "other" }), `projection "other" had no active guards at the time`},
+		{"no reason", refusal(3, func(op *history.Op) { op.Refusal = nil }), `does not identify the event`},
 		{"can be folded", refusal(5, func(op *history.Op) { op.Append.Events[0].Data = json.RawMessage(`{"amount":1}`) }), "op 5"},
 		{"refused before it guarded", refusal(3, func(op *history.Op) {
 			op.Start, op.End = 0, 10*ms
@@ -254,49 +254,49 @@ func TestRows(t *testing.T) {
 		{"a history without its newest event", func(h *history.History) {
 			r := h.Ops[25].State
 			r.AsOf, r.Generation, r.Rows = 12, 9, r.Rows[:1]
-		}, `the history of row "bank-a" ends before position 5, though it has to have all up to position 12`},
-		{"a history beyond its position", state(26, func(r *history.StateRead) { r.Local, r.AsOf, r.Generation = true, 4, 2 }), "has position 5, though the log, or what it is as of, ended at position 4"},
-		{"a stale history", state(26, func(r *history.StateRead) { r.AsOf = 11 }), "it is as of position 11, though position 12 had been answered before"},
+		}, `the history of row "bank-a" ends before position 5, though it must be complete up to position 12`},
+		{"a history beyond its position", state(26, func(r *history.StateRead) { r.Local, r.AsOf, r.Generation = true, 4, 2 }), "has position 5, though the visible log ended at position 4"},
+		{"a stale history", state(26, func(r *history.StateRead) { r.AsOf = 11 }), "it is as of position 11, though position 12 was requested or in an earlier response"},
 		{"a history from the future", state(26, func(r *history.StateRead) { r.AsOf = 13 }), "it is as of position 13, though only 12 events had been sent"},
 		{"missing", state(13, func(r *history.StateRead) { r.Rows = nil }), `row "bank-a" is missing as of position 12`},
-		{"stale", state(13, func(r *history.StateRead) { r.AsOf = 11 }), "it is as of position 11, though position 12 had been answered before"},
+		{"stale", state(13, func(r *history.StateRead) { r.AsOf = 11 }), "it is as of position 11, though position 12 was requested or in an earlier response"},
 		{"from the future", state(13, func(r *history.StateRead) { r.AsOf = 13 }), "it is as of position 13, though only 12 events had been sent"},
-		{"old generation", state(13, func(r *history.StateRead) { r.Generation = 2 }), "no generation that it can be of (2) was in force then"},
+		{"old generation", state(13, func(r *history.StateRead) { r.Generation = 2 }), "no matching generation (2) was live"},
 		{"the present for the past", state(14, func(r *history.StateRead) { r.Rows[0].State = `{"balance":20}` }), "as of position 4"},
 		{"a list with less", state(15, func(r *history.StateRead) { r.Rows = nil }), "op 15"},
 		{"a list with more", state(15, func(r *history.StateRead) {
 			r.Limit, r.Rows = 2, append(r.Rows, history.Row{Key: "bank-b"})
-		}), `row "bank-b" is there as of position 12, though no event made it`},
+		}), `row "bank-b" exists as of position 12, though no event created it`},
 		{"a row that is not", state(16, func(r *history.StateRead) { r.Rows = []history.Row{{Key: "none"}} }), "op 16"},
-		{"an unknown projection", state(16, func(r *history.StateRead) { r.Projection = "x" }), "no generation"},
+		{"an unknown projection", state(16, func(r *history.StateRead) { r.Projection = "x" }), "no matching generation"},
 		{"building again", state(20, func(r *history.StateRead) { r.Projection = "bank" }), "got the response that projection bank is being built, but it was live from position 12 to 12"},
 		{"behind min_position", func(h *history.History) {
 			s := h.Ops[12].State
 			s.Local, s.MinPosition, s.AsOf = true, 12, 11
 		}, "it is as of position 11"},
 		{"another version", state(21, func(r *history.StateRead) { r.AtVersion = 2 }), "as of position 5"},
-		{"a version that is not", state(21, func(r *history.StateRead) { r.AtVersion = 3 }), `stream "bank-a" never came to version 3`},
+		{"a version that is not", state(21, func(r *history.StateRead) { r.AtVersion = 3 }), `stream "bank-a" never reached version 3`},
 		{"a version that is not there", state(22, func(r *history.StateRead) { r.AtVersion = 2 }), `row "bank-a" is missing as of position 5`},
 		{"without the events of that time", state(23, func(r *history.StateRead) { r.AtTime++ }), "as of position 5"},
 		{"missing at a time", state(25, func(r *history.StateRead) { r.AtTime++ }), `row "bank-a" is missing as of position 4`},
-		{"final too late", state(23, func(r *history.StateRead) { r.Final = false }), "a later event is said to be able to belong to a time that ended with position 4"},
+		{"final too late", state(23, func(r *history.StateRead) { r.Final = false }), "the response is not marked final for a time that ended with position 4"},
 		{"stale at a time", state(24, func(r *history.StateRead) { r.AsOf = 11 }), "it is as of position 11"},
 		{"history with a gap", state(26, func(r *history.StateRead) { r.Rows = r.Rows[1:] }), `has {"balance":20} at position 5, but next came {"balance":50} at 4`},
-		{"history that ends early", state(26, func(r *history.StateRead) { r.Rows = r.Rows[:1] }), "ends before position 5, though it has to have all up to position 12"},
+		{"history that ends early", state(26, func(r *history.StateRead) { r.Rows = r.Rows[:1] }), "ends before position 5, though it must be complete up to position 12"},
 		{"history with another state", state(27, func(r *history.StateRead) { r.Rows[0].State = "{}" }), "op 27"},
 		{"history with more", state(27, func(r *history.StateRead) { r.Rows = append(r.Rows, history.Row{Position: 6}) }), "has position 6, which did not change it"},
 		{"no history", state(27, func(r *history.StateRead) { r.Rows, r.Missing = nil, true }), "ends before position 4"},
 		{"lost on a node", table(0, func(t *history.Table) { t.Rows = nil }), `projection bank on n2: row "bank-a" is missing`},
 		{"different on a node", table(0, func(t *history.Table) { t.Rows[0].State = `{"balance":21}` }), "projection bank on n2"},
 		{"different in the past", table(1, func(t *history.Table) { t.Rows[0].Position = 5 }), "projection bank on n2: as of position 4"},
-		{"there too early", table(2, func(t *history.Table) { t.Generation, t.Rows = 9, []history.Row{{Key: "bank-a"}} }), "no event made it"},
-		{"not switched", table(0, func(t *history.Table) { t.Generation = 2 }), "rows are of generation 2, in force is 9"},
+		{"there too early", table(2, func(t *history.Table) { t.Generation, t.Rows = 9, []history.Row{{Key: "bank-a"}} }), "no event created it"},
+		{"not switched", table(0, func(t *history.Table) { t.Generation = 2 }), "rows are of generation 2, but the live generation is 9"},
 		{"behind", table(0, func(t *history.Table) { t.AtPosition = 11 }), "rows are as of position 11, the final log ends at 12"},
-		{"of nothing", table(0, func(t *history.Table) { t.Projection = "x" }), "no generation is in force"},
+		{"of nothing", table(0, func(t *history.Table) { t.Projection = "x" }), "no generation is live"},
 		{"not read", func(h *history.History) { h.Nodes[1].Tables = h.Nodes[1].Tables[1:] }, "the rows of projection bank on n2 could not be read"},
-		{"not defined", func(h *history.History) { h.Ops[17].Define.Generation = 4 }, "no definition stands there"},
+		{"not defined", func(h *history.History) { h.Ops[17].Define.Generation = 4 }, "no definition is stored at that position"},
 		{"defined beyond the end", func(h *history.History) { h.Ops[17].Define.Generation = 13 }, "the final log ends at position 12"},
-		{"defined otherwise", func(h *history.History) { h.Ops[17].Define.Body = json.RawMessage(`{}`) }, "another definition stands there"},
+		{"defined otherwise", func(h *history.History) { h.Ops[17].Define.Body = json.RawMessage(`{}`) }, "a different definition is stored at that position"},
 		{"live without a definition", holds(3, data(`{"name":"bank","generation":1}`)), "projection-live at position 3 can't have been accepted"},
 	})
 }
@@ -352,19 +352,19 @@ func TestDeletedAndRenamed(t *testing.T) {
 		{rows.alone, bad{"not there though it is", state(2, func(r *history.StateRead) { r.Missing, r.Rows, r.Generation = true, nil, 0 }), `row "left-a" is missing as of position 4`}},
 		{rows.alone, bad{"no such projection though it is there", state(2, func(r *history.StateRead) {
 			r.Missing, r.Rows, r.Key = true, nil, ""
-		}), "it was told that there is no such projection, which there was from position 4"}},
+		}), "the projection was reported missing, but it existed from position 4"}},
 		{rows.alone, bad{"there though deleted", func(h *history.History) {
 			s := *h.Ops[1].State
 			s.AsOf, h.Ops[5].State = 7, &s
-		}, "no generation that it can be of (2) was in force then"}},
+		}, "no matching generation (2) was live"}},
 		{rows.alone, bad{"not deleted", func(h *history.History) {
 			h.Ops[3].Start, h.Ops[3].End = h.Ops[1].Start, h.Ops[1].End
-		}, "deleted projection bank, but it was there"}},
+		}, "deleted projection bank, but it existed"}},
 		{guards.alone, bad{"guards though deleted", func(h *history.History) {
 			op := &h.Ops[7]
 			op.Outcome, op.Code, op.Refusal = history.Refused, codeGuardFailed, &history.Refusal{Projection: "bank", Key: "left-a", Guard: "event.data.n > 0", State: 4}
-		}, `projection "bank" did not guard anything then`}},
-		{schemas.alone, bad{"read under the old name", func(h *history.History) { h.Ops[8].Read.Events[0].Type = "O" }, `as O 0 {"n":1}, though what is stored gives N 0 {"n":1}`}},
+		}, `projection "bank" had no active guards at the time`}},
+		{schemas.alone, bad{"read under the old name", func(h *history.History) { h.Ops[8].Read.Events[0].Type = "O" }, `as O 0 {"n":1}, though the stored event upcasts to N 0 {"n":1}`}},
 	} {
 		h := deleted()
 		tt.spoil(h)
@@ -391,30 +391,30 @@ func TestSchemas(t *testing.T) {
 	}
 	testFolded(t, schemas.alone, []bad{
 		{"not valid", holds(11, data(`{"c":1}`)), `event "m2" of stream "m" at position 11 is not valid under schema 2`},
-		{"no schema", holds(11, func(e *history.Event) { e.Schema = 0 }), "at position 11 has no schema, though its type has 2 since before"},
-		{"too new", holds(7, func(e *history.Event) { e.Schema = 2 }), "at position 7 has schema 2, but the newest in force there is 1"},
+		{"no schema", holds(11, func(e *history.Event) { e.Schema = 0 }), "at position 11 has no schema, though its type already had schema 2"},
+		{"too new", holds(7, func(e *history.Event) { e.Schema = 2 }), "at position 7 has schema 2, but the latest active schema there is 1"},
 		{"not the one named", holds(12, func(e *history.Event) { e.Schema, e.Data = 2, json.RawMessage(`{"k":2}`) }), "at position 12 has schema 2, but was sent with 1"},
-		{"read in an old form", given(9, 0, func(e *history.Event) { e.Schema, e.Data = 1, json.RawMessage(`{"c":1}`) }), `op 9 (bank-guarded, client 1, n1, 0.900s to 0.950s) got event "m1" of stream "m" as M 1 {"c":1}, though what is stored gives M 2 {"k":274}`},
-		{"upcast wrongly", given(9, 2, data(`{"k":2}`)), `as M 2 {"k":2}, though what is stored gives M 2 {"k":275}`},
-		{"in a form that is not", given(9, 0, func(e *history.Event) { e.Schema = 3 }), `as M 3 {"k":274}, though what is stored gives M 2 {"k":274}`},
+		{"read in an old form", given(9, 0, func(e *history.Event) { e.Schema, e.Data = 1, json.RawMessage(`{"c":1}`) }), `op 9 (bank-guarded, client 1, n1, 0.900s to 0.950s) got event "m1" of stream "m" as M 1 {"c":1}, though the stored event upcasts to M 2 {"k":274}`},
+		{"upcast wrongly", given(9, 2, data(`{"k":2}`)), `as M 2 {"k":2}, though the stored event upcasts to M 2 {"k":275}`},
+		{"in a form that is not", given(9, 0, func(e *history.Event) { e.Schema = 3 }), `as M 3 {"k":274}, though the stored event upcasts to M 2 {"k":274}`},
 		{"followed in an old form", func(h *history.History) {
 			h.Deliveries[2].Event.Schema, h.Deliveries[2].Event.Data = 1, json.RawMessage(`{"c":2}`)
 		}, `follower 1 got event "m3" of stream "m" from n1 at 4.000s as M 1 {"c":2}`},
 		{"refused though valid", refusal(11, func(e *history.Event, _ *history.Refusal) { e.Data = json.RawMessage(`{"k":1}`) }), `op 11 (bank-guarded, client 1, n1, 1.100s to 1.150s) was refused (schema-violation), but {"k":1} is valid under schema 2`},
 		{"refused for an old schema", refusal(11, func(e *history.Event, r *history.Refusal) { e.Data, r.Schema = json.RawMessage(`{"k":1}`), 1 }), "for schema 1, though the newest then was 2 to 2"},
-		{"refused for another schema", refusal(12, func(_ *history.Event, r *history.Refusal) { r.Schema = 2 }), "for schema 2 in place of 3, which it names"},
+		{"refused for another schema", refusal(12, func(_ *history.Event, r *history.Refusal) { r.Schema = 2 }), "for schema 2 instead of 3, which it specifies"},
 		{"refused for one in force", refusal(12, func(e *history.Event, r *history.Refusal) { e.Schema, r.Schema = 1, 1 }), `{"c":1} is valid under schema 1`},
-		{"no reason", func(h *history.History) { h.Ops[10].Refusal = nil }, "does not say for which event"},
+		{"no reason", func(h *history.History) { h.Ops[10].Refusal = nil }, "does not identify the event"},
 		{"registered otherwise", func(h *history.History) {
 			h.Ops[18].Define.Body = json.RawMessage(strings.Replace(secondForm, `["k"]`, `["k","n"]`, 1))
-		}, "another one stands at position 8"},
-		{"not registered", func(h *history.History) { h.Ops[18].Define.Type = "N" }, "the final log has none of that number"},
-		{"no schema at all", func(h *history.History) { h.Ops[18].Define.Body = json.RawMessage(`[]`) }, "it is none"},
+		}, "a different schema is stored at position 8"},
+		{"not registered", func(h *history.History) { h.Ops[18].Define.Type = "N" }, "the final log has no schema with that number"},
+		{"no schema at all", func(h *history.History) { h.Ops[18].Define.Body = json.RawMessage(`[]`) }, "the schema is invalid"},
 	})
 	testFolded(t, reads.alone, []bad{
-		{"a raw read of another form", func(h *history.History) { h.Ops[9].Read.Events[0] = h.Ops[8].Read.Events[0] }, "has another content"},
+		{"a raw read of another form", func(h *history.History) { h.Ops[9].Read.Events[0] = h.Ops[8].Read.Events[0] }, "differs in content"},
 	})
 	testFolded(t, equalNodes.alone, []bad{
-		{"another schema on a node", func(h *history.History) { h.Nodes[1].Events[6].Schema = 0 }, "another schema at position 7"},
+		{"another schema on a node", func(h *history.History) { h.Nodes[1].Events[6].Schema = 0 }, "differ in schema at position 7"},
 	})
 }

@@ -30,7 +30,7 @@ func checkFollowers(v *evidence, _ Options, verdict *Verdict) {
 	for i := range v.h.Followers {
 		f := &v.h.Followers[i]
 		if known[f.ID] {
-			verdict.problem("follower %d is there twice", f.ID)
+			verdict.problem("follower %d is recorded twice", f.ID)
 			continue
 		}
 		known[f.ID] = true
@@ -38,7 +38,7 @@ func checkFollowers(v *evidence, _ Options, verdict *Verdict) {
 	}
 	for i := range v.h.Deliveries {
 		if d := &v.h.Deliveries[i]; !known[d.Follower] {
-			verdict.problem("%s was given to follower %d, which is not there", eventName(&d.Event), d.Follower)
+			verdict.problem("%s was delivered to follower %d, which is not in the history", eventName(&d.Event), d.Follower)
 			break
 		}
 	}
@@ -58,18 +58,18 @@ func (v *evidence) followed(f *history.Follower, given []*history.Delivery, ackn
 		}
 	}
 	for _, fault := range f.Faults {
-		verdict.problem("follower %d was sent what is no event: %s", f.ID, fault)
+		verdict.problem("follower %d received an invalid message: %s", f.ID, fault)
 	}
 	if !f.Done {
-		verdict.problem("follower %d (%s) was never told that it had everything", f.ID, f.Form)
+		verdict.problem("follower %d (%s) never caught up", f.ID, f.Form)
 	}
 	if f.Through > uint64(len(v.log)) {
-		verdict.problem("follower %d (%s) was told of position %d, but the final log ends at %d", f.ID, f.Form, f.Through, len(v.log))
+		verdict.problem("follower %d (%s) reached position %d, but the final log ends at %d", f.ID, f.Form, f.Through, len(v.log))
 	}
 	if f.Through < acknowledged {
-		verdict.problem("follower %d (%s) was told of nothing behind position %d, though %d had been acknowledged by the time all was healed", f.ID, f.Form, f.Through, acknowledged)
+		verdict.problem("follower %d (%s) only reached position %d, though %d had been acknowledged before the last fault was healed", f.ID, f.Form, f.Through, acknowledged)
 	}
-	place := 0 // the next one to compare
+	place := 0 // next log index to compare
 	for n, d := range given {
 		most := v.most(d.At)
 		for place < len(v.log) && (!matches(f, place, &v.log[place]) || v.deleted[place] > 0 && v.deleted[place] <= most && keyOf(&v.log[place]) != keyOf(&d.Event)) {
@@ -77,11 +77,11 @@ func (v *evidence) followed(f *history.Follower, given []*history.Delivery, ackn
 		}
 		who := fmt.Sprintf("delivery %d of follower %d (%s, connection %d, %s, at %.3fs)", n+1, f.ID, f.Form, d.Connection, d.Node, d.At.Seconds())
 		if place == len(v.log) {
-			verdict.problem("%s is %s, though the final log has no more for it", who, eventName(&d.Event))
+			verdict.problem("%s is %s, though the final log has no more matching events", who, eventName(&d.Event))
 			return connections
 		}
 		if want := &v.log[place]; unlikeGiven(&d.Event, want, false) != "" {
-			verdict.problem("%s is %s at position %d, but next was %s at %d (another %s)", who, eventName(&d.Event), d.Event.Position, eventName(want), place+1, unlikeGiven(&d.Event, want, false))
+			verdict.problem("%s is %s at position %d, but should be %s at %d (different %s)", who, eventName(&d.Event), d.Event.Position, eventName(want), place+1, unlikeGiven(&d.Event, want, false))
 			return connections
 		}
 		if d.At < v.sent[place] {
@@ -91,14 +91,14 @@ func (v *evidence) followed(f *history.Follower, given []*history.Delivery, ackn
 	}
 	for ; uint64(place) < min(f.Through, uint64(len(v.log))); place++ {
 		if matches(f, place, &v.log[place]) && v.deleted[place] == 0 {
-			verdict.problem("follower %d (%s) was never given %s at position %d, and was told that it had all up to %d", f.ID, f.Form, eventName(&v.log[place]), place+1, f.Through)
+			verdict.problem("follower %d (%s) never received %s at position %d, though it reached position %d", f.ID, f.Form, eventName(&v.log[place]), place+1, f.Through)
 			break
 		}
 	}
 	return connections
 }
 
-// matches reports whether f follows the event at a place.
+// matches reports whether subscription f selects the event at a log index.
 func matches(f *history.Follower, place int, e *history.Event) bool {
 	return uint64(place) >= f.After && strings.HasPrefix(e.Stream, f.Prefix) &&
 		(len(f.Types) == 0 || slices.Contains(f.Types, e.Type))

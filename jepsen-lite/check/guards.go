@@ -50,8 +50,7 @@ func checkGuards(v *evidence, _ Options, verdict *Verdict) {
 		count(guarding, "guarding generation"), count(int(verdict.Counts[codeGuardFailed]), "append"), comma(int(verdict.Counts[codeFoldFailed])))
 }
 
-// checkBank adds up the accounts of the workload bank-guarded in plain integers, without any
-// definition.
+// checkBank sums the accounts of the bank-guarded workload independently of any projection, and reports overdrafts.
 func (v *evidence) checkBank(verdict *Verdict) (moves int) {
 	balance := map[string]int64{}
 	for i := range v.log {
@@ -72,18 +71,17 @@ func (v *evidence) checkBank(verdict *Verdict) (moves int) {
 	return moves
 }
 
-// unjustified says why a refusal of an append is wrong, or "". The response names the row and, for
-// a guard, the last event in the state that the guard saw. The row must have been in that state at
-// some time between request and response, and folding the append from there must break exactly that
-// guard.
+// unjustified returns why the rejection of an append is wrong, or "". The response identifies the row and, for a guard,
+// the last event of the state that the guard evaluated. The row must have had that state between request and response,
+// and applying the append to it must violate that same guard.
 func (v *evidence) unjustified(op *history.Op) string {
 	r := op.Refusal
 	if r == nil || r.Event < 0 || r.Event >= len(op.Append.Events) {
-		return "the answer does not say for which event"
+		return "the response does not identify the event"
 	}
 	least, most := v.least(op), v.most(op.End)
 	candidates := v.defined().inForce(r.Projection, least, max(least, most))
-	fault := fmt.Sprintf("projection %q did not guard anything then", r.Projection)
+	fault := fmt.Sprintf("projection %q had no active guards at the time", r.Projection)
 	for _, g := range candidates {
 		if !g.Guarding() {
 			continue
@@ -92,7 +90,7 @@ func (v *evidence) unjustified(op *history.Op) string {
 		if t.explains() {
 			return ""
 		}
-		fault = fmt.Sprintf("event %d breaks nothing for row %q of projection %s in any state from position %d to %d that ended with position %d",
+		fault = fmt.Sprintf("event %d violates no guard for row %q of projection %s in any state from position %d to %d that ended with position %d",
 			r.Event, r.Key, r.Projection, t.from, t.to, r.State)
 	}
 	return fault
@@ -129,7 +127,7 @@ func (t *trial) explains() bool {
 	return false
 }
 
-// numbers returns the schemas that the event may have been given, if it named none.
+// numbers returns the schema versions that the rejected event may have been assigned.
 func (t *trial) numbers() []uint32 {
 	e := &t.op.Append.Events[t.op.Refusal.Event]
 	if e.Schema > 0 {
@@ -172,7 +170,7 @@ func (t *trial) explainedBy(s rowState, begin uint64, number uint32) bool {
 	return false
 }
 
-// refusedFor is the reason against an event: a guard's rule, or "" if it can't be folded.
+// refusedFor is the reason for rejecting an event: the violated guard rule, or "" if the fold failed.
 type refusedFor struct{ rule string }
 
 // step folds an event of the append into the row, if it belongs to that row.

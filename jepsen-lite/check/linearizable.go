@@ -23,7 +23,7 @@ var linearizable = checker{
 
 const (
 	defaultTimeout = time.Minute
-	explainTime    = 5 * time.Second // to explain a partition that is not linearizable
+	explainTime    = 5 * time.Second // time limit for explaining a violation
 )
 
 func checkLinearizable(v *evidence, o Options, verdict *Verdict) {
@@ -55,7 +55,7 @@ func checkLinearizable(v *evidence, o Options, verdict *Verdict) {
 	verdict.Detail = fmt.Sprintf("%s in %s, the largest of %s", count(ops, "operation"), count(len(parts), "partition"), comma(largest))
 }
 
-// checkPartitions has Porcupine check partitions until the time is over. The others are Unknown.
+// checkPartitions checks the partitions concurrently with Porcupine. Those not finished within timeout are Unknown.
 func checkPartitions(parts []partition, timeout time.Duration) []porcupine.CheckResult {
 	if timeout <= 0 {
 		timeout = defaultTimeout
@@ -86,7 +86,7 @@ func checkPartitions(parts []partition, timeout time.Duration) []porcupine.Check
 func explain(p *partition) string {
 	result, info := porcupine.CheckOperationsVerbose(model(p.from), p.ops, explainTime)
 	if result != porcupine.Illegal {
-		return fmt.Sprintf("stream %q: no order of its operations explains it", p.stream)
+		return fmt.Sprintf("stream %q: its operations are not linearizable", p.stream)
 	}
 	var longest []porcupine.Operation
 	for _, attempts := range info.PartialLinearizationsOperations() {
@@ -108,12 +108,12 @@ func explain(p *partition) string {
 	for _, op := range left[:min(len(left), 3)] {
 		names = append(names, fmt.Sprintf("%s, %s", op.Input.(*step), opName(op.Input.(*step).op)))
 	}
-	return fmt.Sprintf("stream %q: after %d of %s, at %s, none can be next that had to be: %s",
+	return fmt.Sprintf("stream %q: after %d of %s, at %s, none of these pending operations can be linearized next: %s",
 		p.stream, len(longest), count(len(p.ops), "operation"), describe(version), strings.Join(names, "; "))
 }
 
-// Timeline writes Porcupine's picture of one partition as an HTML page: the first that is not
-// linearizable, or else the one with the most operations. Without partitions it writes nothing.
+// Timeline writes Porcupine's HTML visualization of the first partition that is not linearizable, or else of the
+// largest one. It writes nothing if there are no partitions.
 func Timeline(h *history.History, o Options, w io.Writer) error {
 	parts := newEvidence(h).partitions()
 	if len(parts) == 0 {

@@ -21,7 +21,7 @@ func TestAll_GoodHistory(t *testing.T) {
 		"acknowledged":    "6 appends acknowledged, 3 refused, 2 of unknown outcome, of which 1 happened",
 		"final log":       "8 events in 5 streams",
 		"equal nodes":     "3 nodes, each with 8 events and 2 segments",
-		"real-time order": "5 appends, each behind what was acknowledged before",
+		"real-time order": "5 appends compared with earlier acknowledgements",
 		"atomic":          "1 append of several events among 10",
 		"conditions":      "4 conditions of accepted appends, 2 refusals",
 		"totals":          "2 transfers among 2 accounts, which hold 100",
@@ -36,7 +36,7 @@ func TestAll_GoodHistory(t *testing.T) {
 		"reads":           "1 linearizable read and 1 local read with 3 events",
 		"followers":       "10 deliveries in 4 connections of 2 followers",
 		"recovery":        "recovered from 1 fault, median 150ms, worst 150ms; not measured: 0 within another fault, 0 with too little time after",
-		"processes":       "0 processes were killed, 0 stopped when asked, 0 ended by themselves",
+		"processes":       "0 processes were killed, 0 stopped when asked, 0 exited on their own",
 		"meaning":         "7 operations acknowledged, 7.0/s; 1 fault",
 	}
 	for _, v := range verdicts {
@@ -87,18 +87,18 @@ func drop(i int) func([]history.Event) []history.Event {
 func TestAcknowledged(t *testing.T) {
 	testBad(t, acknowledged.alone, []bad{
 		{"lost tail", func(h *history.History) { logs(h, drop(7)) }, `op 13 (append, client 1, n1, 1.300s to 1.350s) was acknowledged at positions 8 to 8, but the final log ends at position 7`},
-		{"lost in the middle", func(h *history.History) { logs(h, drop(4)) }, `in place of event "e1" of stream "s", which stands nowhere`},
-		{"moved", func(h *history.History) { logs(h, swap(4, 6)) }, `which stands at position 7`},
+		{"lost in the middle", func(h *history.History) { logs(h, drop(4)) }, `instead of event "e1" of stream "s", which is missing`},
+		{"moved", func(h *history.History) { logs(h, swap(4, 6)) }, `which is at position 7`},
 		{"other position answered", func(h *history.History) { h.Ops[2].Append.First, h.Ops[2].Append.Last = 6, 6 }, "op 3"},
 		{"fewer positions answered", func(h *history.History) { h.Ops[1].Append.Last = 3 }, "it has 2 events"},
 		{"no position answered", func(h *history.History) { h.Ops[2].Append.First, h.Ops[2].Append.Last = 0, 0 }, "it has 1 event"},
-		{"other version answered", func(h *history.History) { h.Ops[2].Append.Versions["s"] = 2 }, `answered was version 2 of stream "s", which is at 1`},
-		{"version not answered", func(h *history.History) { delete(h.Ops[1].Append.Versions, "y") }, `answered was version 0 of stream "y"`},
+		{"other version answered", func(h *history.History) { h.Ops[2].Append.Versions["s"] = 2 }, `the response reported version 2 of stream "s", which is at 1`},
+		{"version not answered", func(h *history.History) { delete(h.Ops[1].Append.Versions, "y") }, `the response reported version 0 of stream "y"`},
 		{"another stream answered", func(h *history.History) { h.Ops[1].Append.Versions["z"] = 1 }, "did not write to"},
-		{"content", func(h *history.History) { h.Ops[2].Append.Events[0].Sum = "00" }, `another content than was sent`},
-		{"type", func(h *history.History) { h.Ops[2].Append.Events[0].Type = "U" }, `another type`},
-		{"tags", func(h *history.History) { h.Ops[6].Append.Events[0].Tags = nil }, `another tags`},
-		{"refused but there", func(h *history.History) { h.Ops[2].Outcome = history.Refused }, `op 3 (append, client 0, n1, 0.300s to 0.350s) was refused (), but event "e1" of stream "s" stands at position 5`},
+		{"content", func(h *history.History) { h.Ops[2].Append.Events[0].Sum = "00" }, `differs in content from what was sent`},
+		{"type", func(h *history.History) { h.Ops[2].Append.Events[0].Type = "U" }, `differs in type`},
+		{"tags", func(h *history.History) { h.Ops[6].Append.Events[0].Tags = nil }, `differs in tags`},
+		{"refused but there", func(h *history.History) { h.Ops[2].Outcome = history.Refused }, `op 3 (append, client 0, n1, 0.300s to 0.350s) was refused (), but event "e1" of stream "s" is stored at position 5`},
 		{"refused twice but there", func(h *history.History) { h.Ops[4].Outcome, h.Ops[5].Outcome = history.Refused, history.Refused }, `op 6`},
 		{"a duplicate of nothing", func(h *history.History) { h.Ops[2].Append.Duplicate = true }, "its events had not been sent before"},
 	})
@@ -118,16 +118,16 @@ func TestFinalLog(t *testing.T) {
 		}
 	}
 	testBad(t, finalLog.alone, []bad{
-		{"gap", func(h *history.History) { logs(h, drop(3)) }, `event "e1" of stream "s" has position 5 in place 4 of the log of n1`},
+		{"gap", func(h *history.History) { logs(h, drop(3)) }, `event "e1" of stream "s" has position 5, but is event 4 in the log of n1`},
 		{"gap of versions", stored(7, func(e *history.Event) { e.Version = 4 }), `has version 4, but is number 3`},
-		{"time runs back", stored(5, func(e *history.Event) { e.Time = 0 }), `event "e2" of stream "s" at position 6 has a time 2ns before`},
-		{"twice", stored(7, func(e *history.Event) { e.ID = "e2" }), `event "e2" of stream "s" stands twice, at positions 6 and 8`},
-		{"same id in two streams", stored(6, func(e *history.Event) { e.ID = "e1" }), `has an id that an event of stream "s" has`},
-		{"sent by nobody", stored(7, func(e *history.Event) { e.ID = "ghost" }), `event "ghost" of stream "s" at position 8 was sent by nobody`},
+		{"time runs back", stored(5, func(e *history.Event) { e.Time = 0 }), `event "e2" of stream "s" at position 6 has a timestamp 2ns earlier`},
+		{"twice", stored(7, func(e *history.Event) { e.ID = "e2" }), `event "e2" of stream "s" is stored twice, at positions 6 and 8`},
+		{"same id in two streams", stored(6, func(e *history.Event) { e.ID = "e1" }), `has the same id as an event of stream "s"`},
+		{"sent by nobody", stored(7, func(e *history.Event) { e.ID = "ghost" }), `event "ghost" of stream "s" at position 8 was not sent by any client`},
 		{"content of one of unknown outcome", func(h *history.History) {
 			h.Ops = slices.Delete(h.Ops, 5, 6)
 			stored(5, func(e *history.Event) { e.Sum = "00" })(h)
-		}, `has another content than was sent`},
+		}, `differs in content from what was sent`},
 	})
 }
 
@@ -135,14 +135,14 @@ func TestEqualNodes(t *testing.T) {
 	testBad(t, equalNodes.alone, []bad{
 		{"no nodes", func(h *history.History) { h.Nodes = nil }, "there is no final log"},
 		{"shorter", func(h *history.History) { h.Nodes[0].Events = h.Nodes[0].Events[:7] }, "the log of n1 ends at position 7, that of n2 at 8"},
-		{"other event", func(h *history.History) { swap(4, 5)(h.Nodes[2].Events) }, `n3 and n1 have another id at position 5`},
-		{"other content", func(h *history.History) { h.Nodes[2].Events[4].Sum = "0" }, `another content at position 5`},
-		{"other time", func(h *history.History) { h.Nodes[2].Events[4].Time++ }, `another time at position 5`},
-		{"other tags", func(h *history.History) { h.Nodes[2].Events[4].Tags = []string{"x"} }, `another tags`},
-		{"other type", func(h *history.History) { h.Nodes[2].Events[4].Type = "x" }, `another type`},
-		{"other stream", func(h *history.History) { h.Nodes[2].Events[4].Stream = "x" }, `another stream`},
-		{"other version", func(h *history.History) { h.Nodes[2].Events[4].Version++ }, `another version`},
-		{"other position", func(h *history.History) { h.Nodes[2].Events[4].Position++ }, `another position`},
+		{"other event", func(h *history.History) { swap(4, 5)(h.Nodes[2].Events) }, `n3 and n1 differ in id at position 5`},
+		{"other content", func(h *history.History) { h.Nodes[2].Events[4].Sum = "0" }, `differ in content at position 5`},
+		{"other time", func(h *history.History) { h.Nodes[2].Events[4].Time++ }, `differ in time at position 5`},
+		{"other tags", func(h *history.History) { h.Nodes[2].Events[4].Tags = []string{"x"} }, `differ in tags`},
+		{"other type", func(h *history.History) { h.Nodes[2].Events[4].Type = "x" }, `differ in type`},
+		{"other stream", func(h *history.History) { h.Nodes[2].Events[4].Stream = "x" }, `differ in stream`},
+		{"other version", func(h *history.History) { h.Nodes[2].Events[4].Version++ }, `differ in version`},
+		{"other position", func(h *history.History) { h.Nodes[2].Events[4].Position++ }, `differ in position`},
 		{"other log", func(h *history.History) { h.Nodes[1].LogID = "M" }, "n2 has log M, n1 has L"},
 		{"last segment", func(h *history.History) { h.Nodes[1].Segments[1].Size-- }, "segment 5.seg of n2 has 98 bytes with sum bb, segment 5.seg of n1 has 99"},
 		{"segment bytes", func(h *history.History) { h.Nodes[1].Segments[0].Sum = "ab" }, "segment 1.seg of n2"},
@@ -157,8 +157,8 @@ func TestEqualNodes(t *testing.T) {
 
 func TestRealTime(t *testing.T) {
 	testBad(t, realTime.alone, []bad{
-		{"written in front", func(h *history.History) { h.Ops[2].Start, h.Ops[2].End = 800*ms, 850*ms }, `op 3 (append, client 0, n1, 0.800s to 0.850s) stands at position 5, though position 7 had been acknowledged, to op 7`},
-		{"answered with a position that was taken", func(h *history.History) { h.Ops[2].Append.First = 4 }, "stands at position 4, though position 4 had been acknowledged, to op 2"},
+		{"written in front", func(h *history.History) { h.Ops[2].Start, h.Ops[2].End = 800*ms, 850*ms }, `op 3 (append, client 0, n1, 0.800s to 0.850s) is stored at position 5, though position 7 had been acknowledged, to op 7`},
+		{"answered with a position that was taken", func(h *history.History) { h.Ops[2].Append.First = 4 }, "is stored at position 4, though position 4 had been acknowledged, to op 2"},
 		{"unknown, written in front", func(h *history.History) { h.Ops = slices.Delete(h.Ops, 5, 6); h.Ops[4].Start = 900 * ms }, "op 5"},
 	})
 	h := good()
@@ -170,36 +170,36 @@ func TestRealTime(t *testing.T) {
 
 func TestAtomic(t *testing.T) {
 	testBad(t, atomic.alone, []bad{
-		{"half there", func(h *history.History) { logs(h, drop(3)) }, `of the 2 events of op 2 (transfer, client 2, n1, 0.200s to 0.250s) not all are side by side: event "t1" of stream "x", number 1, at position 3`},
+		{"half there", func(h *history.History) { logs(h, drop(3)) }, `the 2 events of op 2 (transfer, client 2, n1, 0.200s to 0.250s) are not stored contiguously: event "t1" of stream "x", number 1, is at position 3`},
 		{"first half lost", func(h *history.History) { logs(h, drop(2)) }, `event "t2"`},
-		{"torn apart", func(h *history.History) { logs(h, swap(3, 4)) }, "not all are side by side"},
-		{"in another order", func(h *history.History) { logs(h, swap(2, 3)) }, "not all are side by side"},
+		{"torn apart", func(h *history.History) { logs(h, swap(3, 4)) }, "are not stored contiguously"},
+		{"in another order", func(h *history.History) { logs(h, swap(2, 3)) }, "are not stored contiguously"},
 		{"read in the middle", func(h *history.History) { h.Ops[9].Read.Position = 3 }, "op 10 (append, client 1, n1, 1.000s to 1.050s) read as of position 3, in the middle"},
 	})
 }
 
 func TestConditions(t *testing.T) {
 	testBad(t, conditions.alone, []bad{
-		{"version", func(h *history.History) { h.Ops[1].Append.Conditions[0].Version = 0 }, `op 2 (transfer, client 2, n1, 0.200s to 0.250s) was accepted at position 3, where stream "x" is at version 1, not at 0`},
+		{"version", func(h *history.History) { h.Ops[1].Append.Conditions[0].Version = 0 }, `op 2 (transfer, client 2, n1, 0.200s to 0.250s) was accepted at position 3, where stream "x" is at version 1, not at the expected version 0`},
 		{"version, unknown outcome", func(h *history.History) {
 			h.Ops[4].Append.Conditions[0].Version, h.Ops[5].Append.Conditions[0].Version = 0, 0
-		}, `was accepted at position 6, where stream "s" is at version 1, not at 0`},
+		}, `was accepted at position 6, where stream "s" is at version 1, not at the expected version 0`},
 		{"a name taken twice", func(h *history.History) {
 			h.Ops[7].Outcome, h.Ops[7].Code = history.Unknown, ""
 			logs(h, func(log []history.Event) []history.Event {
 				return append(log, history.Event{Position: 9, Version: 2, Stream: "u", ID: "bob2", Tags: []string{"name:bob"}})
 			})
-		}, `op 8 (unique, client 2, n1, 0.800s to 0.850s) was accepted at position 9, where an event with tag "name:bob" stands already, at position 7, behind 0`},
+		}, `op 8 (unique, client 2, n1, 0.800s to 0.850s) was accepted at position 9, where an event with tag "name:bob" already exists at position 7, after 0`},
 		{"a tag behind a position", func(h *history.History) {
 			h.Ops[12].Append.Conditions = []history.Condition{{Tag: "name:bob", After: 6}}
-		}, "at position 7, behind 6"},
+		}, "at position 7, after 6"},
 		{"refused without a reason, version", func(h *history.History) { h.Ops[3].Append.Conditions[0].Version = 1 }, "op 4 (append, client 1, n1, 0.400s to 0.450s) was refused for its conditions, but all of them held"},
 		{"refused without a reason, missing stream", func(h *history.History) {
 			h.Ops[3].Append.Conditions[0] = history.Condition{Stream: "none"}
 		}, "op 4"},
 		{"refused without a reason, tag", func(h *history.History) { h.Ops[7].Append.Conditions[0].Tag = "name:eve" }, "op 8"},
 		{"refused without a reason, tag too old", func(h *history.History) { h.Ops[7].Append.Conditions[0].After = 7 }, "op 8"},
-		{"refused in place of a duplicate", func(h *history.History) {
+		{"refused instead of a duplicate", func(h *history.History) {
 			h.Ops[5].Append.Duplicate = false
 			retry := h.Ops[5]
 			retry.ID, retry.Start, retry.End, retry.Outcome, retry.Code = 14, 1400*ms, 1450*ms, history.Refused, "condition-failed"

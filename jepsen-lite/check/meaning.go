@@ -110,24 +110,24 @@ func checkUsed(v *evidence, verdict *Verdict) {
 	}
 	for _, w := range v.h.Workloads {
 		if used[w] < leastUse {
-			verdict.undecided("of the workload %s only %d operations succeeded", w, used[w])
+			verdict.undecided("workload %s: only %d operations succeeded", w, used[w])
 		}
 		if w == erasureWorkload {
 			checkSearched(v, verdict)
 		}
 		switch {
 		case w == bankWorkload && refused[w] < leastUse:
-			verdict.undecided("of the workload %s only %d appends were refused by its guard", w, refused[w])
+			verdict.undecided("workload %s: only %d appends were refused by its guard", w, refused[w])
 		case w == rowsWorkload && seen[w] < leastUse:
-			verdict.undecided("of the workload %s only %d reads of rows succeeded", w, seen[w])
+			verdict.undecided("workload %s: only %d reads of rows succeeded", w, seen[w])
 		case w == erasureWorkload && erased < v.leastDone(event.ClusterVersionErasure, func(op *history.Op) bool { return op.Erase != nil }):
-			verdict.undecided("of the workload %s only %d erasures succeeded", w, erased)
+			verdict.undecided("workload %s: only %d erasures succeeded", w, erased)
 		case w == deletionWorkload && ended < v.leastDone(event.ClusterVersionDeletions, func(op *history.Op) bool { return op.Delete != nil }):
-			verdict.undecided("of the workload %s only %d deletions succeeded", w, ended)
+			verdict.undecided("workload %s: only %d deletions succeeded", w, ended)
 		case w == processWorkload && slices.Contains(v.h.Nemeses, "archive") && len(v.h.Restored) == 0:
-			verdict.undecided("of the workload %s no process went through a restore", w)
+			verdict.undecided("workload %s: no process went through a restore", w)
 		case w == schemaWorkload && !v.defined().last().Types().Any():
-			verdict.undecided("no schema of the workload %s came into force", w)
+			verdict.undecided("workload %s: no schema became active", w)
 		}
 	}
 }

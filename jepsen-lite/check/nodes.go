@@ -40,7 +40,7 @@ func checkNodes(v *evidence, _ Options, verdict *Verdict) {
 				break
 			}
 			if fault := unequal(&got.Events[j], &want.Events[j]); fault != "" {
-				verdict.problem("%s and %s have another %s at position %d: %s and %s", got.Name, want.Name, fault, j+1,
+				verdict.problem("%s and %s differ in %s at position %d: %s and %s", got.Name, want.Name, fault, j+1,
 					eventName(&got.Events[j]), eventName(&want.Events[j]))
 				break
 			}
@@ -102,11 +102,10 @@ func unequal(a, b *history.Event) string {
 	return ""
 }
 
-// unlikeGiven names the first property in which an event that was read differs from the stored one,
-// or "". Unless it was read raw, it may have the type and form of another schema, which the checker
-// of schemas compares.
+// unlikeGiven returns the first property in which an event that was read differs from the stored one, or "". Unless the
+// read was raw, it ignores differences due to upcasting, which the schemas checker covers.
 func unlikeGiven(got, stored *history.Event, raw bool) string {
-	if got.Erased { // the checker of erasures compares these
+	if got.Erased { // the erasures checker verifies the content
 		same := *got
 		same.Sum, got = stored.Sum, &same
 	}

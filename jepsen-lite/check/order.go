@@ -8,9 +8,8 @@ var realTime = checker{
 	checkOrder,
 }
 
-// checkOrder compares each new append with the highest position that was acknowledged before it was
-// sent. The response to a duplicate has the position of an earlier attempt. So a duplicate shows
-// how far the log had come, but its own position is not compared.
+// checkOrder compares each new append with the highest position acknowledged before it was sent. The response to a
+// duplicate carries the position of an earlier attempt, so it serves only as a lower bound on the log's length.
 func checkOrder(v *evidence, _ Options, verdict *Verdict) {
 	var marks []mark
 	for i := range v.h.Ops {
@@ -36,9 +35,9 @@ func checkOrder(v *evidence, _ Options, verdict *Verdict) {
 		}
 		compared++
 		if before.position >= first {
-			verdict.problem("%s stands at position %d, though position %d had been acknowledged, to %s, before it was sent", opName(op), first, before.position, opName(before.op))
+			verdict.problem("%s is stored at position %d, though position %d had been acknowledged, to %s, before it was sent", opName(op), first, before.position, opName(before.op))
 		}
 	}
 	verdict.Counts["compared"] = int64(compared)
-	verdict.Detail = fmt.Sprintf("%s, each behind what was acknowledged before", count(compared, "append"))
+	verdict.Detail = fmt.Sprintf("%s compared with earlier acknowledgements", count(compared, "append"))
 }

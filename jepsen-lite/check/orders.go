@@ -129,7 +129,7 @@ func (o *order) check(h *history.History, tag string, mustEnd bool, verdict *Ver
 		whole = stoppedOrder
 	}
 	if (ended || mustEnd) && !whole.MatchString(story) || checked > 1 || added["Thanked"] > 1 {
-		verdict.problem("the process of %s, placed at position %d, did this, and checked it %d times, and thanked %d times: %s", tag, o.placed.Position, checked, added["Thanked"], story)
+		verdict.problem("the process of %s, placed at position %d, has an invalid step sequence (checked %d times, thanked %d times): %s", tag, o.placed.Position, checked, added["Thanked"], story)
 		return
 	}
 	o.checkKeys(tag, verdict)
@@ -212,16 +212,16 @@ func (o *order) checkWait(tag, story string, w wait, verdict *Verdict) {
 		return e.Position == is.Heard || e.Type == "Paid" || e.ID == waited.ID
 	})
 	if first < 0 {
-		verdict.problem("%s heard position %d, where there is no event about it", tag, is.Heard)
+		verdict.problem("%s received position %d, which is not one of its events", tag, is.Heard)
 		return
 	}
 	decides := o.heard[first]
 	isUp := decides.ID == waited.ID
 	switch {
 	case isUp != (is.Heard == 0) || !isUp && decides.Position != is.Heard:
-		verdict.problem("%s heard position %d, and the event at position %d came first", tag, is.Heard, decides.Position)
+		verdict.problem("%s received position %d, but the event at position %d came first", tag, is.Heard, decides.Position)
 	case strings.Contains(story, "Shipped") != (decides.Type == "Paid"):
-		verdict.problem("%s heard %s, and did this: %s", tag, decides.Type, story)
+		verdict.problem("%s received %s, but ran these steps: %s", tag, decides.Type, story)
 	case isUp:
 		w.checkTime(tag, decides, verdict)
 	}
@@ -234,6 +234,6 @@ func (w wait) checkTime(tag string, up *history.Event, verdict *Verdict) {
 	}
 	var until struct{ Until time.Time }
 	if err := json.Unmarshal(w.waiting.Data, &until); err != nil || up.Time < until.Until.UnixNano() {
-		verdict.problem("%s had time until %v, and it was up at %v %v", tag, until.Until, time.Unix(0, up.Time).UTC(), err)
+		verdict.problem("%s had the deadline %v, but timed out at %v %v", tag, until.Until, time.Unix(0, up.Time).UTC(), err)
 	}
 }

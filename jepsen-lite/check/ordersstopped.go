@@ -10,16 +10,16 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// stoppedOrder is what an order does that a person has cancelled or ended: the beginning of a wholeOrder, and an end. The person's end may
-// come right after its own.
+// stoppedOrder matches the events of an order that an operator cancelled or terminated: a prefix of wholeOrder, an
+// optional refund, and Ended. The operator's Ended event may directly follow the workflow's own.
 var stoppedOrder = regexp.MustCompile(`^Begun (Charged (Waiting )*(Waited (Sleeping )*(Waited (Shipped (Begun (Charged )?)?)?)?)?)?(Refunded )?(Ended )+$`)
 
-// isTold reports whether a command has appended an event.
+// isTold reports whether e was appended by an operator command.
 func isTold(e *history.Event) bool { return len(e.Tags) == 2 && e.Tags[1] == "told-by:person" }
 
 func (o *order) isStopped() bool { return o.cancelled != nil || o.ended != nil }
 
-// takeTold notes the event of a command.
+// takeTold records the event of an operator command.
 func (o *order) takeTold(e *history.Event) {
 	if e.Stream != orderGroup {
 		o.events = append(o.events, e)
@@ -32,12 +32,12 @@ func (o *order) takeTold(e *history.Event) {
 	}
 }
 
-// checkUndone checks the end of an order that was stopped. A restart leaves nothing to undo.
+// checkUndone checks the compensation of a stopped order. A workflow that has restarted has nothing to compensate.
 func (o *order) checkUndone(tag, story string, verdict *Verdict) {
 	verdict.Counts["stopped"]++
 	owes := strings.Contains(story, "Charged") && !strings.Contains(story, "Shipped Begun")
 	if refunded := strings.Contains(story, "Refunded"); refunded && !owes || !refunded && owes && o.ended == nil {
-		verdict.problem("%s was stopped, and has not refunded just what it had charged: %s", tag, story)
+		verdict.problem("%s was stopped, but its refunds do not match its charges: %s", tag, story)
 	}
 }
 
@@ -59,8 +59,8 @@ func checkCommands(h *history.History, all map[string]*order, verdict *Verdict) 
 		switch cancels := told.Command == api.CommandCancel; {
 		case strings.Contains(told.Answer, "has failed already"): // so nothing was appended
 		case o == nil || cancels && o.cancelled == nil || !cancels && o.ended == nil:
-			verdict.problem("operation %d was answered that %s %s, and the log has no such command", op.ID, told.Tag, told.Answer)
-		case strings.Contains(told.Answer, "upgrade is not complete"): // older nodes let it go on
+			verdict.problem("operation %d got the response that %s %s, but the log has no such command", op.ID, told.Tag, told.Answer)
+		case strings.Contains(told.Answer, "upgrade is not complete"): // older nodes let the workflow continue
 		default:
 			checkObeyed(op, steps[told.Tag], verdict)
 			if cancels {
@@ -70,16 +70,17 @@ func checkCommands(h *history.History, all map[string]*order, verdict *Verdict) 
 	}
 }
 
-// checkObeyed checks the steps that began after the answer to a command. A call of the function may have been allowed one before.
+// checkObeyed checks the steps that started after a command was acknowledged. Each run of the workflow function may
+// start one, because that step may have been authorized earlier.
 func checkObeyed(command *history.Op, steps []*history.Op, verdict *Verdict) {
-	late := map[int]bool{} // by run
+	late := map[int]bool{} // runs that have started such a step
 	for _, op := range steps {
 		s := op.Process
 		if op.Start <= command.End || s.Step == "Refunded" && command.Process.Command == api.CommandCancel {
 			continue
 		}
 		if s.Worker > command.End || late[s.Run] {
-			verdict.problem("operation %d began the step %s, after operation %d was answered that %s %s", op.ID, s.Step, command.ID, s.Tag, command.Process.Answer)
+			verdict.problem("operation %d began the step %s, after operation %d got the response that %s %s", op.ID, s.Step, command.ID, s.Tag, command.Process.Answer)
 		}
 		late[s.Run] = true
 	}

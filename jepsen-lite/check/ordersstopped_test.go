@@ -22,14 +22,14 @@ func TestOrders_Stopped(t *testing.T) {
 		{"cancelled in a step", "", "cancel", "Begun * Charged Refunded Ended", []history.Op{step("Charged", 1, before), step("Charged", 2, before)}},
 		{"cancelled before it began", "", "cancel", "Begun * Ended", nil},
 		{"ended", "", "end", "Begun Charged Waiting *", []history.Op{step("Checked", 1, before)}},
-		{"no refund", "has not refunded just what", "cancel", "Begun Charged Waiting * Ended", nil},
-		{"a refund without a charge", "has not refunded just what", "cancel", "Begun * Refunded Ended", nil},
-		{"no end", "did this", "cancel", "Begun Charged Waiting *", nil},
+		{"no refund", "its refunds do not match its charges", "cancel", "Begun Charged Waiting * Ended", nil},
+		{"a refund without a charge", "its refunds do not match its charges", "cancel", "Begun * Refunded Ended", nil},
+		{"no end", "invalid step sequence", "cancel", "Begun Charged Waiting *", nil},
 		{"two steps are stored", "and then did Charged and Checked", "cancel", "Begun * Charged Checked Refunded Ended", nil},
 		{"two steps begin", "began the step Checked", "cancel", "Begun * Charged Refunded Ended", []history.Op{step("Charged", 1, before), step("Checked", 1, before)}},
 		{"a later worker begins a step", "began the step Charged", "cancel", "Begun * Ended", []history.Op{step("Charged", 1, after)}},
 		{"a refund begins after the end", "began the step Refunded", "end", "Begun Charged *", []history.Op{step("Refunded", 1, after)}},
-		{"a step is stored after the end", "did this", "end", "Begun * Charged", nil},
+		{"a step is stored after the end", "invalid step sequence", "end", "Begun * Charged", nil},
 		{"a command is lost", "the log has no such command", "end", "Begun Charged Waiting", nil},
 	} {
 		t.Run(test.name, func(t *testing.T) {

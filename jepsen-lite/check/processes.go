@@ -34,11 +34,11 @@ func checkProcesses(v *evidence, _ Options, verdict *Verdict) {
 		verdict.Counts[e.How]++
 		switch {
 		case e.How == history.Stopped && e.Code != 0:
-			verdict.problem("%s was stopped and ended with %s at %.3fs: %s", e.Node, e.Status, e.At.Seconds(), e.LastLine)
+			verdict.problem("%s was stopped and exited with %s at %.3fs: %s", e.Node, e.Status, e.At.Seconds(), e.LastLine)
 		case e.How == history.Itself && (!slices.Contains(ended, e.Code) || !strings.Contains(e.LastLine, "cairn-node: ")):
 			verdict.problem("%s crashed with %s at %.3fs: %s", e.Node, e.Status, e.At.Seconds(), e.LastLine)
 		case e.How == history.Itself && !v.excused(e):
-			verdict.problem("%s ended by itself at %.3fs, without a fault that explains it: %s", e.Node, e.At.Seconds(), e.LastLine)
+			verdict.problem("%s exited on its own at %.3fs, without a fault that explains it: %s", e.Node, e.At.Seconds(), e.LastLine)
 		}
 	}
 	for i := range v.h.Nodes {
@@ -46,7 +46,7 @@ func checkProcesses(v *evidence, _ Options, verdict *Verdict) {
 			verdict.problem("%s: %s of request handlers", n.Name, count(n.Panics, "panic"))
 		}
 	}
-	verdict.Detail = fmt.Sprintf("%d processes were killed, %d stopped when asked, %d ended by themselves",
+	verdict.Detail = fmt.Sprintf("%d processes were killed, %d stopped when asked, %d exited on their own",
 		verdict.Counts[history.Killed], verdict.Counts[history.Stopped], verdict.Counts[history.Itself])
 }
 

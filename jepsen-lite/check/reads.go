@@ -58,10 +58,11 @@ func checkReads(v *evidence, _ Options, verdict *Verdict) {
 	verdict.Detail = fmt.Sprintf("%s and %s with %s", count(linear, "linearizable read"), count(local, "local read"), count(events, "event"))
 }
 
-// misread says how the response to a read differs from the final log as of its position, which the
-// final log must have; or "". The log had at most so many events then. A node may leave out events that were deleted after that position.
+// misread returns how a read's response differs from the final log as of r.Position, or "". The final log must contain
+// that position. most is an upper bound on the log's length at the time. A node may omit events deleted after
+// r.Position.
 func (v *evidence) misread(r *history.Read, most uint64) string {
-	var places []int // of the stream's events, if one stream was read
+	var places []int // log indexes of the stream's events, for a single-stream read
 	end := r.Position
 	if r.Stream != "" {
 		places = v.byStream[r.Stream]
@@ -81,12 +82,12 @@ func (v *evidence) misread(r *history.Read, most uint64) string {
 		}
 	}
 	if len(r.Events) != len(want) {
-		return fmt.Sprintf("%s in place of %d", count(len(r.Events), "event"), len(want))
+		return fmt.Sprintf("%s instead of %d", count(len(r.Events), "event"), len(want))
 	}
 	for i, place := range want {
 		got, stored := &r.Events[i], &v.log[place]
 		if fault := unlikeGiven(got, stored, r.Raw); fault != "" {
-			return fmt.Sprintf("event %d of the answer, %s, has another %s than %s at position %d", i+1, eventName(got), fault, eventName(stored), place+1)
+			return fmt.Sprintf("event %d of the response, %s, differs in %s from %s at position %d", i+1, eventName(got), fault, eventName(stored), place+1)
 		}
 	}
 	return ""

@@ -12,8 +12,8 @@ func TestRestore(t *testing.T) {
 	for _, test := range []struct{ name, first, again, want string }{
 		{"the same keys", whole, "Begun Charged Waited Sleeping Waited Restored Shipped Begun Thanked Charged Ended", ""},
 		{"another key", strings.Replace(whole, "Begun Charged Ended", "Begun Charged:key Ended", 1), "Begun Charged Waited Sleeping Waited Restored Shipped Begun Charged Ended", `Charged of order:7 had the key "chance" at position 11, and after the restore "`},
-		{"a process that does not go on", whole, "Begun Charged Waited Sleeping Waited Restored Shipped Begun", "did this"},
-		{"a step from before the moment again", whole, "Begun Charged Restored Charged Waited Sleeping Waited Shipped Begun Charged Ended", "did this"},
+		{"a process that does not go on", whole, "Begun Charged Waited Sleeping Waited Restored Shipped Begun", "invalid step sequence"},
+		{"a step from before the moment again", whole, "Begun Charged Restored Charged Waited Sleeping Waited Shipped Begun Charged Ended", "invalid step sequence"},
 		{"a restore of everything", whole, whole + " Restored", "no step was repeated"},
 		{"no restore", whole, whole, "has no event of the type"},
 	} {

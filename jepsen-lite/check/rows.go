@@ -97,7 +97,7 @@ func (v *evidence) mismatch(t *history.Table) string {
 	end := uint64(len(v.log))
 	live := v.defined().inForce(t.Projection, end, end)
 	if len(live) == 0 {
-		return "no generation is in force"
+		return "no generation is live"
 	}
 	position := t.AtPosition
 	if position == 0 {
@@ -105,7 +105,7 @@ func (v *evidence) mismatch(t *history.Table) string {
 	}
 	switch {
 	case len(t.Rows) > 0 && t.Generation != live[0].ID:
-		return fmt.Sprintf("rows are of generation %d, in force is %d", t.Generation, live[0].ID)
+		return fmt.Sprintf("rows are of generation %d, but the live generation is %d", t.Generation, live[0].ID)
 	case position > end, !t.Past && position < end:
 		return fmt.Sprintf("rows are as of position %d, the final log ends at %d", position, end)
 	}
@@ -123,7 +123,7 @@ func differ(got, want []history.Row, position uint64) string {
 		}
 	}
 	if len(got) > len(want) {
-		return fmt.Sprintf("row %q is there as of position %d, though no event made it", got[len(want)].Key, position)
+		return fmt.Sprintf("row %q exists as of position %d, though no event created it", got[len(want)].Key, position)
 	}
 	return ""
 }
@@ -140,7 +140,7 @@ func rowName(r history.Row) string {
 func (v *evidence) misdefined(op *history.Op) string {
 	if op.Define.Deleted {
 		if from, to := v.span(op); !v.defined().was(op.Define.Projection, from, to, missing) {
-			return fmt.Sprintf("it was there from position %d to %d", from, to)
+			return fmt.Sprintf("it existed from position %d to %d", from, to)
 		}
 		return ""
 	}
@@ -151,15 +151,15 @@ func (v *evidence) misdefined(op *history.Op) string {
 	e := &v.log[at-1]
 	var body event.ProjectionDefined
 	if e.Stream != event.StreamProjections || e.Type != event.TypeProjectionDefined || json.Unmarshal(e.Data, &body) != nil {
-		return "no definition stands there"
+		return "no definition is stored at that position"
 	}
 	got, err := projection.ParseDefinition(body.Name, body.Definition)
 	if err != nil {
-		return "what stands there is none: " + err.Error()
+		return "the stored definition is invalid: " + err.Error()
 	}
 	want, err := projection.ParseDefinition(op.Define.Projection, op.Define.Body)
 	if err != nil || string(got.Canonical()) != string(want.Canonical()) {
-		return "another definition stands there"
+		return "a different definition is stored at that position"
 	}
 	return ""
 }

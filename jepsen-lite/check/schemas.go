@@ -81,9 +81,9 @@ func (v *evidence) checkStamps(verdict *Verdict) (stamped int) {
 		}
 		switch {
 		case e.Schema == 0 && newest > 0:
-			verdict.problem("%s at position %d has no schema, though its type has %d since before", eventName(e), i+1, newest)
+			verdict.problem("%s at position %d has no schema, though its type already had schema %d", eventName(e), i+1, newest)
 		case e.Schema > newest:
-			verdict.problem("%s at position %d has schema %d, but the newest in force there is %d", eventName(e), i+1, e.Schema, newest)
+			verdict.problem("%s at position %d has schema %d, but the latest active schema there is %d", eventName(e), i+1, e.Schema, newest)
 		case asked[keyOf(e)] > 0 && e.Schema != asked[keyOf(e)]:
 			verdict.problem("%s at position %d has schema %d, but was sent with %d", eventName(e), i+1, e.Schema, asked[keyOf(e)])
 		case e.Schema > 0:
@@ -122,7 +122,7 @@ func (v *evidence) misbrought(got *history.Event, forms []*schema.Registry) stri
 			return ""
 		}
 	}
-	return fmt.Sprintf("as %s %d %s, though what is stored gives %s %d %s", got.Type, got.Schema, got.Data, newest.Type, newest.Schema, newest.Data)
+	return fmt.Sprintf("as %s %d %s, though the stored event upcasts to %s %d %s", got.Type, got.Schema, got.Data, newest.Type, newest.Schema, newest.Data)
 }
 
 // storedAt returns the event of the final log that was read.
@@ -139,13 +139,13 @@ func (v *evidence) storedAt(e *history.Event) (event.Event, bool) {
 func (v *evidence) wronglyRefused(op *history.Op) string {
 	r := op.Refusal
 	if r == nil || r.Event < 0 || r.Event >= len(op.Append.Events) {
-		return "the answer does not say for which event"
+		return "the response does not identify the event"
 	}
 	e := &op.Append.Events[r.Event]
 	d, least, most := v.defined(), v.least(op), v.most(op.End)
 	first, last := d.at(least).Types().Newest(e.Type), d.at(max(least, most)).Types().Newest(e.Type)
 	if e.Schema > 0 && r.Schema != e.Schema {
-		return fmt.Sprintf("for schema %d in place of %d, which it names", r.Schema, e.Schema)
+		return fmt.Sprintf("for schema %d instead of %d, which it specifies", r.Schema, e.Schema)
 	}
 	if e.Schema == 0 && (r.Schema < first || r.Schema > last) {
 		return fmt.Sprintf("for schema %d, though the newest then was %d to %d", r.Schema, first, last)
@@ -169,7 +169,7 @@ func (v *evidence) wronglyRefused(op *history.Op) string {
 func (v *evidence) misregistered(op *history.Op) string {
 	want, err := schema.Parse(op.Define.Type, op.Define.Number, op.Define.Body)
 	if err != nil {
-		return "it is none: " + err.Error()
+		return "the schema is invalid: " + err.Error()
 	}
 	for i := range v.log {
 		e := &v.log[i]
@@ -180,9 +180,9 @@ func (v *evidence) misregistered(op *history.Op) string {
 		}
 		got, err := schema.Parse(body.Type, body.Number, body.Body)
 		if err != nil || string(got.Canonical()) != string(want.Canonical()) {
-			return fmt.Sprintf("another one stands at position %d", i+1)
+			return fmt.Sprintf("a different schema is stored at position %d", i+1)
 		}
 		return ""
 	}
-	return "the final log has none of that number"
+	return "the final log has no schema with that number"
 }

@@ -8,15 +8,14 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// span returns the first and the last position at which the log may have ended during an operation.
+// span returns the lower and upper bounds of the log's head during an operation.
 func (v *evidence) span(op *history.Op) (from, to uint64) {
 	from = v.least(op)
 	return from, max(from, v.most(op.End))
 }
 
-// misreadState says what is wrong with the response to a read of rows, or "". The projection may
-// have been replaced or deleted meanwhile. So it is enough if one generation that was in force then
-// explains the response.
+// misreadState returns what is wrong with the response to a read of rows, or "". The projection may have been replaced
+// or deleted concurrently, so the response may match any generation that was live during the read.
 func (v *evidence) misreadState(op *history.Op) string {
 	s := op.State
 	from, to := v.span(op)
@@ -24,16 +23,16 @@ func (v *evidence) misreadState(op *history.Op) string {
 		return ""
 	}
 	if s.Missing && s.Past() && s.Projection == rowsOfStreams && v.hasDeleted(to) {
-		return "" // the past of rows that have ended with their streams is not known for ever
+		return "" // the row history of deleted streams is eventually discarded
 	}
 	if s.Missing && s.Key == "" {
-		return fmt.Sprintf("it was told that there is no such projection, which there was from position %d to %d", from, to)
+		return fmt.Sprintf("the projection was reported missing, but it existed from position %d to %d", from, to)
 	}
 	candidates := v.defined().inForce(s.Projection, from, to)
 	if s.Generation > 0 {
 		candidates = slices.DeleteFunc(candidates, func(g *generation) bool { return g.ID != s.Generation })
 	}
-	fault := fmt.Sprintf("no generation that it can be of (%d) was in force then, from position %d to %d", s.Generation, from, to)
+	fault := fmt.Sprintf("no matching generation (%d) was live from position %d to %d", s.Generation, from, to)
 	for _, candidate := range candidates {
 		for _, g := range v.shownWithin(candidate, max(from, s.AsOf), to) {
 			if s.History {
@@ -49,16 +48,15 @@ func (v *evidence) misreadState(op *history.Op) string {
 	return fault
 }
 
-// rowsOfStreams is the projection whose rows end when their streams are deleted.
+// rowsOfStreams is the projection whose rows are removed when their streams are deleted.
 const rowsOfStreams = "visit-rows"
 
-// hasDeleted reports whether an event was deleted by a position.
+// hasDeleted reports whether any event was deleted at or before position by.
 func (v *evidence) hasDeleted(by uint64) bool {
 	return slices.ContainsFunc(v.deleted, func(at uint64) bool { return 0 < at && at <= by })
 }
 
-// misrows says how rows that were read differ from those of a generation as of the requested point
-// in time, or "".
+// misrows returns how the rows in a response differ from those of g at the requested point in time, or "".
 func (v *evidence) misrows(g *generation, s *history.StateRead, from, to uint64) string {
 	position, fault := v.moment(s, from)
 	switch {
@@ -69,7 +67,7 @@ func (v *evidence) misrows(g *generation, s *history.StateRead, from, to uint64)
 	case s.Key == "":
 		fault = differ(s.Rows, v.list(g, s.Prefix, s.Limit, position, from), position)
 		for known := from + 1; fault != "" && s.Past() && known <= to; known++ {
-			if v.deletedBy[known] != nil { // it may have come before the read
+			if v.deletedBy[known] != nil { // this deletion may have preceded the read
 				fault = differ(s.Rows, v.list(g, s.Prefix, s.Limit, position, known), position)
 			}
 		}
@@ -82,9 +80,8 @@ func (v *evidence) misrows(g *generation, s *history.StateRead, from, to uint64)
 	return differ(s.Rows, want, position)
 }
 
-// moment returns the position as of which the rows in a response must be, if the log had certainly
-// reached from. A response without a row has no position; then the row must be missing as of from,
-// and as of all positions before it.
+// moment returns the position that the rows in a response must reflect, given that the log had reached from. An empty
+// response carries no position, so the row must then be missing as of from and all earlier positions.
 func (v *evidence) moment(s *history.StateRead, from uint64) (position uint64, fault string) {
 	silent := len(s.Rows) == 0
 	switch {
@@ -96,10 +93,10 @@ func (v *evidence) moment(s *history.StateRead, from uint64) (position uint64, f
 			if silent {
 				return 0, ""
 			}
-			return 0, fmt.Sprintf("stream %q never came to version %d", s.Key, s.AtVersion)
+			return 0, fmt.Sprintf("stream %q never reached version %d", s.Key, s.AtVersion)
 		}
 		if position = uint64(places[s.AtVersion-1]) + 1; silent && position > from {
-			return 0, "" // it may not have existed yet
+			return 0, "" // the version may not have existed yet
 		}
 		return position, ""
 	case s.AtTime > 0:
@@ -108,7 +105,7 @@ func (v *evidence) moment(s *history.StateRead, from uint64) (position uint64, f
 		case silent:
 			return min(end, from), ""
 		case s.Key != "" && !s.Final && end < from:
-			return 0, fmt.Sprintf("a later event is said to be able to belong to a time that ended with position %d, though position %d had been answered before", end, from)
+			return 0, fmt.Sprintf("the response is not marked final for a time that ended with position %d, though position %d was in an earlier response", end, from)
 		case s.Final || s.AsOf >= end:
 			return end, ""
 		}
@@ -116,17 +113,17 @@ func (v *evidence) moment(s *history.StateRead, from uint64) (position uint64, f
 		return from, ""
 	}
 	if s.AsOf < from {
-		return 0, fmt.Sprintf("it is as of position %d, though position %d had been answered before or was asked for", s.AsOf, from)
+		return 0, fmt.Sprintf("it is as of position %d, though position %d was requested or in an earlier response", s.AsOf, from)
 	}
 	return s.AsOf, ""
 }
 
-// mishistory says how the history of a row differs from that of a generation, or "". It must have
-// everything that the log had certainly reached, and everything up to the position in the response.
+// mishistory returns how a row history in a response differs from that of g, or "". The history must be complete up to
+// from and up to the response's own position.
 func (g *generation) mishistory(s *history.StateRead, from, to uint64) string {
 	if s.AsOf > 0 {
 		if s.AsOf < from {
-			return fmt.Sprintf("it is as of position %d, though position %d had been answered before or was asked for", s.AsOf, from)
+			return fmt.Sprintf("it is as of position %d, though position %d was requested or in an earlier response", s.AsOf, from)
 		}
 		if s.AsOf > to {
 			return fmt.Sprintf("it is as of position %d, though only %d events had been sent", s.AsOf, to)
@@ -136,9 +133,9 @@ func (g *generation) mishistory(s *history.StateRead, from, to uint64) string {
 			to = s.AsOf
 		}
 	}
-	var want []rowState // after the requested position
+	var want []rowState // states after the requested position
 	for _, state := range g.rows[s.Key] {
-		// Where position and last differ, the row was stopped.
+		// position and last differ if a fold error stopped the row.
 		if state.position == state.last && (state.position > s.After || s.Missing) {
 			want = append(want, state)
 		}
@@ -150,11 +147,11 @@ func (g *generation) mishistory(s *history.StateRead, from, to uint64) string {
 		case got.Position != want[i].position || got.State != string(want[i].state):
 			return fmt.Sprintf("the history of row %q has %s at position %d, but next came %s at %d", s.Key, got.State, got.Position, want[i].state, want[i].position)
 		case got.Position > to:
-			return fmt.Sprintf("the history of row %q has position %d, though the log, or what it is as of, ended at position %d", s.Key, got.Position, to)
+			return fmt.Sprintf("the history of row %q has position %d, though the visible log ended at position %d", s.Key, got.Position, to)
 		}
 	}
 	if n := len(s.Rows); n < len(want) && n < s.Limit && want[n].position <= from {
-		return fmt.Sprintf("the history of row %q ends before position %d, though it has to have all up to position %d", s.Key, want[n].position, from)
+		return fmt.Sprintf("the history of row %q ends before position %d, though it must be complete up to position %d", s.Key, want[n].position, from)
 	}
 	return ""
 }

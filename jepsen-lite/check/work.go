@@ -70,7 +70,7 @@ func checkWork(v *evidence, _ Options, verdict *Verdict) {
 	}
 	for position, due := range j.timers {
 		if v.h.WorkDone && due < last-int64(10*time.Second) {
-			verdict.problem("the timer at position %d was due %v before the end, and has not ended", position, time.Duration(last-due))
+			verdict.problem("the timer at position %d was due %v before the end, and is still pending", position, time.Duration(last-due))
 		}
 	}
 	j.refusals(v)
@@ -121,9 +121,9 @@ func (j *jobs) hand(e *history.Event, k *event.KeyLeased) {
 	j.handed += len(k.Positions)
 	switch n := len(k.Positions); {
 	case n > len(s.open) || !slices.Equal(s.open[:n], k.Positions):
-		j.verdict.problem("position %d hands out %v of stream %q, where %v are open", e.Position, k.Positions, k.Key, s.open[:min(len(s.open), 5)])
+		j.verdict.problem("position %d delivers %v of stream %q, where %v are open", e.Position, k.Positions, k.Key, s.open[:min(len(s.open), 5)])
 	case len(s.has) > 0 && e.Time < s.until:
-		j.verdict.problem("position %d hands out %v of stream %q, %v before another worker's time is up", e.Position, k.Positions, k.Key, time.Duration(s.until-e.Time))
+		j.verdict.problem("position %d delivers %v of stream %q, %v before another worker's lease expires", e.Position, k.Positions, k.Key, time.Duration(s.until-e.Time))
 	}
 	s.has, s.fence, s.until = slices.Clone(k.Positions), e.Position, e.Time+int64(j.lease)
 }
@@ -160,7 +160,7 @@ func (j *jobs) settles(v *evidence, e *history.Event, at event.Settlement) {
 		due, waits := j.timers[at.Position]
 		switch {
 		case !waits:
-			j.verdict.problem("the timer at position %d fires at position %d, and had ended", at.Position, e.Position)
+			j.verdict.problem("the timer at position %d fires at position %d, but was no longer pending", at.Position, e.Position)
 		case e.Time < due:
 			j.verdict.problem("the timer at position %d fires %v early", at.Position, time.Duration(due-e.Time))
 		}

@@ -44,8 +44,8 @@ func TestWork(t *testing.T) {
 			fence := l.lease("job-1", second)
 			l.add("$group-jobs", event.TypeSettled, event.Settled{Results: []event.Result{{Key: "job-1", Position: second, Fence: fence, Result: event.ResultDone}}})
 		}},
-		{"the later one first", "hands out [3]", func(l *workLog, _, second uint64) { l.lease("job-1", second) }},
-		{"two workers", "before another worker's time is up", func(l *workLog, first, _ uint64) {
+		{"the later one first", "delivers [3]", func(l *workLog, _, second uint64) { l.lease("job-1", second) }},
+		{"two workers", "before another worker's lease expires", func(l *workLog, first, _ uint64) {
 			l.lease("job-1", first)
 			l.lease("job-1", first)
 		}},
@@ -62,7 +62,7 @@ func TestWork(t *testing.T) {
 			set := l.add(event.StreamTimers, event.TypeTimerSet, event.TimerSet{Due: 10e9})
 			l.add("other", "T", nil, event.Settlement{Group: event.StreamTimers, Position: set})
 		}},
-		{"a timer that fires twice", "had ended", func(l *workLog, _, _ uint64) {
+		{"a timer that fires twice", "was no longer pending", func(l *workLog, _, _ uint64) {
 			set := l.add(event.StreamTimers, event.TypeTimerSet, event.TimerSet{Due: 1e9})
 			l.add("other", "T", nil, event.Settlement{Group: event.StreamTimers, Position: set})
 			l.add("other", "T", nil, event.Settlement{Group: event.StreamTimers, Position: set})

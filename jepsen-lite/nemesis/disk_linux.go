@@ -11,7 +11,7 @@ import (
 	"cairn/jepsen-lite/lab"
 )
 
-var errNoDisks = errors.New("the nodes write to a real disk, which can't be told to fail: FUSE is needed")
+var errNoDisks = errors.New("disk faults require FUSE, but the nodes write to a real disk")
 
 // power kills nodes, and their disks lose all or a part of the data that was not fsynced.
 func (w *World) power(ctx context.Context) (*fault, error) {
@@ -77,28 +77,27 @@ func (w *World) failDisk(ctx context.Context) (*fault, error) {
 				"operations failed":  after.Failed - before.Failed + after.Torn - before.Torn,
 				"operations held up": after.Stalled - before.Stalled,
 			}
-			// A node whose disk failed must have ended, or must end soon. A node that only had to
-			// wait for its disk continues.
+			// A node must exit soon after a disk error. It keeps running after a stall.
 			if bit["operations failed"] > 0 {
 				ended, cancel := w.Patience(ctx, stopTime)
 				defer cancel()
 				exit, err := n.Wait(ended)
 				if err != nil {
-					return nil, found("%s met a disk that %s and did not end: %v", name(n), what, err)
+					return nil, found("%s did not exit although its disk %s: %v", name(n), what, err)
 				}
 				bit["nodes ended"]++
-				w.Logger.Info("node ended", "node", name(n), "exit", exit.String(), "said", exit.LastLine)
+				w.Logger.Info("node exited", "node", name(n), "exit", exit.String(), "said", exit.LastLine)
 			}
 			return bit, w.start([]*lab.Node{n})
 		},
 	}, nil
 }
 
-// usurp makes the leader hang in a write, and cuts it off from the other nodes. They elect another
-// leader. Clients still reach the old one, which must not respond as if it were the leader.
+// usurp stalls the leader's disk and partitions it from the other nodes, which elect a new leader. Clients still reach
+// the old one, which must not respond as if it were the leader.
 //
-// A leader writes its disk in the background, so it steps down before that election all the same.
-// The simulation's fault overstay has two leaders at once.
+// Disk writes are asynchronous, so the old leader still steps down before that election. The overstay fault of package
+// sim covers two simultaneous leaders.
 func (w *World) usurp(ctx context.Context) (*fault, error) {
 	if len(w.Disks) == 0 {
 		return nil, errNoDisks

@@ -16,7 +16,7 @@ func (w *World) membership(ctx context.Context) (*fault, error) {
 		return nil, nil // without this node there would be no majority
 	}
 	n := nodes[0]
-	if w.rng.IntN(2) == 0 { // a running node that is removed must end by itself
+	if w.rng.IntN(2) == 0 { // a running node must exit when it is removed
 		return &fault{
 			what: fmt.Sprintf("%s is removed while it runs and comes back empty, under a new id", name(n)), nodes: []*lab.Node{n}, lasts: time.Millisecond, last: true,
 			heal: func(ctx context.Context) (map[string]int64, error) {
@@ -27,7 +27,7 @@ func (w *World) membership(ctx context.Context) (*fault, error) {
 				ended, cancel := w.Patience(ctx, stopTime)
 				defer cancel()
 				if _, err := n.Wait(ended); err != nil {
-					return nil, found("%s was removed and did not end: %v", name(n), err)
+					return nil, found("%s was removed and did not exit: %v", name(n), err)
 				}
 				return w.replaced(ctx, n, before)
 			},
@@ -44,14 +44,14 @@ func (w *World) membership(ctx context.Context) (*fault, error) {
 	}, nil
 }
 
-// replaced replaces a node and returns how the list of members shows it. A node that is a little
-// behind still has the old list.
+// replaced replaces a node and returns the observed membership changes. It polls, because a lagging node still reports
+// the old membership.
 func (w *World) replaced(ctx context.Context, n *lab.Node, before string) (map[string]int64, error) {
 	if err := w.replace(ctx, n); err != nil {
 		return nil, err
 	}
 	var bit map[string]int64
-	_ = w.await(ctx, 10*time.Second, func() error { // what is missing then shows in the result
+	_ = w.await(ctx, 10*time.Second, func() error { // a timeout shows as missing counts in the result
 		status, err := w.cluster(ctx)
 		if err != nil {
 			return err
@@ -66,7 +66,7 @@ func (w *World) replaced(ctx context.Context, n *lab.Node, before string) (map[s
 			}
 		}
 		if bit["members added"] == 0 || bit["members removed"] == 0 {
-			return errors.New("the list of members is an old one")
+			return errors.New("the member list is stale")
 		}
 		return nil
 	})

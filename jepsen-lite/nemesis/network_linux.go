@@ -76,7 +76,7 @@ func (w *World) slow(ctx context.Context) (*fault, error) {
 	var what string
 	if w.rng.IntN(2) == 0 {
 		q = lab.Quality{Delay: w.between(5*time.Millisecond, 100*time.Millisecond), Jitter: w.between(0, 100*time.Millisecond)}
-		what = fmt.Sprintf("%s are slow: %s more, and up to %s by chance", where, q.Delay.Round(time.Millisecond), q.Jitter.Round(time.Millisecond))
+		what = fmt.Sprintf("%s are slow: %s of added latency, and up to %s of jitter", where, q.Delay.Round(time.Millisecond), q.Jitter.Round(time.Millisecond))
 	} else {
 		q = lab.Quality{Loss: 0.01 + 0.14*w.rng.Float64()}
 		what = fmt.Sprintf("%s lose %.0f %% of their packets", where, 100*q.Loss)

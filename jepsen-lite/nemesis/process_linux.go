@@ -38,7 +38,7 @@ func (w *World) pause(ctx context.Context) (*fault, error) {
 	alive, leads := alive(nodes), w.includesLeader(ctx, nodes)
 	for _, n := range nodes {
 		if err := n.Pause(); err != nil {
-			w.Logger.Info("not at rest yet", "node", name(n), "reason", err) // one of its threads waits for the disk
+			w.Logger.Info("node is not fully paused yet", "node", name(n), "reason", err) // one of its threads waits for the disk
 		}
 	}
 	return &fault{
@@ -52,13 +52,12 @@ func (w *World) pause(ctx context.Context) (*fault, error) {
 	}, nil
 }
 
-// restart restarts the free nodes one after the other, as an operator does.
+// restart performs a rolling restart of the nodes that have no active fault.
 func (w *World) restart(ctx context.Context) (*fault, error) {
 	return w.roll("a rolling restart", func(*lab.Node) {})
 }
 
-// upgrade replaces the binary of an earlier commit by the present one, node by node. That is
-// possible once in a run.
+// upgrade performs a rolling upgrade from the binary of an earlier commit. It can happen only once per run.
 func (w *World) upgrade(ctx context.Context) (*fault, error) {
 	if w.Old == "" {
 		return nil, errors.New("there is no earlier binary: set -upgrade-from")
@@ -98,9 +97,9 @@ func (w *World) roll(what string, change func(*lab.Node)) (*fault, error) {
 	}, nil
 }
 
-// absence kills a node and starts it only when it needs a snapshot: when each of the others has
-// taken two more snapshots, after which Raft's log is cut, and was restarted. Without a restart
-// raft-wal could still read the deleted entries from its file.
+// absence kills a node and restarts it once it needs a snapshot: after every other node has taken two more snapshots,
+// which compacts its Raft log, and has restarted. Without that restart, raft-wal could still read the deleted entries
+// from its file.
 func (w *World) absence(ctx context.Context) (*fault, error) {
 	nodes := w.free()
 	if len(nodes) == 0 {
@@ -115,7 +114,7 @@ func (w *World) absence(ctx context.Context) (*fault, error) {
 		return nil, err
 	}
 	return &fault{
-		what: fmt.Sprintf("absence of %s until the others have forgotten what it lacks", name(n)), nodes: []*lab.Node{n}, lasts: time.Millisecond, last: true, leader: leads,
+		what: fmt.Sprintf("%s is down until it needs a snapshot to catch up", name(n)), nodes: []*lab.Node{n}, lasts: time.Millisecond, last: true, leader: leads,
 		heal: func(ctx context.Context) (map[string]int64, error) {
 			w.awaitSnapshots(ctx, n)
 			all := w.Lab.Nodes()
@@ -134,8 +133,8 @@ func (w *World) absence(ctx context.Context) (*fault, error) {
 	}, nil
 }
 
-// awaitInstall returns how many snapshots a node has installed. One that is ready may still be about to count
-// the first, so this waits for it, but not for long. It is a find if the node never says.
+// awaitInstall returns how many snapshots a node has installed. It waits briefly for the first, because the counter can
+// lag behind readiness. It returns a *Find if the node's metrics remain unreadable.
 func (w *World) awaitInstall(ctx context.Context, n *lab.Node) (installs int64, err error) {
 	answered := false
 	err = w.await(ctx, 10*time.Second, func() error {
@@ -171,7 +170,7 @@ func (w *World) awaitSnapshots(ctx context.Context, but *lab.Node) {
 				continue
 			}
 			now := counted["snapshots"]
-			if begun, known := first[n.Number()]; !known || now < begun { // or it was restarted
+			if begun, known := first[n.Number()]; !known || now < begun { // a restart resets the counter
 				first[n.Number()] = now
 			}
 			enough = enough && now >= first[n.Number()]+2

@@ -19,7 +19,7 @@ type clusterState struct {
 	Members []member `json:"members"`
 }
 
-// member is a server. Operators can create several with one id, and a machine can have had several.
+// member is a Raft server. Several servers can share a node ID or a machine.
 type member struct {
 	ID     string `json:"id"`
 	Server string `json:"server"` // unique; "" = use ID
@@ -45,7 +45,7 @@ func (w *World) look(ctx context.Context, n *lab.Node) (*clusterState, error) {
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s says %s", name(n), answer.Status)
+		return nil, fmt.Errorf("%s responded with %s", name(n), answer.Status)
 	}
 	v := &clusterState{}
 	if err := json.NewDecoder(answer.Body).Decode(v); err != nil {
@@ -57,8 +57,7 @@ func (w *World) look(ctx context.Context, n *lab.Node) (*clusterState, error) {
 	return v, nil
 }
 
-// on returns the members with an address for clients. There can be several, because a machine can
-// have had several servers.
+// on returns the members whose HTTP address is url. There can be several if a machine has hosted several servers.
 func (v *clusterState) on(url string) []member {
 	var found []member
 	for _, m := range v.Members {
@@ -69,16 +68,16 @@ func (v *clusterState) on(url string) []member {
 	return found
 }
 
-// strange says how the voters differ from live servers at exactly these addresses, or "".
+// strange returns an error unless the voters are live servers at exactly these addresses.
 func (v *clusterState) strange(urls []string) error {
 	for _, url := range urls {
 		if !slices.ContainsFunc(v.on(url), func(m member) bool { return m.Alive && m.votes() }) {
-			return fmt.Errorf("nobody alive at %s votes", url)
+			return fmt.Errorf("no live voter at %s", url)
 		}
 	}
 	for _, m := range v.Members {
 		if m.votes() && !(m.Alive && slices.Contains(urls, m.HTTP)) {
-			return fmt.Errorf("%s votes too, at %q, alive: %t", m.Server, m.HTTP, m.Alive)
+			return fmt.Errorf("unexpected voter %s at %q, alive: %t", m.Server, m.HTTP, m.Alive)
 		}
 	}
 	return nil
@@ -110,7 +109,7 @@ func (w *World) whole(ctx context.Context) error {
 	})
 }
 
-// await repeats try until it succeeds. If it still fails when patience is over, that is a find.
+// await retries try until it succeeds. It returns a *Find if try still fails after the timeout patience.
 func (w *World) await(ctx context.Context, patience time.Duration, try func() error) error {
 	ctx, cancel := w.Patience(ctx, patience)
 	defer cancel()
@@ -120,7 +119,7 @@ func (w *World) await(ctx context.Context, patience time.Duration, try func() er
 			return nil
 		}
 		if sleep.For(ctx, 100*time.Millisecond) != nil {
-			return found("still after %s: %v", patience, err)
+			return found("still failing after %s: %v", patience, err)
 		}
 	}
 }

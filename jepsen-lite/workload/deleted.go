@@ -12,8 +12,8 @@ import (
 	eventlog "cairn/log"
 )
 
-// AddDeleted adds the events to a node's log that the node did not return, because they are deleted. It reads them from the
-// files of the log, which the node must have closed. Their data may be gone, so it is left out.
+// AddDeleted adds to n.Events the deleted events that the node did not return. It reads them from the segment files,
+// which the node must have closed. It omits their payloads, which may already be purged.
 func AddDeleted(n *history.Node, fs vfs.FS, segments []string) error {
 	missing, next := map[uint64]bool{}, uint64(1)
 	for i := range n.Events {
@@ -44,7 +44,7 @@ func AddDeleted(n *history.Node, fs vfs.FS, segments []string) error {
 	}
 	slices.SortFunc(n.Events, func(a, b history.Event) int { return cmp.Compare(a.Position, b.Position) })
 	if len(missing) > 0 {
-		return errors.New(n.Name + " lacks events that its files don't have, either")
+		return errors.New(n.Name + " omitted events that are also missing from its segment files")
 	}
 	return nil
 }

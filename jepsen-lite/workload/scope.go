@@ -12,29 +12,31 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// Scope keeps workloads to names of their own, so that they can run in a cluster with real data. All methods work on nil, which is no limit.
+// Scope confines workloads to their own namespace, so that they can run on a cluster with real data. A nil Scope is
+// valid and imposes no restriction.
 type Scope struct {
-	Category string // of all streams. Types begin with it, too, so that they meet no schema, projection or group of other programs
-	Run      string // tells this run's streams, tags and ids from those of others
+	Category string // stream category; also prefixes event types, to avoid other applications' schemas, projections and groups
+	Run      string // makes this run's streams, tags and IDs unique
 	After    uint64 // position of the log before the run
 
 	CA        []byte            // as in client.Config
-	Transport http.RoundTripper // of the followers
+	Transport http.RoundTripper // used by subscribers
 }
 
-// Scoped returns the workloads that can keep to a scope. The others define, erase or delete things, or read everything.
+// Scoped returns the workloads that support a Scope. The others change definitions, erase or delete data, or read the
+// whole log.
 func Scoped() []string { return []string{"append", "unique", "retry", "readback", follow} }
 
 func (s *Scope) allows(names []string) error {
 	for _, name := range names {
 		if s != nil && !slices.Contains(Scoped(), name) {
-			return fmt.Errorf("the workload %s can't run beside other data", name)
+			return fmt.Errorf("the workload %s requires a cluster without other data", name)
 		}
 	}
 	return nil
 }
 
-// Prefix returns how the names of streams, tags and ids begin.
+// Prefix returns the prefix of the run's stream names, tags and IDs.
 func (s *Scope) Prefix() string {
 	if s == nil {
 		return ""
@@ -49,7 +51,7 @@ func (s *Scope) typeName(name string) string {
 	return s.Category + "." + name
 }
 
-// Filter selects the events of the run. It has the category, because nodes have an index of that.
+// Filter selects the events of the run. It includes the category, because nodes index categories.
 func (s *Scope) Filter() event.Filter {
 	if s == nil {
 		return event.Filter{}
@@ -57,11 +59,11 @@ func (s *Scope) Filter() event.Filter {
 	return event.Filter{Category: s.Category, StreamPrefix: s.Prefix()}
 }
 
-// steadyAppends is how many appends a stream of Steady gets. They are one after the other, so their order needs no search.
+// steadyAppends is the number of appends per stream in Steady. They are sequential, so checking their order is cheap.
 const steadyAppends = 2000
 
-// Steady appends one event after the other with an ordinary client, which tries again and finds other nodes. So its operations
-// take as long as those of real programs. It returns when ctx is done, and the append under way has ended.
+// Steady appends events sequentially with a client that retries and fails over, so its latencies are those of a real
+// application. It returns when ctx is done and the append in flight has finished.
 func (r *Run) Steady(ctx context.Context, c *client.Client, pause time.Duration, ended func(history.Op)) {
 	r.newActor(0, "steady", &group{}).run(ctx, pause, func(a *actor, operation context.Context) {
 		operation, cancel := context.WithCancel(operation)
