@@ -14,13 +14,13 @@ const stop = new AbortController();
 const trip = Date.now().toString(36);
 const ended = (work: Promise<unknown>) => work.catch((error) => stop.signal.aborted || Promise.reject(error));
 
-// Events from before a definition begin nothing. The workers have a group with a short lease: if one dies, another one
-// gets its task after 3 s.
+// Define the workflows first, because earlier events do not start them. The workers' consumer group has a short lease,
+// so a crashed worker's task is redelivered after 3 s.
 await definePlanner(cairn);
 await cairn.defineGroup("worker", { match: { types: ["TaskAdded", "worker.Woken"] }, key: "tag:task", lease: "3s" });
 await cairn.expire("answer", "1h");
 
-/** Starts a worker as a program of its own. It is killed in the middle of the answer that it writes first. */
+/** Starts a worker process. The first worker to take the question is killed in the middle of its answer. */
 function startWorker(name: string): ChildProcess {
   const worker = spawn(process.execPath, [fileURLToPath(new URL("worker.js", import.meta.url)), name], {
     stdio: ["ignore", "pipe", "inherit"],

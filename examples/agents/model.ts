@@ -1,9 +1,9 @@
-// A language model, or a script if there is no key. Many servers have the same API, also for models on your own machine.
+// Calls any OpenAI-compatible server, including a local one. Without an API key, it returns scripted answers.
 const { OPENAI_API_KEY: key, OPENAI_BASE_URL: url = "https://api.openai.com/v1", MODEL = "gpt-5-mini" } = process.env;
 
 export const model: string = key ? MODEL : "a script";
 
-/** Asks the model, and yields the answer while it is written. The script says `otherwise`. */
+/** Streams the model's answer. Without an API key, it streams `otherwise`. */
 export async function* ask(question: string, otherwise: string, signal: AbortSignal): AsyncGenerator<string> {
   if (!key) {
     for (const word of otherwise.split(/(?<= )/)) {

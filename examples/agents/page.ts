@@ -1,4 +1,4 @@
-// A page on which a person watches the agents, and approves what they pay. It needs no token: this server has one.
+// A web page for watching the agents and approving payments. Only this server needs a Cairn token.
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -32,7 +32,7 @@ export async function servePage(cairn: Cairn, trip: string, signal: AbortSignal)
       response.once("close", () => gone.abort());
       await talk(cairn, trip, response, AbortSignal.any([signal, gone.signal])).catch(() => response.end());
     } else if (request.url === "/approve" && request.headers["content-type"] === "application/json") {
-      // Other web pages can't send this type without asking first, and nobody answers them.
+      // This content type prevents CSRF: it requires a CORS preflight, which this server never approves.
       await approve(cairn, trip, "a person at the page");
       response.writeHead(204).end();
     } else response.writeHead(200, { "content-type": "text/html" }).end(html);
@@ -43,18 +43,18 @@ export async function servePage(cairn: Cairn, trip: string, signal: AbortSignal)
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-/** Approves the payment, if nobody has answered yet. */
+/** Approves the payment if it still awaits a decision. */
 export async function approve(cairn: Cairn, trip: string, by: string): Promise<void> {
   const [asked] = await cairn.read(`trip-${trip}`, { descending: true, limit: 1 }).toArray();
   if (!asked?.data.asks) return;
   const approved = { type: "PaymentApproved", data: { by }, tags: [`trip:${trip}`], causation_id: asked.id };
   const append = cairn.append(asked.stream, { ...approved, correlation_id: asked.stream }, { version: asked.version });
   await append.catch((error) => {
-    if (!(error instanceof ConditionFailed)) throw error; // somebody else has answered at the same moment
+    if (!(error instanceof ConditionFailed)) throw error; // a conflict means that another user decided first
   });
 }
 
-/** Passes on what is said, and answers while they are written. */
+/** Streams messages and partial answers to the page. */
 async function talk(cairn: Cairn, trip: string, page: ServerResponse, signal: AbortSignal): Promise<void> {
   const send = (line: object) => page.write(`data: ${JSON.stringify(line)}\n\n`);
   const over = new Map<string, AbortController>();

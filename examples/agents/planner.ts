@@ -1,4 +1,4 @@
-// The planner: it gives tasks to the workers, and asks a person before it pays.
+// The planner assigns tasks to the workers, and waits for human approval before it pays.
 import { type Cairn, Failure, type Process, type ProcessOptions } from "cairn-events";
 import { ask } from "./model.js";
 import { type Answer, says, type Task, type TaskAdded, type TaskDone, type TripWanted } from "./trip.js";
@@ -11,12 +11,12 @@ const options: ProcessOptions<TripWanted, Heard> = {
   hears: ["TaskDone", "PaymentApproved", "PaymentRefused"],
 };
 
-/** From here on each trip that is wanted gets planned, also if no planner runs yet. */
+/** Defines the workflow. Every trip requested afterwards is planned, even if no planner is running yet. */
 export function definePlanner(cairn: Cairn): Promise<void> {
   return cairn.defineProcess("planner", options);
 }
 
-/** Plans trips. The function goes on where it was, whenever the program is killed: each step is an event. */
+/** Plans trips. Each step is recorded as an event, so the workflow resumes after a crash. */
 export function planTrips(cairn: Cairn, signal: AbortSignal): Promise<never> {
   return cairn.process("planner", plan, { ...options, parallel: 5, signal });
 }

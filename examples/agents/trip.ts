@@ -1,4 +1,4 @@
-// What happens on a trip, and how its events are written.
+// The event types of a trip, and helpers for conversation events.
 import type { NewEvent, Recorded } from "cairn-events";
 
 export type Task = { trip: string; task: string; about: string; rooms?: string[] };
@@ -8,7 +8,7 @@ export type TaskAdded = { type: "TaskAdded"; data: Task };
 export type TaskDone = { type: "TaskDone"; data: { task: string; result: string; price: number } };
 export type Answer = { type: "PaymentApproved" | "PaymentRefused"; data: { by: string } };
 
-/** What somebody says. `meta.said` has the form in which the web UI and `cairn read` show conversations. */
+/** Builds a message event. The web UI and `cairn read` display `meta.said` as a conversation. */
 export function says(
   trip: string,
   who: string,
@@ -18,7 +18,7 @@ export function says(
   return { stream: `trip-${trip}`, type: "Said", data: { who, text }, meta: { said: [{ who, text, ...more }] } };
 }
 
-/** Returns what an event has of a conversation. */
+/** Returns the conversation messages in an event. */
 export function saidIn({ meta }: Recorded): { who: string; text?: string; tool?: string }[] {
   return (meta?.["said"] ?? []) as { who: string; text?: string; tool?: string }[];
 }

@@ -10,7 +10,7 @@ const name = process.argv[2] ?? "worker";
 async function work(p: Process<TaskAdded>): Promise<void> {
   await p.do("TaskFinished", async (step) => {
     const { trip, task, rooms } = p.begun.data;
-    console.log(`${name} has ${task}`); // main.ts kills one of us
+    console.log(`${name} has ${task}`); // main.ts uses this line to choose the worker to kill
     const begun = Date.now();
     const [result, price] = rooms ? [await book(p, step, rooms), 90] : [await answer(p, step), 40];
     step.also.push(says(trip, name, result, { model, duration: `${((Date.now() - begun) / 1_000).toFixed(1)}s` }));
@@ -18,7 +18,7 @@ async function work(p: Process<TaskAdded>): Promise<void> {
   });
 }
 
-/** Answers a question. Whoever watches sees the answer while it is written. */
+/** Answers a question, streaming the partial answer to subscribers. */
 async function answer(p: Process<TaskAdded>, step: Step): Promise<string> {
   const { task, about } = p.begun.data;
   const live = new LiveAnswer(cairn, task);
@@ -27,15 +27,15 @@ async function answer(p: Process<TaskAdded>, step: Step): Promise<string> {
   return live.end();
 }
 
-/** Books the first room that is free. Of two who want the same one, the second learns that it is taken. */
+/** Books the first free room. Optimistic concurrency prevents two workers from booking the same one. */
 async function book(p: Process<TaskAdded>, step: Step, rooms: readonly string[]): Promise<string> {
   const { trip, about } = p.begun.data;
-  await new Promise((resolve) => setTimeout(resolve, 1_000)); // both look at the same rooms, and think
+  await new Promise((resolve) => setTimeout(resolve, 1_000)); // simulate thinking, so that the workers compete
   for (const [i, room] of rooms.entries()) {
     const booked = { type: "RoomBooked", data: { room, for: about }, causation_id: p.begun.id };
     const correlation_id = p.begun.correlation_id ?? p.begun.id;
     try {
-      // Only the first event of this stream counts. With the step's key, a repetition finds its own.
+      // Expected version 0 allows one booking per room. The step's key makes a retry idempotent.
       await cairn.append(`room-${trip}-${i}`, { ...booked, correlation_id }, { version: 0, key: step.key });
       return `I have booked ${about}, ${room}.`;
     } catch (error) {

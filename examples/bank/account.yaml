@@ -1,4 +1,4 @@
-# The balance of every account, and the rule that nobody withdraws more than the account has. The
+# The balance of every account, and a guard that rejects overdrafts. The
 # stream account-42 is the row account-42.
 name: account
 match: {category: account}

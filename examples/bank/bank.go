@@ -15,11 +15,11 @@ import (
 //go:embed account.yaml
 var accountYAML []byte
 
-// bank moves money. It reads nothing before it appends: the guards of the projection account test
-// every append in the order of the log. Any number of goroutines may use a bank at once.
+// bank moves money between accounts. It appends without reading first, because the guards of the account projection
+// validate every append in log order. It is safe for concurrent use.
 type bank struct{ c *client.Client }
 
-// open defines the projection, and returns when its guards hold.
+// open defines the projection and waits until its guards are enforced.
 func open(ctx context.Context, c *client.Client) (*bank, error) {
 	return &bank{c}, define.Apply(ctx, c, accountYAML)
 }
@@ -30,15 +30,13 @@ func (b *bank) deposit(ctx context.Context, account string, amount int64) error 
 	return err
 }
 
-// withdraw removes money from an account. If the account has less, client.IsGuardFailed holds for the
-// error.
+// withdraw removes money from an account. If funds are insufficient, the error satisfies client.IsGuardFailed.
 func (b *bank) withdraw(ctx context.Context, account string, amount int64) error {
 	_, err := b.c.Append(ctx, account, []event.Event{moved("FundsWithdrawn", account, amount)})
 	return err
 }
 
-// transfer moves money between two accounts. Both events are one append, so either both are in the log
-// or none.
+// transfer moves money between two accounts in one atomic append.
 func (b *bank) transfer(ctx context.Context, from, to string, amount int64) error {
 	_, err := b.c.AppendMany(ctx, event.Append{Events: []event.Event{
 		moved("FundsWithdrawn", from, amount),
@@ -60,7 +58,7 @@ func (b *bank) balance(ctx context.Context, account string, at time.Time) (int64
 	return balanceOf(row.State)
 }
 
-// balances returns the balances of all accounts as of a position, 0 = now, and that position.
+// balances returns all balances as of a position, and the position that was read. Zero means the latest position.
 func (b *bank) balances(ctx context.Context, position uint64) (accounts map[string]int64, asOf uint64, err error) {
 	accounts = make(map[string]int64)
 	for row, err := range b.c.Rows(ctx, "account", client.RowsOptions{StateOptions: client.StateOptions{AtPosition: position}}) {

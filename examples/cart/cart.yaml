@@ -1,5 +1,5 @@
-# The content of every cart, and its price in each currency. It uses only the third form of ItemAdded,
-# to which Cairn converts older events.
+# The content of every cart, and its price in each currency. It uses only schema version 3 of ItemAdded,
+# to which Cairn upcasts older events.
 name: cart
 match: {category: cart, types: [ItemAdded, ItemRemoved]}
 init: {items: {}}

@@ -1,4 +1,4 @@
-# The first form: one piece in each event, and a price without a currency.
+# Schema version 1: one unit per event, and a price without a currency.
 schema:
   type: object
   required: [item, price]

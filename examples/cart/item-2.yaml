@@ -1,5 +1,5 @@
-# The second form: quantities, and cents instead of fractions. Each event in the first form was one
-# piece.
+# Schema version 2: quantities, and cents instead of fractions. Each version 1 event represents one
+# unit.
 schema:
   type: object
   required: [sku, quantity, cents]

@@ -1,4 +1,4 @@
-# The third form: a price has a currency. All earlier prices were in euros.
+# Schema version 3: a price has a currency. All earlier prices were in euros.
 schema:
   type: object
   required: [sku, quantity, price]

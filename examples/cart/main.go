@@ -53,8 +53,8 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	return err
 }
 
-// history does what the three releases do to a cart, one after the other. Repeating it adds nothing,
-// because the events have ids.
+// history deploys the three releases in order and appends each one's events to a cart. The event IDs make it
+// idempotent.
 func history(ctx context.Context, c *client.Client, cart string) error {
 	for i, release := range releases {
 		if err := release.deploy(ctx, c); err != nil {

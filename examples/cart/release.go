@@ -20,23 +20,22 @@ var (
 	cartYAML []byte
 )
 
-// release is one version of the shop's program.
+// release is one version of the shop application.
 type release struct {
 	schemas    [][]byte // all schemas of ItemAdded that it knows
 	projection []byte   // nil = none
 	added      []string // data of the events that it appends
 }
 
-// releases are all releases so far. The projection came with the third one. It processes the events of
-// all three in the form of the third.
+// releases lists all releases. The third adds the projection, which receives all events upcast to schema version 3.
 var releases = []release{
 	{schemas: [][]byte{item1}, added: []string{`{"item":"tea","price":3.5}`, `{"item":"tea","price":3.5}`, `{"item":"pin","price":0.07}`}},
 	{schemas: [][]byte{item1, item2}, added: []string{`{"sku":"tea","quantity":3,"cents":350}`}},
 	{schemas: [][]byte{item1, item2, item3}, projection: cartYAML, added: []string{`{"sku":"mug","quantity":2,"price":{"cents":900,"currency":"GBP"}}`}},
 }
 
-// deploy registers the schemas and the projection of the release. It changes nothing if they exist, so
-// the program can call it at every start.
+// deploy registers the release's schemas and projection. It is idempotent, so an application can call it at every
+// start.
 func (r *release) deploy(ctx context.Context, c *client.Client) error {
 	for i, document := range r.schemas {
 		b, err := define.JSON(document)

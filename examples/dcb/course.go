@@ -15,12 +15,12 @@ import (
 	"cairn/event"
 )
 
-// These are the reasons why a subscription is refused.
+// Errors returned by Subscribe.
 var (
 	ErrNoCourse   = errors.New("there is no such course")
-	ErrCourseFull = errors.New("the course has no place left")
+	ErrCourseFull = errors.New("the course is full")
 	ErrTooMany    = errors.New("the student has the maximum number of courses")
-	ErrSubscribed = errors.New("the student has this course")
+	ErrSubscribed = errors.New("the student is already subscribed to this course")
 )
 
 // MaxCourses is how many courses a student may take.
@@ -38,15 +38,15 @@ func OfferCourse(ctx context.Context, c *client.Client, course string, capacity 
 
 // enrolment is the state that a subscription depends on.
 type enrolment struct {
-	capacity, taken int // of the course
-	courses         int // of the student
+	capacity, taken int // total and occupied places in the course
+	courses         int // number of courses that the student takes
 	subscribed      bool
 }
 
-// Subscribe gives a student a place in a course. Two rules must hold, one for the course and one for
-// the student, and no stream has the events for both. The query has: it matches all events of the
-// course, and all subscriptions of the student. If another one is appended meanwhile, Decide decides
-// again. Students of other courses don't interfere.
+// Subscribe enrols a student in a course. It enforces one invariant for the course and one for the student, whose
+// events are in different streams. The query defines the consistency boundary: all events of the course and all
+// subscriptions of the student. Decide retries if a matching event is appended concurrently. Unrelated subscriptions do
+// not conflict.
 func Subscribe(ctx context.Context, c *client.Client, student, course string) error {
 	courseTag, studentTag := "course:"+course, "student:"+student
 	_, err := client.Decide(ctx, c, client.Decider[enrolment]{
@@ -68,7 +68,7 @@ func Subscribe(ctx context.Context, c *client.Client, student, course string) er
 			}
 			return []event.Event{subscription("StudentSubscribed", student, course)}, nil
 		},
-		Tries: 1000, // if many students want the last place, each try fails when one of them is accepted
+		Tries: 1000, // under contention, each accepted subscription forces the others to retry
 	})
 	return err
 }
@@ -97,7 +97,7 @@ func (e *enrolment) add(ev *event.Event, course, student string) error {
 	change := 0
 	switch ev.Type {
 	case "CourseOffered":
-		if ev.Erased { // other events count without their data, so FailOnErased would refuse too much
+		if ev.Erased { // only this type needs its payload, so FailOnErased would be too strict
 			return &client.ErasedError{Stream: ev.Stream, Version: ev.Version, Position: ev.Position}
 		}
 		var offered struct{ Capacity int }

@@ -9,15 +9,15 @@ import (
 	"cairn/event"
 )
 
-// IssueInvoice issues the invoice of an order with the next number, and returns the number. Numbers
-// begin at 1 and have no gaps, because an invoice that fails uses none.
+// IssueInvoice issues an order's invoice and returns its number. Numbers start at 1 and are gapless, because a failed
+// append consumes no number.
 //
-// It needs no state. All invoices are in one stream, and versions in a stream have no gaps, so the
-// number is the version. A condition ensures that the number in the data is the event's version. If it
-// does not hold, the error has the stream's version, so nothing needs to be read again.
+// All invoices are in one stream, so the invoice number is the stream version. An expected-version condition ensures
+// that the number in the payload matches it. On a conflict, the error contains the current version, so the retry needs
+// no read.
 //
-// The other condition is that the order has no invoice. So a program that does not know whether it has
-// issued one, for example after a crash, can call IssueInvoice again, and gets the number of the first.
+// A second condition requires that the order has no invoice yet. This makes the call idempotent: a retry, for example
+// after a crash, returns the original number.
 func IssueInvoice(ctx context.Context, c *client.Client, order string, cents int64) (number uint64, err error) {
 	issued, err := c.Head(ctx, "invoices")
 	if err != nil {

@@ -5,7 +5,7 @@ const node = __ENV.BASE_URI || "http://127.0.0.1:7010";
 const headers = { "Content-Type": "application/json" };
 if (__ENV.CAIRN_TOKEN) headers.Authorization = `Bearer ${__ENV.CAIRN_TOKEN}`;
 
-// The suite knows no streams, so all of its events are in this one.
+// The suite has no concept of streams, so all of its events use this one.
 const stream = "dcb-suite";
 
 function post(path, body) {
@@ -20,7 +20,7 @@ module.exports = {
     const events = [];
     while (path && !(events.length >= limit)) {
       const response = post(path, { query });
-      if (response.status === 409) break; // from is behind the newest event
+      if (response.status === 409) break; // from is past the newest event
       if (response.status !== 200) throw new Error(`read: ${response.status} ${response.body}`);
       const page = response.json();
       for (const { type, tags = [], data, position } of page.events) events.push({ type, tags, data, position });

@@ -11,13 +11,11 @@ import (
 	"cairn/event"
 )
 
-// RecordOnce stores a record under a token that the sender has chosen, for example in a web form, and
-// returns the record's name. A double click or a repeated request has the same token. It adds nothing,
-// and gets the name of the first record.
+// RecordOnce stores a record under an idempotency token chosen by the sender, for example in a web form, and returns
+// the record's name. A repeated request with the same token stores nothing and returns the original name.
 //
-// Event ids make a repeated append safe only within one stream. But here every record has its own
-// stream, with a new name for each attempt. So the append has a condition: there is no event with this
-// token in any stream. Nothing needs to be read or decided before.
+// Event IDs deduplicate only within a stream, and here every attempt creates a new stream. The append therefore has the
+// condition that no stream contains an event with this token. It needs no prior read.
 func RecordOnce(ctx context.Context, c *client.Client, token string, data []byte) (record string, repeated bool, err error) {
 	tag := "token:" + token
 	record = uuid.NewString()
@@ -32,7 +30,7 @@ func RecordOnce(ctx context.Context, c *client.Client, token string, data []byte
 	if !errors.As(err, &refused) || refused.Code != client.CodeConditionFailed {
 		return record, false, err
 	}
-	// The refusal has the position of the first record.
+	// The error contains the position of the original record.
 	first, err := c.Event(ctx, refused.ConflictingPosition)
 	if err != nil {
 		return "", true, err

@@ -12,7 +12,7 @@ import (
 	"cairn/event"
 )
 
-// These are the reasons why a token is refused.
+// Errors returned by Confirm.
 var (
 	ErrNoToken      = errors.New("there is no such token for this address")
 	ErrTokenUsed    = errors.New("the token was used before")
@@ -22,8 +22,8 @@ var (
 // TokenLife is how long a token is valid.
 const TokenLife = time.Hour
 
-// SignUp notes that somebody wants to sign up with a mail address, and returns the token to send
-// there. The log gets only a hash of it: events stay, and their readers must not be able to confirm.
+// SignUp records a sign-up request and returns the token to send to the email address. Only the token's hash is stored,
+// so readers of the log cannot confirm the sign-up.
 func SignUp(ctx context.Context, c *client.Client, mail string) (token string, err error) {
 	token = rand.Text()
 	_, err = c.Append(ctx, "signup-"+hashOf(mail+" "+token), []event.Event{{
@@ -33,9 +33,8 @@ func SignUp(ctx context.Context, c *client.Client, mail string) (token string, e
 	return token, err
 }
 
-// Confirm completes the sign-up with a token, once, within TokenLife. The decision depends on all
-// events with the same address and token, which are one tag. If several callers confirm with the same
-// token at once, one succeeds.
+// Confirm completes a sign-up. A token can be used once, within TokenLife. The consistency boundary is one tag derived
+// from the address and token, so only one of several concurrent confirmations succeeds.
 func Confirm(ctx context.Context, c *client.Client, mail, token string, now time.Time) error {
 	type state struct {
 		initiated time.Time

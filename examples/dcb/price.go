@@ -14,7 +14,7 @@ import (
 //go:embed price.yaml
 var priceYAML []byte
 
-// DefinePrices defines the projection whose guard tests orders. It returns when the guard holds.
+// DefinePrices defines the projection whose guard validates orders, and waits until the guard is enforced.
 func DefinePrices(ctx context.Context, c *client.Client) error {
 	return define.Apply(ctx, c, priceYAML)
 }
@@ -36,11 +36,11 @@ type Line struct {
 	Price   int64  `json:"price"` // in cents
 }
 
-// Order places an order for any number of products. If one of the prices is not valid any more,
-// nothing is ordered: client.IsGuardFailed holds for the error, and Key of its Problem is the product.
+// Order places an order for any number of products. If any price is no longer valid, nothing is ordered: the error
+// satisfies client.IsGuardFailed, and its Problem.Key identifies the product.
 //
-// A guard is better than client.Decide here. Nothing has to be read, many orders for one product don't
-// cause retries, and the log's time decides whether a price is valid, not the clock of a client.
+// A guard suits this better than client.Decide. It needs no read, concurrent orders for one product do not conflict,
+// and prices expire by the log's time rather than a client's clock.
 func Order(ctx context.Context, c *client.Client, order string, lines []Line) error {
 	a := event.Append{Conditions: []event.Condition{{Kind: event.StreamMissing, Stream: "order-" + order}}}
 	for _, line := range lines {

@@ -11,11 +11,10 @@ import (
 	"cairn/event"
 )
 
-// ErrNameTaken says that a name has a user, or is reserved.
+// ErrNameTaken indicates that a name is in use or reserved.
 var ErrNameTaken = errors.New("the name is taken")
 
-// Retention is how long a released name stays reserved, so that nobody can pretend to be its last
-// user.
+// Retention is how long a released name stays reserved, to prevent impersonation of its previous owner.
 const Retention = 3 * 24 * time.Hour
 
 // holding is the state of a name: its user, or until when it is reserved.

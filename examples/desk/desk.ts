@@ -1,4 +1,4 @@
-// A worker of the desk for chats. Start as many as you like, and kill them whenever you like. desk.py is the same for mail.
+// A help desk worker for chats. Any number can run and be killed at any time. desk.py is the equivalent for mail.
 import { AIMessage, HumanMessage } from "@langchain/core/messages";
 import { Annotation, Command, END, interrupt, MessagesAnnotation, START, StateGraph } from "@langchain/langgraph";
 import { Cairn, type Process } from "cairn-events";
@@ -29,7 +29,7 @@ async function triage({ ticket, customer, messages }: State) {
   return says("triage", earlier ? `Earlier: ${earlier.value.complaint}` : "This is the first complaint.");
 }
 
-/** A script stands for the model. With --stall it never answers, so that there is time to kill the worker. */
+/** Simulates the model. With --stall it never answers, so that there is time to kill the worker. */
 async function clerk({ amount }: State) {
   if (process.argv.includes("--stall")) {
     console.log("the clerk thinks");
@@ -42,7 +42,10 @@ function ask({ amount }: State) {
   return new Command({ goto: interrupt(`Pay ${amount} EUR back?`) === "yes" ? "pay" : END });
 }
 
-/** A node runs again after a crash, so the payment has a key. It names no person, and stays after an erasure. */
+/**
+ * A graph node reruns after a crash, so the payment has an idempotency key. The event has no personal data, and
+ * survives an erasure.
+ */
 async function pay({ ticket, amount }: State) {
   await cairn.append("refunds", { type: "RefundPaid", data: { amount }, correlation_id: ticket }, { key: ticket });
   return says("cashier", "The money is on its way.");

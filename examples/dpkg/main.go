@@ -25,7 +25,7 @@ func main() {
 	}
 }
 
-// newEvent has the form that `cairn import` reads.
+// newEvent is an event in the input format of `cairn import`.
 type newEvent struct {
 	Stream string            `json:"stream"`
 	Type   string            `json:"type"`
@@ -34,14 +34,14 @@ type newEvent struct {
 	Data   map[string]string `json:"data"`
 }
 
-// convert writes an event for each line. It names those that it doesn't understand, and goes on.
+// convert writes an event for each line. It reports unparsable lines on stderr and skips them.
 func convert(in io.Reader, stdout, stderr io.Writer) error {
 	lines, out := bufio.NewReader(in), json.NewEncoder(stdout)
-	seen := map[string]int{} // dpkg can do the same twice in one second
+	seen := map[string]int{} // dpkg can log identical lines within one second
 	for {
 		line, err := lines.ReadString('\n')
 		if errors.Is(err, io.EOF) {
-			return nil // what is left has no end yet: it comes with the next import
+			return nil // leave an incomplete last line for the next import
 		}
 		if err != nil {
 			return err
@@ -59,7 +59,7 @@ func convert(in io.Reader, stdout, stderr io.Writer) error {
 	}
 }
 
-// actions are what dpkg begins to do: lines of the form `ACTION PACKAGE INSTALLED AVAILABLE`.
+// actions maps the action in an `ACTION PACKAGE INSTALLED AVAILABLE` line to an event type.
 var actions = map[string]string{
 	"install":   "InstallStarted",
 	"upgrade":   "UpgradeStarted",
@@ -111,7 +111,7 @@ func parse(line string) (newEvent, error) {
 	default:
 		return newEvent{}, unknown
 	}
-	name, _, _ := strings.Cut(rest[0], ":") // behind it is the architecture
+	name, _, _ := strings.Cut(rest[0], ":") // strip the architecture suffix
 	e.Stream, e.Tags = "package-"+rest[0], []string{"package:" + name}
 	return e, nil
 }

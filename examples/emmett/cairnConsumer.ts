@@ -1,4 +1,4 @@
-// Hands events of Cairn to reactors and projectors of Emmett. Copy this file and cairnEventStore.ts into your program.
+// Delivers Cairn events to Emmett reactors and projectors. Copy this file and cairnEventStore.ts into your application.
 import {
   type AnyEvent,
   EmmettError,
@@ -11,7 +11,7 @@ import {
 import type { Cairn, FollowOptions } from "cairn-events";
 import { recorded } from "./cairnEventStore.js";
 
-/** `from` chooses the events, such as `{ category: "order" }`. Those whose data were erased are left out. */
+/** `from` selects the events, such as `{ category: "order" }`. Erased events are skipped. */
 export function cairnConsumer(cairn: Cairn, from: Omit<FollowOptions, "after" | "signal"> = {}) {
   // biome-ignore lint/suspicious/noExplicitAny: each processor has events of its own
   const processors: InMemoryProcessor<any>[] = [];
@@ -25,7 +25,7 @@ export function cairnConsumer(cairn: Cairn, from: Omit<FollowOptions, "after" | 
     const end = Number((await cairn.position()).split("@")[0]);
     for (const p of processors) {
       const start = await p.start({});
-      // Emmett doesn't say where to go on with a processor that is active since an earlier start.
+      // Emmett returns no resume position for a processor that is still active from an earlier start.
       if (!places.has(p)) places.set(p, start === "END" ? end : typeof start === "object" ? Number(start.lastCheckpoint) : 0);
     }
     try {
@@ -67,8 +67,8 @@ export function cairnConsumer(cairn: Cairn, from: Omit<FollowOptions, "after" | 
     reactor: <E extends AnyEvent>(options: InMemoryReactorOptions<E>) => add(inMemoryReactor(options)),
     projector: <E extends AnyEvent>(options: InMemoryProjectorOptions<E>) => add(inMemoryProjector(options)),
     /**
-     * Returns a promise that ends when all processors have stopped, or with the first error of one. Another start goes on
-     * with the event that failed.
+     * Resolves when all processors have stopped, or rejects with the first error. Calling it again resumes at the event
+     * that failed.
      */
     start: () =>
       (running ??= run().finally(() => {

@@ -1,4 +1,4 @@
-// Lets programs of Emmett keep their events in Cairn. Copy this file into your program.
+// An Emmett event store backed by Cairn. Copy this file into your application.
 import {
   type AnyEvent,
   type AppendToStreamOptions,
@@ -24,10 +24,10 @@ export interface CairnEventStore extends EventStore<Metadata> {
   ): Promise<AppendToStreamResultWithGlobalPosition>;
 }
 
-/** What Emmett's events may have beside type and data. */
+/** An Emmett event with optional metadata. */
 type Stored = Event & { metadata?: Record<string, unknown> };
 
-/** Returns an event of Cairn as Emmett has it. */
+/** Converts a Cairn event to an Emmett event. */
 export function recorded(e: Recorded): ReadEvent<Event, Metadata> {
   const metadata: Metadata = {
     messageId: e.id,
@@ -39,18 +39,18 @@ export function recorded(e: Recorded): ReadEvent<Event, Metadata> {
 }
 
 export type CairnEventStoreOptions = DefaultEventStoreOptions<CairnEventStore> & {
-  /** A read throws `Erased` at an event whose data were erased, so that no command is decided without it. */
+  /** Makes reads throw `Erased` at an erased event, so that no command is handled on incomplete state. */
   failOnErased?: boolean;
 };
 
-/** Without `failOnErased`, events whose data were erased are left out: a fold could take missing data for zeros. */
+/** Without `failOnErased`, reads skip erased events, because a fold could mistake missing data for zeros. */
 export function getCairnEventStore(cairn: Cairn, options?: CairnEventStoreOptions): CairnEventStore {
   const store: CairnEventStore = {
     async readStream(streamName, { from, to, maxCount, expectedStreamVersion, schema } = {}) {
       const first = from || 1n;
       const limit = Number(to === undefined ? (maxCount ?? Number.POSITIVE_INFINITY) : to - first + 1n);
       const events: ReadEvent<Event, Metadata>[] = [];
-      // A read of nothing also says which version the stream has.
+      // Read even if no events are wanted, to get the stream's version.
       const found = cairn.read(streamName, {
         from: Number(first),
         limit: Number.isFinite(limit) ? Math.max(1, limit) : undefined,

@@ -29,7 +29,7 @@ final class Cairn {
   private static final Duration RETRY_FOR = Duration.ofMinutes(1);
   private static final int SILENCE_MILLIS = 30_000;
 
-  /** A node's final no, with a code such as condition-failed. */
+  /** A definitive rejection by the server, with a code such as condition-failed. */
   static final class Refusal extends RuntimeException {
     private static final long serialVersionUID = 1;
     final String code;
@@ -66,12 +66,14 @@ final class Cairn {
     return request("POST", "/v1/append", Map.of("events", events, "conditions", conditions), Map.of(KEY, newKey())).body();
   }
 
-  /** Sets a timer that appends after a delay such as 15m, if the conditions hold then. One key sets one timer. */
+  /**
+   * Schedules an append after a delay such as 15m. Conditions are checked when it fires. The key deduplicates timers.
+   */
   Json appendIn(String delay, String key, List<?> events, List<?> conditions) throws IOException, InterruptedException {
     return request("POST", "/v1/append", Map.of("in", delay, "events", events, "conditions", conditions), Map.of(KEY, key)).body();
   }
 
-  /** Returns the events of a query behind a position, which is "0" for all. */
+  /** Returns the events that match a query after a position. Pass "0" for all events. */
   Found query(Object query, String after) throws IOException, InterruptedException {
     var events = new ArrayList<Json>();
     String path = "/v1/query?after=" + after;
@@ -85,7 +87,7 @@ final class Cairn {
     }
   }
 
-  /** Appends what decide makes of the events of a query. It asks again if another one matches meanwhile. */
+  /** Passes a query's events to decide and appends the result. Retries if a matching event is appended concurrently. */
   void decide(Object query, Function<List<Json>, List<?>> decide) throws IOException, InterruptedException {
     var events = new ArrayList<Json>();
     String head = "0";
@@ -109,8 +111,8 @@ final class Cairn {
   }
 
   /**
-   * Gives each event of a filter such as category=order to take, until that returns false. With it comes a checkpoint. Pass that as
-   * after to go on behind the event, or "0" to begin. It waits for a cluster that is down, however long that takes.
+   * Subscribes with a filter such as category=order, and passes each event and its checkpoint to take until it returns
+   * false. Pass a checkpoint as after to resume, or "0" to start. Reconnects indefinitely while the cluster is down.
    */
   void follow(String filter, String after, BiPredicate<Json, String> take) throws InterruptedException {
     while (true) {
@@ -125,7 +127,7 @@ final class Cairn {
           var lines = new BufferedReader(new InputStreamReader(http.getInputStream(), UTF_8));
           for (String line = lines.readLine(); line != null; line = lines.readLine()) {
             Json event = parse(line);
-            if (event.has("position")) { // The other lines are signs. After a problem, the next request gets it as a status.
+            if (event.has("position")) { // Skip control lines. An error recurs as the next HTTP status.
               after = event.get("position") + "@" + http.getHeaderField(LOG);
               if (!take.test(event, after)) {
                 return;
@@ -160,7 +162,7 @@ final class Cairn {
     try {
       events = event.has("erased") ? List.of() : handler.handle(event);
     } catch (InterruptedException stop) {
-      throw stop; // The event comes again when its time is up.
+      throw stop; // The event is redelivered when its lease expires.
     } catch (Exception failure) {
       settle(group, delivery, log, Map.of("result", "retry", "reason", failure.toString()));
       return;
@@ -210,7 +212,7 @@ final class Cairn {
       } catch (IOException failure) {
         unknown = failure;
       } catch (Refusal refusal) {
-        // A node looks for an earlier attempt before it checks conditions, but not before it checks the token, for example.
+        // The server deduplicates before it checks conditions, but after other checks, such as authentication.
         boolean mayBeStored = unknown != null && headers.containsKey(KEY);
         if (mayBeStored && !Set.of("condition-failed", "lease-lost", "already-settled").contains(refusal.code)) {
           throw new IOException("refused, but an earlier attempt may have been stored", refusal);
@@ -224,7 +226,7 @@ final class Cairn {
     }
   }
 
-  /** Returns the seconds to wait after an error that stored nothing and may pass. It throws all other errors. */
+  /** Returns the seconds to wait after a transient error that stored nothing. Throws for all other errors. */
   private static long retryAfter(HttpURLConnection http) throws IOException {
     int status = http.getResponseCode();
     Json problem;
@@ -241,7 +243,7 @@ final class Cairn {
     throw new IOException("status " + status + ": " + problem);
   }
 
-  /** Uses HttpURLConnection, because it can limit the silence within a response, which HttpClient can't. */
+  /** Uses HttpURLConnection, because HttpClient has no idle timeout for response bodies. */
   private HttpURLConnection open(int node, String method, String path, Object body, Map<String, String> headers) throws IOException {
     var http = (HttpURLConnection) URI.create(nodes.get(node) + path).toURL().openConnection();
     http.setRequestMethod(method);
@@ -262,7 +264,7 @@ final class Cairn {
     return http;
   }
 
-  /** Turns to the next node, after a pause. */
+  /** Fails over to the next node, after a pause. */
   private void leave(int node, long seconds) throws InterruptedException {
     current = (node + 1) % nodes.size();
     Thread.sleep(seconds * 1000 + ThreadLocalRandom.current().nextInt(50, 150));

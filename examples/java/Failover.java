@@ -8,8 +8,8 @@ import java.util.function.BooleanSupplier;
 import java.util.stream.LongStream;
 
 /**
- * Runs Invoices on an empty cluster whose leader is killed meanwhile, and checks that nothing is lost or doubled. The first argument
- * has the addresses of the nodes, the leader's first. The others are the command that kills it.
+ * Runs Invoices on an empty cluster, kills the leader, and checks that no event is lost or duplicated. The first
+ * argument lists the node addresses, leader first. The remaining arguments are the command that kills it.
  */
 final class Failover {
   private static final String NAME = "Zo\u00eb \"Z\" \\ \n\ud83d\ude00";

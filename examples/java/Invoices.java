@@ -30,7 +30,7 @@ final class Invoices {
     });
   }
 
-  /** Gives an invoice the next number, even if other programs do the same at once. Returns its stream. */
+  /** Issues an invoice with the next number, even with concurrent writers. Returns its stream. */
   static String issue(Cairn cairn, String name) throws IOException, InterruptedException {
     String id = UUID.randomUUID().toString();
     // It only counts events, so an erasure changes no number.
@@ -51,7 +51,7 @@ final class Invoices {
       Json tags = event.get("tags");
       var paid = Map.of("items", List.of(Map.of("types", List.of("InvoicePaid"), "tags", tags)));
       var overdue = Map.of("stream", stream, "type", "InvoiceOverdue", "tags", tags);
-      // If the worker crashes after this, the next one sends the same key. So there is one timer.
+      // The idempotency key prevents a second timer if the event is redelivered after a crash.
       cairn.appendIn(dueIn, "overdue-" + event.get("position"), List.of(overdue), List.of(Map.of("query", paid)));
       return List.of(Map.of("stream", stream, "type", "InvoiceMailed", "tags", tags, "data", Map.of("to", event.get("data").get("name"))));
     });

@@ -52,7 +52,7 @@ record Json(Object value) {
     return String.valueOf(value);
   }
 
-  /** Reads what a node has sent. Throws IllegalArgumentException if it is cut off, or is something else, such as HTML. */
+  /** Parses a response. Throws IllegalArgumentException if it is truncated or not JSON. */
   static Json parse(String text) {
     return new Json(new Parser(text).value());
   }
@@ -134,7 +134,7 @@ record Json(Object value) {
       }
     }
 
-    /** Goes past white space, and past the token if it comes next. */
+    /** Skips white space, and consumes the token if it comes next. */
     private boolean skip(String token) {
       while (at < text.length() && Character.isWhitespace(text.charAt(at))) {
         at++;

@@ -51,8 +51,7 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	return follow(ctx, c, m)
 }
 
-// follow updates s with new events. A transaction has up to 500 events. A single event waits at most
-// 20 ms for others.
+// follow delivers new events to s in batches of up to 500, waiting at most 20 ms for a batch to fill.
 func follow(ctx context.Context, c *client.Client, s client.Subscriber) error {
 	moved := event.QueryItem{Types: []string{"FundsDeposited", "FundsWithdrawn"}}
 	err := c.Subscribe(ctx, s, client.SubscribeOptions{

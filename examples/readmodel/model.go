@@ -14,8 +14,7 @@ import (
 	"cairn/event"
 )
 
-// schema has the table of balances, and a table with one row for the log and the position that the
-// balances are as of.
+// schema creates the balances table and a single-row table for the checkpoint (log ID and position).
 const schema = `
 CREATE TABLE IF NOT EXISTS accounts (account TEXT PRIMARY KEY, balance INTEGER NOT NULL, events INTEGER NOT NULL) STRICT;
 CREATE TABLE IF NOT EXISTS followed (one INTEGER PRIMARY KEY CHECK (one = 1), log TEXT NOT NULL, position INTEGER NOT NULL) STRICT;
@@ -24,7 +23,7 @@ INSERT OR IGNORE INTO followed VALUES (1, '', 0);`
 // model is the database. It is a client.Subscriber.
 type model struct {
 	db *sql.DB
-	at client.Checkpoint // as in the database
+	at client.Checkpoint // last committed checkpoint
 }
 
 func openModel(ctx context.Context, file string) (*model, error) {
@@ -69,8 +68,7 @@ func (m *model) write(ctx context.Context, tx *sql.Tx, b *client.Batch) error {
 			return fmt.Errorf("event at position %d: %w", b.Events[i].Position, err)
 		}
 	}
-	// If two programs use one database, the second one finds another checkpoint than it expects, and its
-	// transaction is rolled back.
+	// Compare and swap the checkpoint, so that the transaction is rolled back if another instance has advanced it.
 	result, err := tx.ExecContext(ctx, "UPDATE followed SET log = ?, position = ? WHERE log = ? AND position = ?",
 		b.Checkpoint.Log, b.Checkpoint.Position, m.at.Log, m.at.Position)
 	if err != nil {
@@ -84,7 +82,7 @@ func (m *model) write(ctx context.Context, tx *sql.Tx, b *client.Batch) error {
 
 func add(ctx context.Context, tx *sql.Tx, e *event.Event) error {
 	if e.Erased {
-		return nil // its data are null, which would count as an amount of 0
+		return nil // the null payload would count as an amount of 0
 	}
 	var data struct {
 		Amount int64 `json:"amount"`

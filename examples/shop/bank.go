@@ -8,12 +8,12 @@ import (
 	"sync"
 )
 
-// bank stands for a payment provider: it does each thing once, however often it is asked with the same key.
+// bank simulates a payment provider that deduplicates requests by idempotency key.
 type bank struct {
 	log io.Writer
 
 	mu       sync.Mutex
-	receipts map[string]string // by key
+	receipts map[string]string // by idempotency key
 }
 
 func (b *bank) ServeHTTP(w http.ResponseWriter, r *http.Request) {

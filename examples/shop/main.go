@@ -31,13 +31,13 @@ func main() {
 
 func run(ctx context.Context, args []string, stdout io.Writer) error {
 	flags := flag.NewFlagSet("shop", flag.ContinueOnError)
-	nodes := flags.String("node", "http://127.0.0.1:7070", "addresses of nodes, with commas between them")
+	nodes := flags.String("node", "http://127.0.0.1:7070", "comma-separated node addresses")
 	address := flags.String("bank", "http://127.0.0.1:8080", "address of the bank")
 	wait := flags.Duration("wait", 15*time.Minute, "how long an order waits for its payment")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	if flags.Arg(0) == "bank" { // be the bank
+	if flags.Arg(0) == "bank" { // run the simulated bank instead
 		s := &http.Server{Addr: strings.TrimPrefix(*address, "http://"), Handler: &bank{log: stdout}}
 		context.AfterFunc(ctx, func() { _ = s.Close() })
 		return s.ListenAndServe()
@@ -48,7 +48,7 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	}
 	defer c.Close()
 	orders := (&shop{*address, *wait}).orders()
-	if err := orders.Define(ctx, c); err != nil { // earlier orders begin nothing
+	if err := orders.Define(ctx, c); err != nil { // only orders placed after this start a workflow
 		return err
 	}
 	fmt.Fprintln(stdout, "the shop takes orders")

@@ -14,20 +14,20 @@ import (
 	"cairn/event"
 )
 
-// shop has what orders need from outside of the event store.
+// shop holds the settings of the order workflow.
 type shop struct {
 	bank string // address
 	wait time.Duration
 }
 
-// orders says when the process of an order begins, and what it can wait for.
+// orders defines the workflow: the event that starts it and the events that it can wait for.
 func (s *shop) orders() process.Definition {
 	return process.Definition{
 		Name: "fulfil", Key: "order", Begins: "OrderPlaced", Hears: []string{"PaymentReceived", "OrderCancelled"}, Run: s.fulfil,
 	}
 }
 
-// fulfil is the process of one order.
+// fulfil is the workflow for one order.
 func (s *shop) fulfil(p *process.Process) error {
 	var order struct{ Total int }
 	if err := json.Unmarshal(p.Begun.Data, &order); err != nil {
@@ -54,7 +54,7 @@ func (s *shop) fulfil(p *process.Process) error {
 	return err
 }
 
-// stock is a step that appends an event to the stream of the stock, in one append with its own event.
+// stock returns a step that appends an event to the stock stream, atomically with the step's own event.
 func stock(typ string, tags []string) func(context.Context, *process.Step) (any, error) {
 	return func(_ context.Context, step *process.Step) (any, error) {
 		step.Also = []event.Event{{Stream: "stock", Type: typ, Tags: tags}}
@@ -62,7 +62,7 @@ func stock(typ string, tags []string) func(context.Context, *process.Step) (any,
 	}
 }
 
-// ask is a step that asks the bank for something, and returns the receipt. The bank does it once for each key.
+// ask returns a step that calls the bank and returns the receipt. The step's idempotency key makes retries safe.
 func (s *shop) ask(what string, amount int) func(context.Context, *process.Step) (string, error) {
 	return func(ctx context.Context, step *process.Step) (string, error) {
 		r, err := http.NewRequestWithContext(ctx, http.MethodPost, s.bank, strings.NewReader(fmt.Sprint(what, " ", amount)))
@@ -80,7 +80,7 @@ func (s *shop) ask(what string, amount int) func(context.Context, *process.Step)
 		case err != nil:
 			return "", err
 		case answer.StatusCode == http.StatusPaymentRequired:
-			return "", process.Failure(body) // it never will
+			return "", process.Failure(body) // permanent failure: do not retry
 		case answer.StatusCode != http.StatusOK:
 			return "", errors.New("the bank answers " + answer.Status)
 		}

@@ -82,10 +82,11 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	return errors.New("no such command; -help lists them")
 }
 
-// agents hands each task to one agent. If the agent is silent for 5 s, another one gets the task.
+// agents is the consumer group that leases each task to one agent. It redelivers the task if the lease is not renewed
+// for 5 s.
 var agents = client.GroupDefinition{Match: []byte(`{"types":["TaskAdded"]}`), Start: "beginning", Lease: "5s"}
 
-// work completes tasks until ctx ends.
+// work completes tasks until ctx is cancelled.
 func work(ctx context.Context, c *client.Client, name string, pace time.Duration, stdout io.Writer) error {
 	by, err := json.Marshal(map[string]string{"by": name})
 	if err != nil {
@@ -97,8 +98,8 @@ func work(ctx context.Context, c *client.Client, name string, pace time.Duration
 	return c.Work(ctx, "agents", func(ctx context.Context, d *client.Delivery) error {
 		fmt.Fprintf(stdout, "%s: %s %s, attempt %d\n", name, d.Key, d.Event.Data, d.Attempt)
 		select {
-		case <-time.After(pace): // an agent of this example only waits
-		case <-ctx.Done(): // another agent has the task now
+		case <-time.After(pace): // simulate work
+		case <-ctx.Done(): // the lease was lost, or the agent is stopping
 			return context.Cause(ctx)
 		}
 		_, err := c.Append(ctx, d.Event.Stream, []event.Event{{Type: "TaskCompleted", Data: by}}, client.Settles(d))

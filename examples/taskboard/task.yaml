@@ -1,4 +1,4 @@
-# The tasks and their results. Who works on a task, the group in main.go decides.
+# The tasks and their results. The consumer group in main.go assigns tasks to agents.
 name: task
 match: {category: task}
 init: {state: open}

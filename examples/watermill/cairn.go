@@ -23,29 +23,30 @@ import (
 // PubSub is a Publisher and a Subscriber. Its methods may be called concurrently.
 type PubSub struct {
 	Client *client.Client
-	// Logger is told why a subscription ended. nil = nobody is.
+	// Logger receives errors that terminate a subscription. Nil disables logging.
 	Logger watermill.LoggerAdapter
-	// Group names the consumer group. "" = each subscription gets all messages of the topic, from the first on.
+	// Group names the consumer group. If it is empty, each subscription receives all messages of the topic from the
+	// beginning.
 	Group string
-	// Unordered hands out messages of a topic to several subscribers at the same time.
+	// Unordered delivers a topic's messages to several subscribers concurrently.
 	Unordered bool
-	// Parallel is how many messages a subscription may hand out before the first is acked. 0 = 1.
+	// Parallel is the maximum number of unacknowledged messages per subscription. Zero means 1.
 	Parallel int
 
 	mu     sync.Mutex
-	stops  []context.CancelFunc // under mu
+	stops  []context.CancelFunc // guarded by mu
 	active sync.WaitGroup
 }
 
-// uuidKey is the member of meta that has the UUID of a message. It can't be the event's id, because programs
-// publish a message again with other metadata, as Watermill's requeuer does.
+// uuidKey is the metadata field that stores a message's UUID. The UUID cannot be the event ID, because applications
+// republish messages with different metadata, as Watermill's requeuer does.
 const uuidKey = "_watermill_message_uuid"
 
-// nackDelay is how long a message waits that was nacked.
+// nackDelay is the delay before a nacked message is redelivered.
 const nackDelay = 100 * time.Millisecond
 
-// Publish appends all messages at once, or none. The type of an event is the metadata "name", as Watermill's CQRS
-// component sets it.
+// Publish appends the messages atomically. The event type is the metadata field "name", which Watermill's CQRS
+// component sets.
 func (p *PubSub) Publish(topic string, messages ...*message.Message) error {
 	if len(messages) == 0 {
 		return nil
@@ -95,12 +96,12 @@ func (p *PubSub) defineGroup(ctx context.Context, topic string) error {
 	return err
 }
 
-// group returns a name that Cairn allows, whatever the topic is called.
+// group derives a valid Cairn group name from any topic name.
 func (p *PubSub) group(topic string) string {
 	return fmt.Sprintf("watermill-%.16x", sha256.Sum256([]byte(p.Group+"\x00"+topic)))
 }
 
-// Subscribe hands out messages until ctx ends or Close is called. Messages whose data were erased are left out.
+// Subscribe delivers messages until ctx is cancelled or Close is called. It skips erased messages.
 func (p *PubSub) Subscribe(ctx context.Context, topic string) (<-chan *message.Message, error) {
 	if err := p.defineGroup(ctx, topic); err != nil {
 		return nil, err
@@ -139,12 +140,12 @@ func (p *PubSub) run(ctx context.Context, topic string, out chan<- *message.Mess
 	return nil
 }
 
-// handOut gives a message to the program, and returns nil when it is acked.
+// handOut delivers a message to the application, and returns nil when it is acked.
 func handOut(ctx context.Context, out chan<- *message.Message, e *event.Event) error {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	m := message.NewMessageWithContext(ctx, e.ID, e.Data)
-	if json.Unmarshal(e.Meta, &m.Metadata) != nil || m.Metadata == nil { // another program has appended the event
+	if json.Unmarshal(e.Meta, &m.Metadata) != nil || m.Metadata == nil { // not published through this adapter
 		m.Metadata = message.Metadata{}
 	}
 	if id := m.Metadata[uuidKey]; id != "" {

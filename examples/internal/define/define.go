@@ -12,8 +12,8 @@ import (
 	"cairn/internal/yamljson"
 )
 
-// Apply defines the projection in a YAML document. It returns when the projection is live: its rows
-// can be read, and its guards hold. Repeating it changes nothing.
+// Apply defines the projection in a YAML document and waits until it is live: its rows are readable and its guards are
+// enforced. It is idempotent.
 func Apply(ctx context.Context, c *client.Client, document []byte) error {
 	definition, err := JSON(document)
 	if err != nil {
