@@ -5,12 +5,12 @@ import { h } from "./dom.js";
 import { complaint } from "./later.js";
 
 /**
- * A button that does something and says why if it could not. One that can't be undone asks once more.
+ * A button that runs an action and shows its error. An irreversible action requires a confirming click.
  * @param {string} name
  * @param {() => Promise<any>} act
- * @param {{ sure?: string, effect?: string, about?: string | undefined, done?: string }} [options] sure: what the button asks first;
- *   effect: what will happen, in a sentence that is shown while it asks; about: what it works on, for
- *   those who can't see what stands beside it; done: what is reported when it has worked
+ * @param {{ sure?: string, effect?: string, about?: string | undefined, done?: string }} [options] sure: the confirmation label;
+ *   effect: the consequence, shown during confirmation; about: the action's target, for
+ *   screen readers; done: the success message
  */
 export function act(name, act, { sure, effect, about, done } = {}) {
   const button = h(
@@ -42,11 +42,11 @@ export function act(name, act, { sure, effect, about, done } = {}) {
   }
   /** @param {MouseEvent} event */
   async function press({ detail: clicks }) {
-    if (button.ariaDisabled || (asked && clicks > 1)) return; // nobody reads the question during a double click
+    if (button.ariaDisabled || (asked && clicks > 1)) return; // a double click must not confirm
     if (sure && !asked) {
       asked = true;
       label(sure);
-      button.focus(); // Safari gives buttons no focus, and its loss ends the question
+      button.focus(); // Safari does not focus clicked buttons, and blur cancels the confirmation
       return;
     }
     asked = false;

@@ -1,7 +1,7 @@
-// Every view has an address: #/log?type=OrderPaid&event=812. The part behind # is never sent to a server.
+// Hash routing: every view has a URL such as #/log?type=OrderPaid&event=812. The fragment is never sent to a server.
 
 /**
- * Where a person is: the path without its escapes, and the rest.
+ * A parsed route: the decoded path segments and the query.
  * @typedef {{ path: string[], query: URLSearchParams }} Place
  */
 
@@ -10,9 +10,12 @@
  * after 200 in 10 seconds. A slider makes more. So after a burst the address bar follows only once a second.
  */
 const burst = 50;
-/** When the address was replaced lately. @type {number[]} */
+/** Timestamps of recent URL replacements. @type {number[]} */
 let written = [];
-/** The address that the bar doesn't show yet, and the one that it shows instead. @type {{ address: string, shown: string } | null} */
+/**
+ * A throttled URL update, and the URL that the address bar still shows.
+ * @type {{ address: string, shown: string } | null}
+ */
 let pending = null;
 
 const current = () => (pending?.shown === location.hash ? pending.address : location.hash);
@@ -36,7 +39,7 @@ function catchUp() {
   if (address !== location.hash) history.replaceState(null, "", address);
 }
 
-/** Writes into the address what the view shows already. @param {Record<string, string | null>} changes */
+/** Updates the URL's parameters without rendering the view again. @param {Record<string, string | null>} changes */
 export const note = (changes) => replace(changed(here(), changes));
 
 export const here = () => placeOf(current());
@@ -59,12 +62,12 @@ function unescaped(part) {
   try {
     return decodeURIComponent(part);
   } catch {
-    return part; // somebody typed a lone %
+    return part; // malformed escape, such as a lone %
   }
 }
 
 /**
- * The address of a view. Parameters that are null or empty are left out.
+ * Builds a view's URL, omitting null and empty parameters.
  * @param {string[]} path
  * @param {URLSearchParams | Record<string, string | number | null | undefined>} [query]
  */
@@ -77,7 +80,7 @@ export function to(path, query = {}) {
 }
 
 /**
- * The same place with some parameters changed; null removes one.
+ * Returns the route's URL with some parameters changed. A null value removes the parameter.
  * @param {Place} place
  * @param {Record<string, string | number | null>} changes
  */
@@ -91,7 +94,7 @@ export function changed(place, changes) {
 }
 
 /**
- * Goes to an address. What one only passes through, such as the steps of a slider, leaves no entry in the history.
+ * Navigates to a URL. Transient navigation (`passing`), such as dragging a slider, adds no history entry.
  * @param {string} address
  * @param {{ passing?: boolean }} [how]
  */
@@ -99,13 +102,13 @@ export function go(address, { passing = false } = {}) {
   if (address === current()) return;
   if (passing) replace(address);
   else {
-    if (pending) pending.address = pending.shown; // the person has gone on
+    if (pending) pending.address = pending.shown; // this navigation supersedes the throttled update
     history.pushState(null, "", address);
   }
   dispatchEvent(new HashChangeEvent("hashchange"));
 }
 
-/** Links to the things that have names. */
+/** URL builders for named resources. */
 export const links = {
   /** @param {string} name */
   stream: (name) => to(["stream", name]),

@@ -1,4 +1,4 @@
-// Amounts as people read them: with all their digits, and commas between the thousands.
+// Formats amounts with full precision and thousands separators.
 
 import { decimalOf, digitsOf, minus, widened } from "./decimal.js";
 import { write } from "./json.js";
@@ -6,7 +6,7 @@ import { write } from "./json.js";
 const longest = 80; // digits; a number such as 1e300 keeps its exponent
 
 /**
- * A fraction has at least two places. So money looks the same alone as in its column.
+ * Formats fractions with at least two decimal places, so that money looks the same alone and in a column.
  * @param {import("./decimal.js").Decimal} number
  * @param {number} places
  */
@@ -16,7 +16,10 @@ function written(number, places) {
   return digits.replace(/\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ",")).replace("-", "−");
 }
 
-/** 6191.1 with two places is 6,191.10. No digit is ever left out. "" = it is no number. @param {any} value @param {number} [places] */
+/**
+ * Formats a number without rounding: 6191.1 becomes 6,191.10. Returns "" for other values.
+ * @param {any} value @param {number} [places]
+ */
 export function amount(value, places = 0) {
   const number = decimalOf(value);
   if (!number) return "";
@@ -24,7 +27,7 @@ export function amount(value, places = 0) {
 }
 
 /**
- * How much a number has changed, with its sign; "" = not at all, or nobody can tell.
+ * Formats the signed difference of two numbers. Returns "" if they are equal or either is not a number.
  * @param {any} before
  * @param {any} after
  * @param {number} places
@@ -36,19 +39,19 @@ export function change(before, after, places) {
   return `${difference.units > 0n ? "+" : ""}${written(difference, places)}`;
 }
 
-/** A number without its sign, its commas and zeros at its end. @param {string} text */
+/** Strips the sign, thousands separators and trailing decimal zeros. @param {string} text */
 const bare = (text) =>
   text
     .replace(/[+−,]/g, "")
     .replace(/(\.\d*?)0+$/, "$1")
     .replace(/\.$/, "");
 
-/** Whether a value is as large as a change, whatever their signs. @param {any} value @param {string} change */
+/** Whether a value and a change have equal magnitude. @param {any} value @param {string} change */
 export const isAsLarge = (value, change) => change !== "" && bare(amount(value)) === bare(change);
 
-/** With how many places the values of a column are written, so that their points stand below each other. @param {any[]} values */
+/** The number of decimal places that aligns a column's decimal points. @param {any[]} values */
 export const places = (values) =>
   values
     .map((value) => decimalOf(value)?.places ?? 0)
-    .filter((n) => n <= 4) // longer ones keep their own
+    .filter((n) => n <= 4) // longer fractions do not widen the column
     .reduce((a, b) => Math.max(a, b), 0);

@@ -1,15 +1,15 @@
-// What has just happened, for those who can't see it or look elsewhere.
+// Status notifications, on screen and for screen readers.
 import { show } from "./dom.js";
 
 let fading = 0;
 
-/** Has screen readers say a text. @param {string} text */
+/** Announces a text to screen readers. @param {string} text */
 export function announce(text) {
   const place = document.querySelector(".announced");
   if (place) show(place, text);
 }
 
-/** Shows the result of an action for a while. Screen readers say it, too. @param {string} text */
+/** Briefly shows an action's result, and announces it to screen readers. @param {string} text */
 export function report(text) {
   const place = document.querySelector(".reported");
   if (!place) return;

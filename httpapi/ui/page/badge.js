@@ -1,4 +1,4 @@
-// States at a glance: a word in a colour, with a mark whose shape says the same. And what a person should know first.
+// Status badges, which convey a state by both colour and shape, and warning notices.
 import { h } from "./dom.js";
 
 /** @typedef {"good" | "going" | "warn" | "bad" | "plain"} Tone */
@@ -6,7 +6,7 @@ import { h } from "./dom.js";
 /** @param {string} text @param {Tone} [tone] */
 export const badge = (text, tone = "plain") => h("bdi", { class: `badge ${tone}` }, text);
 
-/** The usual words for states in people's own data. Any other word gets no colour. @type {[Tone, RegExp][]} */
+/** Colours for common status words in application data. Other words are uncoloured. @type {[Tone, RegExp][]} */
 const usual = [
   [
     "good",
@@ -17,11 +17,11 @@ const usual = [
   ["going", /^(booked|new|open|pending|placed|processing|running|sent|shipped|(in|out for|waits|waiting)\b.*)$/],
 ];
 
-/** A state in the data of a row. @param {string} text */
+/** A badge for a status value in a row. @param {string} text */
 export function stateBadge(text) {
   const words = text.toLowerCase().replace(/[_-]/g, " ");
   return badge(text, usual.find(([, form]) => form.test(words))?.[0]);
 }
 
-/** @param {import("./dom.js").Child[] | undefined} sentences What is false or missing is left out. */
+/** @param {import("./dom.js").Child[] | undefined} sentences Falsy entries are omitted. */
 export const warnings = (sentences) => sentences?.map((text) => text && h("p", { class: "notice" }, text));

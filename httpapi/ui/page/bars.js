@@ -1,4 +1,4 @@
-// How many events there were, as bars over time. A slider lies over them: the past is something to touch.
+// A histogram of event counts over time, overlaid with a slider that selects a point in time.
 
 import { ask } from "./api.js";
 import { clusterTime } from "./clock.js";
@@ -12,7 +12,7 @@ const names = ["10 minutes", "Hour", "Day", "Week", "Month", "All"];
 
 /** @typedef {{ time: string, after: number, events: number }} Part */
 
-/** The time that was shown last, and for which filter: a click on a bar must not move the bars. */
+/** The last time span shown, and its filter. It is kept so that clicking a bar does not rescale the histogram. */
 const last = { filter: "", span: Number.POSITIVE_INFINITY };
 
 export class Bars {
@@ -26,7 +26,7 @@ export class Bars {
   /**
    * @param {import("./filter.js").Filter} filter
    * @param {AbortSignal} signal
-   * @param {(until: string | null) => void} choose gets the time up to which somebody wants to see events; null = now
+   * @param {(until: string | null) => void} choose receives the selected end time, or null for now
    */
   constructor(filter, signal, choose) {
     this.filter = filter;
@@ -49,7 +49,7 @@ export class Bars {
   }
 
   /**
-   * Begins with the shortest time in which the newest events are a part of the whole.
+   * Selects the initial time span: the shortest one in which the newest events occupy only a small part.
    * @param {import("./feed.js").Event[]} newest
    */
   begin(newest) {
@@ -84,7 +84,7 @@ export class Bars {
     const found = await ask("/v1/counts", { query, signal: this.signal });
     this.#parts = found.parts;
     this.#until = Date.parse(found.until ?? new Date(end).toISOString());
-    const isShort = this.#span !== Number.POSITIVE_INFINITY; // there may be events before
+    const isShort = this.#span !== Number.POSITIVE_INFINITY; // older events may exist outside the span
     this.element.hidden = !isShort && this.#parts.every(({ events }) => events === 0);
     this.#draw(to ? Date.parse(to) : null);
   }
@@ -92,10 +92,10 @@ export class Bars {
   #widen() {
     this.#chosen = true;
     this.#show(spans[Number(this.select.value)] ?? Number.POSITIVE_INFINITY);
-    this.ask().catch(() => {}); // the next turn asks again
+    this.ask().catch(() => {}); // the next poll retries
   }
 
-  /** When a part ends. @param {number} i */
+  /** The end time of bucket i. @param {number} i */
   #end(i) {
     const next = this.#parts[i + 1];
     return next ? Date.parse(next.time) : this.#until;

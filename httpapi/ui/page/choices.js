@@ -1,4 +1,4 @@
-// The list below a field that offers what fits the text. Arrow keys step through it.
+// An autocomplete list below a text field, navigable with the arrow keys.
 import { h, show } from "./dom.js";
 
 /** @template T */
@@ -29,12 +29,12 @@ export class Choices {
     field.addEventListener("blur", () => this.offer([]));
   }
 
-  /** The item that Enter takes. */
+  /** The highlighted item, which Enter selects. */
   get chosen() {
     return this.#items[this.#chosen];
   }
 
-  /** Shows items, and chooses the first. Without any the list is closed. @param {T[]} items */
+  /** Shows items and highlights the first. Closes the list if there are none. @param {T[]} items */
   offer(items) {
     const { id, line, pick } = this.how;
     this.#items = items;

@@ -1,10 +1,10 @@
-// The number of a state that a history shows beside each event.
+// Selects the numeric state field that a history shows next to each event.
 
 import { flatten, isNumber, isObject } from "./json.js";
 
 /** @typedef {import("./steps.js").Step} Step */
 
-const most = 60; // numbers that one can choose from
+const most = 60; // maximum number of candidate fields
 
 /** The value at a JSON pointer. @param {any} state @param {string} pointer */
 export function valueAt(state, pointer) {
@@ -18,8 +18,7 @@ export function valueAt(state, pointer) {
 }
 
 /**
- * The numbers that change over the steps, the most telling first: that is one which stands at the top of the state, and
- * changes often.
+ * The numeric fields that change across the steps. Top-level fields that change often rank first.
  * @param {Step[]} steps
  * @returns {string[]} JSON pointers
  */

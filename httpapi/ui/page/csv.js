@@ -1,15 +1,15 @@
-// A table as a file for spreadsheets.
+// Exports a table as CSV.
 import { isNumber, plain } from "./json.js";
 import { isEmpty } from "./kinds.js";
 import { isTime, localTime } from "./words.js";
 
 /**
- * Where a formula can begin, also behind apostrophes. This is the rule of Guard in cmd/cairn/importer/sheet, so `cairn import` takes
- * exactly those apostrophes away that are added here.
+ * Matches where a spreadsheet formula could start, even after apostrophes. It mirrors Guard in
+ * cmd/cairn/importer/sheet, so `cairn import` removes exactly the apostrophes added here.
  */
 const formulas = /(?<=^|[;\t\r\n])(?='*[=+\-@\t\r＝＋－＠])/g;
 
-/** No text can become a formula. @param {any} value */
+/** Encodes a CSV field, escaping text to prevent formula injection. @param {any} value */
 function field(value) {
   if (isEmpty(value)) return "";
   if (isNumber(value)) return plain(value);
@@ -18,8 +18,8 @@ function field(value) {
 }
 
 /**
- * Numbers have all their digits. Times are in the reader's zone, as on the page, and the head of their column names it.
- * The file begins with a byte order mark, without which Excel doesn't read it as UTF-8.
+ * Encodes a table as CSV. Numbers keep full precision. Times use the local time zone, which the column header names.
+ * The file starts with a byte order mark, which Excel needs to detect UTF-8.
  * @param {import("./sheet.js").Sheet} sheet
  */
 export function csv({ columns, lines }) {

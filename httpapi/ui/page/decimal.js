@@ -5,10 +5,10 @@ import { Exact, isNumber, write } from "./json.js";
 
 /** @typedef {{ units: bigint, places: number }} Decimal 12.40 has 1240 units and 2 places. */
 
-/** A longer exponent would take the browser minutes. Such a number is treated as text. */
+/** Exponents are limited to four digits, because longer ones take minutes to expand. Those are treated as text. */
 const form = /^([+-]?\d+)(?:\.(\d+))?(?:e([+-]?\d{1,4}))?$/i;
 
-/** @param {string} text @returns {Decimal | null} null = it is no number */
+/** @param {string} text @returns {Decimal | null} null if the text is not a number */
 export function decimalIn(text) {
   const [, whole, part = "", exponent = "0"] = form.exec(text) ?? [];
   if (whole === undefined) return null;
@@ -16,10 +16,10 @@ export function decimalIn(text) {
   return number.places < 0 ? widened(number, 0) : number;
 }
 
-/** @param {any} value of JSON @returns {Decimal | null} null = it is no number */
+/** @param {any} value of JSON @returns {Decimal | null} null if the value is not a number */
 export const decimalOf = (value) => (isNumber(value) ? decimalIn(write(value)) : null);
 
-/** The same number with at least so many places. @param {Decimal} number @param {number} least @returns {Decimal} */
+/** Rescales to at least `least` decimal places. @param {Decimal} number @param {number} least @returns {Decimal} */
 export const widened = (number, least) =>
   number.places >= least ? number : { units: number.units * 10n ** BigInt(least - number.places), places: least };
 
@@ -38,7 +38,7 @@ export function compared(a, b) {
   return Number(units > 0n) - Number(units < 0n);
 }
 
-/** All digits, without an exponent. @param {Decimal} number */
+/** Formats a number in plain notation, without an exponent. @param {Decimal} number */
 export function digitsOf({ units, places }) {
   const digits = String(units < 0n ? -units : units).padStart(places + 1, "0");
   const point = digits.length - places;

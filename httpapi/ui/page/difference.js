@@ -1,4 +1,4 @@
-// What changed in a state.
+// Computes and renders the differences between two states.
 
 import { stateBadge } from "./badge.js";
 import { h } from "./dom.js";
@@ -15,8 +15,8 @@ import { at, isDay, isTime } from "./words.js";
 
 /**
  * The values that differ, by their JSON pointers.
- * @param {any} before undefined = there was none
- * @param {any} after undefined = there is none any more
+ * @param {any} before undefined if the state did not exist yet
+ * @param {any} after undefined if the state was removed
  * @returns {Change[]}
  */
 export function differences(before, after) {
@@ -32,7 +32,7 @@ export function differences(before, after) {
 /** @param {any} value */
 const text = (value) => (value === undefined ? "" : write(value));
 
-/** A value of a state. @param {any} value @param {string} pointer */
+/** Renders one field of a state. @param {any} value @param {string} pointer */
 export function shown(value, pointer) {
   if (value === "") return h("i", { class: "note" }, "empty");
   const text = worded(value, dotted(pointer));
@@ -41,7 +41,7 @@ export function shown(value, pointer) {
   return streamLink(value) || long(text);
 }
 
-const short = 120; // characters of two values that one can compare by eye
+const short = 120; // characters; longer values are shown as a diff
 
 /** Old and new value with an arrow between. @param {Change} change */
 export function arrow({ pointer, before, after }) {
@@ -64,7 +64,7 @@ export function arrow({ pointer, before, after }) {
   return old ? [old, " → ", now] : [now];
 }
 
-/** The name of a value. A long one goes on in the next line behind a dot. @param {string} pointer */
+/** Renders a field name, allowing line breaks after dots. @param {string} pointer */
 export const named = (pointer) => (dotted(pointer) || "state").split(/(?<=\.)/).flatMap((part) => [part, h("wbr")]);
 
 /** A table of changes. @param {Change[]} changes */

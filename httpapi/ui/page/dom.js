@@ -1,11 +1,11 @@
-// Elements are made of text and attributes only, never of markup. So whatever an event says stays text. The server's
-// Content-Security-Policy holds the page to it.
+// DOM helpers. Elements are built from text and attributes, never from markup, so event content cannot inject HTML. The
+// server's Content-Security-Policy enforces this.
 
-/** @typedef {Node | string | number | null | undefined | false | Child[]} Child What is null, undefined or false is left out. */
+/** @typedef {Node | string | number | null | undefined | false | Child[]} Child Null, undefined and false are omitted. */
 /** @typedef {Record<string, string | number | boolean | null | undefined | ((event: any) => void)>} Properties */
 
 /**
- * Makes an element. Properties whose value is a function listen to that event.
+ * Creates an HTML element. Function-valued properties become event listeners.
  * @template {keyof HTMLElementTagNameMap} Name
  * @param {Name} name
  * @param {Properties | null} [properties]
@@ -17,7 +17,7 @@ export function h(name, properties, ...children) {
 }
 
 /**
- * The same for drawings.
+ * Creates an SVG element, like h.
  * @template {keyof SVGElementTagNameMap} Name
  * @param {Name} name
  * @param {Properties | null} [properties]
@@ -46,7 +46,7 @@ function fill(element, properties, children) {
 }
 
 /**
- * Replaces what is in an element.
+ * Replaces an element's children.
  * @param {Element} element
  * @param {...Child} children
  */
@@ -54,7 +54,7 @@ export function show(element, ...children) {
   element.replaceChildren(...nodes(children));
 }
 
-/** The top of a view. @param {Child} above where it belongs @param {Child} title @param {...Child} tools */
+/** A view's heading. @param {Child} above the breadcrumb @param {Child} title @param {...Child} tools */
 export const heading = (above, title, ...tools) =>
   h(
     "div",
@@ -63,13 +63,13 @@ export const heading = (above, title, ...tools) =>
     h("div", { class: "buttons" }, tools),
   );
 
-/** Marks the event of a list that is looked at, and no other. @param {Element} list @param {number} position */
+/** Marks one event in a list as selected. @param {Element} list @param {number} position */
 export function mark(list, position) {
   list.querySelector("[aria-current]")?.removeAttribute("aria-current");
   list.querySelector(`[data-position="${position}"]`)?.setAttribute("aria-current", "true");
 }
 
-/** Resolves when what was shown last is painted: in a hidden page, when somebody looks at it. @returns {Promise<void>} */
+/** Resolves after the next paint. In a hidden tab, that is when the tab becomes visible. @returns {Promise<void>} */
 export const painted = () => new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
 
 /** @param {Child[]} children @returns {(Node | string)[]} */
@@ -96,7 +96,7 @@ export function visible(text) {
   });
 }
 
-/** A copy button beside a text that one pastes elsewhere. @param {string} text @param {string} [name] */
+/** A button that copies a text to the clipboard. @param {string} text @param {string} [name] */
 export function copies(text, name = "Copy") {
   const button = h("button", { type: "button", class: "quiet", click: copy }, name);
   async function copy() {
@@ -104,7 +104,7 @@ export function copies(text, name = "Copy") {
       await navigator.clipboard.writeText(text);
       button.textContent = "Copied";
     } catch {
-      button.textContent = "Select the text to copy it"; // browsers allow it over HTTPS and on localhost only
+      button.textContent = "Select the text to copy it"; // the Clipboard API requires HTTPS or localhost
     }
   }
   return button;

@@ -8,20 +8,20 @@ import { number, size, when } from "./words.js";
 
 /** @typedef {import("./feed.js").Event} Event */
 
-const most = 2000; // rows that stay in the page
-const least = 28; // pixels of a row's height
+const most = 2000; // maximum rows kept in the DOM
+const least = 28; // minimum row height in pixels
 
 export class Rows {
-  /** Position of the event that is chosen; 0 = none. */
+  /** Position of the selected event, or 0. */
   #chosen = 0;
   #moved = 0;
-  /** Where a line is drawn. @type {{ position: number, text: string } | null} */
+  /** The divider between new and previously seen events. @type {{ position: number, text: string } | null} */
   #seen = null;
 
   /**
-   * @param {(position: number) => string} address of an event
-   * @param {(position: number) => void} step is called when the keys have come to an event
-   * @param {(event: Event) => import("./dom.js").Child[]} [say] what stands behind the type
+   * @param {(position: number) => string} address returns an event's URL
+   * @param {(position: number) => void} step called when keyboard navigation reaches an event
+   * @param {(event: Event) => import("./dom.js").Child[]} [say] renders the summary after the event type
    */
   constructor(address, step, say = summary) {
     this.address = address;
@@ -35,15 +35,15 @@ export class Rows {
     this.element.addEventListener("pointermove", () => (this.#moved = Date.now()));
   }
 
-  /** Whether somebody reads here, so that nothing may move. */
+  /** Whether the user is interacting with the list, in which case its rows must not move. */
   get isRead() {
     const { element } = this;
     return element.scrollTop > 4 || element.contains(document.activeElement) || Date.now() - this.#moved < 1500;
   }
 
-  /** How many events fill the list, with some more so that it scrolls to older ones. */
+  /** The number of events that fill the list, plus a few so that it can scroll. */
   get room() {
-    return Math.ceil((this.element.clientHeight || innerHeight) / least) + 5; // narrow screens hide it behind an event
+    return Math.ceil((this.element.clientHeight || innerHeight) / least) + 5; // the height is 0 while hidden
   }
 
   /** Whether an event is in the list. @param {number} position */
@@ -73,19 +73,19 @@ export class Rows {
     }
   }
 
-  /** Shows these events alone. @param {Event[]} events newest first */
+  /** Replaces the listed events. @param {Event[]} events newest first */
   replace(events) {
     this.element.replaceChildren(...events.map((event) => this.#row(event)));
     this.#drawSeen();
   }
 
-  /** Puts events on top. @param {Event[]} events newest first */
+  /** Prepends events. @param {Event[]} events newest first */
   add(events) {
     this.element.prepend(...events.map((event) => this.#row(event)));
     while (this.element.childElementCount > most) this.element.lastElementChild?.remove();
   }
 
-  /** Puts older events below. @param {Event[]} events */
+  /** Appends older events. @param {Event[]} events */
   addOlder(events) {
     this.element.append(...events.map((event) => this.#row(event)));
     this.#drawSeen();
@@ -133,7 +133,7 @@ export class Rows {
   }
 }
 
-/** What an event says, in a line. @param {Event} event @returns {import("./dom.js").Child[]} */
+/** Renders a one-line event summary. @param {Event} event @returns {import("./dom.js").Child[]} */
 export function summary(event) {
   if (event.erased) return [h("i", null, "erased")];
   const { meta_size: left, ...rest } = event;

@@ -1,4 +1,4 @@
-// The part of an event in which a search has found a text.
+// Excerpts of events that match a text search.
 
 import { h } from "./dom.js";
 import { summary } from "./eventlist.js";
@@ -7,10 +7,10 @@ import { onSight } from "./later.js";
 import { saidIn, withMeta } from "./said.js";
 import { shortened } from "./words.js";
 
-const before = 30; // characters that stand before what was found
+const before = 30; // characters of context before a match
 
 /**
- * The values with the text, and then the rest in one line.
+ * Renders the matching values, followed by the others, on one line.
  * @param {import("./feed.js").Event} event
  * @param {string} text
  * @returns {import("./dom.js").Child[]}
@@ -32,7 +32,10 @@ export function excerpt(event, text) {
   return found.length > 0 ? found : (around(begin ?? "", text) ?? [summary(event)]);
 }
 
-/** A text from shortly before what was found, or null if it isn't there. @param {string} whole @param {string} text */
+/**
+ * An excerpt that starts shortly before the match, or null if there is no match.
+ * @param {string} whole @param {string} text
+ */
 function around(whole, text) {
   const at = whole.toLowerCase().indexOf(text.toLowerCase());
   if (at < 0) return null;

@@ -12,10 +12,10 @@ import { parse } from "./json.js";
  */
 
 const page = 100;
-const beside = 20; // newer events that stand over an old one
+const beside = 20; // newer events loaded above the target event
 
 export class Feed {
-  /** The log is known up to here: later requests ask only for what is behind. */
+  /** The highest position read. Later polls request only events after it. */
   #known = 0;
   #log = "";
   /** Position of the oldest event that was read; 0 = none yet. */
@@ -28,9 +28,9 @@ export class Feed {
   }
 
   /**
-   * Events that are new since the last call. If more came than fit on a page there are only the newest of them, and
-   * passed says how many are missing; of a filtered log only that some are. reset: these are of another log, because a backup was restored.
-   * @param {number} room how many the list can show; the first page is always a whole one
+   * Returns the events appended since the last call, at most the newest page. `passed` is the number skipped; with a
+   * filter, it only indicates that some were. `reset` means that the log ID changed because a backup was restored.
+   * @param {number} room capacity of the list; the first call always reads a full page
    * @returns {Promise<{ events: Event[], passed: number, reset: boolean }>}
    */
   async newest(room) {
@@ -56,12 +56,12 @@ export class Feed {
     return { log: this.#log, position: this.#known };
   }
 
-  /** Begins anew with the newest events. */
+  /** Restarts from the newest events. */
   restart() {
     this.#known = 0;
   }
 
-  /** The next older events are those before this one. @param {number} position */
+  /** Makes older() continue before this position. @param {number} position */
   continueBefore(position) {
     this.#oldest = position;
   }
@@ -75,7 +75,7 @@ export class Feed {
     return [...newer.events.reverse(), ...older.events];
   }
 
-  /** The events before those that were read. @returns {Promise<{ events: Event[], more: boolean }>} */
+  /** Reads the next page of older events. @returns {Promise<{ events: Event[], more: boolean }>} */
   async older() {
     if (this.#oldest <= 1) return { events: [], more: false };
     const { events, more } = await this.#read({ before: this.#oldest }, page);

@@ -1,4 +1,4 @@
-// The field above the log. It completes names that the log has.
+// The log's filter field, with autocompletion of categories, types and tags.
 
 import { go, to } from "./address.js";
 import { ask } from "./api.js";
@@ -38,7 +38,7 @@ export function filterForm(filter, signal) {
     }
   }
 
-  /** Offers the names that go on from the last word. */
+  /** Suggests completions for the last word. */
   async function complete() {
     const [, before = "", kind = "", prefix = ""] = /^(.*?)(category|type|tag):(\S*)$/.exec(field.value) ?? [];
     if (kind === "") return;
@@ -51,7 +51,7 @@ export function filterForm(filter, signal) {
         ),
       );
     } catch {
-      // without the right to read all names there is nothing to offer
+      // Suggestions require permission to read all names.
     }
   }
 }

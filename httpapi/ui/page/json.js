@@ -1,12 +1,12 @@
 // JSON with numbers as they were written: 12.40 stays 12.40, and 9007199254740993 is not rounded.
 
-/** A number that JavaScript would write otherwise. */
+/** A number whose source text would not survive conversion to a JavaScript number. */
 export class Exact {
   /** @param {string} text */
   constructor(text) {
     this.text = text;
   }
-  /** For comparisons of what has changed. JSON for a node comes from write. */
+  /** Used only for change detection. Use write to serialize requests. */
   toJSON() {
     return this.text;
   }
@@ -25,7 +25,7 @@ export function parse(text) {
   return JSON.parse(text, revive);
 }
 
-/** Browsers from before 2025 may not tell parse how a number was written. */
+/** Whether JSON.parse exposes a number's source text. Browsers from before 2025 may not. */
 export const keepsDigits = parse("1.0") instanceof Exact;
 
 /** @param {any} value */
@@ -47,11 +47,11 @@ export function write(value) {
   return JSON.stringify(value) ?? "null";
 }
 
-/** How a value is shown in a line of text: strings stand without quotes. @param {any} value */
+/** Formats a value for inline display, with strings unquoted. @param {any} value */
 export const plain = (value) => (typeof value === "string" ? value : write(value));
 
 /**
- * The values in a state by their JSON pointers. Objects are looked into; an array or an empty object is one value.
+ * Maps JSON pointers to a state's leaf values. Arrays and empty objects count as leaves.
  * @param {any} state
  * @param {string} [pointer]
  * @param {Map<string, any>} [found]
@@ -64,5 +64,5 @@ export function flatten(state, pointer = "", found = new Map()) {
   return found;
 }
 
-/** A JSON pointer as people write it: /owner/name is owner.name. @param {string} pointer */
+/** Converts a JSON pointer to dot notation: /owner/name becomes owner.name. @param {string} pointer */
 export const dotted = (pointer) => pointer.slice(1).replaceAll("/", ".").replaceAll("~1", "/").replaceAll("~0", "~");

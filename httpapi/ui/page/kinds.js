@@ -1,5 +1,5 @@
-// What the values of a member are: amounts, ids, times, days, states or text. JSON doesn't say it, so it is guessed from the
-// values and the name. The guess decides how they are written, and what a table offers. It never changes a value.
+// Infers a field's kind (amount, ID, time, date, status or text) from its name and values. The kind determines
+// formatting and the available table operations. It never changes a value.
 
 import { decimalOf } from "./decimal.js";
 import { isNumber, isObject, write } from "./json.js";
@@ -7,7 +7,7 @@ import { isDay, isTime } from "./words.js";
 
 /** @typedef {"state" | "time" | "day" | "amount" | "text" | "id" | "nested"} Kind */
 
-/** The kinds that answer most questions come first. @type {Kind[]} */
+/** Kinds in display order, most informative first. @type {Kind[]} */
 const telling = ["state", "time", "day", "amount", "text", "id", "nested"];
 
 /** @param {string} words */
@@ -21,18 +21,22 @@ const ofIDs = setOf(
 const ofAmounts = setOf(
   "amount balance cents cost count credit debit due fee left paid points price qty quantity revenue rows stock sum total weight",
 );
-/** Amounts whose sum means nothing. */
+/** Names of quantities that are not meaningful to sum. */
 const ofMeasures = setOf(
   "age average avg mean median min max rate ratio percent pct rating score priority level temperature lat latitude lon lng longitude",
 );
 
-/** orderTotal and order_total are order and total. @param {string} name */
+/** Splits a camelCase or snake_case name into lower-case words. @param {string} name */
 const wordsOf = (name) => (name.match(/[A-Z]?[a-z]+|[A-Z]+(?![a-z])/g) ?? []).map((word) => word.toLowerCase());
 
 /** @param {any} value */
 export const isEmpty = (value) => value === undefined || value === null;
 
-/** Whole numbers are ids if their name says so. If it says nothing, they are ids if all are equally long. @param {string} name @param {any[]} numbers */
+/**
+ * Integers are IDs if the field name suggests it or, for a neutral name, if all have the same length of at least four
+ * digits.
+ * @param {string} name @param {any[]} numbers
+ */
 function areIDs(name, numbers) {
   const [words, texts] = [wordsOf(name), numbers.map(write)];
   if (!texts.every((text) => /^\d+$/.test(text))) return false;
@@ -41,7 +45,10 @@ function areIDs(name, numbers) {
   return texts.every((text) => text.length >= 4 && text.length === texts[0]?.length);
 }
 
-/** The kind of most values. So one "n/a" doesn't turn amounts into text. @param {string} name @param {any[]} all @returns {Kind} */
+/**
+ * Infers the kind of the majority, so that one "n/a" does not turn amounts into text.
+ * @param {string} name @param {any[]} all @returns {Kind}
+ */
 export function kindOf(name, all) {
   const values = all.filter((value) => !isEmpty(value) && value !== "");
   /** @param {(value: any) => any} test */
@@ -54,11 +61,11 @@ export function kindOf(name, all) {
   return ofStates.has(wordsOf(name).at(-1) ?? "") && values.length > 0 && values.every(isShort) ? "state" : "text";
 }
 
-/** Whether a table sums a column without being asked. @param {string} name @param {Kind} kind */
+/** Whether a table sums a column by default. @param {string} name @param {Kind} kind */
 export const addsUp = (name, kind) => kind === "amount" && !wordsOf(name).some((word) => ofMeasures.has(word));
 
 /**
- * The most telling first. Those of one kind keep their order.
+ * Sorts fields stably by kind, most informative first.
  * @template {{ kind: Kind }} T
  * @param {T[]} members
  */

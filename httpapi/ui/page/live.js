@@ -1,12 +1,12 @@
-// What is live is asked for again and again. No connection stays open: browsers have only six for all tabs of a node
-// over HTTP/1.1.
+// Live views poll instead of holding a connection open, because over HTTP/1.1 browsers allow only six connections per
+// node across all tabs.
 
 /**
- * Calls ask at once and then every so many milliseconds, until the signal ends it. It waits for each answer, never asks
- * while the page is hidden, and asks less often while the node does not answer.
+ * Calls ask immediately and then periodically until the signal aborts. Calls never overlap, pause while the page is
+ * hidden, and back off while the node does not respond.
  * @param {number} milliseconds
  * @param {AbortSignal} signal
- * @param {() => Promise<void>} ask It handles its own errors, and throws one only to be asked later.
+ * @param {() => Promise<void>} ask Handles its own errors, and throws only to request a backoff.
  */
 export function every(milliseconds, signal, ask) {
   let failures = 0;

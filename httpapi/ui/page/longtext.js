@@ -1,11 +1,11 @@
-// Texts that are too long for their place. None is cut without a sign, and a change in one is always shown.
+// Truncates and compares long texts. Truncation is always marked, and never hides that a text changed.
 import { h } from "./dom.js";
 import { align } from "./linediff.js";
 import { count, shortened } from "./words.js";
 
-const context = 40; // characters that stand on each side of a change
+const context = 40; // characters of context on each side of a change
 const longest = 300; // characters of one change that are shown
-const most = 1_000_000; // pairs of words that are compared; with more, all between the first and the last change is one
+const most = 1_000_000; // maximum word pairs to compare; above it, the whole differing range is one change
 
 /** The beginning of a text, with a button for the rest. @param {string} text @param {number} [room] characters */
 export function long(text, room = 500) {
@@ -26,7 +26,7 @@ export function long(text, room = 500) {
 }
 
 /**
- * Two texts as parts that are the same and parts that differ, by turns. Words stay whole.
+ * Computes a word-level diff as alternating equal and differing parts.
  * @param {string} before
  * @param {string} after
  * @returns {{ isSame: boolean, old: string, now: string }[]}
@@ -62,11 +62,11 @@ function parts(before, after) {
   return all;
 }
 
-/** A text without its middle. @param {string} text @param {number} first @param {number} last characters that stay */
+/** Elides the middle of a text. @param {string} text @param {number} first @param {number} last characters to keep */
 const ends = (text, first, last) =>
   text.length <= first + last + 1 ? text : `${text.slice(0, first)}…${text.slice(text.length - last)}`;
 
-/** Each place where a text has changed, in the old and in the new one. @param {string} before @param {string} after */
+/** Renders the old and new text with their changes highlighted. @param {string} before @param {string} after */
 export function whereChanged(before, after) {
   const all = parts(before, after);
   /** @param {"old" | "now"} side */

@@ -1,4 +1,4 @@
-// A button that opens a small panel. Escape closes it, and so does a click or a step outside of it.
+// A button that opens a popover. Escape, an outside click or moving the focus away closes it.
 import { h } from "./dom.js";
 
 /** @param {import("./dom.js").Child} label @param {...import("./dom.js").Child} content */
@@ -20,7 +20,7 @@ export function menu(label, ...content) {
   /** @param {FocusEvent} event */
   function left({ relatedTarget }) {
     const isInside = relatedTarget instanceof Node && element.contains(relatedTarget);
-    if (!isInside && document.hasFocus()) open(false); // the calendar of a field may be another window
+    if (!isInside && document.hasFocus()) open(false); // a date picker may be a separate window
   }
 
   /** @param {KeyboardEvent} event */

@@ -1,4 +1,4 @@
-// The state of a stream after each of its events: their data merged, as the node does it (RFC 7396).
+// Computes a stream's state after each event by JSON Merge Patch (RFC 7396), as the server does.
 
 import { isObject } from "./json.js";
 
@@ -14,9 +14,9 @@ export function merge(state, patch) {
 }
 
 /**
- * Gives each step its state. After an event whose data is not all there, nobody knows it.
+ * Sets the state of each step. Stops at an event with truncated data, because later states are unknown.
  * @param {import("./steps.js").Step[]} steps
- * @param {any} first the state after the first of them
+ * @param {any} first the state after the first step
  */
 export function fold(steps, first) {
   let state = first;

@@ -1,4 +1,4 @@
-// A state as of one event: its values, and the event beside them.
+// Shows a state as of one event, next to that event.
 
 import { ask, isLeft, Problem } from "./api.js";
 import { h, show } from "./dom.js";
@@ -9,7 +9,7 @@ import { stateTable } from "./statetable.js";
 /** @typedef {import("./steps.js").Step} Step */
 
 export class Moment {
-  /** Position of the event, and whether it is compared; "" = none yet. */
+  /** Identifies the displayed position and comparison mode. Empty if nothing is shown. */
   #shown = "";
 
   /** @param {string} state the path of the state @param {import("./main.js").Identity} who @param {AbortSignal} signal */
@@ -36,13 +36,16 @@ export class Moment {
   /**
    * @param {Step} step
    * @param {boolean} isFirst whether there was no state before it
-   * @param {(pointer: string) => string} toPlot the address where a value is drawn
+   * @param {(pointer: string) => string} toPlot returns the URL that plots a field
    */
   show(step, isFirst, toPlot) {
     this.#fill(step, "", (signal) => this.#table(step, isFirst, toPlot, signal));
   }
 
-  /** What has changed since a step, up to now. @param {Step} step @param {(pointer: string) => string} toPlot @param {string} back the address without this */
+  /**
+   * Compares the state at a step with the current state.
+   * @param {Step} step @param {(pointer: string) => string} toPlot @param {string} back URL that ends the comparison
+   */
   compare(step, toPlot, back) {
     this.#fill(step, "now", async (signal) => {
       const query = { consistency: "local" };
@@ -78,7 +81,7 @@ export class Moment {
   }
 
   /**
-   * The state after a step, beside what it was before.
+   * Renders the state after a step, compared with the previous state.
    * @param {Step} step
    * @param {boolean} isFirst
    * @param {(pointer: string) => string} toPlot

@@ -1,16 +1,19 @@
-// Values that name a stream, such as customer-2042, lead to it.
+// Turns values that name a stream, such as customer-2042, into links.
 import { links } from "./address.js";
 import { ask, noneIfRefused } from "./api.js";
 import { h } from "./dom.js";
 import { mayReadAll, parts } from "./rights.js";
 
-/** Those whose streams the token may read. @type {Set<string | undefined>} */
+/** The categories that the token may read. @type {Set<string | undefined>} */
 let categories = new Set();
 
 /** @param {string} stream */
 export const categoryOf = (stream) => stream.split("-", 1)[0] ?? stream;
 
-/** A view calls this before it shows values. @param {import("./main.js").Identity} who @param {AbortSignal} signal */
+/**
+ * Loads the readable categories. Views call it before rendering values.
+ * @param {import("./main.js").Identity} who @param {AbortSignal} signal
+ */
 export async function learnCategories(who, signal) {
   categories = new Set(parts(who).map(({ filter }) => filter["category"]));
   if (!mayReadAll(who)) return;

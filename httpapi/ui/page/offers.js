@@ -1,4 +1,4 @@
-// The conditions that fit what somebody has typed so far, such as "status is h" or "total > 100".
+// Suggests table filter conditions for partial input, such as "status is h" or "total > 100".
 import { plain } from "./json.js";
 import { isEmpty } from "./kinds.js";
 import { isValid, testsOf } from "./rowtests.js";
@@ -11,10 +11,13 @@ import { shortened } from "./words.js";
  * @typedef {{ text: string, condition?: Condition, hint?: string }} Offer Without a condition it is the beginning of one.
  */
 
-const few = 30; // so many different values of a column are offered
+const few = 30; // maximum distinct values suggested per column
 const ages = ["1 hour", "6 hours", "1 day", "2 days", "1 week", "30 days"];
 
-/** What people type for a test. The first one that the column has is meant. @type {Record<string, string[]>} */
+/**
+ * Operator shorthands. Each maps to the first listed test that the column supports.
+ * @type {Record<string, string[]>}
+ */
 const signs = {
   "<=": ["is at most"],
   ">=": ["is at least"],
@@ -32,7 +35,7 @@ export const inWords = ([column, test, value]) => `${column} ${test} ${shortened
 /** @param {Condition} condition @returns {Offer} */
 const offer = (condition) => ({ text: inWords(condition), condition });
 
-/** The values of a column that has few, the most frequent first. @param {any[]} values */
+/** The values of a low-cardinality column, most frequent first. @param {any[]} values */
 function frequent(values) {
   /** @type {Map<string, { text: string, n: number }>} */
   const counts = new Map();
@@ -45,7 +48,7 @@ function frequent(values) {
   return [...counts.values()].sort((a, b) => b.n - a.n).map(({ text }) => text);
 }
 
-/** The conditions of a column that need no typing. @param {Column} column @param {any[]} values @returns {Condition[]} */
+/** The default suggestions for a column. @param {Column} column @param {any[]} values @returns {Condition[]} */
 function usual({ name, kind, at }, values) {
   /** @param {string} test @param {string[]} wanted @returns {Condition[]} */
   const each = (test, wanted) => wanted.map((value) => [name, test, value]);
@@ -63,7 +66,10 @@ function usual({ name, kind, at }, values) {
   return [...each("is", some), ...blank, ...each("is not", some)];
 }
 
-/** The conditions that the words behind the name of a column may mean. @param {Column} column @param {string} rest @returns {Condition[]} */
+/**
+ * Parses the text after a column name into candidate conditions.
+ * @param {Column} column @param {string} rest @returns {Condition[]}
+ */
 function spelled({ name, kind }, rest) {
   const tests = testsOf(kind);
   /** @type {[string, string | undefined][]} */
@@ -108,7 +114,7 @@ export function offers({ columns, lines }, typed) {
   }));
   const ready = usualOf(column).filter(fits);
   const own = spelled(column, text.slice(column.name.length).trim()).map(offer);
-  // "status is h" goes on to "status is held", but "age is above 1" must not become "age is above 10".
+  // "status is h" completes to "status is held", but "age is above 1" must not become "age is above 10".
   const isText = testsOf(column.kind).includes("contains");
   const same = ready.filter((one) => one.text.toLowerCase() === lower);
   const all = [...same, ...(isText ? [...ready, ...own] : [...own, ...ready]), ...begun.filter(fits)];

@@ -1,4 +1,4 @@
-// How a number in a state has changed, drawn over the slider.
+// Plots a numeric state field above the slider.
 
 import { valueAt } from "./column.js";
 import { draw, show } from "./dom.js";
@@ -23,7 +23,7 @@ export function plot(place, pointer, steps) {
     const y = high === low ? 20 : 38 - (36 * (value - low)) / (high - low);
     return [`${((i / right) * 1000).toFixed(1)} ${y.toFixed(1)}`];
   });
-  // A value holds until the next event: the line goes on level, and then up or down.
+  // Draw a step chart, because a value is constant until the next event.
   const line = points
     .map((point, i) => (i === 0 ? `M${point}` : `H${point.split(" ")[0]}V${point.split(" ")[1]}`))
     .join("");

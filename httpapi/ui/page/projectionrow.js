@@ -1,4 +1,4 @@
-// One row of a projection, as of each event that it is made of.
+// The view of one projection row and its history.
 
 import { links, to } from "./address.js";
 import { path } from "./api.js";

@@ -1,11 +1,11 @@
-// Whether the node that served the page answers. While it doesn't, nothing on the page may look as if all was well.
+// Tracks whether the node that served the page is reachable, so that stale status is not shown as healthy.
 
 import { clusterTime } from "./clock.js";
 
 class Reach extends EventTarget {
-  /** Since when the node doesn't answer; 0 = it does. */
+  /** When the node became unreachable, or 0 if it is reachable. */
   lostAt = 0;
-  /** Its id. */
+  /** The node's ID. */
   node = "";
 
   /** @param {boolean} answers */
@@ -15,7 +15,7 @@ class Reach extends EventTarget {
     this.dispatchEvent(new Event("change"));
   }
 
-  /** Resolves when the node answers again. @param {AbortSignal | undefined} signal @returns {Promise<void>} */
+  /** Resolves when the node is reachable again. @param {AbortSignal | undefined} signal @returns {Promise<void>} */
   back(signal) {
     return new Promise((resolve, reject) => {
       const end = new AbortController();

@@ -1,4 +1,4 @@
-// What belongs to a stream: the rows that have its name, and the events that share its tags.
+// Finds data related to a stream: rows keyed by its name, and events that share its tags.
 import { ask, noneIfRefused, path } from "./api.js";
 import { categoryOf } from "./named.js";
 import { mayListProjections, mayReadAll, parts } from "./rights.js";
@@ -8,11 +8,11 @@ import { mayListProjections, mayReadAll, parts } from "./rights.js";
 /** The tags by which the adapters for LangGraph find the parts of a thread. */
 const ofThread = { types: /^(Checkpoint|Writes|Part)Saved$/, tags: /^(namespace|checkpoint|writes|once):/ };
 
-/** The tag of each event that a command to a process has appended. */
+/** The tag on events appended by an operator's command to a workflow. */
 export const toldTag = "told-by:person";
 const ofProcess = ["waits-for:row", toldTag];
 
-/** The tags that say what an event is about, without those that Cairn adds for its own use. @param {{ type: string, tags?: string[] }} event */
+/** An event's application tags, excluding Cairn's internal tags. @param {{ type: string, tags?: string[] }} event */
 export const subjectsOf = ({ type, tags = [] }) =>
   tags.filter((tag) => !ofProcess.includes(tag) && !(ofThread.types.test(type) && ofThread.tags.test(tag)));
 
@@ -42,10 +42,10 @@ export async function projectionsOf(who, signal) {
 }
 
 /**
- * The rows whose key is the name of a stream. That of the projection which is called like its category comes first.
+ * The rows keyed by a stream's name. The projection named after the stream's category comes first.
  * @param {string} stream
  * @param {string[]} projections
- * @param {string} time as of which they exist; "" = now
+ * @param {string} time the point in time to read, or "" for now
  * @param {AbortSignal} signal
  * @returns {Promise<(import("./projectionrows.js").Row & { projection: string })[]>}
  */

@@ -1,15 +1,15 @@
-// Lists that change by themselves while somebody uses them.
+// Updates live lists without disturbing the user.
 
-/** What each element was made of. @type {WeakMap<Element, string>} */
+/** The serialized item from which each element was rendered. @type {WeakMap<Element, string>} */
 const contents = new WeakMap();
 
 /**
- * Makes the children of an element those of a list. What has not changed stays as it is, so that nobody loses a place,
- * a choice or the focus. A button that asks "for good?" also stays, with the number that it has named.
+ * Reconciles an element's children with a list of items. Unchanged children are kept, which preserves scroll position,
+ * selection and focus. A button awaiting confirmation is also kept, with the count that it displayed.
  * @template T
  * @param {Element} parent
  * @param {T[]} items
- * @param {(item: T) => string} key names an item
+ * @param {(item: T) => string} key identifies an item
  * @param {(item: T) => HTMLElement} make
  */
 export function renew(parent, items, key, make) {
@@ -48,13 +48,16 @@ export function renew(parent, items, key, make) {
   }
 }
 
-/** Copies what somebody has typed into the fields with the same names. @param {Element} old @param {Element} item */
+/** Copies user input to the new item's fields, by name. @param {Element} old @param {Element} item */
 function keepTyped(old, item) {
   const typed = new Map([...old.querySelectorAll("input")].map(({ name, value }) => [name, value]));
   for (const field of item.querySelectorAll("input")) field.value = typed.get(field.name) ?? field.value;
 }
 
-/** What takes the place of an element in a new item, or else the item. @param {Element} old @param {HTMLElement} item */
+/**
+ * Finds an element's counterpart in a new item, falling back to the item.
+ * @param {Element} old @param {HTMLElement} item
+ */
 function twin(old, item) {
   const nameOf = (/** @type {Element} */ one) =>
     (one.getAttribute("name") ?? one.getAttribute("href"))?.replace(/[\d,]+$/, "");

@@ -1,4 +1,4 @@
-// What a token may see, so that views begin with that.
+// Checks a token's permissions, so that views start with data that it may read.
 
 import { links, to } from "./address.js";
 
@@ -13,11 +13,11 @@ export const mayAdminister = (who) => !who.required || who.admin === true;
 /** @param {Identity} who */
 export const mayAppend = (who) => mayAdminister(who) || (who.append ?? []).length > 0;
 
-/** Whether a token has names of its own, for projections, groups and processes. @param {Identity} who */
+/** Whether a token may define any projections, groups or processes. @param {Identity} who */
 export const mayDefineSome = (who) => mayAdminister(who) || (who.define ?? []).length > 0;
 
 /**
- * Whether a name is one of those. The node also looks at what the definition reaches.
+ * Whether a token may define this name. The server also checks which data the definition accesses.
  * @param {Identity} who @param {string} name
  */
 export const mayDefine = (who, name) =>
@@ -44,7 +44,7 @@ export const mayWorkFor = (who, group) =>
 const patterns = (who) => (who.read ?? []).filter((pattern) => !pattern.startsWith("$"));
 
 /**
- * The parts of the log that a narrow token may read as a whole, each with its filter.
+ * The categories and prefixes that a restricted token may read, each with its filter.
  * @param {Identity} who
  * @returns {{ name: string, filter: Record<string, string> }[]}
  */
@@ -58,8 +58,7 @@ export const parts = (who) =>
     });
 
 /**
- * The streams that a narrow token may read, with the address of each view. A category or prefix comes before a single
- * stream.
+ * Links to the streams that a restricted token may read. Categories and prefixes precede single streams.
  * @param {Identity} who
  * @returns {{ name: string, address: string }[]}
  */

@@ -1,4 +1,4 @@
-// The tests that a condition of a table can have.
+// The comparison operators (tests) of table filters.
 import { compared, decimalIn, decimalOf } from "./decimal.js";
 import { plain } from "./json.js";
 import { isEmpty } from "./kinds.js";
@@ -12,12 +12,12 @@ import { dayOf, isDay, isTime } from "./words.js";
 /** @param {any} value */
 const lower = (value) => (isEmpty(value) ? "" : plain(value).toLowerCase());
 
-/** Upper and lower case are the same. @param {(text: string, wanted: string) => boolean} holds @returns {Test} */
+/** Builds a case-insensitive text test. @param {(text: string, wanted: string) => boolean} holds @returns {Test} */
 const ofText = (holds) => (wanted) => (value) => holds(lower(value), lower(wanted));
 
 /** @param {(order: number) => boolean} holds @returns {Test} */
 const ofNumber = (holds) => (wanted) => {
-  const limit = decimalIn(wanted.replace("−", "-").replace(/,(?=\d{3}(\D|$))/g, "")); // as the page writes it, too
+  const limit = decimalIn(wanted.replace("−", "-").replace(/,(?=\d{3}(\D|$))/g, "")); // accept the display format
   if (!limit) return null;
   return (value) => {
     const number = decimalOf(value);
@@ -71,15 +71,18 @@ const ages = {
 /** @type {Map<string, Test>} */
 const all = new Map(Object.entries({ ...texts, ...numbers, ...days, ...ages }));
 
-/** The names of the tests that fit a kind. @param {import("./kinds.js").Kind} kind */
+/** The names of the tests that apply to a kind. @param {import("./kinds.js").Kind} kind */
 export function testsOf(kind) {
   if (kind === "amount" || kind === "id") return Object.keys(numbers);
   if (kind === "time") return Object.keys({ ...ages, ...days });
   return Object.keys(kind === "day" ? days : texts);
 }
 
-/** Whether a condition has a test, and a value that fits it. @param {Condition} condition */
+/** Whether a condition has a known test and a valid operand. @param {Condition} condition */
 export const isValid = ([, test, wanted]) => Boolean(all.get(test)?.(wanted, 0));
 
-/** What tests a value. A condition that is not valid chooses nothing. @param {Condition} condition @param {number} now */
+/**
+ * Compiles a condition to a predicate. An invalid condition matches nothing.
+ * @param {Condition} condition @param {number} now
+ */
 export const meets = ([, test, wanted], now) => all.get(test)?.(wanted, now) ?? (() => false);

@@ -1,4 +1,4 @@
-// What was said in a conversation with agents, as events have it in their meta. docs/agents.md describes it.
+// Renders agent conversation messages from event metadata. See docs/agents.md for the format.
 
 import { ask, path } from "./api.js";
 import { h } from "./dom.js";
@@ -8,14 +8,14 @@ import { shortened } from "./words.js";
 
 /** @typedef {{ who: string, text?: string, tool?: string, model?: string, duration?: string }} Said */
 
-/** @param {import("./feed.js").Event} event @returns {Said[]} none = it is not of a conversation */
+/** @param {import("./feed.js").Event} event @returns {Said[]} none if the event has no messages */
 export function saidIn({ meta }) {
   const said = isObject(meta) ? meta.said : undefined;
   return Array.isArray(said) && said.every((one) => isObject(one) && typeof one.who === "string") ? said : [];
 }
 
 /**
- * The event with its meta, which a preview leaves out if it is long.
+ * Returns the event with its full metadata, fetching it if the preview omitted it.
  * @param {import("./feed.js").Event} event
  * @param {AbortSignal} [signal]
  * @returns {Promise<import("./feed.js").Event>}
@@ -27,20 +27,20 @@ export async function withMeta(event, signal) {
   return { ...rest, meta: (await ask(path`/v1/events/${event.position}`, { query, signal })).meta };
 }
 
-/** An event that adds nothing to its conversation says so. @param {import("./feed.js").Event} event */
+/** Whether an event has an explicitly empty message list. @param {import("./feed.js").Event} event */
 export const saysNothing = ({ meta }) => isObject(meta) && Array.isArray(meta.said) && meta.said.length === 0;
 
-/** Who does what. @param {Said} said */
+/** Labels a message with its speaker or tool call. @param {Said} said */
 function speaker({ who, tool }) {
   if (!tool) return who;
   return who === "tool" ? `${tool} returned` : `${who} called ${tool}`;
 }
 
-/** In one line. @param {Said[]} all @returns {import("./dom.js").Child[]} */
+/** Renders messages on one line. @param {Said[]} all @returns {import("./dom.js").Child[]} */
 export const spoken = (all) =>
   all.map((said) => [h("b", null, speaker(said)), " ", h("bdi", null, shortened(said.text ?? "", 300)), "  "]);
 
-/** One below the other, as a transcript. @param {Said[]} all */
+/** Renders messages as a transcript. @param {Said[]} all */
 export const transcript = (all) =>
   h(
     "dl",

@@ -1,16 +1,16 @@
-// Where somebody stopped reading the log last time. Only this browser knows it.
+// Remembers the last log position that the user saw, in the browser's local storage.
 
 import { ask } from "./api.js";
 import { clusterTime } from "./clock.js";
 import { at, count } from "./words.js";
 
 const key = "cairn-seen";
-const away = 10 * 60_000; // milliseconds after which somebody comes back, and has not only looked elsewhere
+const away = 10 * 60_000; // minimum absence in milliseconds before new events are reported
 
 /** @typedef {{ log: string, position: number, time: number }} Place */
 
 /**
- * Notes the newest event whenever the page is left, and tells what is new when somebody comes back.
+ * Saves the newest position when the page is hidden, and reports new events when the user returns.
  * @param {AbortSignal} signal
  * @param {() => { log: string, position: number }} newest
  * @param {(position: number, text: string) => void} tell
@@ -23,7 +23,7 @@ export function since(signal, newest, tell) {
     const query = { from_time: new Date(last.time).toISOString(), parts: 1, system: "false", consistency: "local" };
     ask("/v1/counts", { query, signal }).then(
       ({ events }) => events > 0 && tell(last.position, `${count(events, "event")} since ${at(last.time)}`),
-      () => {}, // the list is there without it
+      () => {}, // the list works without the count
     );
   };
   const left = () => {
@@ -40,6 +40,6 @@ function known() {
   try {
     return JSON.parse(localStorage.getItem(key) ?? "null");
   } catch {
-    return null; // somebody else has written there
+    return null; // the stored value is invalid
   }
 }

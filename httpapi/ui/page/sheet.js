@@ -1,4 +1,4 @@
-// What a table does with its values: conditions, order and sums. Nothing here touches the page.
+// Filters, sorts, groups and sums table data, without accessing the DOM.
 import { compared, decimalOf, digitsOf, sum } from "./decimal.js";
 import { plain } from "./json.js";
 import { addsUp, isEmpty, kindOf } from "./kinds.js";
@@ -30,10 +30,10 @@ export const valuesOf = (lines, at) => lines.map(({ values }) => values[at]);
 export const hasNumbers = ({ kind }) => kind === "amount" || kind === "id";
 
 /**
- * The sheet that answers a question, and how many lines were chosen for it.
+ * Applies a query to a sheet. Returns the resulting sheet and the number of matching lines.
  * @param {Sheet} sheet
  * @param {Question} question
- * @param {number} now the time from which ages and "today" count
+ * @param {number} now the reference time for ages and "today"
  * @returns {Sheet & { chosen: number }}
  */
 export function answer(sheet, { search, conditions, by, sort, isDown, hidden, switched }, now) {
@@ -55,7 +55,7 @@ export function answer(sheet, { search, conditions, by, sort, isDown, hidden, sw
   return { ...found, lines: order ? sorted(found.lines, order, isDown) : found.lines, chosen: lines.length };
 }
 
-/** order-9 comes before order-10. @param {any} value */
+/** A natural sort key: order-9 sorts before order-10. @param {any} value */
 const alphabetical = (value) =>
   plain(value)
     .toLowerCase()
@@ -67,7 +67,7 @@ const alphabetical = (value) =>
 const plainly = (a, b) => Number(a > b) - Number(a < b);
 
 /**
- * The lines in the order of a column. In both directions, values of another kind come after its own, and empty ones last.
+ * Sorts lines by a column. In both directions, values of a mismatched kind follow the others, and empty ones are last.
  * @param {Line[]} lines
  * @param {Column} column
  * @param {boolean} isDown
@@ -89,14 +89,17 @@ function sorted(lines, column, isDown) {
   return keyed.map(({ line }) => line);
 }
 
-/** What is the same for equal values, such as 1.5 and 1.50. @param {any} value */
+/** A canonical key under which equal values, such as 1.5 and 1.50, are grouped. @param {any} value */
 function identity(value) {
   const number = decimalOf(value);
   if (!number) return isEmpty(value) ? "" : plain(value);
   return number.places > 0 ? digitsOf(number).replace(/\.?0*$/, "") : digitsOf(number);
 }
 
-/** A line for each value of a column, or for each day of a time, with the sums. @param {Sheet} sheet @param {Column} by @returns {Sheet} */
+/**
+ * Groups lines by a column's value, or by day for timestamps, and sums each group.
+ * @param {Sheet} sheet @param {Column} by @returns {Sheet}
+ */
 function grouped({ columns, lines }, by) {
   /** @type {Map<string, { value: any, lines: Line[] }>} */
   const groups = new Map();

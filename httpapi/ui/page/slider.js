@@ -11,7 +11,7 @@ export class Slider {
   #steps = [];
 
   /**
-   * @param {(step: Step) => void} choose gets the step that somebody moves the slider to
+   * @param {(step: Step) => void} choose receives the step that the user selects
    */
   constructor(choose) {
     const slide = () => {
@@ -32,7 +32,7 @@ export class Slider {
 
   /** Moves the slider to one of its steps. @param {Step} step @param {boolean} isNow whether no event came after it */
   move(step, isNow) {
-    const isMixed = this.#steps.some(({ stream }) => stream !== step.stream); // versions say nothing then
+    const isMixed = this.#steps.some(({ stream }) => stream !== step.stream); // versions are per stream
     const begin = `${isNow ? "Now" : "As of"}${isMixed ? "" : ` version ${number(step.version)}`}: `;
     const end = `${isMixed ? ` of ${step.stream}` : ""}, ${when(step.time)}`;
     this.input.value = String(this.#steps.indexOf(step));

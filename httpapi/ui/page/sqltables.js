@@ -1,23 +1,23 @@
-// The tables and columns that a question in SQL can name. ‘cairn sql --help’ has the same rules.
+// Lists the tables and columns available to SQL queries, by the rules in `cairn sql --help`.
 import { ask, noneIfRefused, path } from "./api.js";
 import { h } from "./dom.js";
 import { membersOf } from "./projectionrows.js";
 import { projectionsOf } from "./related.js";
 import { mayReadAll } from "./rights.js";
 
-const looked = 200; // rows of a projection whose members are listed
+const looked = 200; // rows sampled to discover a projection's columns
 
 const ofEvents =
   "position time stream category type version id data meta tags correlation_id causation_id compensates content_type erased by";
 
-/** Words that SQL needs for itself, and that people like as names. */
+/** SQL keywords that are common as names and need quoting. */
 const reserved =
   /^(add|all|case|check|default|from|group|in|index|limit|on|order|references|set|table|to|transaction|values|when|where)$/i;
 
 /** @param {string} name */
 const quoted = (name) => (/^[a-z_]\w*$/i.test(name) && !reserved.test(name) ? name : `"${name.replaceAll('"', '""')}"`);
 
-/** The table of a projection, as a query names it. @param {string} projection */
+/** The SQL table name of a projection. @param {string} projection */
 export const tableOf = (projection) => quoted(projection.replace(/[-.]/g, "_"));
 
 /** @param {import("./main.js").Identity} who @param {(name: string) => void} insert gets a name that is pressed @param {AbortSignal} signal */

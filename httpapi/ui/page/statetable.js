@@ -1,4 +1,4 @@
-// The values of a state, what an event changed in them, and which events set the others.
+// A table of a state's fields, showing an event's changes and which event last set each other field.
 
 import { links } from "./address.js";
 import { arrow, differences, named, shown } from "./difference.js";
@@ -19,8 +19,8 @@ const most = 400; // values shown
 /**
  * @param {any} before
  * @param {{ state: any, origins?: Origins }} after
- * @param {Step | null} step the event between them; null = there are several
- * @param {(pointer: string) => string} toPlot the address where a value is drawn
+ * @param {Step | null} step the event between the two states, or null if there are several
+ * @param {(pointer: string) => string} toPlot returns the URL that plots a field
  */
 export function stateTable(before, { state, origins }, step, toPlot) {
   const changes = new Map(differences(before, state).map((change) => [change.pointer, change]));
@@ -51,7 +51,10 @@ export function stateTable(before, { state, origins }, step, toPlot) {
   ];
 }
 
-/** Who set a value. @param {{ position: number, type: string, time: string } | undefined} event @param {Origins | undefined} origins @param {Step | null} step */
+/**
+ * Describes the event that last set a field.
+ * @param {{ position: number, type: string, time: string } | undefined} event @param {Origins | undefined} origins @param {Step | null} step
+ */
 function origin(event, origins, step) {
   if (event && event.position === step?.position) return "this event";
   if (event) return [h("a", { href: links.event(event.position) }, event.type), `, ${when(event.time)}`];

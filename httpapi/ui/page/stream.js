@@ -1,4 +1,4 @@
-// One stream. First comes the thing that it is about: its row in a projection, or else the data of its events merged.
+// The stream view. It shows the entity's state: its projection row, or else the merged data of its events.
 import { actionList } from "./actions.js";
 import { changed, links, to } from "./address.js";
 import { ask, noneIfRefused, Problem, path, send } from "./api.js";
@@ -18,7 +18,7 @@ import { number } from "./words.js";
 
 /** @typedef {Awaited<ReturnType<typeof rowsNamed>>} Rows */
 
-// In an address, in the place of a projection.
+// Special values that replace a projection name in the URL.
 const [merged, asProcess] = ["$merged", "$process"];
 
 /** @type {import("./main.js").View} */
@@ -29,7 +29,7 @@ export function stream(frame) {
   /** @type {ReturnType<typeof timeline> | undefined} */
   let update;
   begin().catch((error) => signal.aborted || show(frame.root, complaint(error)));
-  // At another time it may have had other rows.
+  // Rebuild the view for a different time, because the stream may have had other rows then.
   return (next) => [timeIn(place), ""].includes(timeIn(next)) && (update?.(next) ?? false);
 
   async function begin() {
@@ -47,7 +47,10 @@ export function stream(frame) {
   }
 }
 
-/** The rows that have the name of a stream now, or had it at a time. @param {string} name @param {import("./main.js").Identity} who @param {string} then @param {AbortSignal} signal */
+/**
+ * The rows keyed by a stream's name, now or at the time `then`.
+ * @param {string} name @param {import("./main.js").Identity} who @param {string} then @param {AbortSignal} signal
+ */
 async function rowsOf(name, who, then, signal) {
   const projections = await projectionsOf(who, signal);
   const [now, past] = await Promise.all([
@@ -58,12 +61,15 @@ async function rowsOf(name, who, then, signal) {
   return [...past, ...now]
     .filter((row, i, all) => all.findIndex(({ projection }) => projection === row.projection) === i)
     .map(({ failed: _, ...row }) => {
-      const failed = rowNow(row.projection)?.failed; // that is shown as it is now
+      const failed = rowNow(row.projection)?.failed; // always show the current failure status
       return failed ? { ...row, failed } : row;
     });
 }
 
-/** Whether a stream is that of a process, which has no row once it has ended. @param {string} name @param {AbortSignal} signal */
+/**
+ * Whether a stream belongs to a workflow. It checks the first event, because finished workflows have no row.
+ * @param {string} name @param {AbortSignal} signal
+ */
 async function beginsProcess(name, signal) {
   const query = { limit: 1, preview: 1, consistency: "local" };
   const page = await ask(path`/v1/streams/${name}/events`, { query, signal }).catch(noneIfRefused);
@@ -98,7 +104,7 @@ function asState(frame, name, row, tabs) {
     last = newest;
     rowsChanged(newest, (projection, key) => key === name && projection === row?.projection, signal).then(
       (changes) => show(others, changes),
-      () => show(others), // the event beside it says why
+      () => show(others), // the event panel shows the error
     );
   }
 
@@ -134,7 +140,7 @@ function asState(frame, name, row, tabs) {
     steps,
     shows: (position) => {
       talk.until(position);
-      others.hidden = position !== Number.POSITIVE_INFINITY; // they are as of now
+      others.hidden = position !== Number.POSITIVE_INFINITY; // these rows reflect only the current state
     },
     newest: async () => {
       const version = await versionOf(name, signal);
@@ -143,7 +149,10 @@ function asState(frame, name, row, tabs) {
   });
 }
 
-/** Links to the states that a stream has. @param {import("./address.js").Place} place @param {string[]} all @param {string | undefined} shown */
+/**
+ * Tabs for the available views of a stream's state.
+ * @param {import("./address.js").Place} place @param {string[]} all @param {string | undefined} shown
+ */
 const tabs = (place, all, shown) =>
   h(
     "nav",
@@ -160,7 +169,7 @@ const tabs = (place, all, shown) =>
     ),
   );
 
-/** The version of a stream; 0 = there is none. @param {string} name @param {AbortSignal} signal */
+/** The version of a stream, or 0 if it does not exist. @param {string} name @param {AbortSignal} signal */
 async function versionOf(name, signal) {
   try {
     const { headers } = await send(path`/v1/streams/${name}`, {

@@ -10,7 +10,7 @@ import { doing, isProcess } from "./processes.js";
 import { worded } from "./value.js";
 import { shortened } from "./words.js";
 
-const most = 3; // values that are named of each row
+const most = 3; // maximum fields shown per row
 
 /** @param {number} position of the event @param {(projection: string, key: string) => boolean} isShown whether the page has a row already @param {AbortSignal} signal */
 export async function rowsChanged(position, isShown, signal) {

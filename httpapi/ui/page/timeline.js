@@ -1,4 +1,4 @@
-// A state with a slider over its events: what it was after each of them, and who set each value.
+// A timeline with a slider that shows the state after each event, and which event set each field.
 
 import { changed, go } from "./address.js";
 import { ask, Problem } from "./api.js";
@@ -19,12 +19,12 @@ import { isAfter } from "./words.js";
  * @typedef {import("./dom.js").Child} Child
  * @typedef {{ name: string, about: Child[], state: string, steps: (until: number) => Promise<Steps>, newest: () => Promise<number>,
  *   missing: string, list: string, isRow: boolean, above?: Child, below?: Child, shows?: (position: number) => void }} Subject
- *   state is the path of the state. newest changes with each new event; 0 = there is none. missing says so, and list is the address
- *   of others with such names. shows gets the position as of which the state is shown: Infinity = now, 0 = there is none.
+ *   state is the path of the state. newest changes with each new event; 0 means no events. missing is the message for that case, and list is the URL
+ *   that lists similar names. shows receives the position as of which the state is shown: Infinity = now, 0 = there is none.
  */
 
 /**
- * The address names a moment by the position of a step (at), or by a time. Without both it is now.
+ * Renders a timeline. The URL selects a position (`at`) or a time. The default is the current state.
  * @param {import("./main.js").Frame} frame
  * @param {Subject} what
  */
@@ -43,7 +43,7 @@ export function timeline({ root, place, signal, who }, what) {
   const head = heading(what.about, h("bdi", { class: "mono" }, what.name), asOf.menu.element);
   const now = h("section", { class: "now" }, head, what.above, figure, slider.element, asOf.line, moment.values);
   show(root, now, h("section", { class: "then" }, history.element, sharing.element, what.below), moment.event);
-  const categories = learnCategories(who, signal).catch(() => {}); // without them, no value is a link
+  const categories = learnCategories(who, signal).catch(() => {}); // on failure, values are not linked
   every(1000, signal, turn);
 
   /** Reads the steps again when there are new ones. */
@@ -58,14 +58,14 @@ export function timeline({ root, place, signal, who }, what) {
       }
       if (newest === known) return;
       await load();
-      known = newest; // after an error it is read again
+      known = newest; // set last, so that a failed load is retried
     } catch (error) {
       if (error instanceof Problem && moment.isEmpty) show(moment.values, complaint(error));
       throw error;
     }
   }
 
-  /** Shows no state: there is no event yet, or none any more. @param {Child} why */
+  /** Replaces the state with an explanation of why there are no events. @param {Child} why */
   function clear(why) {
     slider.element.hidden = true;
     moment.clear(why);
@@ -75,18 +75,18 @@ export function timeline({ root, place, signal, who }, what) {
     what.shows?.(0);
   }
 
-  /** The position in the address; 0 = none. */
+  /** The position in the URL, or 0. */
   function at() {
     return Number(place.query.get("at"));
   }
 
-  /** Whether a step had happened at the moment that the address names. @param {Step} step */
+  /** Whether a step is at or before the point selected by the URL. @param {Step} step */
   function hasHappened(step) {
     if (at() > 0) return step.position <= at();
     return timeIn(place) === "" || !isAfter(step.time, timeIn(place));
   }
 
-  /** Whether that moment is before the steps that were read, and there are earlier ones. */
+  /** Whether the selected point precedes the loaded steps, and earlier steps exist. */
   function isEarlier() {
     return found.earlier && !found.steps.some(hasHappened);
   }
@@ -102,14 +102,14 @@ export function timeline({ root, place, signal, who }, what) {
     pick();
   }
 
-  /** Writes the statement, with the number that the address names. */
+  /** Renders the history and plot for the numeric field selected by the URL. */
   function list() {
     const pointer = followed(found.steps, place, what.isRow);
     history.write(found, place, pointer, (plot) => go(changed(place, { plot }), { passing: true }));
     slider.plot(pointer);
   }
 
-  /** Shows the step that the address names, and all else as of its moment. */
+  /** Shows the step selected by the URL, and updates the rest of the view to that time. */
   function pick() {
     const asked = at() > 0 ? "" : timeIn(place);
     const step = found.steps.findLast(hasHappened) ?? (asked ? undefined : found.steps[0]);
@@ -166,7 +166,7 @@ async function positionAt(state, time, signal) {
   }
 }
 
-/** What stands where there is no state yet. @param {Subject} what */
+/** The placeholder for a state that does not exist yet. @param {Subject} what */
 const nothing = ({ missing, list }) => [
   h("p", null, `${missing} It would appear here with its first event.`),
   h("p", null, h("a", { href: list }, "Those with a similar name")),

@@ -1,4 +1,4 @@
-// A JSON value as people read it: indented, with its parts in colours. Large ones begin with their first lines.
+// Pretty-prints JSON with syntax highlighting. Large values are truncated initially.
 
 import { amount } from "./amount.js";
 import { stateBadge } from "./badge.js";
@@ -7,18 +7,18 @@ import { dotted, flatten, isNumber, isObject, plain, write } from "./json.js";
 import { isEmpty, kindOf, ranked } from "./kinds.js";
 import { at, day, isDay, isTime, shortened, size } from "./words.js";
 
-const first = 4000; // characters shown at once
-const most = 200_000; // after that a browser becomes slow; the rest is a download
+const first = 4000; // characters shown initially
+const most = 200_000; // maximum characters rendered, to keep the browser responsive; the rest can be downloaded
 
 /** @typedef {{ text: string, kind?: string }} Piece */
 
 /** @param {any} value @param {string} [name] */
 export const pretty = (value, name = "Data") => block([...parts(value, "")], name, () => write(value));
 
-/** The same as text alone, with numbers as they are. @param {any} value */
+/** Formats indented JSON as plain text, preserving number literals. @param {any} value */
 export const indented = (value) => [...parts(value, "")].map((piece) => piece.text).join("");
 
-/** The same for text that is no JSON, or only the beginning of some. @param {string} text @param {string} [name] */
+/** Renders non-JSON text or truncated JSON. @param {string} text @param {string} [name] */
 export const verbatim = (text, name = "Data") => block([{ text }], name, () => text);
 
 /** @param {Piece[]} pieces @param {string} name @param {() => string} whole */
@@ -73,14 +73,14 @@ function cut(pieces, room) {
   return shown;
 }
 
-/** A value as text, the way the whole page writes it. @param {any} value @param {string} name of its member */
+/** Formats a value according to its kind. @param {any} value @param {string} name the field name */
 export function worded(value, name) {
   if (isTime(value)) return at(value);
   if (isDay(value)) return day(value);
   return isNumber(value) && kindOf(name, [value]) === "amount" ? amount(value) : plain(value);
 }
 
-/** The few values of a state that say most about it, in one line. @param {any} state */
+/** Summarizes a state's most informative fields on one line. @param {any} state */
 export function gist(state) {
   const all = [...flatten(state)].filter(([pointer, value]) => pointer !== "" && !isEmpty(value));
   const members = all.map(([pointer, value]) => ({
@@ -115,7 +115,7 @@ export function line(value, room = 300) {
 }
 
 /**
- * A button that saves a text, or what a request brings, as a file.
+ * A button that downloads a text, or an asynchronous function's result, as a file.
  * @param {string | (() => string | Promise<string>)} content
  * @param {string} file
  * @param {string} name

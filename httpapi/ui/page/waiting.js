@@ -1,4 +1,4 @@
-// New events wait while somebody reads the list, so that it does not move.
+// Buffers new events while the user reads the list, so that its rows do not move.
 
 import { h } from "./dom.js";
 import { number } from "./words.js";
@@ -8,7 +8,7 @@ import { number } from "./words.js";
 export class Waiting {
   /** @type {Event[]} */
   #events = [];
-  /** Whether there are events between these and those in the list. */
+  /** Whether there is a gap between the buffered and the listed events. */
   #isApart = false;
 
   /** @param {import("./eventlist.js").Rows} rows @param {(events: Event[]) => void} replace shows other events in the list */
@@ -18,7 +18,7 @@ export class Waiting {
     this.button = h("button", { type: "button", class: "waiting", hidden: true, click: () => this.#press() });
   }
 
-  /** @param {Event[]} events newest first @param {boolean} isApart whether others are missing before them */
+  /** @param {Event[]} events newest first @param {boolean} isApart whether a gap precedes them */
   add(events, isApart) {
     if (isApart) this.#events = [];
     this.#isApart ||= isApart;
@@ -27,7 +27,7 @@ export class Waiting {
     this.button.hidden = this.#events.length === 0;
   }
 
-  /** Puts them into the list. */
+  /** Moves the buffered events into the list. */
   release() {
     this.button.hidden = true;
     if (this.#events.length === 0) return;

@@ -1,36 +1,38 @@
-// Numbers, times and sizes as people read them, in the reader's own zone. Intl would write them, too, but browsers need
-// 25 ms before they can use it.
+// Formats numbers, sizes and local times. It avoids Intl, which takes browsers 25 ms to initialize.
 
 import { clusterTime } from "./clock.js";
 
-/** 48212 is 48,212. @param {number} n a whole number */
+/** Adds thousands separators: 48,212. @param {number} n a whole number */
 export const number = (n) => String(n).replace(/\B(?=(\d{3})+$)/g, ",");
 
 /** @param {number} n @param {string} one @param {string} [many] */
 export const count = (n, one, many = `${one}s`) => `${number(n)} ${n === 1 ? one : many}`;
 
-/** 14:05:09. @param {Date} time */
+/** Formats a time of day as 14:05:09. @param {Date} time */
 const clock = (time) =>
   [time.getHours(), time.getMinutes(), time.getSeconds()].map((n) => String(n).padStart(2, "0")).join(":");
 
-/** 21 Dec, and the year where it isn't this one. @param {Date} time @param {boolean} [withYear] */
+/**
+ * Formats a date as 21 Dec, adding the year unless it is the current one.
+ * @param {Date} time @param {boolean} [withYear]
+ */
 function date(time, withYear = time.getFullYear() !== new Date(clusterTime()).getFullYear()) {
   const [, month, ofMonth] = time.toDateString().split(" ");
   return `${Number(ofMonth)} ${month}${withYear ? ` ${time.getFullYear()}` : ""}`;
 }
 
-/** The last moment of a day, in the reader's own zone. @param {Date} time */
+/** The last millisecond of a day in the local time zone. @param {Date} time */
 export const endOfDay = (time) =>
   new Date(new Date(time.getFullYear(), time.getMonth(), time.getDate() + 1).getTime() - 1);
 
-/** Today's times stand without the day. @param {string | number} time */
+/** Formats a timestamp, omitting the date if it is today. @param {string | number} time */
 export function when(time) {
   const then = new Date(time);
   if (then.toDateString() === new Date(clusterTime()).toDateString()) return clock(then);
   return `${date(then)}, ${clock(then)}`;
 }
 
-/** The zone that times are in, such as UTC+5:30. @param {Date} [time] */
+/** The local UTC offset, such as UTC+5:30. @param {Date} [time] */
 export function zone(time = new Date()) {
   const minutes = -time.getTimezoneOffset();
   const [hours, rest] = [Math.floor(Math.abs(minutes) / 60), Math.abs(minutes) % 60];
@@ -39,36 +41,36 @@ export function zone(time = new Date()) {
     : `UTC${minutes < 0 ? "−" : "+"}${hours}${rest ? `:${String(rest).padStart(2, "0")}` : ""}`;
 }
 
-/** In a sentence, where no column says which zone it is. @param {string | number} time */
+/** Formats a timestamp with its time zone, for use outside tables. @param {string | number} time */
 export const at = (time) => `${when(time)} ${zone(new Date(time))}`;
 
-/** Whether a value is a time as RFC 3339 has it. @param {any} value */
+/** Whether a value is an RFC 3339 timestamp. @param {any} value */
 export const isTime = (value) =>
   typeof value === "string" &&
   /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/.test(value) &&
   !Number.isNaN(Date.parse(value));
 
-/** Whether a value is a day that there is, such as 2026-12-21. @param {any} value */
+/** Whether a value is a valid date, such as 2026-12-21. @param {any} value */
 export const isDay = (value) =>
   typeof value === "string" && value.length === 10 && new Date(`${value}T00:00Z`).toJSON()?.slice(0, 10) === value;
 
-/** 21 Dec 2026. A day is the same in every zone. @param {string} text */
+/** Formats a date as 21 Dec 2026, regardless of time zone. @param {string} text */
 export const day = (text) => date(new Date(`${text}T12:00`), true);
 
-/** 2026-12-21 14:05:09, in the reader's own zone, with milliseconds if it has some. @param {string} time */
+/** Formats a local time as 2026-12-21 14:05:09, with milliseconds if nonzero. @param {string} time */
 export function localTime(time) {
   const then = new Date(time);
   return `${dayOf(then)} ${clock(then)}${then.toISOString().slice(-5, -1).replace(".000", "")}`;
 }
 
-/** With the day, all digits and the zone, for the one event that is read closely. @param {string} time */
+/** Formats a timestamp with date, milliseconds and time zone, for event details. @param {string} time */
 export function exactly(time) {
   const then = new Date(time);
   const fraction = /\.(\d+)/.exec(time)?.[1]?.slice(0, 3).padEnd(3, "0") ?? "000";
   return `${date(then, true)}, ${clock(then)}.${fraction} ${zone(then)}`;
 }
 
-/** A length of time in one unit, or in two from an hour on. @param {number} milliseconds */
+/** Formats a duration in one unit, or up to two if it is at least an hour. @param {number} milliseconds */
 export function lasting(milliseconds) {
   const seconds = Math.abs(milliseconds) / 1000;
   if (seconds < 1) return `${Math.round(seconds * 1000)} ms`;
@@ -86,23 +88,29 @@ function away(length, isLater, then) {
   return isLater ? `in ${length}` : `${length} ago`;
 }
 
-/** How long ago something was, or in how long it will be. @param {string} time @param {string} [then] from when it counts; none = now */
+/**
+ * Formats a relative time, such as "5 min ago" or "in 5 min".
+ * @param {string} time @param {string} [then] the reference time; defaults to now
+ */
 export function distance(time, then) {
   const d = Date.parse(time) - (then ? Date.parse(then) : clusterTime());
   return away(lasting(d), d > 0, then);
 }
 
-/** The same for a day. @param {string} text such as 2026-12-21 @param {string} [then] */
+/** Formats a relative date in days. @param {string} text such as 2026-12-21 @param {string} [then] */
 export function daysAway(text, then) {
   const days = (Date.parse(text) - Date.parse(dayOf(new Date(then || clusterTime())))) / 86_400_000;
   if (days === 0) return then ? "that day" : "today";
   return away(count(Math.abs(days), "day"), days > 0, then);
 }
 
-/** With nine digits behind the seconds, times in UTC are in the order of the alphabet. @param {string} time */
+/** Pads the fraction to nine digits, so that UTC timestamps sort lexicographically. @param {string} time */
 const padded = (time) => time.replace(/(?:\.(\d+))?Z$/, (_, fraction = "") => `.${fraction.padEnd(9, "0")}`);
 
-/** Whether a time of a response is after another one, to the nanosecond, which Date does not know. @param {string} time @param {string} other */
+/**
+ * Compares two UTC timestamps with nanosecond precision, which Date lacks.
+ * @param {string} time @param {string} other
+ */
 export const isAfter = (time, other) => padded(time) > padded(other);
 
 /** @param {number} bytes */
@@ -117,18 +125,18 @@ export function size(bytes) {
   return count(bytes, "byte");
 }
 
-/** a, b and c @param {string[]} names */
+/** Joins names as "a, b and c". @param {string[]} names */
 export const list = (names) => new Intl.ListFormat("en-GB").format(names);
 
-/** The day of a time in the reader's own zone, as 2026-12-21. @param {Date} time */
+/** The local date of a time, as 2026-12-21. @param {Date} time */
 export const dayOf = (time) => new Date(time.getTime() - time.getTimezoneOffset() * 60_000).toISOString().slice(0, 10);
 
-/** The beginning of a text, with a sign if there is more. @param {string} text @param {number} most characters */
+/** Truncates a text with an ellipsis. @param {string} text @param {number} most characters */
 export const shortened = (text, most) =>
   text.length > most ? `${text.slice(0, most).replace(/[\ud800-\udbff]$/, "")}…` : text;
 
 /**
- * The to_time that includes the events of a moment, which ends a nanosecond later; "" = now.
+ * Converts an inclusive time to the exclusive to_time parameter by adding a nanosecond. "" (now) is unchanged.
  * @param {string} time in UTC
  */
 export function through(time) {
