@@ -63,7 +63,7 @@ code is 0 on success, 1 on an error, 2 on a usage error, and 3 if an append was 
 because it conflicts with events in the log.
 
 Some commands have a short name, which the manual uses: 'cairn erase' is 'cairn log erase'.
-Others are delete, expire, export, find, import, mirror, recover, verify, why and work.`,
+Others are apply, delete, expire, export, find, import, mirror, recover, verify, why and work.`,
 		Example: `  cairn dev                # start a cluster on this machine
   cairn append account-42 --type FundsDeposited --data '{"amount":100}'
   cairn read account-42

@@ -42,7 +42,7 @@ func (a *app) addCommands(root *cobra.Command) {
 		below(log, a.newFind, a.newTrace, a.newImport, a.newExport, a.newErase, a.newVerify, a.newReceipt),
 		below(projection, a.newMirror),
 		below(groups, a.newWork),
-		below(cluster, a.newContext, a.newLogin, a.newLogout, a.newCert, a.newResume, a.newTop, a.newBench),
+		below(cluster, a.newApply, a.newContext, a.newLogin, a.newLogout, a.newCert, a.newResume, a.newTop, a.newBench),
 		below(node, a.newServe, a.newCheck, a.newRepair, a.newRebuild, a.newRecover, a.newDump),
 	))
 }

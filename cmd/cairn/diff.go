@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/client"
+	"cairn/cmd/cairn/jsondiff"
 	"cairn/internal/day"
 )
 
@@ -81,7 +82,7 @@ func parseAsOf(cmd *cobra.Command, flag, s string, edge day.Edge) (client.StateO
 // difference holds two states and the changes between them.
 type difference struct {
 	from, to stateAt
-	changes  []change
+	changes  []jsondiff.Change
 }
 
 // compare reads the state of s at two points in time and returns the changes. If fromNothing is set, the earlier state
@@ -100,10 +101,10 @@ func compare(ctx context.Context, c *client.Client, s *subject, from, to client.
 			return d, s.redefinedError()
 		}
 	}
-	d.changes, err = changes(d.from.state, d.to.state)
+	d.changes, err = jsondiff.Of(d.from.state, d.to.state)
 	if d.from.state == nil && err == nil {
 		// List each field as added, instead of reporting the whole state as one change.
-		d.changes, err = changes([]byte(`{}`), d.to.state)
+		d.changes, err = jsondiff.Of([]byte(`{}`), d.to.state)
 	}
 	return d, err
 }
@@ -128,10 +129,10 @@ func (s *subject) readAt(ctx context.Context, c *client.Client, o client.StateOp
 func (a *app) printDiff(s *subject, d difference) error {
 	if !a.text() {
 		return a.printJSON(struct {
-			Key     string   `json:"key"`
-			From    sideForm `json:"from"`
-			To      sideForm `json:"to"`
-			Changes []change `json:"changes"`
+			Key     string            `json:"key"`
+			From    sideForm          `json:"from"`
+			To      sideForm          `json:"to"`
+			Changes []jsondiff.Change `json:"changes"`
 		}{s.key, sideForm{d.from.events, d.from.position}, sideForm{d.to.events, d.to.position}, d.changes})
 	}
 	if len(d.changes) == 0 {

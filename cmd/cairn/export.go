@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -15,6 +14,7 @@ import (
 
 	"cairn/client"
 	"cairn/cmd/cairn/importer"
+	"cairn/cmd/cairn/release"
 	"cairn/event"
 	"cairn/feature/offline"
 	eventlog "cairn/log"
@@ -126,26 +126,6 @@ func (x *exporter) follow(ctx context.Context, c *client.Client, o client.Follow
 	return errors.Join(err, flushErr)
 }
 
-// eachSchema visits the registered schemas in the events of '$types'.
-func eachSchema(events iter.Seq2[event.Event, error], visit func(*event.SchemaRegistered) error) error {
-	for e, err := range events {
-		if err != nil {
-			return err
-		}
-		if e.Type != event.TypeSchemaRegistered {
-			continue
-		}
-		var form event.SchemaRegistered
-		if err := json.Unmarshal(e.Data, &form); err != nil {
-			return fmt.Errorf("position %d: %w", e.Position, err)
-		}
-		if err := visit(&form); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // exportStopped exports the events of a stopped node.
 func (a *app) exportStopped(ctx context.Context, dir, stream string, filter event.Filter, after logPosition, newIDs bool) (err error) {
 	log, err := offline.OpenLog(eventlog.Disk, dir)
@@ -158,7 +138,7 @@ func (a *app) exportStopped(ctx context.Context, dir, stream string, filter even
 		return err
 	}
 	types := map[string]bool{}
-	err = eachSchema(log.Events(event.Filter{Stream: event.StreamTypes}), func(s *event.SchemaRegistered) error {
+	err = release.EachSchema(log.Events(event.Filter{Stream: event.StreamTypes}), func(s *event.SchemaRegistered) error {
 		types[s.Type] = true
 		return nil
 	})

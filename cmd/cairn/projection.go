@@ -46,7 +46,7 @@ event.time.getHours('+02:00'). In YAML, quote strings that look like numbers: '0
   cairn projection rows account --prefix account-4`,
 	}
 	group(cmd)
-	cmd.AddCommand(a.newProjectionApply(), a.newProjectionTry(), a.newProjectionList(), a.newProjectionStatus(), a.newProjectionDelete(), a.newProjectionRows())
+	cmd.AddCommand(a.newProjectionApply(), a.newProjectionTry(), a.newProjectionTest(), a.newProjectionList(), a.newProjectionStatus(), a.newProjectionDelete(), a.newProjectionRows())
 	return cmd
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"cairn/client"
+	"cairn/cmd/cairn/jsondiff"
 	"cairn/event"
 	"cairn/fsm/projection"
 )
@@ -102,6 +103,9 @@ func TestProjection_Docs(t *testing.T) {
 	var names []string
 	for _, part := range bytes.Split(text, []byte("```yaml\n"))[1:] {
 		part, _, _ = bytes.Cut(part, []byte("```"))
+		if bytes.Contains(part, []byte(".test.yaml\n")) { // the page's own commands run its test cases
+			continue
+		}
 		documents, err := splitDocuments(part)
 		if err != nil || len(documents) != 1 {
 			t.Fatalf("got %d documents, %v", len(documents), err)
@@ -377,11 +381,11 @@ func TestChanges(t *testing.T) {
 		{`{"a":1}`, `{"a":1}`, ``},
 		{`{"a":1}`, ``, `removed`},
 	} {
-		list, err := changes([]byte(c.old), []byte(c.new))
+		list, err := jsondiff.Of([]byte(c.old), []byte(c.new))
 		if c.new == "" {
-			list, err = changes([]byte(c.old), nil)
+			list, err = jsondiff.Of([]byte(c.old), nil)
 		}
-		if got := changesText(list); err != nil || got != c.want {
+		if got := jsondiff.Text(list); err != nil || got != c.want {
 			t.Errorf("%s, %s: got %s, %v; want %s", c.old, c.new, got, err, c.want)
 		}
 	}

@@ -8,11 +8,11 @@ import (
 	"io"
 	"math"
 
-	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/spf13/cobra"
 
 	"cairn/client"
+	"cairn/cmd/cairn/definitions"
 	"cairn/feature/offline"
 	"cairn/fsm/projection/expr"
 	"cairn/internal/yamljson"
@@ -40,7 +40,7 @@ every event fails, the definition is rejected unless you use --force.
 The command waits until all projections are live. Ctrl-C stops waiting; the build continues.`,
 		Example: `  cairn projection apply -f account.yaml
   cairn projection apply -f account.yaml -f cart.json --no-wait
-  cat *.yaml | cairn projection apply -f -`,
+  cairn projection apply -f - < account.yaml`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.projectionApply(cmd, &f) },
 	}
@@ -76,7 +76,7 @@ func (a *app) projectionApply(cmd *cobra.Command, f *applyFlags) error {
 		if d.defined, d.trial, err = c.ApplyProjection(ctx, d.name, d.json, f.force); err != nil {
 			return fmt.Errorf("%s: %w", d.source, err)
 		}
-		a.printTrial(d)
+		printTrial(a.stderr, d.name, &d.trial)
 		now := newestOf(ctx, c, d.name)
 		a.warnOf(d.name, now.Warnings)
 		if d.defined.Changed && before == inDoubles && now.Engine > before {
@@ -117,20 +117,19 @@ func newestOf(ctx context.Context, c *client.Client, name string) client.Project
 
 // printTrial prints the events that a definition failed to apply in its trial run, and the number of deleted events
 // that its rows will not include.
-func (a *app) printTrial(d *definition) {
-	t := &d.trial
+func printTrial(w io.Writer, name string, t *client.Trial) {
 	for _, example := range t.Examples {
-		fmt.Fprintf(a.stderr, "%s: can't apply events such as this example: %s\n", printable(d.name), printable(example))
+		fmt.Fprintf(w, "%s: can't apply events such as this example: %s\n", printable(name), printable(example))
 	}
 	if t.Deleted > 0 {
-		fmt.Fprintf(a.stderr, "%s: its rows don't include %s\n", printable(d.name), counted(t.Deleted, "deleted event"))
+		fmt.Fprintf(w, "%s: its rows don't include %s\n", printable(name), counted(t.Deleted, "deleted event"))
 	}
 	if t.Failed == 0 {
 		return
 	}
-	fmt.Fprintf(a.stderr, "%s: %s of %s in a trial failed:\n", printable(d.name), thousands(t.Failed), counted(t.Tried, "event"))
+	fmt.Fprintf(w, "%s: %s of %s in a trial failed:\n", printable(name), thousands(t.Failed), counted(t.Tried, "event"))
 	for _, f := range t.Failures {
-		fmt.Fprintf(a.stderr, "  row %q at position %d: %s\n", f.Key, f.Position, printable(expr.Way(f.Reason)))
+		fmt.Fprintf(w, "  row %q at position %d: %s\n", f.Key, f.Position, printable(expr.Way(f.Reason)))
 	}
 }
 
@@ -173,25 +172,12 @@ func (a *app) readDefinitions(file string) ([]definition, error) {
 	if err != nil {
 		return nil, err
 	}
-	file = nameOfFile(file)
-	list := make([]definition, len(documents))
-	for i, doc := range documents {
-		source := file
-		if len(documents) > 1 {
-			source = fmt.Sprintf("%s, document %d", file, i+1)
-		}
-		var form struct {
-			Name string `json:"name"`
-		}
-		if err := json.Unmarshal(doc, &form); err != nil || form.Name == "" {
-			return nil, fmt.Errorf("%s: must be an object with a \"name\"", source)
-		}
-		list[i] = definition{source: source + ", " + form.Name, name: form.Name, json: doc}
+	named, err := definitions.Named(nameOfFile(file), documents)
+	list := make([]definition, len(named))
+	for i, d := range named {
+		list[i] = definition{source: d.Source, name: d.Name, json: d.JSON}
 	}
-	if len(list) == 0 {
-		return nil, fmt.Errorf("%s: contains no definition", file)
-	}
-	return list, nil
+	return list, err
 }
 
 // readDocuments returns the documents of a file as JSON.

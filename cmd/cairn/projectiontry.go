@@ -101,8 +101,7 @@ func (a *app) printAttempt(d *definition, tried *client.Attempt) {
 	if tried.More {
 		fmt.Fprintln(a.stderr, "there are more rows: see --limit and --prefix")
 	}
-	d.trial = tried.Trial
-	a.printTrial(d)
+	printTrial(a.stderr, d.name, &tried.Trial)
 	for _, e := range tried.Refusals {
 		fmt.Fprintf(a.stderr, "%s: a guard would refuse the event at position %d of %s: %s\n", printable(d.name), e.Position, printable(e.Stream), printable(e.Reason))
 	}

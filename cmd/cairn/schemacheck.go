@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/client"
+	"cairn/cmd/cairn/release"
 	"cairn/event"
 	"cairn/feature/offline"
 	"cairn/fsm/projection"
@@ -194,22 +195,9 @@ type foundEvent struct {
 	Trial *client.SchemaTrial `json:"trial,omitzero"` // set only in the last line, if the trial found problems
 }
 
-// load reads the registered schemas in log order, because renaming a type depends on the schemas registered before it.
-func (k *schemaCheck) load(ctx context.Context, c *client.Client) error {
-	k.types = schema.Empty()
-	err := eachSchema(c.AllOfStream(ctx, event.StreamTypes, client.ReadOptions{Raw: true}), func(s *event.SchemaRegistered) error {
-		r, err := schema.Restored(s)
-		if err == nil {
-			err = k.add(r)
-		}
-		if err != nil {
-			return fmt.Errorf("schema %d of type %q can't be used by this release of cairn: %w", s.Number, s.Type, err)
-		}
-		return nil
-	})
-	if client.IsNotFound(err) { // no type has a schema yet
-		err = nil
-	}
+// load reads the registered schemas and adds the candidate, if there is one.
+func (k *schemaCheck) load(ctx context.Context, c *client.Client) (err error) {
+	k.types, err = release.RegisteredSchemas(ctx, c)
 	if err != nil || k.next == nil {
 		return err
 	}

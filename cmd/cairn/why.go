@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/client"
+	"cairn/cmd/cairn/jsondiff"
 	"cairn/event"
 )
 
@@ -64,7 +65,7 @@ func (a *app) why(ctx context.Context, s *subject) error {
 // step is an event and its changes to a state.
 type step struct {
 	client.RowChange
-	changes []change
+	changes []jsondiff.Change
 	erased  bool
 	ended   bool // the event removed the row
 }
@@ -102,7 +103,7 @@ func rowSteps(ctx context.Context, c *client.Client, projection, key string) ite
 				row.Before = []byte(`{}`)
 			}
 			if err == nil && !st.ended {
-				st.changes, err = changes(row.Before, row.State)
+				st.changes, err = jsondiff.Of(row.Before, row.State)
 			}
 			if !yield(st, err) || err != nil {
 				return
@@ -130,7 +131,7 @@ func mergeEvents(ctx context.Context, c *client.Client, stream string) iter.Seq2
 
 // mergeData merges an event's data into a state (RFC 7396) and returns the changes. Numbers keep
 // their text. The time needed depends on the size of the data, not of the state.
-func mergeData(state map[string]any, e *event.Event) ([]change, error) {
+func mergeData(state map[string]any, e *event.Event) ([]jsondiff.Change, error) {
 	data := bytes.TrimSpace(e.Data)
 	if e.ContentType != "" || len(data) == 0 || data[0] != '{' {
 		return nil, nil
@@ -148,7 +149,7 @@ func mergeData(state map[string]any, e *event.Event) ([]change, error) {
 	if err != nil {
 		return nil, err
 	}
-	return changes(before, after)
+	return jsondiff.Of(before, after)
 }
 
 // affected returns the part of a state that a patch can change.
@@ -200,19 +201,19 @@ func merge(state, patch map[string]any) {
 func (w *eventWriter) writeStep(s step) {
 	if w.json {
 		w.add(struct {
-			Position uint64   `json:"position"`
-			Stream   string   `json:"stream"`
-			Version  uint64   `json:"version"`
-			Time     string   `json:"time"`
-			Type     string   `json:"type"`
-			By       string   `json:"by,omitzero"`
-			Erased   bool     `json:"erased,omitzero"`
-			Ended    bool     `json:"ended,omitzero"`
-			Changes  []change `json:"changes"`
+			Position uint64            `json:"position"`
+			Stream   string            `json:"stream"`
+			Version  uint64            `json:"version"`
+			Time     string            `json:"time"`
+			Type     string            `json:"type"`
+			By       string            `json:"by,omitzero"`
+			Erased   bool              `json:"erased,omitzero"`
+			Ended    bool              `json:"ended,omitzero"`
+			Changes  []jsondiff.Change `json:"changes"`
 		}{s.Position, s.Stream, s.Version, event.FormatTime(s.Time), s.Type, s.By, s.erased, s.ended, s.changes})
 		return
 	}
-	changed := cell{changesText(s.changes), plain}
+	changed := cell{jsondiff.Text(s.changes), plain}
 	switch {
 	case s.erased:
 		changed = cell{"<erased>", dim}

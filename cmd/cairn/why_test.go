@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cairn/client"
+	"cairn/cmd/cairn/jsondiff"
 	"cairn/event"
 )
 
@@ -56,8 +57,8 @@ func TestMergeData_SaysWhatDiffers(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if want, err := changes(before, whole()); err != nil || changesText(got) != changesText(want) {
-				t.Fatalf("%s merged into %s: %s; want %s", data, before, changesText(got), changesText(want))
+			if want, err := jsondiff.Of(before, whole()); err != nil || jsondiff.Text(got) != jsondiff.Text(want) {
+				t.Fatalf("%s merged into %s: %s; want %s", data, before, jsondiff.Text(got), jsondiff.Text(want))
 			}
 		}
 	})

@@ -1,4 +1,6 @@
-package main
+// Package jsondiff compares JSON values field by field. Scalars are compared as written, so 1.0 differs from 1. All
+// functions are pure.
+package jsondiff
 
 import (
 	"bytes"
@@ -10,26 +12,26 @@ import (
 	"cairn/internal/jsonparts"
 )
 
-// change is a member or element in which two JSON values differ.
-type change struct {
+// Change is a member or element in which two JSON values differ.
+type Change struct {
 	Path string         `json:"path"`         // JSON pointer (RFC 6901); "" = the whole value
 	Old  jsontext.Value `json:"old,omitzero"` // nil if the member or element was added
 	New  jsontext.Value `json:"new,omitzero"`
 }
 
-// changes returns the differences of two values: members of objects in the order of the old value,
+// Of returns the differences of two values: members of objects in the order of the old value,
 // then new members; elements of arrays by index. nil is a missing value.
-func changes(old, new jsontext.Value) ([]change, error) {
+func Of(old, new jsontext.Value) ([]Change, error) {
 	return appendChanges(nil, "", old, new)
 }
 
-func appendChanges(list []change, path string, old, new jsontext.Value) ([]change, error) {
+func appendChanges(list []Change, path string, old, new jsontext.Value) ([]Change, error) {
 	kind := old.Kind()
 	switch {
 	case old == nil && new == nil, bytes.Equal(old, new):
 		return list, nil
 	case old == nil || new == nil || kind != new.Kind() || kind != '{' && kind != '[':
-		return append(list, change{path, old, new}), nil
+		return append(list, Change{path, old, new}), nil
 	}
 	before, err := jsonparts.Of(old)
 	if err != nil {
@@ -51,7 +53,7 @@ func appendChanges(list []change, path string, old, new jsontext.Value) ([]chang
 	}
 	for _, p := range after {
 		if _, came := values[p.Name]; came {
-			list = append(list, change{path + "/" + pointerToken(p.Name), nil, p.Value})
+			list = append(list, Change{path + "/" + pointerToken(p.Name), nil, p.Value})
 		}
 	}
 	return list, nil
@@ -62,8 +64,8 @@ func pointerToken(name string) string {
 	return strings.NewReplacer("~", "~0", "/", "~1").Replace(name)
 }
 
-// changesText returns changes as one line.
-func changesText(list []change) string {
+// Text returns changes as one line.
+func Text(list []Change) string {
 	var b strings.Builder
 	for i, c := range list {
 		if i > 0 {

@@ -1,0 +1,181 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/client"
+	"cairn/cmd/cairn/definitions"
+	"cairn/cmd/cairn/jsondiff"
+	"cairn/cmd/cairn/release"
+)
+
+// exitChanges is the exit code of `cairn apply --exit-code` if the cluster differs from the folder.
+const exitChanges = 4
+
+// releaseFlags are the flags of `cairn apply`.
+type releaseFlags struct {
+	dir                   string
+	dryRun, exitCode, yes bool
+}
+
+func (a *app) newApply() *cobra.Command {
+	var f releaseFlags
+	cmd := &cobra.Command{
+		Use:   "apply -f DIR",
+		Short: "Release a folder of schemas, projections, groups and processes",
+		Long: `Compare a folder of YAML or JSON definitions with the cluster, print a plan, and apply it
+after confirmation. Hidden files and *.test.yaml are ignored.
+
+  schemas/TYPE/NUMBER.yaml  as for 'cairn schema put'
+  projections/*.yaml        as for 'cairn projection apply'
+  groups/*.yaml             as for 'cairn group put'; omitted settings keep their values
+  processes/*.yaml          name, key, begins and hears, as for 'cairn process define'
+
+Existing projections are updated first, so they must handle both the current and the new
+schema versions. Schemas, new projections, processes and groups follow. The command waits
+until all are active, indefinitely unless you set --timeout.
+
+Nothing is written if the plan refuses a step. The steps are not atomic: after a failure or
+an interruption, run the command again to resume. Definitions that exist only in the cluster
+are listed as unmanaged, and are never deleted.`,
+		Example: `  cairn apply -f definitions --dry-run --exit-code
+  cairn apply -f definitions --context prod --yes`,
+		Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.applyFolder(cmd, &f) },
+	}
+	flags := cmd.Flags()
+	flags.StringVarP(&f.dir, "file", "f", "", "folder with the definitions")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan and change nothing")
+	flags.BoolVar(&f.exitCode, "exit-code", false, "with --dry-run, exit with 4 if there are changes")
+	flags.BoolVar(&f.yes, "yes", false, "don't ask for confirmation")
+	requireValues(flags, "file")
+	return cmd
+}
+
+func (a *app) applyFolder(cmd *cobra.Command, f *releaseFlags) error {
+	if info, err := os.Stat(f.dir); f.dir == "" || err == nil && !info.IsDir() {
+		return usagef(cmd, "name a folder with --file")
+	}
+	if f.exitCode && !f.dryRun {
+		return usagef(cmd, "--exit-code requires --dry-run")
+	}
+	set, err := definitions.Load(a.readDocuments, f.dir)
+	if err != nil {
+		return err
+	}
+	ctx := cmd.Context()
+	c, cluster, err := a.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	plan, err := release.NewPlan(ctx, c, cluster.ClusterVersion, set)
+	if err != nil {
+		return err
+	}
+	if f.dryRun || plan.Err() != nil || plan.Pending() == 0 {
+		return a.printReleasePlan(plan, f.exitCode)
+	}
+	fmt.Fprint(a.stderr, releaseText(plan))
+	if !f.yes {
+		if err := a.confirm("apply " + counted(plan.Pending(), "step") + "?"); err != nil {
+			return err
+		}
+	}
+	if cmd.Flags().Changed("timeout") {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, a.timeout)
+		defer cancel()
+	}
+	return a.runRelease(ctx, c, plan, f.yes)
+}
+
+// releaseForm is the JSON output of `cairn apply`.
+type releaseForm struct {
+	Steps []*release.Step `json:"steps"`
+}
+
+// printReleasePlan prints a plan that will not be applied, and returns the error that determines the exit code.
+func (a *app) printReleasePlan(plan *release.Plan, exitCode bool) error {
+	if err := errors.Join(plan.Err(), a.print(releaseForm{plan.Steps}, "%s", releaseText(plan))); err != nil {
+		return err
+	}
+	if exitCode && plan.Pending() > 0 {
+		return &reportedError{nodeError(exitChanges)}
+	}
+	return nil
+}
+
+func (a *app) runRelease(ctx context.Context, c *client.Client, plan *release.Plan, yes bool) error {
+	total, stopProgress := plan.Pending(), func() {}
+	err := plan.Apply(ctx, func(s *release.Step, unseen bool) error {
+		stopProgress()
+		stopProgress = func() {}
+		fmt.Fprintf(a.stderr, "applying %s\n", printable(s.String()))
+		if unseen {
+			fmt.Fprint(a.stderr, releaseDetails(s))
+			if !yes && a.confirm("continue despite these findings?") != nil {
+				return errors.New("not confirmed")
+			}
+		}
+		stopProgress = newProgress(a.stderr).poll(time.Second, func() progressState { return slowestBuild(ctx, c) })
+		return nil
+	})
+	stopProgress()
+	if err == nil {
+		return a.printDone(releaseForm{plan.Steps}, "applied %s; the cluster is up to date\n", counted(total, "step"))
+	}
+	done := 0
+	for _, s := range plan.Steps {
+		if s.Done {
+			done++
+		}
+	}
+	err = errors.Join(err, a.print(releaseForm{plan.Steps}, ""))
+	return fmt.Errorf("applied %d of %s (%s); run the command again to resume", done, counted(total, "step"), explain(err))
+}
+
+func releaseText(plan *release.Plan) string {
+	var b strings.Builder
+	for _, s := range plan.Steps {
+		fmt.Fprintf(&b, "%-9s  %s\n%s", s.Action, printable(s.String()), releaseDetails(s))
+	}
+	if plan.Err() == nil {
+		fmt.Fprintf(&b, "%s to apply\n", counted(plan.Pending(), "step"))
+	}
+	return b.String()
+}
+
+// releaseDetails returns the differences and findings of a step as indented lines.
+func releaseDetails(s *release.Step) string {
+	var b, indented strings.Builder
+	for i := range s.Changes {
+		fmt.Fprintln(&b, jsondiff.Text(s.Changes[i:i+1]))
+	}
+	if s.Reason != "" {
+		fmt.Fprintln(&b, s.Reason)
+	}
+	for _, note := range s.Notes {
+		fmt.Fprintln(&b, note)
+	}
+	if s.Trial != nil {
+		printTrial(&b, s.Name, s.Trial)
+	}
+	if s.SchemaTrial != nil {
+		printSchemaTrial(&b, s.SchemaTrial)
+	}
+	if s.Provisional {
+		fmt.Fprintln(&b, "depends on earlier steps, and is checked again after them")
+	}
+	for line := range strings.Lines(printableLines(b.String())) {
+		fmt.Fprintf(&indented, "%13s%s", "", line)
+	}
+	return indented.String()
+}

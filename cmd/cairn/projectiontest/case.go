@@ -1,0 +1,153 @@
+package projectiontest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/big"
+	"slices"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"cairn/cmd/cairn/definitions"
+	"cairn/cmd/cairn/jsondiff"
+	"cairn/event"
+	"cairn/fsm/projection/expr"
+)
+
+// Case is one validated test case.
+type Case struct {
+	file, name  string
+	set         *definitions.Set
+	given, when []event.Event
+
+	refused    string                    // part of the expected reason for rejecting when; empty if it must be accepted
+	projection string                    // the projection that rows describes
+	rows       map[string]jsontext.Value // expected states by key; nil if rows are not checked
+	stopped    map[string]string         // part of the expected reason by key, in any projection
+}
+
+// Result is the outcome of a case.
+type Result struct {
+	File     string   `json:"file"`
+	Name     string   `json:"name"`
+	Passed   bool     `json:"passed"`
+	Failures []string `json:"failures,omitempty"`
+}
+
+// String returns the verdict, followed by one line for each failure.
+func (r *Result) String() string {
+	if r.Passed {
+		return fmt.Sprintf("ok    %s: %s", r.File, r.Name)
+	}
+	return fmt.Sprintf("FAIL  %s: %s\n        %s", r.File, r.Name, strings.Join(r.Failures, "\n        "))
+}
+
+func (r *Result) failf(format string, args ...any) {
+	r.Passed, r.Failures = false, append(r.Failures, fmt.Sprintf(format, args...))
+}
+
+// Run runs the case. An error means that it could not run, for example because a definition is invalid.
+func (c *Case) Run(ctx context.Context) (*Result, error) {
+	r := &Result{File: c.file, Name: c.name, Passed: true}
+	m, err := openMachine()
+	if err == nil {
+		err = errors.Join(c.run(ctx, m, r), m.Close())
+	}
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		return nil, fmt.Errorf("%s: %s: %w", c.file, c.name, err)
+	}
+	return r, nil
+}
+
+func (c *Case) run(ctx context.Context, m *machine, r *Result) error {
+	if err := m.install(c.set); err != nil {
+		return err
+	}
+	for i := range c.given {
+		reason, err := m.append(ctx, c.given[i:i+1])
+		if err != nil {
+			return err
+		}
+		if reason != "" {
+			r.failf("given[%d] was refused: %s", i, reason)
+			return nil
+		}
+	}
+	if len(c.when) > 0 {
+		switch reason, err := m.append(ctx, c.when); {
+		case err != nil:
+			return err
+		case c.refused == "" && reason != "":
+			r.failf("the append was refused: %s", reason)
+		case c.refused != "" && reason == "":
+			r.failf("the append was accepted, want it refused with %q", c.refused)
+		case !strings.Contains(reason, c.refused):
+			r.failf("the append was refused with %q, want %q", reason, c.refused)
+		}
+	}
+	if err := c.checkStopped(ctx, m, r); err != nil || c.rows == nil {
+		return err
+	}
+	return c.checkRows(ctx, m, r)
+}
+
+func (c *Case) checkStopped(ctx context.Context, m *machine, r *Result) error {
+	missing := maps.Clone(c.stopped)
+	for _, p := range c.set.Projections {
+		failures, err := m.failures(ctx, p.Name)
+		if err != nil {
+			return err
+		}
+		for _, f := range failures {
+			delete(missing, f.Key)
+			reason := expr.Way(f.Reason)
+			if want, expected := c.stopped[f.Key]; !expected {
+				r.failf("row %q of %s stopped: %s", f.Key, p.Name, reason)
+			} else if !strings.Contains(reason, want) {
+				r.failf("row %q of %s stopped with %q, want %q", f.Key, p.Name, reason, want)
+			}
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(missing)) {
+		r.failf("row %q did not stop, want it stopped with %q", key, missing[key])
+	}
+	return nil
+}
+
+func (c *Case) checkRows(ctx context.Context, m *machine, r *Result) error {
+	got, err := m.states(ctx, c.projection)
+	if err != nil {
+		return err
+	}
+	either := maps.Clone(got)
+	maps.Copy(either, c.rows)
+	for _, key := range slices.Sorted(maps.Keys(either)) {
+		changes, err := jsondiff.Of(got[key], c.rows[key])
+		if err != nil {
+			return err
+		}
+		for _, d := range changes {
+			if !sameScalar(d.Old, d.New) {
+				place := strings.TrimSpace(fmt.Sprintf("row %q %s", key, d.Path))
+				r.failf("%s: got %s, want %s", place, cmp.Or(string(d.Old), "nothing"), cmp.Or(string(d.New), "nothing"))
+			}
+		}
+	}
+	return nil
+}
+
+// sameScalar reports whether a and b are two spellings of one number or string, such as 1.50 and 1.5.
+func sameScalar(a, b jsontext.Value) bool {
+	if a.Kind() == '"' && b.Kind() == '"' {
+		var x, y string
+		return json.Unmarshal(a, &x) == nil && json.Unmarshal(b, &y) == nil && x == y
+	}
+	x, okX := new(big.Rat).SetString(string(a))
+	y, okY := new(big.Rat).SetString(string(b))
+	return okX && okY && x.Cmp(y) == 0
+}

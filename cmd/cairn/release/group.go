@@ -1,0 +1,115 @@
+package release
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+
+	"cairn/client"
+	"cairn/cmd/cairn/definitions"
+	"cairn/cmd/cairn/jsondiff"
+	"cairn/cmd/cairn/words"
+	"cairn/fsm/group"
+	"cairn/internal/jsonparts"
+)
+
+// currentGroup returns a consumer group's definition and its position, or nil and 0 if the group does not exist.
+func (p *planner) currentGroup(ctx context.Context, name string) (*group.Definition, uint64, error) {
+	g, err := p.c.Group(ctx, name)
+	if client.IsNotFound(err) {
+		return nil, 0, nil
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	d, err := parseGroup(name, &g.GroupDefinition, nil)
+	if err != nil {
+		return nil, 0, fmt.Errorf("this release of cairn can't read the cluster's definition: %w", err)
+	}
+	return d, g.Defined, nil
+}
+
+// parseGroup is group.Parse for a definition in the form of the API.
+func parseGroup(name string, form *client.GroupDefinition, old *group.Definition) (*group.Definition, error) {
+	body, err := json.Marshal(form)
+	if err != nil {
+		return nil, err
+	}
+	d, _, err := group.Parse(name, body, old)
+	return d, err
+}
+
+// compareGroups sets the action and the changes that turn old, which may be nil, into next.
+func (p *planner) compareGroups(s *Step, old, next *group.Definition) (err error) {
+	action := Create
+	if old != nil {
+		if s.Changes, err = jsondiff.Of(old.Canonical(), next.Canonical()); err != nil || len(s.Changes) == 0 {
+			return err
+		}
+		if old.Key != next.Key {
+			return refusal{fmt.Errorf("the ordering key is %s and can't be changed; use a new name", old.Key)}
+		}
+		action = Change
+	}
+	if err := next.CheckNames(); err != nil {
+		return refusal{err}
+	}
+	if what, version := next.Needs(); p.version < version {
+		return refusal{fmt.Errorf("%s cluster version %d; see 'cairn cluster upgrade'", what, version)}
+	}
+	s.Action, s.Notes = action, append(s.Notes, next.Warnings()...)
+	return nil
+}
+
+// planGroup plans a consumer group. If ofProcess is true, an earlier step creates the group.
+func planGroup(d definitions.Group, ofProcess bool) planFunc {
+	return func(ctx context.Context, p *planner, s *Step) error {
+		old, defined, err := p.currentGroup(ctx, d.Name)
+		if err != nil {
+			return err
+		}
+		next, start, err := group.Parse(d.Name, d.JSON, old)
+		if err != nil {
+			return refusal{err}
+		}
+		form := client.GroupDefinition{
+			Match: next.MatchForm(), Key: next.Key, Lease: next.Lease, Attempts: next.Attempts, OnFailure: next.OnFailure, Replaces: &defined,
+		}
+		s.run = func(ctx context.Context) error {
+			_, err := p.c.DefineGroup(ctx, d.Name, form)
+			return err
+		}
+		if err := p.compareGroups(s, old, next); err != nil {
+			return err
+		}
+		switch {
+		case old != nil:
+			return noteOmitted(s, &d, old)
+		case ofProcess:
+			s.Provisional = true
+		case start.After != nil:
+			form.Start = words.Position(*start.After, start.Log)
+		case !slices.Contains(d.Fields, "start"):
+			s.notef("delivers only new events; 'start: beginning' includes existing ones")
+		}
+		return nil
+	}
+}
+
+// noteOmitted lists the settings that keep their values because the file omits them.
+func noteOmitted(s *Step, d *definitions.Group, old *group.Definition) error {
+	settings, err := jsonparts.Of(old.Canonical())
+	var kept []string
+	for _, setting := range settings {
+		if !slices.Contains(d.Fields, setting.Name) {
+			kept = append(kept, fmt.Sprintf("%s %s", setting.Name, setting.Value))
+		}
+	}
+	if len(kept) > 0 {
+		s.notef("keeps omitted settings: %s", strings.Join(kept, ", "))
+	}
+	return err
+}

@@ -1,0 +1,72 @@
+package release
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/go-json-experiment/json"
+
+	"cairn/client"
+	"cairn/cmd/cairn/definitions"
+	"cairn/feature/process"
+	"cairn/fsm/projection"
+)
+
+// planProcess plans the consumer group and the projection that make up a process. The cluster stores nothing else about
+// it, so moving a type between "begins" and "hears" is not a change.
+func planProcess(d definitions.Process) planFunc {
+	return func(ctx context.Context, p *planner, s *Step) error {
+		s.run = func(ctx context.Context) error { return p.c.DefineProcesses(ctx, d.Name, d.Definition) }
+		if err := p.processGroup(ctx, s, &d); err != nil {
+			return err
+		}
+		list, err := p.c.Projection(ctx, d.Name)
+		switch {
+		case client.IsNotFound(err):
+			if s.Action == Unchanged {
+				s.Action = Change
+				s.notef("the projection that lists its instances is missing, and is created")
+			}
+		case err != nil:
+			return err
+		case !process.IsList(d.Name, list.Definition):
+			return refusal{errors.New("an unrelated projection has this name; delete it, or rename the process")}
+		case s.Action == Unchanged:
+			return p.awaitProjection(s, &list)
+		}
+		return nil
+	}
+}
+
+func (p *planner) processGroup(ctx context.Context, s *Step, d *definitions.Process) error {
+	old, _, err := p.currentGroup(ctx, d.Name)
+	if err != nil {
+		return err
+	}
+	var match projection.Match
+	if old != nil {
+		match = projection.Match{Types: old.Match.Types, Within: old.Match.Within}
+		if len(match.Types) == 0 || !reflect.DeepEqual(match, old.Match) {
+			return refusal{fmt.Errorf("the group of this name must select events by type alone, but matches %s; rename the process", old.MatchForm())}
+		}
+	}
+	needed := process.Types(d.Name, &d.Definition, nil)
+	for _, typ := range match.Types {
+		if !slices.Contains(needed, typ) {
+			s.notef("keeps hearing %s, which running workers may need", typ)
+		}
+	}
+	match.Types = process.Types(d.Name, &d.Definition, match.Types)
+	form := client.GroupDefinition{Key: "tag:" + d.Definition.Key}
+	if form.Match, err = json.Marshal(&match); err != nil {
+		return err
+	}
+	next, err := parseGroup(d.Name, &form, old)
+	if err != nil {
+		return refusal{err}
+	}
+	return p.compareGroups(s, old, next)
+}

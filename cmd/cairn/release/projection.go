@@ -1,0 +1,83 @@
+package release
+
+import (
+	"context"
+	"fmt"
+
+	"cairn/client"
+	"cairn/cmd/cairn/definitions"
+	"cairn/cmd/cairn/jsondiff"
+	"cairn/fsm/projection"
+)
+
+func planProjection(d definitions.Projection) planFunc {
+	return func(ctx context.Context, p *planner, s *Step) error {
+		s.run = func(ctx context.Context) error {
+			defined, err := p.c.DefineProjection(ctx, d.Name, d.JSON)
+			if err != nil {
+				return err
+			}
+			return p.c.WaitLive(ctx, d.Name, defined.Generation, nil)
+		}
+		now, err := p.c.Projection(ctx, d.Name)
+		if client.IsNotFound(err) {
+			s.Action, s.Provisional = Create, p.converts
+			return p.tryProjection(ctx, s, &d)
+		}
+		if err != nil {
+			return err
+		}
+		if now.Next != nil {
+			now = *now.Next
+		}
+		old, err := projection.ParseDefinition(d.Name, now.Definition)
+		if err != nil {
+			return fmt.Errorf("this release of cairn can't read the cluster's definition: %w", err)
+		}
+		if s.Changes, err = jsondiff.Of(old.Canonical(), d.Definition.Canonical()); err != nil {
+			return err
+		}
+		if engine := projection.EngineAt(p.version); 0 < now.Engine && now.Engine < engine {
+			s.Changes = append(s.Changes, jsondiff.Change{Path: "/engine", Old: fmt.Append(nil, now.Engine), New: fmt.Append(nil, engine)})
+		}
+		if len(s.Changes) == 0 {
+			return p.awaitProjection(s, &now)
+		}
+		s.Action, p.redefines = Change, true
+		s.notef("all rows are rebuilt")
+		return p.tryProjection(ctx, s, &d)
+	}
+}
+
+// awaitProjection makes s wait for a generation that is still being built.
+func (p *planner) awaitProjection(s *Step, now *client.Projection) error {
+	if b := now.Blocked; b != nil {
+		return refusal{fmt.Errorf("it can't go live, because the event at position %d has no key: %s; give the event a key, or null", b.Position, b.Reason)}
+	}
+	if now.State != client.StateLive {
+		s.Action, p.redefines = Wait, true
+		s.run = func(ctx context.Context) error { return p.c.WaitLive(ctx, now.Name, now.Generation, nil) }
+	}
+	return nil
+}
+
+func (p *planner) tryProjection(ctx context.Context, s *Step, d *definitions.Projection) error {
+	s.Notes = append(s.Notes, d.Definition.Warnings()...)
+	_, t, err := p.c.TryProjection(ctx, d.JSON, client.TryOptions{Limit: 1})
+	if err != nil {
+		return err
+	}
+	if t.Failed > 0 || t.Deleted > 0 || len(t.Examples) > 0 {
+		s.Trial = &t.Trial
+	}
+	if !t.Complete {
+		s.notef("the trial ended at position %d; 'cairn projection try --for' covers more events", t.Through)
+	}
+	for _, e := range t.Refusals {
+		s.notef("a guard would refuse the event at position %d of %s: %s", e.Position, e.Stream, e.Reason)
+	}
+	if t.Refusal != "" {
+		return s.judge(t.Refusal + " (see 'cairn projection apply --help')")
+	}
+	return nil
+}

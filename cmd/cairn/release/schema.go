@@ -1,0 +1,121 @@
+package release
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"cairn/client"
+	"cairn/cmd/cairn/definitions"
+	"cairn/cmd/cairn/jsondiff"
+	"cairn/event"
+	"cairn/fsm/projection"
+	"cairn/fsm/projection/schema"
+)
+
+// RegisteredSchemas returns a cluster's schemas, including one that is not active yet. It reads them in log order,
+// because renaming a type depends on the schemas registered before it.
+func RegisteredSchemas(ctx context.Context, c *client.Client) (*schema.Registry, error) {
+	types := schema.Empty()
+	err := EachSchema(c.AllOfStream(ctx, event.StreamTypes, client.ReadOptions{Raw: true}), func(s *event.SchemaRegistered) error {
+		r, err := schema.Restored(s)
+		if err == nil {
+			types, err = types.With(r)
+		}
+		if err != nil && !errors.Is(err, schema.ErrUnchanged) {
+			return fmt.Errorf("schema %d of type %q can't be used by this release of cairn: %w", s.Number, s.Type, err)
+		}
+		return nil
+	})
+	if client.IsNotFound(err) { // no type has a schema yet
+		err = nil
+	}
+	return types, err
+}
+
+// EachSchema visits the registered schemas in the events of '$types'.
+func EachSchema(events iter.Seq2[event.Event, error], visit func(*event.SchemaRegistered) error) error {
+	for e, err := range events {
+		if err != nil {
+			return err
+		}
+		if e.Type != event.TypeSchemaRegistered {
+			continue
+		}
+		var form event.SchemaRegistered
+		if err := json.Unmarshal(e.Data, &form); err != nil {
+			return fmt.Errorf("position %d: %w", e.Position, err)
+		}
+		if err := visit(&form); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func planSchema(d definitions.Schema) planFunc {
+	return func(ctx context.Context, p *planner, s *Step) (err error) {
+		if p.registered == nil {
+			if p.registered, err = RegisteredSchemas(ctx, p.c); err != nil {
+				return err
+			}
+			p.coming = p.registered
+		}
+		r := d.Registration
+		r.Engine, r.Version = projection.EngineAt(p.version), projection.SchemaVersionAt(p.version)
+		s.run = func(ctx context.Context) error {
+			_, err := p.c.RegisterSchema(ctx, r.Type, r.Number, d.JSON)
+			return err
+		}
+		next, invalid := p.coming.With(&r)
+		if errors.Is(invalid, schema.ErrUnchanged) {
+			types, err := p.c.Types(ctx)
+			if slices.ContainsFunc(types, func(t client.TypeSchemas) bool { return t.Type == r.Type && t.Pending == r.Number }) {
+				s.Action, p.converts = Wait, true
+			}
+			return err
+		}
+		if old := p.registered.Registration(r.Type, r.Number); old != nil {
+			if s.Changes, err = jsondiff.Of(old.Canonical(), r.Canonical()); err != nil {
+				return err
+			}
+		}
+		if invalid == nil {
+			invalid = cmp.Or(r.CheckFormats(), p.coming.CheckTotal(&r))
+		}
+		if invalid != nil {
+			return refusal{invalid}
+		}
+		s.Action, s.Provisional = Create, p.redefines || p.converts
+		p.coming, p.converts = next, p.converts || r.Converts()
+		if r.Converts() {
+			s.notef("projections that use the type may be rebuilt")
+		}
+		if r.Number > p.registered.Newest(r.Type)+1 { // a node can try only the next version
+			s.Provisional = true
+			return nil
+		}
+		return p.trySchema(ctx, s, &d)
+	}
+}
+
+func (p *planner) trySchema(ctx context.Context, s *Step, d *definitions.Schema) error {
+	t, err := p.c.TrySchema(ctx, d.Registration.Type, d.Registration.Number, d.JSON)
+	if problem, ok := errors.AsType[*client.Problem](err); ok && client.IsBadDefinition(err) {
+		return s.judge(cmp.Or(problem.Detail, problem.Error()))
+	}
+	if err != nil {
+		return err
+	}
+	if t.Found() {
+		s.SchemaTrial = &t
+	}
+	if t.Refusal != "" {
+		return s.judge(t.Refusal + " ('cairn schema put --stop-rows')")
+	}
+	return nil
+}
