@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cairn/event"
+	"cairn/feature/process"
 	"cairn/fsm"
 	"cairn/fsm/fold"
 )
@@ -132,7 +133,7 @@ func (s *leftSearch) related(ctx context.Context) (names []string, err error) {
 // tagged finds tags of the selected events that also occur on events that keep their data.
 func (s *leftSearch) tagged(ctx context.Context) (tags []string, err error) {
 	for _, tag := range s.plan.tags {
-		if slices.Contains(s.plan.target.Tags, tag) {
+		if slices.Contains(s.plan.target.Tags, tag) || tag == process.ToldTag { // all operator commands share ToldTag
 			continue
 		}
 		stays, err := s.anyStays(ctx, withTag(tag))

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"cairn/event"
+	"cairn/feature/process"
 	"cairn/feature/rows"
 	"cairn/fsm"
 	"cairn/fsm/fold"
@@ -22,6 +23,7 @@ type EraseTarget struct {
 	Streams, Tags   []string
 	Projection, Row string // projection name and row key; empty selects no row
 	WholeStreams    bool   // also erase the rest of each stream, unless it is shared with another data subject
+	Processes       bool   // also erase the streams and timers of the workflows that the selected events started
 
 	After, Before uint64 // exclusive position bounds, not applied to Positions; 0 means unbounded
 
@@ -47,16 +49,19 @@ type ErasePlan struct {
 	Projections []string // projections that may have applied one of the events
 	Whole       []string // streams from which WholeStreams adds events; at most planNames
 
-	found   []uint64        // directly selected positions, before WholeStreams expanded them
-	seen    map[uint64]bool // positions of the selected events
-	target  EraseTarget
+	Started []StartedProcess // workflows that the selected events started
+
+	found   []uint64          // directly selected positions, before WholeStreams or Processes expanded them
+	seen    map[uint64]bool   // positions of the selected events
+	asked   EraseTarget       // as passed to PlanErasure
+	target  EraseTarget       // asked, extended by WholeStreams
 	hits    map[string]uint64 // by stream: number of selected events, including erased ones; at most planNames streams
 	tags    []string          // tags of the selected events, including erased ones; at most planNames
 	related []string          // correlation IDs under which the data may have been copied; at most planNames
 }
 
-// Parts splits Positions into batches that each fit in one erasure event. With WholeStreams, the directly selected
-// events come last, so that a retry of an interrupted erasure still finds their streams.
+// Parts splits Positions into batches that each fit in one erasure event. The directly selected events come last,
+// so that a retry of an interrupted erasure still finds their streams and workflows.
 func (p *ErasePlan) Parts() (parts [][]uint64) {
 	others := slices.DeleteFunc(slices.Clone(p.Positions), func(position uint64) bool {
 		_, found := slices.BinarySearch(p.found, position)
@@ -75,6 +80,12 @@ func (p *ErasePlan) Meanwhile(before uint64) EraseTarget {
 	t.Positions, t.After, t.Before = nil, p.Through, before
 	t.Streams = slices.DeleteFunc(slices.Clone(t.Streams), func(stream string) bool { return slices.Contains(t.whole, stream) })
 	return t
+}
+
+// WholeStreams returns up to planNames streams that the target's WholeStreams option selects completely. Unlike Whole,
+// it includes those whose events were all selected directly.
+func (p *ErasePlan) WholeStreams() []string {
+	return p.target.whole[:min(len(p.target.whole), planNames)]
 }
 
 // planNames limits how many streams, tags and ids a plan contains.
@@ -96,10 +107,10 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 	v := planner.m.View(0).WithDeleted() // deleted payloads may still be on disk
 	defer v.Close()
 	p := planning{
-		ErasePlan: ErasePlan{Through: v.Position(), target: target, hits: map[string]uint64{}, seen: map[uint64]bool{}},
+		ErasePlan: ErasePlan{Through: v.Position(), asked: target, target: target, hits: map[string]uint64{}, seen: map[uint64]bool{}},
 		partial:   map[string]bool{},
 		erasures:  planner.m.Erasures(), catalog: planner.m.Catalog(), generations: planner.m.Catalog().Generations(),
-		extracts: v.State(),
+		extracts: v.State(), workflows: workflowGroups(planner.m.Groups()), concerned: map[string]StartedProcess{},
 	}
 	if slices.ContainsFunc(target.Streams, event.IsSystem) {
 		return p.ErasePlan, &event.InvalidError{Field: "stream", Reason: "is a system stream, which can't be erased"}
@@ -133,11 +144,16 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 		}
 		p.add(&e)
 	}
-	if target.WholeStreams {
+	if target.WholeStreams || target.Processes {
 		p.found = slices.Sorted(slices.Values(p.Positions))
+	}
+	if target.WholeStreams {
 		if err := p.addWholeStreams(ctx, v, planner, row); err != nil {
 			return p.ErasePlan, err
 		}
+	}
+	if err := p.addProcesses(ctx, planner); err != nil {
+		return p.ErasePlan, err
 	}
 	if err := p.addTimers(ctx, v, planner); err != nil {
 		return p.ErasePlan, err
@@ -239,6 +255,9 @@ type planning struct {
 	generations []*projection.Generation
 	extracts    fold.Source
 	err         error // first error from reading extracts
+
+	workflows []*process.Group
+	concerned map[string]StartedProcess // by stream: workflows that a selected event may have started
 }
 
 // extract returns the size of a deleted event's extract (the fields retained for projections), or 0 if it has none.
@@ -254,6 +273,7 @@ func (p *planning) add(e *event.Event) {
 		return
 	}
 	p.seen[e.Position] = true
+	p.noteProcesses(e)
 	if p.target.WholeStreams && !event.IsSystem(e.Stream) {
 		p.partial[e.Stream] = true
 	}

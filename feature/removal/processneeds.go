@@ -152,14 +152,18 @@ type neededEvents struct {
 }
 
 func newNeededEvents(v *fsm.View, all *group.Registry) *neededEvents {
-	n := &neededEvents{view: v, needs: NeedsOfProcesses(v)}
+	return &neededEvents{view: v, groups: workflowGroups(all), needs: NeedsOfProcesses(v)}
+}
+
+// workflowGroups returns the consumer groups that drive workflows.
+func workflowGroups(all *group.Registry) (groups []*process.Group) {
 	for _, g := range all.All() {
 		if processes := process.GroupOf(g.Name, g.Key, g.Match.Types); processes != nil {
 			processes.Within = g.Match.Within
-			n.groups = append(n.groups, processes)
+			groups = append(groups, processes)
 		}
 	}
-	return n
+	return groups
 }
 
 // groupNeeding returns the name of a consumer group with a workflow that depends on events in stream, or "".

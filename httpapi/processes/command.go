@@ -58,6 +58,23 @@ func (s *Service) command(to string) func(*request.Exchange) error {
 	})
 }
 
+// End ends a workflow as POST /v1/processes/{name}/end does, with the same permission checks. ended is false if the
+// workflow does not exist or a command with another ID has ended it.
+func (s *Service) End(ctx context.Context, x *request.Exchange, name string, c *api.ProcessCommand) (ended bool, err error) {
+	log, all, err := s.open(ctx, x, name)
+	if err != nil {
+		return false, err
+	}
+	answer, err := process.Tell(ctx, log, all, api.CommandEnd, c)
+	if errors.As(err, new(*process.Unfit)) {
+		return false, nil
+	}
+	if refusal, ok := errors.AsType[*process.Refusal](err); ok {
+		return false, request.Problemf(api.CodeConditionFailed, "process %s of %s cannot be ended: %v; remove the cause and repeat the request", c.Process, name, refusal)
+	}
+	return err == nil && answer.State != api.ProcessEnded, err
+}
+
 // earlierWorkers reports whether workers older than release 0.4 may still be running this workflow.
 func (s *Service) earlierWorkers(ctx context.Context, all *process.Group) (bool, error) {
 	v := s.Reads.View(0)

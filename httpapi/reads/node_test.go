@@ -109,7 +109,7 @@ func serve(t *testing.T, store *testNode) *testServer {
 		NodeID: memnode.ID, Machine: store.Machine, Cluster: store, Operator: store.Operator, Logger: discard, Reads: store.reads(),
 	})
 	s := New(n, time.Minute, nil)
-	router := request.NewRouter(slices.Concat(s.Routes(), projections.New(n).Routes(), removals.New(n, store, store).Routes()))
+	router := request.NewRouter(slices.Concat(s.Routes(), projections.New(n).Routes(), removals.New(n, store, store, nil).Routes()))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		x, _ := n.Begin(w, r, false)
 		defer x.End()

@@ -66,7 +66,7 @@ func (s *Service) erase(x *request.Exchange) error {
 		}
 		return x.AnswerJSON(http.StatusOK, plan)
 	}
-	e, done, err := s.erasePayloads(ctx, r, id)
+	e, done, err := s.erasePayloads(ctx, r, id, s.ender(x, id))
 	if err != nil {
 		return s.ChangeError(erasureError(err))
 	}
@@ -124,6 +124,8 @@ func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []reques
 			return d.Text(&r.Row)
 		case "whole_streams":
 			return d.Bool(&r.WholeStreams)
+		case "end_processes":
+			return d.Bool(&r.EndProcesses)
 		case "reason":
 			return d.Text(&r.Reason)
 		case "by":
@@ -215,7 +217,7 @@ func (s *Service) planErasure(ctx context.Context, r api.ErasureRequest) (remova
 func targetOf(r *api.ErasureRequest) removal.EraseTarget {
 	return removal.EraseTarget{
 		Positions: r.Positions, Streams: askedFor(r.Stream, r.Streams), Tags: askedFor(r.Tag, r.Tags), Projection: r.Projection, Row: r.Row,
-		WholeStreams: r.WholeStreams,
+		WholeStreams: r.WholeStreams, Processes: r.EndProcesses,
 	}
 }
 
@@ -236,7 +238,7 @@ func (s *Service) tryErasure(ctx context.Context, r api.ErasureRequest) (api.Era
 	plan := api.ErasurePlan{
 		Log:    s.Reads.LogID(),
 		Events: len(p.Positions), Erased: p.Erased, Bytes: p.Bytes, Streams: len(p.Streams), Projections: p.Projections,
-		Identifying: identifying(p.Streams, p.Tags, p.IDs), Whole: p.Whole,
+		Identifying: identifying(p.Streams, p.Tags, p.IDs), Whole: p.Whole, Started: namedStarted(p.Unfinished()),
 	}
 	if n := len(p.Positions); n > 0 {
 		plan.First, plan.Last = p.Positions[0], p.Positions[n-1]
@@ -248,7 +250,7 @@ func (s *Service) tryErasure(ctx context.Context, r api.ErasureRequest) (api.Era
 	if err != nil {
 		return plan, err
 	}
-	plan.Processes = named(needing)
+	plan.Processes = named(p.Continuing(needing))
 	tried, err := s.Planner.TryErasure(ctx, &p)
 	plan.Mixed, plan.Related, plan.Tagged, plan.MoreLeft = tried.Mixed, tried.Related, tried.Tagged, tried.More
 	if row := tried.Changed; row != nil {
@@ -264,8 +266,15 @@ func (s *Service) tryErasure(ctx context.Context, r api.ErasureRequest) (api.Era
 
 // erasePayloads commits an erasure and waits until this node hides the payloads. done is false if nothing was left to
 // erase. It can be retried after any error.
-func (s *Service) erasePayloads(ctx context.Context, r api.ErasureRequest, id string) (e api.Erasure, done bool, err error) {
+func (s *Service) erasePayloads(ctx context.Context, r api.ErasureRequest, id string, end removal.EndProcess) (e api.Erasure, done bool, err error) {
 	p, err := s.planErasure(ctx, r)
+	if err == nil && len(p.Started) > 0 { // an invalid request must not end any workflow
+		_, err = s.erasurePart(&r, &p, id, []uint64{p.Through})
+	}
+	if err != nil {
+		return api.Erasure{}, false, err
+	}
+	ended, err := s.Planner.EndProcesses(ctx, &p, end)
 	if err != nil {
 		return api.Erasure{}, false, err
 	}
@@ -290,6 +299,10 @@ func (s *Service) erasePayloads(ctx context.Context, r api.ErasureRequest, id st
 	// Matching events may have been appended during planning, for example by an agent that repeats earlier data. Erase
 	// those too.
 	meanwhile, err := s.Planner.PlanErasure(ctx, p.Meanwhile(at))
+	if err != nil {
+		return api.Erasure{}, false, err
+	}
+	endedMeanwhile, err := s.Planner.EndProcesses(ctx, &meanwhile, end)
 	if err == nil && len(meanwhile.Positions) > 0 {
 		_, err = s.eraseAll(ctx, &r, &meanwhile, id)
 	}
@@ -298,6 +311,13 @@ func (s *Service) erasePayloads(ctx context.Context, r api.ErasureRequest, id st
 	}
 	e, err = s.erasure(ctx, id, true)
 	e.Identifying = identifying(p.Streams, p.Tags, p.IDs)
+	e.Whole, e.Processes = meanwhile.WholeStreams(), named(needing)
+	if unfinished := p.Unfinished(); len(unfinished) > 0 {
+		e.Started = namedStarted(unfinished)
+	}
+	if r.EndProcesses {
+		e.Ended = namedStarted(append(ended, endedMeanwhile...))
+	}
 	s.addLeft(ctx, &e, &p)
 	return e, true, err
 }
@@ -327,14 +347,8 @@ func (s *Service) addLeftAgain(ctx context.Context, e *api.Erasure, p *removal.E
 // eraseAll commits the planned erasure as one or more system events and returns the position of the last one.
 func (s *Service) eraseAll(ctx context.Context, r *api.ErasureRequest, p *removal.ErasePlan, id string) (at uint64, err error) {
 	for _, positions := range p.Parts() {
-		body := event.PayloadsErased{
-			Erasure: id, Reason: r.Reason, By: r.By, Stream: r.Stream, Tag: r.Tag, Streams: r.Streams, Tags: r.Tags,
-			Positions: positions, Projections: p.Projections, Through: p.Through,
-		}
-		if s.Machine.ClusterVersion() >= event.ClusterVersionNamedErasures {
-			body.History = event.History{Log: s.Reads.LogID(), Ancestors: s.Reads.Ancestors()}
-		}
-		if err := body.Check(); err != nil {
+		body, err := s.erasurePart(r, p, id, positions)
+		if err != nil {
 			return 0, err
 		}
 		o, err := s.Change(ctx, event.StreamErasures, event.TypePayloadsErased, body)
@@ -344,6 +358,18 @@ func (s *Service) eraseAll(ctx context.Context, r *api.ErasureRequest, p *remova
 		at = o.Last
 	}
 	return at, nil
+}
+
+// erasurePart builds and validates the system event that erases positions.
+func (s *Service) erasurePart(r *api.ErasureRequest, p *removal.ErasePlan, id string, positions []uint64) (event.PayloadsErased, error) {
+	body := event.PayloadsErased{
+		Erasure: id, Reason: r.Reason, By: r.By, Stream: r.Stream, Tag: r.Tag, Streams: r.Streams, Tags: r.Tags,
+		Positions: positions, Projections: p.Projections, Through: p.Through,
+	}
+	if s.Machine.ClusterVersion() >= event.ClusterVersionNamedErasures {
+		body.History = event.History{Log: s.Reads.LogID(), Ancestors: s.Reads.Ancestors()}
+	}
+	return body, body.Check()
 }
 
 // erasureAt returns the erasure recorded by the system event at position.

@@ -33,6 +33,22 @@ func named(all []removal.NeedingProcess) *api.NeedingProcesses {
 	return needing
 }
 
+// namedStarted summarizes workflows for a response.
+func namedStarted(all []removal.StartedProcess) *api.StartedProcesses {
+	started := &api.StartedProcesses{Count: len(all)}
+	for _, p := range all[:min(len(all), namedProcesses)] {
+		started.First = append(started.First, api.StartedProcess{Name: p.Group.Name, Process: p.Tag})
+	}
+	return started
+}
+
+// ender returns a function that ends workflows for the erasure with this ID, on behalf of x's caller.
+func (s *Service) ender(x *request.Exchange, id string) removal.EndProcess {
+	return func(ctx context.Context, name, tag string) (bool, error) {
+		return s.processes.End(ctx, x, name, &api.ProcessCommand{Process: tag, ID: id, Reason: "ended by erasure " + id})
+	}
+}
+
 // wake wakes the workflows whose events were just removed. A workflow that cannot continue without them is then parked,
 // which makes it visible to operators; otherwise it might sleep forever. Failures are only logged, because the removal
 // has already committed.

@@ -27,7 +27,7 @@ func (s *Service) Routes() []request.Route {
 				"IDs, tags and proofs remain. Requires cluster version 3.",
 			Params: []request.Param{
 				{Name: "dry_run", Form: "Flag", Text: "If `true`, report the affected events without erasing anything."},
-				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "Makes it safe to retry an erasure by row. The row no longer exists after the first attempt."},
+				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "A retry with the same key resumes the erasure under the same ID. Needed to retry an erasure by row, because the first attempt removes the row."},
 			},
 			Body: "ErasureRequest",
 			Answers: []request.Given{

@@ -18,14 +18,22 @@ type Eraser interface {
 	Others(ctx context.Context, id string) []api.ErasureNode
 }
 
+// Processes ends workflows.
+type Processes interface {
+	// End ends a workflow with the permissions of x's caller, and returns once this node has applied the change. ended
+	// is false if the workflow does not exist or a command with another ID has ended it.
+	End(ctx context.Context, x *request.Exchange, name string, c *api.ProcessCommand) (ended bool, err error)
+}
+
 // Service handles erasure, deletion and expiry requests.
 type Service struct {
 	*request.Node
-	signer request.Signer
-	eraser Eraser
+	signer    request.Signer
+	eraser    Eraser
+	processes Processes
 }
 
 // New returns a Service for n.
-func New(n *request.Node, signer request.Signer, eraser Eraser) *Service {
-	return &Service{n, signer, eraser}
+func New(n *request.Node, signer request.Signer, eraser Eraser, processes Processes) *Service {
+	return &Service{n, signer, eraser, processes}
 }

@@ -12,8 +12,9 @@ import (
 // ParkedEvent is a dead-lettered event that an operator must retry or drop.
 type ParkedEvent struct {
 	group.Parked
-	Event  event.Event
-	Reason string // the worker's reason or a lease expiry message; empty if missing or erased
+	Event   event.Event
+	Reason  string // the worker's reason or a lease expiry message; empty if missing or erased
+	Erasure string // ID of the erasure that removed the event's payload, if any
 }
 
 // Parked returns up to limit parked events of a consumer group after a position, in log order. A non-empty cause
@@ -29,10 +30,20 @@ func Parked(ctx context.Context, m *fsm.Machine, g *group.Group, cause string, a
 			return false, nil
 		}
 		e, err := v.Event(p.Position)
-		all = append(all, ParkedEvent{Parked: p, Event: e, Reason: reason})
+		all = append(all, ParkedEvent{Parked: p, Event: e, Reason: reason, Erasure: erasureOf(v, p.Position)})
 		return true, err
 	})
 	return all, more, err
+}
+
+// erasureOf returns the ID of the first erasure of the event at position, or "" if there is none.
+func erasureOf(v *fsm.View, position uint64) string {
+	if by, _ := v.Erasures.FirstErasure(position); by > 0 {
+		for part := range v.Erasures.Parts(by - 1) {
+			return part.ID
+		}
+	}
+	return ""
 }
 
 // maxReasons limits the entries in the reason caches used while scanning parked events.

@@ -1,0 +1,98 @@
+package process
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+
+	"cairn/event"
+)
+
+// Origins returns the positions of the events from which the workflow identified by tag started: its Begun events and,
+// if it can still be identified, its start event. It returns nil if the workflow has not started.
+func (n *Needs) Origins(ctx context.Context, g *Group, tag string) (positions []uint64, err error) {
+	var begun uint64 // position of the first Begun event, if it was erased
+	var cause string // its causation ID, which is the start event's ID
+	err = n.backward(ctx, event.Filter{Stream: g.Stream(tag), Query: g.ownTypes(TypeBegun)}, func(e *event.Event) bool {
+		positions = append(positions, e.Position)
+		var b begunData
+		if e.Erased && e.Version == 1 {
+			begun, cause = e.Position, strings.Clone(e.CausationID)
+		} else if !e.Erased && json.Unmarshal(e.Data, &b) == nil && b.State == nil { // after a restart, After is only the last event received
+			positions = append(positions, b.After)
+		}
+		return true
+	})
+	if err != nil || cause == "" {
+		return positions, err
+	}
+	start, err := n.oldestHeard(ctx, g, tag, func(e *event.Event) bool { return e.Position < begun && e.ID == cause })
+	if start > 0 {
+		positions = append(positions, start)
+	}
+	return positions, err
+}
+
+// PendingStarts returns the positions of the events that may start the workflow identified by tag, which must not have
+// started. pending reports whether the consumer group has yet to handle an event. If the start type is known, the
+// result is the oldest pending event of that type. Otherwise it is every pending event.
+func (n *Needs) PendingStarts(ctx context.Context, g *Group, tag string, pending func(*event.Event) bool) (positions []uint64, err error) {
+	oldest := map[string][]uint64{} // by type
+	err = n.backward(ctx, g.heardBy(tag), func(e *event.Event) bool {
+		canStart := e.Type != g.Own(TypeWoken) && len(g.Tags(e)) == 1 && g.HearsIn(e.Stream)
+		if canStart && pending(e) {
+			positions, oldest[strings.Clone(e.Type)] = append(positions, e.Position), []uint64{e.Position}
+		}
+		return true
+	})
+	if err != nil || len(positions) == 0 {
+		return nil, err
+	}
+	typ, err := n.startType(ctx, g)
+	if typ != "" {
+		positions = oldest[typ]
+	}
+	return positions, err
+}
+
+// recentBeginnings limits how many Begun events startType examines.
+const recentBeginnings = 1_000
+
+// startType returns the type of the event from which a worker last started a workflow of g, or "" if it finds none.
+// Nodes do not store the start type of a definition.
+func (n *Needs) startType(ctx context.Context, g *Group) (typ string, err error) {
+	var tag string
+	var start uint64
+	left := recentBeginnings
+	err = n.backward(ctx, g.Beginnings(), func(e *event.Event) bool {
+		var b begunData
+		owner, own := g.Owner(e.Stream)
+		byWorker := own && e.CausationID != "" // the end command only guesses the start event, and sets no causation ID
+		if byWorker && json.Unmarshal(e.Data, &b) == nil && b.State == nil {
+			tag, start = owner, b.After
+		}
+		left--
+		return start == 0 && left > 0
+	})
+	if err != nil || start == 0 {
+		return "", err
+	}
+	err = n.backward(ctx, g.heardBy(tag), func(e *event.Event) bool {
+		if e.Position == start {
+			typ = strings.Clone(e.Type)
+		}
+		return e.Position > start
+	})
+	return typ, err
+}
+
+// oldestHeard returns the position of the group's oldest event that has tag and satisfies wanted, or 0.
+func (n *Needs) oldestHeard(ctx context.Context, g *Group, tag string, wanted func(*event.Event) bool) (position uint64, err error) {
+	err = n.backward(ctx, g.heardBy(tag), func(e *event.Event) bool {
+		if g.HearsIn(e.Stream) && wanted(e) {
+			position = e.Position
+		}
+		return true
+	})
+	return position, err
+}

@@ -1,0 +1,195 @@
+package removal
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"cairn/event"
+	"cairn/feature/process"
+	"cairn/fsm"
+	"cairn/fsm/group"
+)
+
+// StartedProcess is a workflow that a selected event has started, or will start once a worker receives it.
+type StartedProcess struct {
+	Group *process.Group
+	Tag   string
+	Ended bool
+}
+
+// Unfinished returns the workflows in Started that have not ended.
+func (p *ErasePlan) Unfinished() []StartedProcess {
+	return slices.DeleteFunc(slices.Clone(p.Started), func(s StartedProcess) bool { return s.Ended })
+}
+
+// Continuing returns the workflows in needing that the erasure does not end.
+func (p *ErasePlan) Continuing(needing []NeedingProcess) []NeedingProcess {
+	if !p.target.Processes {
+		return needing
+	}
+	ends := map[[2]string]bool{}
+	for _, s := range p.Started {
+		ends[[2]string{s.Group.Name, s.Tag}] = true
+	}
+	return slices.DeleteFunc(slices.Clone(needing), func(n NeedingProcess) bool { return ends[[2]string{n.Name, n.Tag}] })
+}
+
+// EndProcess ends a workflow, drops its parked events, and returns once this node has applied the change. It reports
+// whether this erasure ended the workflow, in this attempt or an earlier one.
+type EndProcess func(ctx context.Context, name, tag string) (ended bool, err error)
+
+// EndProcesses ends the workflows in p.Started if p's target sets Processes. It then replaces p with a new plan, which
+// includes their last steps. Those steps may have started other workflows, so it repeats until it finds no new one.
+func (planner *Planner) EndProcesses(ctx context.Context, p *ErasePlan, end EndProcess) (ended []StartedProcess, err error) {
+	if !p.target.Processes {
+		return nil, nil
+	}
+	visited := map[string]bool{}
+	for {
+		before := len(visited)
+		for _, s := range p.Started { // includes ended ones, because an interrupted attempt may have left parked events
+			stream := s.Group.Stream(s.Tag)
+			if visited[stream] {
+				continue
+			}
+			visited[stream] = true
+			if s.Ended, err = end(ctx, s.Group.Name, s.Tag); err != nil {
+				return nil, err
+			}
+			if s.Ended {
+				ended = append(ended, s)
+			}
+		}
+		if len(visited) == before {
+			return ended, nil
+		}
+		if *p, err = planner.PlanErasure(ctx, p.asked); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// noteProcesses records the workflows that the selected event e may have started.
+func (p *planning) noteProcesses(e *event.Event) {
+	for _, g := range p.workflows {
+		var tags []string
+		if slices.Contains(g.Types, e.Type) {
+			tags = g.Tags(e)
+		} else if tag, own := g.Owner(e.Stream); own {
+			tags = []string{tag}
+		}
+		for _, tag := range tags {
+			p.concerned[g.Stream(tag)] = StartedProcess{Group: g, Tag: strings.Clone(tag)}
+		}
+	}
+}
+
+// addProcesses fills in Started. If the target sets Processes, it also adds those workflows' streams and timers. It
+// ignores the target's bounds, because a workflow is ended after its start event was selected.
+func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
+	v := planner.m.View(p.Through) // hides deleted events, because their tag may since have started another person's workflow
+	defer v.Close()
+	started := map[string]bool{}
+	for again := true; again; { // a step's event may start another workflow
+		again = false
+		concerned := p.concerned
+		p.concerned = map[string]StartedProcess{}
+		for _, stream := range slices.Sorted(maps.Keys(concerned)) {
+			if started[stream] {
+				continue
+			}
+			s := concerned[stream]
+			selected, ended, err := p.startsProcess(ctx, v, planner, s.Group, s.Tag)
+			if err != nil {
+				return err
+			}
+			if !selected {
+				continue
+			}
+			s.Ended, started[stream] = ended, true
+			p.Started = append(p.Started, s)
+			if p.target.Processes {
+				again = true
+				if err := p.addAll(ctx, v, fsm.Selection{Filter: event.Filter{Stream: stream}}); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	if !p.target.Processes || len(p.Started) == 0 {
+		return nil
+	}
+	return p.addWakeTimers(ctx, v, planner)
+}
+
+// startsProcess reports whether a selected event has started a workflow or will start it, and whether it has ended.
+func (p *planning) startsProcess(ctx context.Context, v *fsm.View, planner *Planner, g *process.Group, tag string) (selected, ended bool, err error) {
+	isSelected := func(position uint64) bool { return p.seen[position] }
+	needs := NeedsOfProcesses(v)
+	positions, err := needs.Origins(ctx, g, tag)
+	if err != nil {
+		return false, false, err
+	}
+	if len(positions) > 0 {
+		lives, err := needs.Lives(ctx, g, tag)
+		return slices.ContainsFunc(positions, isSelected), !lives, err
+	}
+	consumers := planner.m.Groups().Find(g.Name)
+	if consumers == nil {
+		return false, false, nil
+	}
+	used := false // the stream has events, but they are not those of a workflow
+	err = v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: g.Stream(tag)}}, func(*event.Event) (bool, error) {
+		used = true
+		return false, nil
+	})
+	if err != nil || used {
+		return false, false, err
+	}
+	var failed error
+	starts, err := needs.PendingStarts(ctx, g, tag, func(e *event.Event) bool {
+		pending, err := isPending(v, consumers, e)
+		failed = cmp.Or(failed, err)
+		return pending
+	})
+	if err = cmp.Or(err, failed); err != nil || len(starts) > 0 { // ending is irreversible, so every candidate must be selected
+		return len(slices.DeleteFunc(starts, isSelected)) == 0, false, err
+	}
+	// The group's state may be newer than v, so a worker may just have started the workflow and acknowledged its event.
+	now := planner.m.View(0)
+	defer now.Close()
+	positions, err = NeedsOfProcesses(now).Origins(ctx, g, tag)
+	return slices.ContainsFunc(positions, isSelected), false, err
+}
+
+// isPending reports whether the consumer group g has yet to acknowledge e.
+func isPending(v *fsm.View, g *group.Group, e *event.Event) (bool, error) {
+	cursor, err := group.Cursor(v.State(), g) // read first: a key's row exists by the time the cursor has passed its events
+	if err != nil {
+		return false, err
+	}
+	if row, err := group.RowOf(v.State(), g, g.IDOf(e)); err != nil || row == nil && e.Position > cursor {
+		return err == nil, err
+	}
+	return group.IsOpen(v.State(), g, g.IDOf(e), e.Position)
+}
+
+// addWakeTimers adds the timers of the waits of the workflows in Started. Ending a workflow cancels its timer only if
+// the wait is still readable and the request is not interrupted, whereas an erased timer never appends.
+func (p *planning) addWakeTimers(ctx context.Context, v *fsm.View, planner *Planner) error {
+	var target EraseTarget
+	wakes := map[[2]string]bool{} // by event type and tag
+	for _, s := range p.Started {
+		target.Tags = append(target.Tags, s.Tag)
+		wakes[[2]string{s.Group.Own(process.TypeWoken), s.Tag}] = true
+	}
+	return planner.eachTimer(ctx, v, &target, func(timer *event.Event, a *event.Append) {
+		e := &a.Events[0]
+		if len(a.Events) == 1 && slices.ContainsFunc(e.Tags, func(tag string) bool { return wakes[[2]string{e.Type, tag}] }) {
+			p.add(timer)
+		}
+	})
+}

@@ -1,0 +1,131 @@
+package processes_test
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"cairn/event"
+)
+
+const (
+	erasures = "/v1/erasures"
+	dryRun   = erasures + "?dry_run=true"
+	forget   = `{"stream":"ann","end_processes":true,"reason":"request 17"}`
+	forPaid  = `{"for":["Paid"],"limit":"1h"}`
+)
+
+// byAnn appends an event of an order to the stream that the tests erase.
+func (s shop) byAnn(typ string, order int) {
+	s.t.Helper()
+	s.Post("/v1/streams/ann/events", fmt.Sprintf(`{"type":%q,"tags":["order:%d"],"data":"secret"}`, typ, order)).Check(s.t, 201)
+}
+
+// annSleeps starts a workflow for Ann that stores her data in a step and then waits.
+func (s shop) annSleeps(order int) {
+	s.t.Helper()
+	s.byAnn("Placed", order)
+	r := s.lease()
+	r.report(`"did":{"type":"Reserved","n":0,"data":"secret"}`).Check(s.t, 200)
+	r.report(fmt.Sprintf(`"at":%d,"waits":%s`, r.last, forPaid)).Check(s.t, 200, `"how":"settled"`)
+}
+
+func (s shop) wantCount(path, text string, want int) {
+	s.t.Helper()
+	a := s.Get(path)
+	if got := strings.Count(a.Body, text); got != want || a.Status >= 400 {
+		s.t.Errorf("%s has %q %d times, want %d: %s", path, text, got, want, a.Body)
+	}
+}
+
+func (s shop) wantForgotten(order int) {
+	s.t.Helper()
+	path := fmt.Sprintf("/v1/streams/fulfil-%d/events", order)
+	s.wantCount(path, "fulfil.Ended", 1)
+	s.wantCount(path, `"erased":true`, strings.Count(s.Get(path).Body, `"type":`))
+}
+
+func TestErase_EndsProcesses(t *testing.T) {
+	s := serveShop(t)
+	for order := 1; order <= 22; order++ {
+		s.annSleeps(order)
+	}
+	s.sleeps(50, forPaid)
+	s.byAnn("Placed", 23)
+	s.lease().park("secret")
+	s.byAnn("Placed", 24)
+	running := s.lease()
+	s.byAnn("Placed", 25) // awaits a worker
+	s.byAnn("Paid", 50)   // received by another person's workflow
+	s.byAnn("Paid", 51)   // precedes another person's start event
+	s.add("Placed", 51)
+	s.byAnn("Paid", 52) // starts nothing
+
+	const continues = `"processes":{"count":1,"first":[{"name":"fulfil","process":"order:50"`
+	s.unchanged(func() { s.Post(dryRun, forget).Check(t, 200, `"started":{"count":25,`, continues) })
+	s.Post(erasures, forget, "Idempotency-Key: k").Check(t, 202, `"ended":{"count":25,`, continues)
+	running.report(`"did":{"type":"Reserved","n":0,"data":"secret"}`).Check(t, 200, `"leave"`)
+	for order := 1; order <= 25; order++ {
+		s.wantForgotten(order)
+	}
+	s.wantCount("/v1/streams/fulfil-50/events", `"erased"`, 0)
+	s.wantCount("/v1/groups/fulfil/parked", `"position"`, 0)
+	s.wantCount("/v1/timers", `"at":`, 1)
+	s.Post(dryRun, forget).Check(t, 200, `"events":0`, `"started":{"count":0}`)
+	s.unchanged(func() { s.Post(erasures, forget, "Idempotency-Key: k").Check(t, 200) })
+}
+
+func TestErase_ResumesAfterEndingSome(t *testing.T) {
+	s := serveShop(t)
+	s.annSleeps(1)
+	s.annSleeps(2)
+	s.Store.AddEvents(event.Event{Stream: "fulfil-1", Type: "fulfil.Ended", Data: []byte("{}")}) // its timer was not cancelled
+	s.Post(erasures, forget).Check(t, 202, `"ended":{"count":1,`)
+	s.wantForgotten(1)
+	s.wantForgotten(2)
+	s.wantCount("/v1/timers", "fulfil", 0)
+}
+
+func TestErase_EndsProcessStartedMeanwhile(t *testing.T) {
+	s := serveShop(t)
+	s.byAnn("Registered", 1)
+	once := sync.OnceFunc(func() {
+		s.Store.AddEvents(event.Event{Stream: "ann", Type: "Placed", Tags: []string{"order:2"}, Data: []byte("{}")})
+	})
+	s.Store.Set(func() { s.Store.Defining = once })
+	s.Post(erasures, forget).Check(t, 202, `"ended":{"count":1,`)
+	s.wantForgotten(2)
+}
+
+func TestErase_KeepsProcessThatReusesTag(t *testing.T) {
+	s := serveShop(t)
+	s.annSleeps(1)
+	s.tell("end", "").Check(t, 200)
+	s.Do("DELETE", "/v1/streams/fulfil-1", "").Check(t, 200)
+	s.sleeps(1, forPaid)
+	s.Post(erasures, forget).Check(t, 202, `"ended":{"count":0}`)
+	s.wantCount("/v1/streams/fulfil-1/events", `"erased"`, 0)
+}
+
+func TestErase_RejectedRequestEndsNothing(t *testing.T) {
+	s := serveShop(t)
+	s.annSleeps(1)
+	all := []string{"*"}
+	worker, admin := s.Token(t, "worker", event.Rights{Read: all, Append: all, Work: all}), s.Token(t, "officer", event.Rights{Admin: true})
+	s.Require()
+	s.unchanged(func() {
+		s.Post(erasures, forget, worker).Check(t, 403)
+		s.Post(erasures, strings.Replace(forget, "17", strings.Repeat("7", 2000), 1), admin).Check(t, 400, "reason")
+	})
+	s.Post(erasures, forget, admin).Check(t, 202, `"ended":{"count":1,`)
+}
+
+func TestErase_ParkedEventNamesErasure(t *testing.T) {
+	s := serveShop(t)
+	s.byAnn("Placed", 1)
+	s.lease().park("secret")
+	s.wantCount("/v1/groups/fulfil/parked", `"erasure"`, 0)
+	a := s.Post(erasures, `{"stream":"ann","reason":"r"}`)
+	s.wantCount("/v1/groups/fulfil/parked", `"erasure":"`+strings.TrimPrefix(a.Header.Get("Location"), erasures+"/"), 1)
+}
