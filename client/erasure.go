@@ -1,31 +1,43 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"cairn/event"
 )
 
 // Erase erases event payloads, for example to fulfil a GDPR request. Once it returns, nodes that have applied the
-// erasure no longer serve the payloads. Use [Client.Erasure] to find out when they have also been removed from all
+// erasure no longer serve the payloads. Use [Client.AwaitErasure] to wait until they have also been removed from all
 // files.
 //
 // If the cluster's log has been replaced, so that a position in r may refer to a different event, nothing is erased and
 // the error satisfies [IsLogChanged].
 //
-// Erase is idempotent, so call it again if the outcome is unknown.
+// Erase is idempotent, so call it again if the outcome is unknown. Set r.Key to resume under the same erasure ID.
 func (c *Client) Erase(ctx context.Context, r ErasureRequest) (Erasure, error) {
 	e, err := fetch[Erasure](ctx, c, erasure("/v1/erasures", &r))
-	return e, explainUnknown(err, "the payloads were erased; it is safe to retry")
+	return e, explainUnknown(explainEndProcesses(err), "the payloads were erased; it is safe to retry")
 }
 
 // PlanErasure is a dry run of [Client.Erase]. It reports what would be erased and which projections would be affected.
 func (c *Client) PlanErasure(ctx context.Context, r ErasureRequest) (ErasurePlan, error) {
 	plan := erasure("/v1/erasures?dry_run=true", &r)
 	plan.write = false
-	return fetch[ErasurePlan](ctx, c, plan)
+	p, err := fetch[ErasurePlan](ctx, c, plan)
+	return p, explainEndProcesses(err)
+}
+
+// explainEndProcesses adds the next step to an older node's rejection of the end_processes field.
+func explainEndProcesses(err error) error {
+	if p, ok := errors.AsType[*Problem](err); ok && p.Code == CodeInvalidRequest && strings.Contains(p.Detail, "end_processes") {
+		p.Detail += "; nodes up to release 0.5 cannot end processes in an erasure, so upgrade all nodes, or end the processes first"
+	}
+	return err
 }
 
 // erasure builds the call for an erasure request, bound to the log that the request's positions refer to.
@@ -39,7 +51,7 @@ func erasure(target string, r *ErasureRequest) *call {
 	}
 	call := change(http.MethodPost, target, &asked)
 	call.log, call.limit = r.Log, removalLimit
-	call.header = map[string]string{headerIdempotencyKey: event.NewID()} // a retry could not find a selected row again, because the first attempt removes it
+	call.header = map[string]string{headerIdempotencyKey: cmp.Or(r.Key, event.NewID())} // a retry could not find a selected row again, because the first attempt removes it
 	for _, position := range r.Positions {
 		call.position = max(call.position, position)
 	}

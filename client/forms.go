@@ -65,6 +65,12 @@ type (
 	// ChangedRow shows a projection row before and after an erasure.
 	ChangedRow = api.ChangedRow
 
+	// StartedProcesses lists the workflows (processes) that the events of an erasure started.
+	StartedProcesses = api.StartedProcesses
+
+	// StartedProcess is one workflow instance in [StartedProcesses].
+	StartedProcess = api.StartedProcess
+
 	// StoppedRow is a projection row that would fail when it is rebuilt without the erased events.
 	StoppedRow = api.StoppedRow
 

@@ -24,7 +24,8 @@ type eraseFlags struct {
 	client.ErasureRequest
 	removalFlags
 	status, certificate string // erasure IDs passed to --status and --certificate
-	list                bool
+	list, wait          bool
+	waitLimit           time.Duration // --timeout if it was given; 0 means no limit
 }
 
 func (a *app) newErase() *cobra.Command {
@@ -47,6 +48,12 @@ warns about names that may identify a person.
 An erasure cannot be undone. The --reason text is stored permanently, so do not include
 personal data in it. Events appended later are not erased: run the command again for them.
 
+--end-processes first ends the processes that the selected events started, and also erases
+their steps and timers. It runs no compensation, so cancel processes that need it first.
+
+--wait waits until the data is gone from all files, and exits with 1 if selected events,
+timers or processes remain. It waits for nodes that are down, unless you set --timeout.
+
 --status shows the progress of each node. --certificate writes a statement of erasure for
 your records. It also lists what the erasure does not cover, such as old backups and exports.
 
@@ -57,6 +64,7 @@ instead of state.total. The 'cairn sql' cache is purged at its next query.`,
 		Example: `  cairn erase --tag customer:9 --dry-run
   cairn erase --tag customer:9 --stream customer-9 --reason 'request 2026-17'
   cairn erase --projection email --row ann@example.org --whole-streams --reason 'request 2026-17'
+  cairn erase --tag customer:9 --whole-streams --end-processes --reason 'request 2026-17' --wait
   cairn erase 1041 1042 --reason 'sent by mistake' --yes
   cairn erase 1041@0192f0c1-7c1e-7000-8000-000000000001 --reason 'sent by mistake'
   cairn erase --status 0192f0c1-7c1e-7000-8000-000000000001`,
@@ -68,6 +76,8 @@ instead of state.total. The 'cairn sql' cache is purged at its next query.`,
 	flags.StringVar(&f.Projection, "projection", "", "with --row: erase the events of a row of this projection")
 	flags.StringVar(&f.Row, "row", "", "row key, such as an email address that appears only in event data")
 	flags.BoolVar(&f.WholeStreams, "whole-streams", false, "also erase the other events of these events' streams, unless a stream is shared")
+	flags.BoolVar(&f.EndProcesses, "end-processes", false, "end the processes that these events started, without compensation, and erase their steps")
+	flags.BoolVar(&f.wait, "wait", false, "wait until the data is gone from all files, and verify that nothing selected remains")
 	flags.StringVar(&f.Reason, "reason", "", "reason, stored permanently in the log; do not include personal data")
 	flags.StringVar(&f.By, "by", "", "requester, stored permanently in the log (default: your user name)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would be erased")
@@ -103,6 +113,12 @@ func (a *app) erase(cmd *cobra.Command, f *eraseFlags, args []string) error {
 	if chosen != 1 {
 		return usagef(cmd, "select events with positions, --stream, --tag or --row, or use one of --status, --certificate and --list")
 	}
+	if inspects := f.list || f.status != "" || f.certificate != ""; inspects && (f.wait || f.EndProcesses) {
+		return usagef(cmd, "--wait and --end-processes need a selection of events; repeat the original command with them")
+	}
+	if cmd.Flags().Changed("timeout") {
+		f.waitLimit = a.timeout
+	}
 	ctx := cmd.Context()
 	switch {
 	case f.list:
@@ -120,6 +136,9 @@ func (a *app) erase(cmd *cobra.Command, f *eraseFlags, args []string) error {
 func (a *app) eraseEvents(ctx context.Context, f *eraseFlags) error {
 	plan, agreed, err := agreeTo(ctx, a, f.removalFlags, "permanently erase these events?", func(ctx context.Context, c *client.Client) (client.ErasurePlan, error) {
 		p, err := c.PlanErasure(ctx, f.ErasureRequest)
+		if err == nil && f.wait && p.Started == nil {
+			err = errors.New("nothing was erased: nodes up to release 0.5 cannot verify an erasure; upgrade all nodes, or omit --wait and use --status")
+		}
 		return p, explainErasure(err)
 	}, func(w io.Writer, p *client.ErasurePlan) bool {
 		var all []string
@@ -135,7 +154,8 @@ func (a *app) eraseEvents(ctx context.Context, f *eraseFlags) error {
 		if len(all) > 1 {
 			fmt.Fprintf(w, "%s:\n", strings.Join(all, ", and "))
 		}
-		return printPlan(w, p, f.WholeStreams)
+		erases, ends := printPlan(w, p, f.WholeStreams), printStarted(w, p.Started, f.EndProcesses)
+		return erases || ends
 	})
 	if !agreed {
 		return err
@@ -148,15 +168,18 @@ func (a *app) eraseEvents(ctx context.Context, f *eraseFlags) error {
 			f.By = u.Username
 		}
 	}
-	return a.toRemove(ctx, func(ctx context.Context, c *client.Client) error {
-		e, err := c.Erase(ctx, f.ErasureRequest)
-		if err != nil {
-			return explainErasure(err)
-		}
-		left := leftText(&client.ErasurePlan{Mixed: e.Mixed, Related: e.Related, Tagged: e.Tagged, MoreLeft: e.MoreLeft}, f.WholeStreams)
-		return a.printDone(e, "erased the data of %s: no node returns them any more\n%sto see when they are gone from all files: cairn erase --status %s\n",
-			counted(e.Events, "event"), left, printable(e.ID))
+	var e client.Erasure
+	err = a.toRemove(ctx, func(ctx context.Context, c *client.Client) (err error) {
+		e, err = c.Erase(ctx, f.ErasureRequest)
+		return explainErasure(err)
 	})
+	if err != nil {
+		return err
+	}
+	if f.wait {
+		return a.awaitErasure(ctx, f, &plan, e)
+	}
+	return a.printDone(e, "%sto see when they are gone from all files: cairn erase --status %s\n", erasedText(&e, f.WholeStreams), printable(e.ID))
 }
 
 // explainErasure rewords the error for a position from another log, because the default advice applies only to reads.
@@ -197,7 +220,7 @@ func printPlan(w io.Writer, p *client.ErasurePlan, whole bool) bool {
 	}
 	if len(p.Groups) > 0 {
 		fmt.Fprintf(w, "consumer groups that have not handled all of these events: %s\n", printable(strings.Join(p.Groups, ", ")))
-		fmt.Fprintln(w, "  their workers will get these events without data; to avoid that, let them finish first: see 'cairn group show'")
+		fmt.Fprintln(w, "  their workers will skip these events or get them without data; to avoid that, let them finish first: see 'cairn group show'")
 	}
 	if row := p.Changed; row != nil {
 		fmt.Fprintf(w, "  for example %s of %s: now %s, afterwards %s\n", printable(row.Key), printable(row.Projection), printable(string(row.Before)), printable(string(row.After)))

@@ -30,10 +30,21 @@ with 'cairn group retry' or 'cairn group drop'.`,
 		t := a.newTable("POSITION", "STREAM", "TYPE", "ATTEMPTS", "SINCE", "HOLDS", "REASON")
 		return addAll(t, c.Parked(ctx, name), func(p client.ParkedEvent) {
 			t.add(&p, p.Position, cell{p.Stream, cyan}, cell{p.Type, bold}, p.Attempts, cell{p.Time.UTC().Format(time.RFC3339), dim},
-				yesNo(p.Holds), cell{cmp.Or(p.Reason, "-"), red})
+				yesNo(p.Holds), cell{parkedReason(&p), red})
 		})
 	})
 	return cmd
+}
+
+// parkedReason describes why an event is parked, and names the erasure that removed its data, if any.
+func parkedReason(p *client.ParkedEvent) string {
+	switch {
+	case p.Erasure == "":
+		return cmp.Or(p.Reason, "-")
+	case p.Reason == "":
+		return "data removed by erasure " + p.Erasure
+	}
+	return p.Reason + " (erasure " + p.Erasure + ")"
 }
 
 func (a *app) newGroupRetry() *cobra.Command {

@@ -344,7 +344,7 @@ func (f *processForm) doing() cell {
 	case f.NoGroup:
 		return cell{"needs intervention: no group delivers its events. Start a worker, or run 'cairn process define'", red}
 	case f.Parked != nil:
-		return cell{"needs intervention: " + oneLine(cmp.Or(f.Parked.Reason, "-")), red}
+		return cell{"needs intervention: " + oneLine(parkedReason(f.Parked)), red}
 	case f.Delayed != nil:
 		return cell{fmt.Sprintf("next retry at %s: %s", f.Delayed.Until.UTC().Format(time.RFC3339), oneLine(cmp.Or(f.Delayed.Reason, "-"))), yellow}
 	case s == nil || s.Waiting == nil:
