@@ -140,7 +140,8 @@ func (a *app) login(cmd *cobra.Command, f *loginFlags) error {
 		return err
 	}
 	if session.Refresh == "" {
-		fmt.Fprintf(a.stderr, "cairn: the provider gave no refresh token, so you have to sign in again after %s\n", expiry(&who.Token))
+		fmt.Fprintf(a.stderr, "cairn: the provider gave no refresh token, so you have to sign in again after %s; "+
+			"'cairn token provider set --help' explains how an administrator requests one\n", expiry(&who.Token))
 	}
 	a.warnOfTokenVariable()
 	return a.printDone(&who, "signed in to %s as %s, permissions: %s\n", t.context, printable(who.Name), printable(rightsText(&who.Rights)))

@@ -23,8 +23,12 @@ type savedLogin struct {
 // keep stores a session's tokens and renewal time in the context.
 func (c *savedContext) keep(p api.SignInProvider, s api.Session) {
 	c.Token, c.TokenFile = s.Token, ""
-	c.Login = &savedLogin{Provider: p, Refresh: s.Refresh, Renew: time.Now().Add(time.Duration(s.RenewAfter) * time.Second)}
+	c.Login = &savedLogin{Provider: p, Refresh: s.Refresh, Renew: wallClock().Add(time.Duration(s.RenewAfter) * time.Second)}
 }
+
+// wallClock returns the current time without its monotonic reading. The monotonic clock stops while the machine sleeps,
+// whereas a JWT expires regardless.
+func wallClock() time.Time { return time.Now().Round(0) }
 
 // renewPause is how long a command keeps using its old token before retrying an unresponsive provider.
 const renewPause = 30 * time.Second
@@ -79,7 +83,7 @@ func (l *login) token() (string, error) {
 		fmt.Fprintf(l.warnings, "cairn: can't renew your sign-in: %s; when it expires, sign in again with 'cairn login --context %s'\n", printable(asked.Error()), l.context)
 	case asked != nil:
 		fmt.Fprintf(l.warnings, "cairn: can't renew your sign-in now: %s\n", printable(asked.Error()))
-		l.paused = time.Now().Add(renewPause)
+		l.paused = wallClock().Add(renewPause)
 	}
 	return l.saved.Token, nil
 }

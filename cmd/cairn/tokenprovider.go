@@ -51,6 +51,9 @@ For interactive sign-in, register a public client with PKCE at the provider. Its
 are /ui/ at the cluster's public address and, for 'cairn login', http://127.0.0.1/callback
 with any port. Its ID tokens must contain the claims that roles use.
 
+If the provider issues no refresh token, list all scopes with --scope, including offline_access.
+Browser sign-in then asks for the user's consent (prompt=consent), unless the nodes run 0.5.
+
 For services that already have a JWT, specify the JWT's audience. If the nodes cannot fetch
 the provider's keys, pass them with --keys, and repeat that whenever they are rotated.`,
 		Example: `  cairn token provider set company --issuer https://login.example --client-id cairn

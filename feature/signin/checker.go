@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -127,7 +125,7 @@ func (c *Checker) grant(ctx context.Context, v *verified, roles []uint64, curren
 	case user != 0 && !known.IsValid(user):
 		return nil, refuse("the user %q was revoked", known.Name(user))
 	case len(roles) == 0:
-		return nil, refuse("%q has signed in, but has the claims of no role: %s", name, shown(v.claims, known.Roles(v.provider.Name, c.Now())))
+		return nil, refuse("%q has signed in, but has the claims of no role: %s", name, v.claims.explainNoRole(known.Roles(v.provider.Name, c.Now())))
 	case user == 0:
 		added := event.UserAdded{Name: FreeName(name, v.subject, known), Subject: v.subject, Checked: current}
 		if err := c.Log.Append(ctx, event.TypeUserAdded, added); err != nil {
@@ -142,30 +140,6 @@ func (c *Checker) grant(ctx context.Context, v *verified, roles []uint64, curren
 		return grant, nil
 	}
 	return nil, errors.New("the user or a role was revoked meanwhile")
-}
-
-// shown formats the JWT's values for the claims that the roles require. It does not reveal the required values.
-func shown(c claims, roles []*access.Caller) string {
-	var parts []string
-	for _, role := range roles {
-		for _, claim := range role.Role.Claims {
-			name, _, _ := strings.Cut(claim, "=")
-			values := c.values(name)
-			part := name + " is " + strings.Join(values[:min(len(values), 20)], ", ")
-			if len(values) == 0 && name == "email" {
-				part = "email is missing or not verified"
-			} else if len(values) == 0 {
-				part = name + " is missing"
-			}
-			if !slices.Contains(parts, part) {
-				parts = append(parts, part)
-			}
-		}
-	}
-	if len(parts) == 0 {
-		return "its provider has none yet"
-	}
-	return strings.Join(parts, "; ")
 }
 
 // verify validates a JWT, except for its time claims.

@@ -175,7 +175,7 @@ func TestChecker_Refusals(t *testing.T) {
 	inCompany(t, func(t *testing.T, c *company) {
 		at := func(d time.Duration) int64 { return time.Now().Add(d).Unix() }
 		with := func(name string, value any) string { return c.JWT("ann", claims{"groups": "staff", name: value}) }
-		for _, jwt := range []string{with("nbf", at(30*time.Second)), with("exp", at(-30*time.Second)), with("aud", []string{"x", "cairn"})} {
+		for _, jwt := range []string{with("nbf", at(30*time.Second)), with("exp", at(-30*time.Second)), with("aud", []string{"cairn"})} {
 			c.check(jwt, letIn, "<co:ann staff>")
 		}
 		good, other := strings.Split(c.staff("ann"), "."), strings.Split(c.staff("bob"), ".")

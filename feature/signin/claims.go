@@ -41,11 +41,21 @@ func CheckRole(r event.Role) error {
 // pick reports whether c contains every claim that the role requires.
 func (c claims) pick(r *event.Role) bool {
 	for _, claim := range r.Claims {
-		if name, value, _ := strings.Cut(claim, "="); !slices.Contains(c.values(name), value) {
+		if name, value, _ := strings.Cut(claim, "="); !slices.Contains(c.matchable(name), value) {
 			return false
 		}
 	}
 	return len(r.Claims) > 0
+}
+
+// matchable returns the values of a claim that a role can require. Scopes are a space-separated list (RFC 9068, section
+// 2.2.3), which Entra calls scp. A role can require one scope or the entire string.
+func (c claims) matchable(name string) []string {
+	values := c.values(name)
+	if list, ok := c[name].(string); ok && (name == "scope" || name == "scp") {
+		return append(values, strings.Fields(list)...)
+	}
+	return values
 }
 
 // values returns a claim's values as strings. It ignores an unverified email address, because some providers let users

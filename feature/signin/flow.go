@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
+	"slices"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -33,8 +35,22 @@ func ForPeople(p *access.Provider) api.SignInProvider {
 	}
 	return api.SignInProvider{
 		Name: p.Name, Issuer: p.Issuer, ClientID: p.ClientID, Scopes: append([]string{oidc.ScopeOpenID}, scopes...), CA: p.CA,
-		AuthURL: p.Published.AuthURL, TokenURL: p.Published.TokenURL, DeviceURL: p.Published.DeviceURL,
+		AuthURL: authURL(p), TokenURL: p.Published.TokenURL, DeviceURL: p.Published.DeviceURL,
 	}
+}
+
+// authURL returns the authorization endpoint, with prompt=consent if the administrator has explicitly requested
+// offline_access (OpenID Connect Core, section 11). The default scopes omit the prompt, because many providers issue
+// refresh tokens without it, and some organizations do not allow users to consent.
+func authURL(p *access.Provider) string {
+	u, err := url.Parse(p.Published.AuthURL)
+	if err != nil || !slices.Contains(p.Scopes, oidc.ScopeOfflineAccess) {
+		return p.Published.AuthURL
+	}
+	query := u.Query()
+	query.Set("prompt", "consent")
+	u.RawQuery = query.Encode()
+	return u.String()
 }
 
 func (f Flow) config(redirect string) *oauth2.Config {
@@ -63,20 +79,6 @@ func (f Flow) Exchange(ctx context.Context, code, verifier, redirect string) (ap
 func (f Flow) Renew(ctx context.Context, refresh string) (api.Session, error) {
 	ctx, _ = withClient(ctx, f.CA)
 	return f.session(f.config("").TokenSource(ctx, &oauth2.Token{RefreshToken: refresh}).Token())
-}
-
-// Device runs the device authorization flow. It calls show with the verification URL and user code, and returns once
-// the user has entered the code.
-func (f Flow) Device(ctx context.Context, show func(address, code string)) (api.Session, error) {
-	ctx, _ = withClient(ctx, f.CA)
-	// Some providers require PKCE in the device flow too. The others ignore it.
-	config, verifier := f.config(""), oauth2.GenerateVerifier()
-	begun, err := config.DeviceAuth(ctx, oauth2.S256ChallengeOption(verifier))
-	if err != nil {
-		return f.session(nil, err)
-	}
-	show(cmp.Or(begun.VerificationURIComplete, begun.VerificationURI), begun.UserCode)
-	return f.session(config.DeviceAccessToken(ctx, begun, oauth2.VerifierOption(verifier)))
 }
 
 // session converts the provider's token response to a session or a descriptive error.

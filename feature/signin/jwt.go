@@ -34,6 +34,7 @@ type jwt struct {
 	header struct {
 		Algorithm string `json:"alg"`
 		KeyID     string `json:"kid"`
+		Type      string `json:"typ"`
 	}
 	claims claims
 }
@@ -104,16 +105,10 @@ func (t *jwt) verify(ctx context.Context, p *access.Provider) error {
 		}
 		return refuse("the JWT is malformed: %.200s", err.Error())
 	}
-	isOurs := func(audience string) bool {
-		return audience != "" && audience == p.ClientID || slices.Contains(p.Audiences, audience)
-	}
-	switch {
-	case !slices.ContainsFunc(verified.Audience, isOurs):
-		return refuse("the JWT has the audience %.100q, which is not one of the provider %q here", verified.Audience, p.Name)
-	case t.claim("sub") == "":
+	if t.claim("sub") == "" {
 		return refuse("the JWT names no subject")
 	}
-	return nil
+	return t.checkRecipient(p, verified.Audience)
 }
 
 // checkTimes returns the JWT's expiry plus the allowed skew, or an error if the JWT is not valid at now.

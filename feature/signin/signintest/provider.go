@@ -87,18 +87,27 @@ func (p *Provider) Keys() string {
 }
 
 // JWT returns a JWT that is valid for an hour. The given claims override the defaults, and a nil value removes a claim.
-func (p *Provider) JWT(subject string, given Claims) string {
+func (p *Provider) JWT(subject string, given Claims) string { return p.TypedJWT("", subject, given) }
+
+// TypedJWT is like JWT, but sets the typ header unless typ is empty.
+func (p *Provider) TypedJWT(typ, subject string, given Claims) string {
+	options := new(jose.SignerOptions)
+	if typ != "" {
+		options.WithType(jose.ContentType(typ))
+	}
 	claims := Claims{"iss": p.Issuer, "aud": ClientID, "sub": subject, "iat": p.now().Unix(), "exp": p.now().Add(time.Hour).Unix()}
 	maps.Copy(claims, given)
 	maps.DeleteFunc(claims, func(_ string, value any) bool { return value == nil })
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return Sign(jose.SigningKey{Algorithm: jose.ES256, Key: p.key}, claims)
+	return sign(jose.SigningKey{Algorithm: jose.ES256, Key: p.key}, options, claims)
 }
 
 // Sign returns a JWT signed with the given key.
-func Sign(key jose.SigningKey, claims Claims) string {
-	signed := must(must(jose.NewSigner(key, nil)).Sign(must(json.Marshal(claims))))
+func Sign(key jose.SigningKey, claims Claims) string { return sign(key, nil, claims) }
+
+func sign(key jose.SigningKey, options *jose.SignerOptions, claims Claims) string {
+	signed := must(must(jose.NewSigner(key, options)).Sign(must(json.Marshal(claims))))
 	return must(signed.CompactSerialize())
 }
 

@@ -49,7 +49,6 @@ function withNewKey() {
     claims: { email: ["email", "email_verified"], groups: ["groups"] },
     conformIdTokenClaims: false,
     features: { deviceFlow: { enabled: true } },
-    issueRefreshToken: () => true,
     findAccount: (_, sub) => ({
       accountId: sub,
       claims: () => ({ sub, email: `${sub}@example.com`, email_verified: true, groups: groups[sub] }),
@@ -67,7 +66,9 @@ let answer = withNewKey();
 before(async () => {
   const operator = (/** @type {string[]} */ ...args) => ui.cairn("token", ...args, "--secret-file", secret);
   ui.token = await operator("create", "root", "--admin");
-  await operator("provider", "set", "company", "--issuer", issuer, "--client-id", "cairn");
+  // This provider issues a refresh token only with prompt=consent, which an explicit offline_access adds.
+  const scopes = ["--scope=email", "--scope=groups", "--scope=offline_access"];
+  await operator("provider", "set", "company", "--issuer", issuer, "--client-id", "cairn", ...scopes);
   await operator("create", "staff", "--read", "*", "--provider", "company", "--claim", "groups=staff");
   await operator("create", "billing", "--append", "invoice-*", "--provider", "company", "--claim", "groups=billing");
   await ui.append("order-7", "OrderPlaced", { total: 30 });
