@@ -79,17 +79,21 @@ func (b *toolset) findEvents(ctx context.Context, a findArguments) (*answer, err
 	}
 	w := selectEvents(a.Stream, a.Types, a.Tags, a.Case)
 	if a.After.given {
-		return b.next(ctx, &w, a.After, wait)
+		return b.next(ctx, new(answer), &w, a.After, wait)
 	}
 	n, err := b.newest(ctx, &w, a.Before)
 	if err != nil {
 		return nil, err
 	}
-	if len(n.lines) == 0 && wait > 0 && !a.Before.given {
-		return b.next(ctx, &w, n.looked, wait)
-	}
 	out := new(answer)
-	if out.newest(&n) == 0 {
+	isPartial := len(n.lines) == 0 && n.older
+	if isPartial {
+		out.printf("No match back to position %d. Older events were not searched: call find_events again with before=%[1]d.", n.oldest)
+	}
+	if len(n.lines) == 0 && wait > 0 && !a.Before.given {
+		return b.next(ctx, out, &w, n.looked, wait)
+	}
+	if out.newest(&n) == 0 && !isPartial {
 		if w.filter.Stream != "" {
 			out.printf("No such event in the stream %s. To match all streams with this prefix, end the name with *.", word(w.filter.Stream))
 			out.looked(n.looked)
@@ -153,6 +157,7 @@ type newest struct {
 	lines     []string    // formatted events, newest first
 	positions []uint64    // event position of each line
 	older     bool        // older matching events may exist
+	oldest    uint64      // position of the oldest event that was scanned
 	looked    logPosition // log position at which the events were read
 }
 
@@ -171,6 +176,7 @@ func (b *toolset) newest(ctx context.Context, w *selection, before logPosition) 
 	n := newest{looked: logPosition{position: p.Position, log: p.Log}}
 	for scanned := 0; err == nil; p, err = b.c.NextPage(ctx, p) {
 		for i := range p.Events {
+			n.oldest = p.Events[i].Position
 			switch e := &p.Events[i]; {
 			case !w.matches(e):
 			case len(n.lines) == maxLines:
@@ -219,8 +225,8 @@ func listed(e *event.Event) string {
 	return head(e) + data
 }
 
-// next lists the matching events after a position. If there are none, it blocks for up to wait.
-func (b *toolset) next(ctx context.Context, w *selection, after logPosition, wait time.Duration) (*answer, error) {
+// next adds the matching events after a position to out. If there are none, it blocks for up to wait.
+func (b *toolset) next(ctx context.Context, out *answer, w *selection, after logPosition, wait time.Duration) (*answer, error) {
 	if after.log == "" {
 		_, log, err := b.c.Position(ctx)
 		if err != nil {
@@ -228,7 +234,7 @@ func (b *toolset) next(ctx context.Context, w *selection, after logPosition, wai
 		}
 		after.log = log
 	}
-	out, looked, lines, scanned, more := new(answer), after, 0, 0, false
+	looked, lines, scanned, more := after, 0, 0, false
 	err := b.follow(ctx, w.filter, &looked, wait, func(e *event.Event) (chosen, goOn bool) {
 		scanned++
 		if !w.matches(e) && scanned <= maxScanned {
@@ -244,7 +250,7 @@ func (b *toolset) next(ctx context.Context, w *selection, after logPosition, wai
 	if more {
 		out.printf("There may be more: call again with after=%s.", looked)
 	}
-	if lines == 0 {
+	if out.b.Len() == 0 {
 		return noEvents(looked), nil
 	}
 	out.looked(looked)

@@ -20,9 +20,9 @@ var definitions []byte
 // tool combines an MCP tool's description with its implementation.
 type tool struct {
 	mcp.Tool
-	required []string
-	writes   bool
-	call     func(*toolset, context.Context, jsontext.Value) (*answer, error)
+	schema schema
+	writes bool
+	call   func(*toolset, context.Context, jsontext.Value) (*answer, error)
 }
 
 // calls maps tool names to their implementations.
@@ -45,13 +45,11 @@ var tools = func() []tool {
 		panic(err) // tools.json is embedded, so this is a bug
 	}
 	for _, d := range defined {
-		var schema struct {
-			Required []string `json:"required"`
-		}
-		if err := json.Unmarshal(d.InputSchema, &schema); err != nil {
+		var s schema
+		if err := json.Unmarshal(d.InputSchema, &s); err != nil {
 			panic(err)
 		}
-		t := tool{Tool: d.Tool, required: schema.Required, writes: !d.Annotations.ReadOnlyHint, call: calls[d.Name]}
+		t := tool{Tool: d.Tool, schema: s, writes: !d.Annotations.ReadOnlyHint, call: calls[d.Name]}
 		t.InputSchema = d.InputSchema
 		all = append(all, t)
 	}
@@ -121,10 +119,13 @@ func (t *tool) answer(b *toolset, ctx context.Context, arguments jsontext.Value)
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range t.required {
+	for _, name := range t.schema.Required {
 		if !slices.Contains(given, name) {
 			return nil, argumentErrorf("%s needs %s", t.Name, name)
 		}
+	}
+	if arguments, err = t.schema.withoutEmpty(arguments); err != nil {
+		return nil, explainArguments(err)
 	}
 	return t.call(b, ctx, arguments)
 }

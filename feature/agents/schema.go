@@ -1,0 +1,55 @@
+package agents
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"cairn/internal/jsonparts"
+)
+
+// schema is the part of a tool's JSON Schema that determines which arguments are optional.
+type schema struct {
+	Required   []string           `json:"required"`
+	Properties map[string]*schema `json:"properties"`
+	Items      *schema            `json:"items"`
+}
+
+// withoutEmpty removes optional arguments and list elements that are "", because many models fill in every argument.
+// It copies whatever the schema does not describe, such as the contents of event data, byte for byte.
+func (s *schema) withoutEmpty(v jsontext.Value) (jsontext.Value, error) {
+	isObject, isList := v.Kind() == '{' && s.Properties != nil, v.Kind() == '[' && s.Items != nil
+	if !isObject && !isList {
+		return v, nil
+	}
+	parts, err := jsonparts.Of(v)
+	if err != nil {
+		return nil, err
+	}
+	var kept [][]byte
+	for _, p := range parts {
+		inner, prefix := s.Items, []byte(nil)
+		if isObject {
+			if prefix, err = jsontext.AppendQuote(nil, p.Name); err != nil {
+				return nil, err
+			}
+			inner, prefix = s.Properties[p.Name], append(prefix, ':')
+		}
+		if inner != nil {
+			if string(p.Value) == `""` && !slices.Contains(s.Required, p.Name) {
+				continue
+			}
+			if p.Value, err = inner.withoutEmpty(p.Value); err != nil {
+				return nil, err
+			}
+		}
+		kept = append(kept, append(prefix, p.Value...))
+	}
+	joined := bytes.Join(kept, []byte(","))
+	if isList {
+		return fmt.Appendf(nil, "[%s]", joined), nil
+	}
+	return fmt.Appendf(nil, "{%s}", joined), nil
+}
