@@ -46,6 +46,9 @@ field nor event data. So total/2 is 40.5 for a total of 81, but count(*)/2 is 3 
 in Postgres. A warning on stderr reports truncating divisions, numbers rounded to 15 digits,
 strings compared with or coerced to numbers, and event names that can never match.
 
+ISO 8601 times compare and sort as instants, with a space or a T and with any offset. A warning
+reports comparisons where that is not possible.
+
 Times are in UTC, and 'localtime' converts them to the zone in TZ. Put reserved words in double
 quotes: "order". With more than a million events, filter them with --category or --since. In
 CSV output, a string that a spreadsheet would treat as a formula is prefixed with an apostrophe.

@@ -162,7 +162,7 @@ func (q *Question) ask(ctx context.Context, path string, once bool) (answer *Ans
 		f.unlock()
 		f.unlock = func() {}
 	}
-	rows, err := t.run(ctx, conn)
+	rows, columns, err := t.run(ctx, conn)
 	if spelling, ok := errors.AsType[*sqlplan.SpellingError](err); ok {
 		return nil, &QueryError{spelling.Advice}
 	}
@@ -172,38 +172,32 @@ func (q *Question) ask(ctx context.Context, path string, once bool) (answer *Ans
 	if err != nil {
 		return nil, err
 	}
-	columns, err := rows.Columns()
-	if err != nil {
-		return nil, errors.Join(err, rows.Close())
-	}
-	for i := range columns {
-		columns[i] = sqlplan.Title(columns[i])
-	}
 	return &Answer{Columns: columns, Rows: rows, file: f, conn: conn, warn: q.Warn}, nil
 }
 
 // run warns of what can mislead in the answer, and begins to find its rows.
-func (t *tables) run(ctx context.Context, conn *sql.Conn) (*sql.Rows, error) {
+func (t *tables) run(ctx context.Context, conn *sql.Conn) (rows *sql.Rows, columns []string, err error) {
 	var all []sqlplan.Table
 	for name := range t.named {
 		all = append(all, sqlplan.Table{Name: name, IsField: func(column string) bool { return column != "key" }})
 	}
 	if t.events != "" {
-		all = append(all, sqlplan.Table{Name: eventsTable, IsField: func(column string) bool { return column == "data" || column == "meta" }, CheckText: t.checkName})
+		all = append(all, sqlplan.Table{Name: eventsTable, IsField: func(column string) bool { return column == "data" || column == "meta" }, CheckText: t.checkName, TimeColumn: "time"})
 	} else if t.Events.Category != "" || t.Events.FromTime > 0 {
 		t.Warn("--category and --since change nothing here: they only choose the rows of the table events, and the query doesn't name it")
 	}
 	plan, err := sqlplan.Make(ctx, conn, t.Query, all)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, warning := range plan.Warnings {
 		t.Warn("%s", warning)
 	}
 	if err := conn.Raw(onlyReads); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return conn.QueryContext(ctx, plan.Query)
+	rows, err = conn.QueryContext(ctx, plan.Query)
+	return rows, plan.Columns, err
 }
 
 // onlyReads has a connection refuse all that is not reading.

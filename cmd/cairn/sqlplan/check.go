@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // checker finds comparisons and arithmetic in a compiled query that may give misleading results.
@@ -21,47 +20,18 @@ func (c *checker) warn(format string, args ...any) {
 	c.warnings = append(c.warnings, fmt.Sprintf(format, args...))
 }
 
-// conversionBits masks the type affinity in a comparison's p5 operand. It is 0 in comparisons that SQLite generates
-// internally.
-const conversionBits = 0x47
-
 func (c *checker) check(ctx context.Context, in *instruction) error {
-	at := func(register int) []*instruction { return c.sources(operand{in, register}) }
-	var failed error
-	switch name := in.function(); {
-	case comparisons[in.op] && in.p5&conversionBits != 0:
-		isEquality := in.op == "Eq" || in.op == "Ne"
-		left, right := at(in.p3), at(in.p1)
-		if isEquality {
-			c.checkNames(left, right)
-		}
-		// A typed column converts the other operand to its affinity. That is correct, except when numbers are ordered
-		// as text.
-		if to := in.p5 & conversionBits; to <= asIs || to == toText && !isEquality {
-			return c.checkComparison(ctx, left, right)
-		}
-	case in.op == "Found" || in.op == "NotFound": // these opcodes implement IN, among other things
-		for i := range leadingNumber(in.p4) {
-			left, right := at(in.p3+i), c.stored(in.p1, i)
-			c.checkNames(left, right)
-			if !c.isConverted(in.p1, i) {
-				failed = errors.Join(failed, c.checkComparison(ctx, left, right))
-			}
-		}
-	case in.op == "SorterOpen" || in.op == "OpenEphemeral": // ORDER BY, GROUP BY and DISTINCT
-		for i := range leadingNumber(strings.TrimPrefix(in.p4, "k(")) {
-			key := c.stored(in.p1, i)
-			failed = errors.Join(failed, c.checkComparison(ctx, key, key))
-		}
-	case in.op == "Compare": // UNION and the like
-		for i := range in.p3 {
-			failed = errors.Join(failed, c.checkComparison(ctx, at(in.p1+i), at(in.p2+i)))
-		}
-	case name == "min" || name == "max" || name == "nullif":
-		all := c.sources(c.inputs(in)...)
-		return c.checkComparison(ctx, all, all)
-	case arithmetic[in.op] || calculating[name]:
+	if arithmetic[in.op] || calculating[in.function()] {
 		return c.checkCalculation(ctx, in)
+	}
+	var failed error
+	for _, compared := range c.comparisonsOf(in) {
+		if compared.isEquality {
+			c.checkNames(compared.left, compared.right)
+		}
+		if !compared.isConverted {
+			failed = errors.Join(failed, c.checkComparison(ctx, compared.left, compared.right))
+		}
 	}
 	return failed
 }

@@ -12,9 +12,6 @@ import (
 // keepsFraction makes a number before a division one with a fraction. The comment tells it from what people write.
 const keepsFraction = "*1.0/**/"
 
-// Title returns the title of a column as the query has it that a person wrote.
-func Title(column string) string { return strings.ReplaceAll(column, keepsFraction, "") }
-
 // divisions are those of a query. To find them in its program, each gets a parameter as a mark: a/b is compiled as a*?1/b.
 type divisions struct {
 	query  string

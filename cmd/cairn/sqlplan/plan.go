@@ -3,11 +3,12 @@ package sqlplan
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
-	_ "modernc.org/sqlite" // the driver
+	"modernc.org/sqlite"
 )
 
 // Table is a table that a query names.
@@ -17,11 +18,14 @@ type Table struct {
 	IsField func(column string) bool
 	// CheckText returns why a column never has a text, or nil if it can have it. It may be nil.
 	CheckText func(column, text string) error
+	// TimeColumn optionally names a column of UTC times with nine fractional digits, which saves scanning it.
+	TimeColumn string
 }
 
 // Plan says how to answer a query.
 type Plan struct {
-	Query    string // to be run in place of the person's
+	Query    string   // to be run in place of the person's
+	Columns  []string // names of the result columns in the original query
 	Warnings []string
 }
 
@@ -65,7 +69,30 @@ func Make(ctx context.Context, conn *sql.Conn, query string, tables []Table) (Pl
 	for _, warning := range c.warnings {
 		plan.warn(warning)
 	}
-	return plan, nil
+	times := collator{conn: conn, empty: empty, tables: copies, scanned: make(map[string]times)}
+	if err := times.collate(ctx, &plan); err != nil {
+		return Plan{}, err
+	}
+	plan.Columns, err = columnNames(conn, query)
+	return plan, err
+}
+
+// columnNames returns the names of a query's result columns without running it.
+func columnNames(conn *sql.Conn, query string) (names []string, err error) {
+	err = conn.Raw(func(raw any) error {
+		c, ok := raw.(interface {
+			ColumnInfo(string) ([]sqlite.ColumnInfo, error)
+		})
+		if !ok {
+			return errors.New("the SQLite driver cannot describe a query's columns")
+		}
+		columns, err := c.ColumnInfo(query)
+		for _, column := range columns {
+			names = append(names, column.Name)
+		}
+		return err
+	})
+	return names, err
 }
 
 func (p *Plan) warn(warning string) {

@@ -47,8 +47,8 @@ func (s shop) ask(t *testing.T, query string) (answer []any, warnings string, er
 	if err != nil {
 		return nil, "", err
 	}
-	if Title(plan.Query) != query {
-		return nil, "", fmt.Errorf("the title is %s", Title(plan.Query))
+	if original := strings.NewReplacer(keepsFraction, "", " COLLATE instant ", "").Replace(plan.Query); original != query {
+		return nil, "", fmt.Errorf("the query has become %s", original)
 	}
 	rows, err := s.conn.QueryContext(t.Context(), plan.Query)
 	if err != nil {

@@ -1,0 +1,75 @@
+package sqlplan
+
+import "strings"
+
+// comparison is a place where a program compares or sorts values.
+type comparison struct {
+	left, right []*instruction // the sources of each side; the same for a sort key
+	collation   string
+	isEquality  bool // it implements =, <> or IN
+	isConverted bool // a typed column correctly converts the other side between string and number
+}
+
+// conversionBits masks the type affinity in a comparison's p5 operand. It is 0 in comparisons that SQLite generates
+// internally, and in the equality tests for an expression IN a short list.
+const conversionBits = 0x47
+
+// comparisonsOf returns the comparisons that an instruction makes.
+func (p *program) comparisonsOf(in *instruction) (all []comparison) {
+	at := func(register int) []*instruction { return p.sources(operand{in, register}) }
+	switch name := in.function(); {
+	case in.op == "Eq", in.op == "Ne", comparisons[in.op] && in.p5&conversionBits != 0:
+		c := comparison{left: at(in.p3), right: at(in.p1), collation: in.collation(0), isEquality: in.op == "Eq" || in.op == "Ne"}
+		// A typed column converts the other operand to its affinity. That is correct, except when numbers are ordered
+		// as text.
+		to := in.p5 & conversionBits
+		c.isConverted = to > toText || to == toText && c.isEquality
+		all = append(all, c)
+	case in.op == "Found" || in.op == "NotFound": // these opcodes implement IN, among other things
+		for i := range leadingNumber(in.p4) {
+			c := comparison{left: at(in.p3 + i), right: p.stored(in.p1, i), isEquality: true, isConverted: p.isConverted(in.p1, i)}
+			opens := p.with("OpenEphemeral", in.p1)
+			for _, duplicate := range p.with("OpenDup", in.p1) {
+				opens = append(opens, p.with("OpenEphemeral", duplicate.p2)...)
+			}
+			if len(opens) > 0 {
+				c.collation = opens[0].collation(i)
+			}
+			all = append(all, c)
+		}
+	case in.op == "SorterOpen" || in.op == "OpenEphemeral": // ORDER BY, GROUP BY and DISTINCT
+		for i := range leadingNumber(strings.TrimPrefix(in.p4, "k(")) {
+			key := p.stored(in.p1, i)
+			all = append(all, comparison{left: key, right: key, collation: in.collation(i)})
+		}
+	case in.op == "Compare": // UNION and the like
+		for i := range in.p3 {
+			column := p.all[in.at-1].permuted(i)
+			all = append(all, comparison{left: at(in.p1 + column), right: at(in.p2 + column), collation: in.collation(i)})
+		}
+	case (name == "min" || name == "max" || name == "nullif") && p.all[in.at-1].op == "CollSeq":
+		arguments := p.sources(p.inputs(in)...)
+		if in.op == "AggStep" {
+			arguments = at(in.p2)
+		}
+		all = append(all, comparison{left: arguments, right: arguments, collation: p.all[in.at-1].collation(0)})
+	}
+	return all
+}
+
+// collation returns the name of the collation for the i-th key. EXPLAIN shows a single one with its encoding, as in
+// "BINARY-8", and a list with its length and sort flags, as in "k(2,B,-N.instant)".
+func (in *instruction) collation(i int) string {
+	if keys := strings.Split(strings.TrimSuffix(in.p4, ")"), ","); i+1 < len(keys) {
+		return strings.TrimPrefix(strings.TrimPrefix(keys[i+1], "-"), "N.")
+	}
+	return strings.TrimSuffix(in.p4, "-8")
+}
+
+// permuted returns the column that a Compare after this instruction uses as its i-th key.
+func (in *instruction) permuted(i int) int {
+	if columns := strings.Split(strings.TrimPrefix(in.p4, "["), ","); in.op == "Permutation" && i < len(columns) {
+		return leadingNumber(columns[i])
+	}
+	return i
+}
