@@ -74,7 +74,7 @@ func TestArchiver_ACopyTakesOver(t *testing.T) {
 	late.Add(90, 1, "a")
 	late.Time += 2
 	late.Add(200, 1, "d")
-	if _, err := newArchiver(late, store).Upload(t.Context()); !errors.Is(err, archive.ErrHistory) || !strings.Contains(err.Error(), "copy of a machine") {
+	if _, err := newArchiver(late, store).Upload(t.Context()); !errors.Is(err, archive.ErrHistory) || !strings.Contains(err.Error(), "machine is a clone") {
 		t.Errorf("got %v", err)
 	}
 }

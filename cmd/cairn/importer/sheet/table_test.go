@@ -133,7 +133,7 @@ func TestTable_NarrowColumn(t *testing.T) {
 	for _, cell := range []string{"#####", "4.00638E+12", "4,00638E+12"} {
 		var notes []string
 		rows("No;Code\n7;"+cell+"\n8;"+cell+"\n", Options{Note: func(text string) { notes = append(notes, text) }})
-		if len(notes) != 1 || !strings.HasPrefix(notes[0], "line 2: Code is "+cell+": ") {
+		if len(notes) != 1 || !strings.HasPrefix(notes[0], "line 2: Code is "+cell+", which a spreadsheet saves") {
 			t.Errorf("%s: got %q", cell, notes)
 		}
 	}
