@@ -115,6 +115,7 @@ class Cairn:
 
     append = _blocking(Client.append)
     append_at = _blocking(Client.append_at)
+    reschedule_timer = _blocking(Client.reschedule_timer)
     timers = _blocking(Client.timers)
     timer = _blocking(Client.timer)
     cancel_timer = _blocking(Client.cancel_timer)

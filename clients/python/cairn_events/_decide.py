@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import copy
 import inspect
 import math
 import random
 import time
+import warnings
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Generic, TypeVar
@@ -18,6 +18,7 @@ from ._http import Response
 from ._json import encode
 from ._reads import query_of, read_events
 from ._requests import Request, may_hold_later, path, with_query
+from ._state import copy_state
 from ._turns import Place
 from .errors import ConditionFailed, Deleted, Erased, IdReused, NotFound, OutcomeUnknown, Problem
 from .types import Appended, Condition, Query, QueryItem
@@ -47,8 +48,9 @@ class Decision(Generic[S]):
 def _copied(state: S) -> list[S]:
     """Return a copy of a state, because fold may change it in place; none = it can't be copied."""
     try:
-        return [copy.deepcopy(state)]
-    except Exception:
+        return [copy_state(state)]
+    except Exception as error:
+        warnings.warn(f"begin cannot be copied ({error}): pass a new value to each decision if fold modifies it", stacklevel=3)
         return []
 
 
@@ -68,7 +70,7 @@ class Decides(Appends):
         """Append what depends on other events, and only if none of those was added meanwhile.
 
         fold gets each event of the streams, and each that the query matches, once and in their order, and returns the
-        new state; begin is the first. decide returns the events to append, to the first stream unless they name
+        new state; the first is a deep copy of begin. decide returns the events to append, to the first stream unless they name
         another. If another program was faster, the new events are read, and decide is called again. So it must have
         no side effects. After so many tries, ConditionFailed is raised. None = 30, and more until retry_for is over.
 
@@ -83,8 +85,8 @@ class Decides(Appends):
         io.check_callable("decide", decide)
         names = [streams] if isinstance(streams, str) else list(streams)
         model = _Model(self._caller, names, query_of(query))
-        made = Decision(begin)
         first = _copied(begin)
+        made = Decision(first[0] if first else begin)
         most, patience = (_TRIES, time.monotonic() + self._caller.options.retry_for) if tries is None else (tries, -math.inf)
 
         def may_try_again() -> bool:
@@ -103,7 +105,7 @@ class Decides(Appends):
                     if not may_try_again() or not first:
                         raise
                     model = _Model(self._caller, names, model.query)
-                    made.state, decided = copy.deepcopy(first[0]), []
+                    made.state, decided = copy_state(begin), []
                     continue
                 made.state = await self._folded(made.state, new, fold, fail_on_erased)
                 if new or not decided:

@@ -16,6 +16,8 @@ class Deletions(Appends):
         """Delete a stream for good, or with before only the versions before that one.
 
         No node returns the events any more. To repeat it changes nothing."""
+        if before is not None and not str(before):
+            raise ValueError("before must be a version, not an empty string")
         target = with_query(path("streams", stream), {"before": before})
         request = Request(target, "DELETE", header={"Idempotency-Key": new_id()}, leader=True, write=True, limit=CHANGE_LIMIT)
         deletion: Deletion = await self._caller.fetch(request)

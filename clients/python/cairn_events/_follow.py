@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import AsyncGenerator, Iterable
+from collections.abc import AsyncGenerator, Callable, Iterable
 from contextlib import aclosing
 from typing import Any
 
@@ -11,6 +11,7 @@ from ._calls import Caller, Retries
 from ._checkpoint import AsyncCheckpoint, Checkpoint, CheckpointFile
 from ._event import Event
 from ._http import Exchange, Response
+from ._outage import Outage
 from ._reads import Reads, choosing, place, read_event
 from ._requests import Refusal, Request, path, with_query
 from .errors import Closed, Problem
@@ -26,6 +27,7 @@ class Follows(Reads):
         self, stream: str | None = None, *, category: str | None = None, prefix: str = "", type: str | Iterable[str] = (),
         tag: str | Iterable[str] = (), correlation_id: str | None = None, after: int | str | None = None,
         checkpoint: str | os.PathLike[str] | Checkpoint | AsyncCheckpoint | None = None, raw: bool = False,
+        interrupted: Callable[[Exception], object] | None = None,
     ) -> AsyncGenerator[Event, None]:
         """Iterate over events without an end: first those that there are, then new ones as they are appended.
 
@@ -36,25 +38,26 @@ class Follows(Reads):
         for the next event. After a break, an exception or a crash, the last event comes again. after is where to begin
         without one: a position, or what position() returns.
 
+        interrupted is called with the error whenever the connection is lost. By default, outages over 10 s are logged.
+
         An event whose data were erased has erased set, and None as its data.
         """
         store = CheckpointFile(checkpoint) if isinstance(checkpoint, (str, os.PathLike)) else checkpoint
-        io, begin = self._caller.io, after
+        io, saved = self._caller.io, None
         if store is not None:
             io.check_callable("save of the checkpoint", store.save)
-            begin = await io.result("load of the checkpoint", store.load()) or after
+            saved = await io.result("load of the checkpoint", store.load())
         target = "/v1/events" if stream is None else path("streams", stream, "events")
         parameters = choosing(category, type, tag, correlation_id) | {
             "stream_prefix": prefix, "follow": True, "raw": raw, "schema": self._caller.schemas(raw)}
-        following = _Subscription(self._caller, with_query(target, parameters), *place(begin))
-        saved = begin
+        following = _Subscription(self._caller, with_query(target, parameters), *place(saved or after), Outage(io, "a subscription", interrupted))
         try:
             async with aclosing(following.events()) as events:
                 async for event in events:
                     if event:
                         yield event
                     at = f"{following.position}@{following.log}"
-                    if store is not None and following.position and at != saved:
+                    if store is not None and following.position and following.log and at != saved:
                         await io.result("save of the checkpoint", store.save(at))
                         saved = at
         finally:
@@ -65,7 +68,8 @@ class Follows(Reads):
 class _Subscription:
     """One call of follow."""
 
-    def __init__(self, caller: Caller, target: str, position: int, log: str) -> None:
+    def __init__(self, caller: Caller, target: str, position: int, log: str, outage: Outage) -> None:
+        self._outage = outage
         self._caller = caller
         self._target = target
         self.position = position
@@ -74,6 +78,8 @@ class _Subscription:
 
     async def events(self) -> AsyncGenerator[Event | None, None]:
         """Yield events, and None when only the position has changed."""
+        # The start is saved first. Otherwise a subscriber that starts from the current position would skip events after a restart.
+        yield None
         self._caller.learn_if_due()
         retries = Retries(self._caller, leader=False, endless=True)
         while True:
@@ -91,6 +97,7 @@ class _Subscription:
                 retries.restart()
             retries.note(error, write=False)
             await retries.again(error)
+            await self._outage.failed(error.problem if isinstance(error, Refusal) else error)
             self._caller.learn_if_due()
 
     async def _connect(self, retries: Retries) -> AsyncGenerator[Event | None, None]:
@@ -118,6 +125,8 @@ class _Subscription:
             caller.note(response)
             retries.token_refused = False
             self.log = response.log
+            self._outage.recovered()
+            yield None  # a start without a log id can be saved only now
             x.limit = _SILENCE
             rest = b""
             while part := await x.some():

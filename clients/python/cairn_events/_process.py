@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
-from datetime import datetime, timedelta
+from datetime import datetime
 from typing import Any, NoReturn, TypeVar, overload
 
 from ._appends import MAX_PAUSE, PASSING, Held, lease_of
@@ -14,6 +14,7 @@ from ._json import encode
 from ._process_run import Document, Run, Step, Worker
 from ._reads import texts
 from ._requests import CHANGE_LIMIT, Request, path, with_query
+from ._times import When, parse_time
 from ._trace import current_trace
 from ._verdicts import RetryIn
 from ._work import Stop, Works
@@ -53,19 +54,19 @@ class AsyncProcess:
     def wait(self, *types: str, within: None = None) -> Coroutine[Any, Any, Event]: ...
 
     @overload
-    def wait(self, *types: str, within: timedelta) -> Coroutine[Any, Any, Event | None]: ...
+    def wait(self, *types: str, within: When) -> Coroutine[Any, Any, Event | None]: ...
 
-    def wait(self, *types: str, within: timedelta | None = None) -> Coroutine[Any, Any, Any]:
+    def wait(self, *types: str, within: When | None = None) -> Coroutine[Any, Any, Any]:
         return self._run.turn("a wait", lambda: self._run.wait(types, _limit(within)))
 
     def wait_until(self, date: datetime, *types: str) -> Coroutine[Any, Any, Event | None]:
         return self._run.turn("a wait", lambda: self._run.wait(types, rfc3339(date)))
 
-    def wait_row(self, projection: str, key: str, where: str, *, within: timedelta | None = None) -> Coroutine[Any, Any, Any]:
+    def wait_row(self, projection: str, key: str, where: str, *, within: When | None = None) -> Coroutine[Any, Any, Any]:
         return self._run.turn("a wait", lambda: self._run.wait_row(projection, key, where, _limit(within)))
 
-    def sleep(self, time: timedelta) -> Coroutine[Any, Any, None]:
-        return self._run.turn("a wait", lambda: self._run.sleep(duration(time)))
+    def sleep(self, time: When) -> Coroutine[Any, Any, None]:
+        return self._run.turn("a wait", lambda: self._run.sleep(parse_time(time)[1]))
 
     def sleep_until(self, date: datetime) -> Coroutine[Any, Any, None]:
         return self._run.turn("a wait", lambda: self._run.sleep(rfc3339(date)))
@@ -112,7 +113,9 @@ class Process:
 
     def on_failure(self, type: str, step: Callable[[Step], object]) -> None:
         """Name a step that undoes an earlier one. If the function ends with a Failure, these steps are done, the last one first.
-        If one of them fails for good, the process waits for a person."""
+        If one of them fails for good, the process waits for a person.
+
+        Calling this inside a step parks the process, because a replay skips completed steps and would lose the registration."""
         self._process.on_failure(type, _awaitable(step))
 
     def named(self, name: str) -> Process:
@@ -125,9 +128,9 @@ class Process:
     def wait(self, *types: str, within: None = None) -> Event: ...
 
     @overload
-    def wait(self, *types: str, within: timedelta) -> Event | None: ...
+    def wait(self, *types: str, within: When) -> Event | None: ...
 
-    def wait(self, *types: str, within: timedelta | None = None) -> Event | None:
+    def wait(self, *types: str, within: When | None = None) -> Event | None:
         """Return the next event of these types, or None if none comes in time. Each event since the process began is returned
         once, also if it came before the wait. The time counts from when the process first comes to the wait."""
         return run(self._process.wait(*types, within=within) if within is not None else self._process.wait(*types))
@@ -137,11 +140,11 @@ class Process:
         count, also if no worker ran meanwhile."""
         return run(self._process.wait_until(date, *types))
 
-    def wait_row(self, projection: str, key: str, where: str, *, within: timedelta | None = None) -> Any:
+    def wait_row(self, projection: str, key: str, where: str, *, within: When | None = None) -> Any:
         """Return the state of a row as soon as it fulfils a condition, such as "state.left > 0", or None if it doesn't in time."""
         return run(self._process.wait_row(projection, key, where, within=within))
 
-    def sleep(self, time: timedelta) -> None:
+    def sleep(self, time: When) -> None:
         """Wait for a time."""
         run(self._process.sleep(time))
 
@@ -168,14 +171,8 @@ def _awaitable(step: Callable[[Step], T]) -> Callable[[Step], Coroutine[Any, Any
     return do
 
 
-def duration(time: timedelta) -> str:
-    """Return a time as nodes read it, such as 900s or -1.5s."""
-    whole, rest = divmod(abs(time) // timedelta(microseconds=1), 1_000_000)
-    return ("-" if time < timedelta(0) else "") + f"{whole}.{rest:06}".rstrip("0").rstrip(".") + "s"
-
-
-def _limit(within: timedelta | None) -> str:
-    return "" if within is None else duration(within)
+def _limit(within: When | None) -> str:
+    return "" if within is None else parse_time(within)[1]
 
 
 class Processes(Works):

@@ -97,6 +97,8 @@ class Run:
         """How much of it in this run."""
         self._busy = ""
         """What is not done yet."""
+        self._in_step = ""
+        """The step whose effect is running."""
         self._awaited = True
         """Whether the function has begun to await that."""
         self._left = False
@@ -179,6 +181,8 @@ class Run:
             self._busy = ""
 
     def undo(self, type: str, do: Effect) -> None:
+        if self._in_step:
+            self._leave(Park(f"compensation {type} was registered inside step {self._in_step} and would be lost on replay: register it after the step"))
         if not self._left:
             self._undo.append((type, do))
 
@@ -204,17 +208,20 @@ class Run:
             await self._tell({"starts": which})
         step = Step(reaction_id(self.begun, f"{self._worker.name}/{type}", n), self._delivery.attempt)
         try:
+            self._in_step = type
             data = await answer_of(do(step))
         except Failure as failure:
             return self._got((await self._tell({"did": which | {"failure": stored(failure)}}))["outcome"])
         except Exception as error:
             if once:
                 await self._tell({"did": which | {"error": reason_of(error), "again": isinstance(error, RetryIn)}})
-            if isinstance(error, (Park, RetryIn)):
+            if isinstance(error, RetryIn):
                 self._leave(error)
-            failed = StepError(f"{type}: {reason_of(error)}")
+            failed = Park(f"{type}: {reason_of(error, False)}") if isinstance(error, Park) else StepError(f"{type}: {reason_of(error)}")
             failed.__cause__ = error
             self._leave(failed)
+        finally:
+            self._in_step = ""
         try:
             also = [form_of(event, event.stream, self._worker.schemas) for event in step.also]
             reply = await self._report({"did": which | {"data": data, "also": also}})

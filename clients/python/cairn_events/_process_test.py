@@ -20,9 +20,10 @@ from ._appends import form_of
 from ._blocking import BlockingIO, run
 from ._event import Delivery, Event, datetime_of
 from ._json import decoder, encode
-from ._process import AsyncProcess, Process, duration
+from ._process import AsyncProcess, Process
 from ._process_run import Document, Run, Worker
 from ._reads import read_event, texts
+from ._times import duration
 from ._verdicts import reason_of
 
 Function: TypeAlias = "Callable[[Process], None] | Callable[[AsyncProcess], Awaitable[None]]"

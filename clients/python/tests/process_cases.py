@@ -61,6 +61,8 @@ class Function:
             return int(p.now().timestamp())
         if "row" in act:
             return await awaited(p.wait_row(**act["row"], **within))
+        if "registers" in act:
+            return await awaited(p.do(act["do"], lambda _: p.on_failure(act["registers"], str)))
         if "do" in act:
             do = p.do_once if act.get("once") else p.do
             try:

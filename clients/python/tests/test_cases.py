@@ -46,7 +46,12 @@ def events(forms: list[dict[str, Any]]) -> list[Event]:
 
 def reading(a: dict[str, Any]) -> dict[str, Any]:
     return {"from_version" if name == "from" else name: value for name, value in a.items()
-            if name not in ("take", "throw", "checkpoint")}
+            if name not in ("take", "throw", "checkpoint", "from_now")}
+
+
+def fold_in_place(seen: list[str], event: Event) -> list[str]:
+    seen.append(event.type)
+    return seen
 
 
 class Stop(Exception):
@@ -97,6 +102,7 @@ class Runner:
         self.proxy = proxy
         self.case = case
         self.folder = folder
+        self.begin: list[str] = []
         self.options = proxy.begin(case)
         if "ca" in self.options:
             authority = Path(folder) / "ca.crt"
@@ -127,13 +133,13 @@ class Runner:
 
     def common(self, name: str, a: dict[str, Any], client: Any) -> Any:
         """Make a call that both clients have. With AsyncCairn, the caller awaits it."""
-        if name in ("append", "append_at"):
-            more = {k: v for k, v in a.items() if k not in ("stream", "events", "in")}
-            when = [timedelta(seconds=seconds(a["in"]))] if name == "append_at" else []
+        if name in ("append", "append_at", "reschedule_timer"):
+            more = {k: v for k, v in a.items() if k not in ("stream", "events", "in", "at", "id")}
+            when = [timedelta(seconds=seconds(a["in"]))] if "in" in a else [a[k] for k in ("id", "at") if k in a]
             return getattr(client, name)(*when, a.get("stream"), events(a["events"]), **more)
         if name == "decide":
-            return client.decide(a["streams"], begin=0, fold=lambda n, _: n + 1,
-                                 decide=lambda n: [Event(**a["add"])] if n < a["below"] else [])
+            return client.decide(a["streams"], begin=self.begin, fold=fold_in_place,
+                                 decide=lambda seen: [Event(**a["add"])] if len(seen) < a["below"] else [])
         if name == "tell_process":
             return getattr(client, a["to"] + "_process")(**{k: v for k, v in a.items() if k != "to"})
         return getattr(client, name)(**a)
@@ -178,7 +184,7 @@ class Blocking(Runner):
         if name == "process":
             return self.process(a, meanwhile)
         got = self.common(name, a, self.client)
-        return {"state": got.state} if name == "decide" else got
+        return {"state": len(got.state)} if name == "decide" else got
 
     def beside(self, meanwhile: list[dict[str, Any]]) -> threading.Thread:
         thread = threading.Thread(target=self.steps, args=(meanwhile,))
@@ -188,6 +194,8 @@ class Blocking(Runner):
     def follow(self, a: dict[str, Any], meanwhile: list[dict[str, Any]]) -> list[Event]:
         seen: list[Event] = []
         thread = None
+        if a.get("from_now"):
+            a = a | {"after": self.client.position()}
         checkpoint = os.path.join(self.folder, a["checkpoint"]) if "checkpoint" in a else None
         try:
             for event in self.client.follow(**reading(a), checkpoint=checkpoint):
@@ -276,11 +284,13 @@ class Awaiting(Runner):
         if name == "process":
             return await self.process(a, meanwhile)
         got = await self.common(name, a, self.client)
-        return {"state": got.state} if name == "decide" else got
+        return {"state": len(got.state)} if name == "decide" else got
 
     async def follow(self, a: dict[str, Any], meanwhile: list[dict[str, Any]]) -> list[Event]:
         seen: list[Event] = []
         beside = None
+        if a.get("from_now"):
+            a = a | {"after": await self.client.position()}
         checkpoint = os.path.join(self.folder, a["checkpoint"]) if "checkpoint" in a else None
         try:
             async with aclosing(self.client.follow(**reading(a), checkpoint=checkpoint)) as following:
