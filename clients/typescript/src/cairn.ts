@@ -7,6 +7,8 @@ import {
   type AnyEvent,
   eventsOf,
   type Filter,
+  filterNames,
+  readOptionNames,
   filterOf,
   type NewEvent,
   type OfRow,
@@ -22,7 +24,10 @@ import { type FollowOptions, follow } from "./follow.js";
 import { type Place, part } from "./history.js";
 import { complete, newId } from "./ids.js";
 import { parse, stringify } from "./json.js";
-import { checkNames } from "./names.js";
+import { checkOptions, checkSettings } from "./options.js";
+import { parseTime, timeFormats } from "./times.js";
+import { AlreadySettled } from "./errors.js";
+import { checkNames, invalid } from "./names.js";
 import { address } from "./nodes.js";
 import { define, type Process, type ProcessOptions, work } from "./process.js";
 import { processCommand, type StepVerdict } from "./processcommands.js";
@@ -30,7 +35,7 @@ import { type DeletedRows, Found, FoundInStream, FoundRows, type Note, pageSize,
 import { answering, type Delivery, latest, settling, tagged } from "./settling.js";
 import { currentTrace } from "./trace.js";
 import type { Transport } from "./transport.js";
-import { type Handler, Work, type WorkOptions } from "./work.js";
+import { type Handler, Work, type WorkOptions, workerOptionNames } from "./work.js";
 
 /** How to reach a cluster. Everything may be left out. */
 export interface Options {
@@ -119,6 +124,7 @@ export abstract class Client {
   readonly #platform: Platform;
 
   protected constructor(platform: Platform, given: string | Options = {}) {
+    if (typeof given !== "string") checkSettings("Cairn", given ?? {}, ["nodes", "token", "ca", "schemas", "fixed", "attemptTimeout", "retryFor"]);
     const options = { ...platform.defaults(), ...(typeof given === "string" ? { nodes: given } : given) };
     const { token = "", schemas = {}, fixed = false, attemptTimeout = 3_000, retryFor = 30_000 } = options;
     const nodes = [options.nodes ?? []].flat().map((node) => {
@@ -157,6 +163,7 @@ export abstract class Client {
   #appendOf(given: unknown[]) {
     const stream = typeof given[0] === "string" ? (given.shift() as string) : undefined;
     const [events, options = {}] = given as [NewEvent | readonly NewEvent[], AppendOptions?];
+    checkOptions("append", options, ["version", "exists", "conditions", "settles", "key", "signal"]);
     const { version, exists, conditions = [], settles = [], key, signal } = options;
     if (stream !== undefined) checkNames(streamPath(stream));
     const all = [...conditions];
@@ -178,7 +185,8 @@ export abstract class Client {
   /**
    * Has an append wait until a time, or for a duration such as `15m` or `2d`. The cluster appends the
    * events then, once, if the conditions hold, even if the program has ended. With the same key
-   * there is one timer, however often this is called. After it has ended, the error is `already-settled`.
+   * there is one timer, however often this is called. Reusing the key with a different date throws `IdReused`
+   * (see `rescheduleTimer`), or `AlreadySettled` once the timer has finished.
    */
   appendAt<E extends AnyEvent>(
     when: Date | string,
@@ -191,9 +199,37 @@ export abstract class Client {
     events: NewEvent<E> | readonly NewEvent<E>[],
     options?: AppendOptions,
   ): Promise<api.TimerSet>;
-  async appendAt(when: Date | string, ...given: unknown[]): Promise<api.TimerSet> {
+  appendAt(when: Date | string, ...given: unknown[]): Promise<api.TimerSet> {
+    return this.#setTimer(when, given);
+  }
+
+  /**
+   * Replaces the timer `id` with a new one, which takes the arguments of `appendAt` and needs its own key. It throws
+   * {@link AlreadySettled} if the old timer has fired.
+   *
+   * The new timer is set before the old one is cancelled, so a failure never leaves you without a timer. If the call is
+   * interrupted, both may be pending: repeat it with the same key.
+   */
+  rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.TimerSet>;
+  rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.TimerSet>;
+  async rescheduleTimer(id: string, when: Date | string, ...given: unknown[]): Promise<api.TimerSet> {
+    // Cancelling a finished timer throws, unless it was cancelled, as by an earlier attempt of this call.
+    if ((await this.timer(id)).state !== "waiting") await this.cancelTimer(id);
+    const set = await this.#setTimer(when, given);
+    if (set.timer === id) throw invalid("the new timer needs a different key than the timer that it replaces");
+    try {
+      await this.cancelTimer(id);
+    } catch (error) {
+      if (error instanceof AlreadySettled) await this.cancelTimer(set.timer); // the old timer fired in between
+      throw error;
+    }
+    return set;
+  }
+
+  async #setTimer(when: Date | string, given: unknown[]): Promise<api.TimerSet> {
     const { append, key = newId(), place, signal } = this.#appendOf(given);
-    const time = when instanceof Date ? { at: when.toISOString() } : { in: when };
+    const time = parseTime(when);
+    if (!time) throw invalid(`a timer takes ${timeFormats}, not ${when}`);
     return this.#ask({
       method: "POST",
       path: withQuery("/v1/append", { schema: schemasOf(this.#cluster) }),
@@ -265,8 +301,12 @@ export abstract class Client {
     what: string | (Filter & OfRow & ReadOptions & { after?: Place }),
     more: ReadOptions & { from?: number } = {},
   ): Found<Recorded<E>> {
-    if (typeof what !== "string")
-      return new Found(this.#events("/v1/events", what, { ...filterOf(what), ...rowOf(what) }));
+    if (typeof what !== "string") {
+      const all = { ...what, ...more };
+      for (const given of [what, all]) checkOptions("read", given, [...filterNames, "projection", "row", "after", ...readOptionNames]);
+      return new Found(this.#events("/v1/events", all, { ...filterOf(all), ...rowOf(all) }));
+    }
+    checkOptions("read", more, ["from", ...readOptionNames]);
     return new FoundInStream(this.#events(`${streamPath(what)}/events`, more, { from: more.from }));
   }
 
@@ -278,6 +318,7 @@ export abstract class Client {
     items: readonly api.QueryItem[] | api.Query,
     options: ReadOptions & { after?: Place } = {},
   ): Found<Recorded<E>> {
+    checkOptions("query", options, ["after", ...readOptionNames]);
     return new Found(this.#events("/v1/query", options, {}, { query: queryOf(items) }));
   }
 
@@ -300,8 +341,10 @@ export abstract class Client {
    */
   delete(
     stream: string,
-    { before, signal }: { before?: number | undefined; signal?: AbortSignal | undefined } = {},
+    options: { before?: number | undefined; signal?: AbortSignal | undefined } = {},
   ): Promise<api.Deletion> {
+    checkOptions("delete", options, ["before", "signal"]);
+    const { before, signal } = options;
     const path = streamPath(stream);
     checkNames(path);
     return this.#ask({
@@ -432,7 +475,8 @@ export abstract class Client {
    * handed out again. `work` ends with an exception: the reason of the signal, or that the cluster
    * refuses.
    */
-  work<E extends AnyEvent = AnyEvent>(group: string, handle: Handler<E>, options: WorkOptions<E> = {}): Promise<never> {
+  async work<E extends AnyEvent = AnyEvent>(group: string, handle: Handler<E>, options: WorkOptions<E> = {}): Promise<never> {
+    checkSettings("work", options, [...workerOptionNames, "erased", "inheritTags"]);
     return new Work(this.#cluster, this.#appends, group, handle, options).run();
   }
 

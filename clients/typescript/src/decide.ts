@@ -2,6 +2,8 @@ import type * as api from "./api.js";
 import type { Appends } from "./appends.js";
 import { pause } from "./attempt.js";
 import type { Answer, Cluster } from "./cluster.js";
+import { copyState } from "./copy.js";
+import { checkSettings } from "./options.js";
 import { ConditionFailed, Deleted, Erased, NotFound } from "./errors.js";
 import {
   type AnyEvent,
@@ -30,9 +32,12 @@ export interface Decider<E extends AnyEvent, S> {
    * `{ items, category }` look only there.
    */
   query?: readonly api.QueryItem[] | api.Query;
-  /** The state before the first event. */
+  /**
+   * The state before the first event. `fold` receives a deep copy, except of class instances and frozen objects, so one
+   * value can be shared between decisions.
+   */
   begin: S;
-  /** Returns the state after an event. It must not change the state that it gets. */
+  /** Returns the state after an event. It must not modify a class instance that is part of `begin`. */
   fold: (state: S, event: Recorded<E>) => S | Promise<S>;
   /**
    * Throws `Erased` at an event whose data were erased. Without it, `fold` gets such an event, with
@@ -71,6 +76,7 @@ export async function decide<E extends AnyEvent, S>(
   appends: Appends,
   decider: Decider<E, S>,
 ): Promise<Decision<S>> {
+  checkSettings("decide", decider, ["streams", "query", "begin", "fold", "failOnErased", "decide", "tries", "settles", "signal"]);
   const { streams = [], query = [], settles = [], tries = 30, signal } = decider;
   const chosen = "length" in query && query.length === 0 ? undefined : queryOf(query);
   if (streams.length === 0 && !chosen) throw new TypeError("a decision needs streams or a query to depend on");
@@ -96,11 +102,7 @@ export async function decide<E extends AnyEvent, S>(
         decided = [];
         continue;
       }
-      for (const event of events) {
-        if (decider.failOnErased && event.erased) throw new Erased(event);
-        const next = decider.fold(state, event as Recorded<E>);
-        state = next instanceof Promise ? await next : next;
-      }
+      state = await foldEvents(decider, state, events);
       if (events.length > 0 || decided.length === 0) {
         tried++;
         decided = await decider.decide(state);
@@ -131,6 +133,22 @@ export async function decide<E extends AnyEvent, S>(
   } finally {
     queued.leave();
   }
+}
+
+/** Returns the state after the events, without modifying `decider.begin`. */
+export async function foldEvents<E extends AnyEvent, S>(
+  decider: Pick<Decider<E, S>, "begin" | "fold" | "failOnErased">,
+  from: S,
+  events: readonly Recorded[],
+): Promise<S> {
+  let state = from;
+  for (const event of events) {
+    if (decider.failOnErased && event.erased) throw new Erased(event);
+    // Checked for every event, because a fold may return `begin` to reset the state.
+    const next = decider.fold(state === decider.begin ? copyState(state) : state, event as Recorded<E>);
+    state = next instanceof Promise ? await next : next;
+  }
+  return state;
 }
 
 /** For how many tries of other programs a decision pauses at most. */

@@ -18,6 +18,14 @@ export interface AnyEvent {
  */
 export type Recorded<E extends AnyEvent = AnyEvent> = E extends AnyEvent ? Omit<api.Event, "type" | "data"> & E : never;
 
+/**
+ * Adds the erased variant to an event type. With `read<Erasable<Booked>>(…)`, and likewise `follow`, `decide`, `work` and
+ * `process`, the compiler requires a check of `event.erased` before `event.data` is used.
+ */
+export type Erasable<E extends AnyEvent> = E extends AnyEvent
+  ? (E & { erased?: false }) | { type: E["type"]; data: null; erased: true }
+  : never;
+
 /** An event to append. Only `type` is required. */
 export type NewEvent<E extends AnyEvent = AnyEvent> = E extends AnyEvent
   ? Omit<api.NewStreamEvent, "type" | "data" | "stream"> & { stream?: string } & E
@@ -59,6 +67,9 @@ export interface ReadOptions {
   raw?: boolean | undefined;
   signal?: AbortSignal | undefined;
 }
+
+export const filterNames = ["category", "streamPrefix", "type", "tag", "correlationId", "causationId"] as const;
+export const readOptionNames = ["limit", "descending", "atPosition", "minPosition", "local", "raw", "signal"] as const;
 
 type EventPage = { events: Recorded[]; version?: number; next?: string; head?: number };
 

@@ -20,7 +20,7 @@ export type { AppendOptions, Options, StateOptions } from "./cairn.js";
 export type { CheckpointStore } from "./checkpoint.js";
 export type { Decider, Decision } from "./decide.js";
 export * from "./errors.js";
-export type { AnyEvent, Filter, NewEvent, OfRow, ReadOptions, Recorded } from "./events.js";
+export type { AnyEvent, Erasable, Filter, NewEvent, OfRow, ReadOptions, Recorded } from "./events.js";
 export type { FollowOptions } from "./follow.js";
 export type { Place } from "./history.js";
 export { reactionId } from "./ids.js";

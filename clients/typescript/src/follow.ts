@@ -2,11 +2,13 @@ import { Attempt, abortable } from "./attempt.js";
 import { type CheckpointStore, Progress } from "./checkpoint.js";
 import { type Cluster, refusalOf } from "./cluster.js";
 import { problemOf } from "./errors.js";
-import { type AnyEvent, type Filter, filterOf, type Recorded, schemasOf, streamPath } from "./events.js";
+import { type AnyEvent, type Filter, filterNames, filterOf, type Recorded, schemasOf, streamPath } from "./events.js";
 import { type Followers, followersOf } from "./followers.js";
 import { type Parted, type Place, part } from "./history.js";
 import { parse } from "./json.js";
 import { checkNames } from "./names.js";
+import { checkOptions } from "./options.js";
+import { Outage } from "./outage.js";
 import { withQuery } from "./reading.js";
 import { BadResponse, Refusal, Retries } from "./retries.js";
 
@@ -26,7 +28,7 @@ export interface FollowOptions extends Filter {
   checkpoint?: string | CheckpointStore | undefined;
   /** Ends the loop with an exception: the reason of the signal. */
   signal?: AbortSignal | undefined;
-  /** Called when the connection is lost, before the next node is tried. */
+  /** Called when the connection is lost, before the next node is tried. By default, outages over 10 s are logged. */
   interrupted?: ((error: unknown) => void) | undefined;
   /** Events as they are stored, not in the form of the newest schema. */
   raw?: boolean | undefined;
@@ -62,11 +64,15 @@ export async function* follow<E extends AnyEvent>(
   options: FollowOptions,
   store?: CheckpointStore,
 ): AsyncGenerator<Recorded<E>, never, void> {
+  checkOptions("follow", options, [...filterNames, "stream", "from", "after", "checkpoint", "signal", "interrupted", "raw"]);
   const progress = store && new Progress(store);
   const subscription = new Subscription(cluster, options, part((await progress?.load()) ?? options.after));
   try {
+    // The start is saved first. Otherwise a subscriber that starts from the current position would skip events after a restart.
+    await progress?.save(subscription.reached);
     for (;;) {
       const { events, position } = await subscription.next();
+      await progress?.save(subscription.reached); // a start without a log id can be saved only now
       for (const event of events) {
         yield event as Recorded<E>;
         subscription.reach(event.position); // the loop has asked for the next event
@@ -88,6 +94,7 @@ class Subscription {
   readonly #cluster: Cluster;
   readonly #options: FollowOptions;
   readonly #path: string;
+  readonly #outage: Outage;
   #retries: Retries;
   #connection: AsyncGenerator<Arrived, void, void> | undefined;
   #attempt: Attempt | undefined;
@@ -99,6 +106,7 @@ class Subscription {
     this.#cluster = cluster;
     this.#options = options;
     this.reached = from;
+    this.#outage = new Outage("a subscription", options.interrupted);
     const parameters = { follow: true, raw: options.raw || undefined, schema: schemasOf(cluster, options.raw) };
     const path = options.stream === undefined ? "/v1/events" : `${streamPath(options.stream)}/events`;
     checkNames(path);
@@ -128,6 +136,7 @@ class Subscription {
         const { value } = await this.#connection.next();
         if (value) {
           this.#retries = this.#newRetries();
+          this.#outage.recovered();
           return value;
         }
         throw new BadResponse("the node ended the stream");
@@ -135,7 +144,7 @@ class Subscription {
         this.#connection = undefined;
         if (error === released) continue;
         await this.#retries.again(error);
-        this.#options.interrupted?.(error);
+        this.#outage.failed(error);
       }
     }
   }

@@ -12,7 +12,8 @@ import { Ways } from "./processways.js";
 import { withQuery } from "./reading.js";
 import { type Delivery, noteSettled } from "./settling.js";
 import { currentTrace } from "./trace.js";
-import type { WorkOptions } from "./work.js";
+import { checkSettings } from "./options.js";
+import { type WorkOptions, workerOptionNames } from "./work.js";
 
 // A worker runs the function and reports what it came to. The node decides what follows: see feature/process/DESIGN.md.
 
@@ -65,7 +66,10 @@ export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
   doOnce<T>(type: IfJsonChanges<T, string>, step: (step: Step) => T | Promise<T>): Promise<Json<T>>;
   /** `doOnce` for a step whose result JSON leaves as it is. */
   doOnce<T>(type: string, step: (step: Step) => T | Promise<T>): Promise<T>;
-  /** Names a step that undoes an earlier one. If the function throws a {@link Failure}, they are done, the last one first. */
+  /**
+   * Registers a compensation. If the function throws a {@link Failure}, compensations run in reverse order. Calling this
+   * inside a step parks the process, because a replay skips completed steps and would lose the registration.
+   */
   onFailure(type: string, step: (step: Step) => unknown): void;
   /**
    * Gives the next wait or sleep a name: `await p.named("trial").sleep("14d")`. After a deploy the nodes then know which
@@ -138,7 +142,8 @@ export async function work<B extends AnyEvent, H extends AnyEvent>(
     const how = await new Run(worker, delivery, (report) => send(cluster, `${path}/report`, delivery, report)).run();
     if (how === "settled") noteSettled(delivery);
   };
-  return cairn.work<B | H>(name, handle, { ...options, erased: true });
+  const { key: _key, begins: _begins, hears: _hears, ...workOptions } = options;
+  return cairn.work<B | H>(name, handle, { ...workOptions, erased: true });
 }
 
 export function workerOf<B extends AnyEvent, H extends AnyEvent>(
@@ -151,8 +156,10 @@ export function workerOf<B extends AnyEvent, H extends AnyEvent>(
 
 function definitionOf<B extends AnyEvent, H extends AnyEvent>(
   name: string,
-  { key, begins, hears = [] }: ProcessOptions<B, H>,
+  options: ProcessOptions<B, H>,
 ): api.ProcessDefinition {
+  checkSettings("process", options, ["key", "begins", "hears", ...workerOptionNames]);
+  const { key, begins, hears = [] } = options;
   for (const [what, text] of Object.entries({ name, key, begins }))
     if (!text) throw new TypeError(`process ${name}: ${what} is missing`);
   if (name.includes("-")) throw new TypeError(`process ${name}: a name can't have a "-"`);

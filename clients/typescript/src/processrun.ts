@@ -6,7 +6,8 @@ import { stringify } from "./json.js";
 import type { Process, Step } from "./process.js";
 import { Failure, restored, stored } from "./processfailure.js";
 import type { Ways } from "./processways.js";
-import { type Delivery, milliseconds, Park, RetryIn, reasonOf, textOf } from "./settling.js";
+import { type Delivery, Park, RetryIn, reasonOf, textOf } from "./settling.js";
+import { parseTime, timeFormats } from "./times.js";
 
 /** What runs the processes of one definition. */
 export interface Worker {
@@ -68,6 +69,8 @@ export class Run implements Process {
   #came = 0;
   /** The call that is under way. */
   #doing: string | undefined;
+  /** The step whose effect is running. */
+  #inStep: string | undefined;
   /** Why the function was left. From then on nothing is done or reported for it. */
   #left: { why: unknown } | undefined;
   /** The function still runs, but the worker has gone on without it, and may be undoing its steps. */
@@ -235,7 +238,13 @@ export class Run implements Process {
   }
 
   onFailure(type: string, effect: Effect): void {
-    if (!this.#left && !this.#over) this.#undo.unshift({ type, effect });
+    if (this.#left || this.#over) return;
+    if (this.#inStep !== undefined) {
+      const reason = `compensation ${type} was registered inside step ${this.#inStep} and would be lost on replay: register it after the step`;
+      this.#left = { why: new Park(reason) };
+      throw this.#left.why;
+    }
+    this.#undo.unshift({ type, effect });
   }
 
   async #step(kind: Omit<api.ProcessStep, "n">, effect: Effect): Promise<unknown> {
@@ -258,12 +267,16 @@ export class Run implements Process {
     signal.throwIfAborted(); // no effect may happen beside those of another worker
     let data: unknown;
     try {
+      this.#inStep = type;
       data = (await effect(step)) ?? null;
     } catch (error) {
       if (error instanceof Failure) return this.#report({ did: { ...which, failure: stored(error) } });
       if (once) await this.#report({ did: { ...which, error: reasonOf(error), again: error instanceof RetryIn } });
-      if (error instanceof Park || error instanceof RetryIn) throw error;
+      if (error instanceof Park) throw new Park(`${type}: ${error.message}`, { cause: error });
+      if (error instanceof RetryIn) throw error;
       throw new Error(`${type}: ${reasonOf(error)}`, { cause: error });
+    } finally {
+      this.#inStep = undefined;
     }
     const unstorable = whyNoJson(data) ?? whyNoJson(step.also);
     if (unstorable) return this.#report({ did: { ...which, unstorable } });
@@ -349,9 +362,9 @@ function fits(outcome: api.ProcessOutcome, { for: types = [], limit, row, name }
 }
 
 function limitOf(time: string | Date): string {
-  const length = time instanceof Date ? time.getTime() : milliseconds(String(time).replace(/^-/, ""));
-  if (Number.isNaN(length)) throw new Park(`wait takes a duration such as "15m" or a date, not ${time}`);
-  return time instanceof Date ? time.toISOString() : String(time);
+  const parsed = parseTime(time);
+  if (!parsed) throw new Park(`wait takes ${timeFormats}, not ${time}`);
+  return "at" in parsed ? parsed.at : parsed.in;
 }
 
 /** Returns why a value can't be written, or undefined. */

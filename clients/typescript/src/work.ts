@@ -7,6 +7,7 @@ import { AlreadySettled, LeaseLost } from "./errors.js";
 import { type AnyEvent, type NewEvent, type Recorded, schemasOf } from "./events.js";
 import { complete, newId } from "./ids.js";
 import { parse, stringify } from "./json.js";
+import { Outage } from "./outage.js";
 import { withQuery } from "./reading.js";
 import {
   answering,
@@ -63,6 +64,8 @@ export interface WorkOptions<E extends AnyEvent> {
   interrupted?: ((error: unknown) => void) | undefined;
 }
 
+export const workerOptionNames = ["parallel", "worker", "signal", "grace", "failed", "interrupted"] as const;
+
 /** How often leases are checked, in milliseconds. */
 const checkEvery = 250;
 /** How long a node waits for events, in milliseconds. */
@@ -95,6 +98,7 @@ export class Work<E extends AnyEvent> {
   readonly #options: WorkOptions<E>;
   readonly #parallel: number;
   readonly #worker: string;
+  readonly #outage: Outage;
   readonly #settling: Settling;
   /** Ends requests for events, and then everything. */
   readonly #asks = new AbortController();
@@ -120,6 +124,7 @@ export class Work<E extends AnyEvent> {
     this.#group = group;
     this.#handle = handle;
     this.#options = options;
+    this.#outage = new Outage(`the worker of group ${group}`, options.interrupted);
     this.#parallel = Math.max(options.parallel ?? 1, 1);
     this.#worker = options.worker ?? newId().slice(-12);
     this.#settling = new Settling(cluster, group, this.#worker, this.#calls.signal);
@@ -187,6 +192,7 @@ export class Work<E extends AnyEvent> {
           await this.#lease(key, { worker: this.#worker, max: wanted, run, wait: `${leaseWait}ms` }, this.#asks.signal),
         );
         key = newId();
+        this.#outage.recovered();
       } catch (error) {
         if (this.#asks.signal.aborted) {
           // A node may have handed out events when the request ended. They are given back.
@@ -196,7 +202,7 @@ export class Work<E extends AnyEvent> {
           throw this.#asks.signal.reason;
         }
         if (!mayStillSucceed(error)) throw error;
-        this.#options.interrupted?.(error);
+        this.#outage.failed(error, this.#cluster.settings.retryFor);
         await pause(1_000, this.#asks.signal);
       }
     }

@@ -45,11 +45,18 @@ function milliseconds(text: string): number {
   return Number(number) * (units[unit ?? ""] ?? Number.NaN);
 }
 
+/** Returns the arguments of a step in camel case, except those that the caller passes separately. */
+function optionsOf(given: Arguments, ...except: string[]): Arguments {
+  const entries = Object.entries(given).filter(([name]) => !except.includes(name));
+  return Object.fromEntries(entries.map(([name, value]) => [name.replace(/_(.)/g, (_, c) => c.toUpperCase()), value]));
+}
+
 /** Runs the steps of a case. */
 class Program {
   readonly #cairn: Cairn;
   readonly #nodes: FaultyNodes;
   readonly #folder: string;
+  readonly #begin = { seen: [] as string[] };
 
   constructor(cairn: Cairn, nodes: FaultyNodes, folder: string) {
     this.#cairn = cairn;
@@ -94,18 +101,20 @@ class Program {
     const [call, given] = Object.entries(step).find(
       ([name]) => !["see", "error", "within", "soon", "times", "meanwhile"].includes(name),
     ) as [string, Arguments];
-    const { stream, projection, key, at_version: atVersion, at_position: atPosition } = given;
+    const { stream, events, projection, key } = given;
+    const when = given.in ?? given.at;
+    const options = optionsOf(given, "stream", "events", "projection", "in", "at", "id");
     switch (call) {
       case "do":
         return parse(await this.#nodes.ask("/do", stringify(given)));
       case "reaction_id":
         return reactionId(given, given.name, given.n);
       case "append":
-        return stream !== undefined ? cairn.append(stream, given.events, given) : cairn.append(given.events, given);
+        return stream !== undefined ? cairn.append(stream, events, options) : cairn.append(events, options);
       case "append_at":
-        return stream !== undefined
-          ? cairn.appendAt(given.in, stream, given.events, given)
-          : cairn.appendAt(given.in, given.events, given);
+        return stream !== undefined ? cairn.appendAt(when, stream, events, options) : cairn.appendAt(when, events, options);
+      case "reschedule_timer":
+        return cairn.rescheduleTimer(given.id, when, stream, events, options);
       case "timers":
         return cairn.timers().toArray();
       case "timer":
@@ -120,26 +129,29 @@ class Program {
           retry: () => cairn.retryProcess(given.name, given.tag, given.result && { result: given.result }),
         }[given.to as "cancel"]();
       case "read":
-        return stream !== undefined ? cairn.read(stream, given).toArray() : cairn.read(given).toArray();
+        return stream !== undefined ? cairn.read(stream, options).toArray() : cairn.read(given).toArray();
       case "query":
         return cairn.query(given.items).toArray();
       case "row":
-        return cairn.row(projection, key, { atVersion, atPosition });
+        return cairn.row(projection, key, optionsOf(options, "key"));
       case "rows":
-        return cairn.rows(projection, given).toArray();
+        return cairn.rows(projection, options).toArray();
       case "stream_state":
-        return cairn.streamState(stream, { atVersion, atPosition });
+        return cairn.streamState(stream, options);
       case "delete":
-        return cairn.delete(stream, given);
+        return cairn.delete(stream, options);
       case "expire":
         return cairn.expire(given.category, given.after);
       case "decide":
         return cairn.decide({
           streams: given.streams,
-          begin: 0,
-          fold: (count) => count + 1,
-          decide: (count) => (count < given.below ? [given.add] : []),
-        });
+          begin: this.#begin,
+          fold: (state, event) => {
+            state.seen.push(event.type);
+            return state;
+          },
+          decide: ({ seen }) => (seen.length < given.below ? [given.add] : []),
+        }).then(({ state }) => ({ state: state.seen.length }));
       case "follow":
         return this.#follow(given, step.meanwhile ?? []);
       case "work":
@@ -157,7 +169,8 @@ class Program {
     const checkpoint = given.checkpoint && join(this.#folder, given.checkpoint);
     const end = new Error("the case ends the loop");
     try {
-      for await (const event of this.#cairn.follow({ ...given, checkpoint })) {
+      const after = given.from_now ? await this.#cairn.position() : given.after;
+      for await (const event of this.#cairn.follow({ ...optionsOf(given, "take", "throw", "from_now"), after, checkpoint })) {
         events.push(event);
         if (events.length === 1) beside = this.run(meanwhile);
         if (events.length < given.take) continue;
@@ -236,10 +249,9 @@ function functionOf({ crash, run }: Arguments): [(p: Process) => Promise<void>, 
       if (act.from_now_on && !(await p.fromNowOn(act.from_now_on))) continue;
       if (act.now) start = p.now().getTime();
       if (act.name) p.named(act.name);
-      const date = act.after ? start + Number.parseInt(act.after, 10) * 3_600_000 : act.until;
-      const limit = date ? new Date(date) : act.within;
+      const limit = act.after ? new Date(start + Number.parseInt(act.after, 10) * 3_600_000) : (act.until ?? act.within);
       if (act.do) {
-        const step = does(act.do, act, last);
+        const step = act.registers ? () => p.onFailure(act.registers, () => null) : does(act.do, act, last);
         try {
           last = await (act.once ? p.doOnce(act.do, step) : p.do(act.do, step));
         } catch (error) {

@@ -1,0 +1,99 @@
+// Mistakes of applications that must not lose data or go unnoticed.
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { Cairn, type Erasable, InvalidRequest } from "cairn-events";
+import { copyState } from "../dist/copy.js";
+import { Outage } from "../dist/outage.js";
+import { FaultyNodes } from "./faulty.js";
+
+let faulty: FaultyNodes;
+before(async () => {
+  faulty = await FaultyNodes.start();
+});
+after(() => faulty.stop());
+
+/** Bypasses the compiler, as a JavaScript caller does. */
+const untyped = (value: unknown) => value as never;
+
+test("unknown options are rejected before anything is sent", async () => {
+  using cairn = new Cairn(await faulty.begin("{}"));
+  const event = { type: "Booked" };
+  await cairn.append("a-1", [event, event]);
+  const decider = { streams: ["a-1"], begin: 0, fold: () => 0, decide: () => [event] };
+  const mistakes: [() => unknown, RegExp][] = [
+    [() => cairn.delete("a-1", untyped({ beforeVersion: 2 })), /did you mean "before"/],
+    [() => cairn.delete("a-1", untyped(2)), /must be an object/],
+    [() => cairn.append("a-1", event, untyped({ expectedVersion: 0 })), /did you mean "version"/],
+    [() => cairn.append("a-1", event, untyped(0)), /must be an object/],
+    [() => cairn.append("a-1", event, untyped(event)), /unknown option "type"/],
+    [() => cairn.appendAt("1h", "a-1", event, untyped({ idempotencyKey: "k" })), /did you mean "key"/],
+    [() => cairn.read(untyped({ tags: ["a"] })), /did you mean "tag"/],
+    [() => cairn.read("a-1", untyped({ fromVersion: 2 })), /did you mean "from"/],
+    [() => cairn.query([], untyped({ maxCount: 2 })), /did you mean "limit"/],
+    [() => cairn.follow(untyped({ types: ["A"] })).next(), /did you mean "type"/],
+    [() => cairn.row("a", "a-1", untyped({ min_position: 2 })), /did you mean "minPosition"/],
+    [() => cairn.rows("a", untyped({ filter: "true" })), /unknown option "filter"/],
+    [() => cairn.decide(untyped({ ...decider, fail_on_erased: true })), /did you mean "failOnErased"/],
+    [() => cairn.work("g", () => undefined, untyped({ inherit_tags: true })), /did you mean "inheritTags"/],
+    [() => cairn.defineProcess("p", untyped({ key: "a", begins: "A", hear: ["B"] })), /did you mean "hears"/],
+    [() => new Cairn(untyped({ url: "unix:/unused" })), /did you mean "nodes"/],
+  ];
+  for (const [mistake, message] of mistakes) await assert.rejects(async () => mistake(), { name: "TypeError", message });
+  await assert.rejects(async () => cairn.delete("a-1", untyped({ before: "" })), InvalidRequest);
+  assert.equal((await cairn.read("a-1").toArray()).length, 2);
+});
+
+test("a decider may have members of its own, with one warning", async (t) => {
+  const warn = t.mock.method(console, "warn", () => undefined);
+  using cairn = new Cairn(await faulty.begin("{}"));
+  const decider = { title: "booking", streams: ["a-1"], begin: 0, fold: () => 0, decide: () => [] };
+  await cairn.decide(decider);
+  await cairn.decide(decider);
+  assert.equal(warn.mock.callCount(), 1);
+});
+
+test("the copy of an initial state shares only class instances and frozen objects", () => {
+  const begin = {
+    byKey: new Map([["a", [1]]]),
+    keys: new Set(["a"]),
+    date: new Date(0),
+    shallow: Object.freeze({ list: [1] }),
+    constant: Object.freeze({ kind: "open" }),
+    instance: new URLSearchParams(),
+    get size() {
+      return this.keys.size;
+    },
+  };
+  const copy = copyState(begin);
+  assert.deepEqual(copy, begin);
+  copy.byKey.get("a")?.push(2);
+  copy.keys.add("b");
+  copy.date.setTime(1);
+  copy.shallow.list.push(2);
+  assert.deepEqual([begin.byKey.get("a"), begin.size, copy.size, +begin.date, begin.shallow.list], [[1], 1, 2, 0, [1]]);
+  assert.ok(copy.constant === begin.constant && copy.instance === begin.instance);
+});
+
+test("an outage is logged after 10 s, then every minute, and when it ends", (t) => {
+  let now = 0;
+  const warned: number[] = [];
+  t.mock.method(Date, "now", () => now * 1_000);
+  t.mock.method(console, "warn", () => warned.push(now));
+  for (const outage of [new Outage("logged", undefined), new Outage("with a callback", () => undefined)]) {
+    for (now = 0; now < 100; now++) outage.failed(new Error("refused"));
+    outage.recovered();
+    outage.failed(new Error("refused"));
+    outage.recovered();
+  }
+  assert.deepEqual(warned, [10, 70, 100]);
+});
+
+test("Erasable makes the compiler require a check for erased data", async () => {
+  using cairn = new Cairn(await faulty.begin("{}"));
+  await cairn.append("a-1", { type: "Booked", data: { name: "Ada" } });
+  for await (const event of cairn.read<Erasable<{ type: "Booked"; data: { name: string } }>>("a-1")) {
+    // @ts-expect-error: data may be null
+    assert.equal(event.data.name, "Ada");
+    if (!event.erased) assert.equal(event.data.name, "Ada");
+  }
+});
