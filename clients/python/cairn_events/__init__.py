@@ -4,6 +4,7 @@ from ._checkpoint import AsyncCheckpoint, Checkpoint, CheckpointFile
 from ._client import AsyncCairn, Cairn
 from ._decide import Decision
 from ._event import Delivery, Event, reaction_id
+from ._follow_rows import RowBatch
 from ._process import AsyncProcess, Process
 from ._process_failure import Failure
 from ._process_run import Step
@@ -13,6 +14,6 @@ from .errors import CairnError, Closed, Conflict, OutcomeUnknown, Problem, Unava
 
 __all__ = [
     "AsyncCairn", "AsyncCheckpoint", "AsyncProcess", "AsyncProcessTest", "Cairn", "CairnError", "Checkpoint", "CheckpointFile", "Closed", "Conflict",
-    "Decision", "Delivery", "Event", "Failure", "OutcomeUnknown", "Park", "Problem", "Process", "ProcessTest", "RetryIn", "Step",
+    "Decision", "Delivery", "Event", "Failure", "OutcomeUnknown", "Park", "Problem", "Process", "ProcessTest", "RetryIn", "RowBatch", "Step",
     "Unavailable", "reaction_id",
 ]

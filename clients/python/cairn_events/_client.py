@@ -16,12 +16,18 @@ from ._blocking import BlockingIO, iterate, run
 from ._calls import Caller
 from ._decide import Decides, Decision, S
 from ._deletions import Deletions
+from ._erase import Erases
 from ._event import Delivery, Event
 from ._follow import Follows
+from ._follow_rows import FollowsRows
+from ._groups import Groups
 from ._io import IO
+from ._lookups import Lookups
 from ._process import AsyncProcess, Process, Processes
 from ._process_commands import ProcessCommands
+from ._projections import Projections
 from ._requests import Options, checked_token
+from ._schemas import Schemas
 from ._shared import Sharing
 from ._timers import Timers
 from ._work import Answer, Stop
@@ -31,7 +37,7 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 
-class Client(Decides, Deletions, Follows, Processes, ProcessCommands, Timers):
+class Client(Decides, Deletions, Erases, Follows, FollowsRows, Groups, Lookups, Processes, ProcessCommands, Projections, Schemas, Timers):
     def __init__(self, io: IO, options: Options) -> None:
         super().__init__(Caller(io, options))
         self._sharing = Sharing(self._caller)
@@ -130,12 +136,51 @@ class Cairn:
     position = _blocking(Client.position)
     define_group = _blocking(Client.define_group)
     define_process = _blocking(Client.define_process)
+    process_cancellations = _blocking(Client.process_cancellations)
+    plan_deletion = _blocking(Client.plan_deletion)
+    plan_expiry = _blocking(Client.plan_expiry)
+    expiry = _blocking(Client.expiry)
+    erase = _blocking(Client.erase)
+    plan_erasure = _blocking(Client.plan_erasure)
+    erasure = _blocking(Client.erasure)
+    erasures = _blocking(Client.erasures)
+    event = _blocking(Client.event)
+    event_at = _blocking(Client.event_at)
+    event_by_id = _blocking(Client.event_by_id)
+    head = _blocking(Client.head)
+    count = _blocking(Client.count)
+    who_am_i = _blocking(Client.who_am_i)
+    rows_page = _blocking(Client.rows_page)
+    define_projection = _blocking(Client.define_projection)
+    wait_live = _blocking(Client.wait_live)
+    try_projection = _blocking(Client.try_projection)
+    projection = _blocking(Client.projection)
+    projections = _blocking(Client.projections)
+    delete_projection = _blocking(Client.delete_projection)
+    register_schema = _blocking(Client.register_schema)
+    try_schema = _blocking(Client.try_schema)
+    schema = _blocking(Client.schema)
+    types = _blocking(Client.types)
+    group = _blocking(Client.group)
+    delete_group = _blocking(Client.delete_group)
+    pause_group = _blocking(Client.pause_group)
+    resume_group = _blocking(Client.resume_group)
+    seek_group = _blocking(Client.seek_group)
+    retry_parked = _blocking(Client.retry_parked)
+    drop_parked = _blocking(Client.drop_parked)
     cluster = _blocking(Client.cluster)
     request = _blocking(Client.request)
     read = _iterating(Client.read)
     query = _iterating(Client.query)
     rows = _iterating(Client.rows)
     follow = _iterating(Client.follow)
+    follow_rows = _iterating(Client.follow_rows)
+    row_history = _iterating(Client.row_history)
+    streams = _iterating(Client.streams)
+    names = _iterating(Client.names)
+    groups = _iterating(Client.groups)
+    parked = _iterating(Client.parked)
+    delayed = _iterating(Client.delayed)
 
     # A type checker can't derive this one from the other, because it depends on the type of the state.
     def decide(

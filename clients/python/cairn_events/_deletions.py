@@ -3,25 +3,49 @@
 from __future__ import annotations
 
 from ._appends import Appends
+from ._endpoints import write_request
 from ._event import new_id
 from ._json import encode
 from ._requests import CHANGE_LIMIT, Request, path, with_query
-from .types import Deletion, ExpiryRule
+from .types import Deletion, DeletionPlan, Expiry, ExpiryRule
+
+
+def _delete_request(stream: str, before: int | None, version: int | None, dry_run: bool) -> Request:
+    target = with_query(path("streams", stream), {"before": before})
+    if before is not None and "?" not in target:  # without the parameter, the whole stream would be deleted
+        raise ValueError(f"before must be a version, not {before!r}")
+    request = write_request("DELETE", target, dry_run=dry_run)
+    request.header["Idempotency-Key"] = new_id()
+    if version is not None:
+        request.header["If-Match"] = f'"{version}"'
+    return request
 
 
 class Deletions(Appends):
     """The methods that delete streams."""
 
-    async def delete(self, stream: str, *, before: int | None = None) -> Deletion:
+    async def delete(self, stream: str, *, before: int | None = None, version: int | None = None) -> Deletion:
         """Delete a stream for good, or with before only the versions before that one.
 
-        No node returns the events any more. To repeat it changes nothing."""
-        if before is not None and not str(before):
-            raise ValueError("before must be a version, not an empty string")
-        target = with_query(path("streams", stream), {"before": before})
-        request = Request(target, "DELETE", header={"Idempotency-Key": new_id()}, leader=True, write=True, limit=CHANGE_LIMIT)
-        deletion: Deletion = await self._caller.fetch(request)
+        No node returns the events any more. To repeat it changes nothing. version is the expected version of the stream:
+        if it differs, the call raises ConditionFailed."""
+        deletion: Deletion = await self._caller.fetch(_delete_request(stream, before, version, dry_run=False))
         return deletion
+
+    async def plan_deletion(self, stream: str, *, before: int | None = None, version: int | None = None) -> DeletionPlan:
+        """Report what delete would remove. Nothing is changed."""
+        result: DeletionPlan = await self._caller.fetch(_delete_request(stream, before, version, dry_run=True))
+        return result
+
+    async def plan_expiry(self, category: str, after: str) -> ExpiryRule:
+        """Report how many streams an expiry rule would delete now. Nothing is changed."""
+        result: ExpiryRule = await self._caller.fetch(write_request("PUT", path("expiry", category), {"after": after}, dry_run=True))
+        return result
+
+    async def expiry(self) -> Expiry:
+        """Return all expiry rules."""
+        result: Expiry = await self._caller.fetch(Request("/v1/expiry"))
+        return result
 
     async def expire(self, category: str, after: str | None) -> ExpiryRule | None:
         """Delete each stream of a category that long after its last event, such as "30d". None ends this rule.

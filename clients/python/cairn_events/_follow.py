@@ -11,10 +11,12 @@ from ._calls import Caller, Retries
 from ._checkpoint import AsyncCheckpoint, Checkpoint, CheckpointFile
 from ._event import Event
 from ._http import Exchange, Response
+from ._json import encode
 from ._outage import Outage
-from ._reads import Reads, choosing, place, read_event
+from ._reads import Reads, choosing, place, query_of, read_event
 from ._requests import Refusal, Request, path, with_query
 from .errors import Closed, Problem
+from .types import Query, QueryItem
 
 # Nodes send something every 10 s.
 _SILENCE = 25.0
@@ -27,11 +29,12 @@ class Follows(Reads):
         self, stream: str | None = None, *, category: str | None = None, prefix: str = "", type: str | Iterable[str] = (),
         tag: str | Iterable[str] = (), correlation_id: str | None = None, after: int | str | None = None,
         checkpoint: str | os.PathLike[str] | Checkpoint | AsyncCheckpoint | None = None, raw: bool = False,
-        interrupted: Callable[[Exception], object] | None = None,
+        query: Iterable[QueryItem] | Query | None = None, interrupted: Callable[[Exception], object] | None = None,
     ) -> AsyncGenerator[Event, None]:
         """Iterate over events without an end: first those that there are, then new ones as they are appended.
 
-        The arguments choose events as in read. When a connection breaks, the next node continues it. The loop ends
+        The arguments choose events as in read, or query does as in the method query.
+        When a connection breaks, the next node continues it. The loop ends
         only with an error: of the program, or a Problem if the cluster refuses.
 
         checkpoint is the name of a file that remembers which events were processed. It is written when the loop asks
@@ -48,9 +51,14 @@ class Follows(Reads):
             io.check_callable("save of the checkpoint", store.save)
             saved = await io.result("load of the checkpoint", store.load())
         target = "/v1/events" if stream is None else path("streams", stream, "events")
+        body = None
+        if query is not None:
+            if any((stream, category, prefix, type, tag, correlation_id)):
+                raise ValueError("a query cannot be combined with another filter")
+            target, body = "/v1/query", encode({"query": query_of(query)}).encode()
         parameters = choosing(category, type, tag, correlation_id) | {
             "stream_prefix": prefix, "follow": True, "raw": raw, "schema": self._caller.schemas(raw)}
-        following = _Subscription(self._caller, with_query(target, parameters), *place(saved or after), Outage(io, "a subscription", interrupted))
+        following = _Subscription(self._caller, with_query(target, parameters), *place(saved or after), body, interrupted)
         try:
             async with aclosing(following.events()) as events:
                 async for event in events:
@@ -68,10 +76,12 @@ class Follows(Reads):
 class _Subscription:
     """One call of follow."""
 
-    def __init__(self, caller: Caller, target: str, position: int, log: str, outage: Outage) -> None:
-        self._outage = outage
+    def __init__(self, caller: Caller, target: str, position: int, log: str, body: bytes | None = None,
+                 interrupted: Callable[[Exception], object] | None = None) -> None:
+        self._outage = Outage(caller.io, "a subscription", interrupted)
         self._caller = caller
         self._target = target
+        self._body = body
         self.position = position
         """All chosen events up to here were processed."""
         self.log = log
@@ -104,7 +114,7 @@ class _Subscription:
         """Yield what comes over one connection."""
         caller = self._caller
         node = retries.next()
-        request = Request(self._target, log=caller.history.log_for(self.log, self.position, False))
+        request = Request(self._target, "POST" if self._body else "GET", self._body, log=caller.history.log_for(self.log, self.position, False))
         request.header = {"Accept": "application/x-ndjson"}
         if self.position:
             request.header["Last-Event-ID"] = f"{self.position}@{self.log}" if self.log else str(self.position)
@@ -113,7 +123,7 @@ class _Subscription:
         with caller.lasting(connection):
             x = Exchange(connection, node, limit)
             await connection.send(await caller.message(x, request), limit)
-            response = await x.response("GET")
+            response = await x.response(request.method)
             if response.status != 200:
                 response.body = await x.read()
                 refusal = caller.refusal(response)

@@ -8,7 +8,7 @@ from ._appends import Appends
 from ._event import new_id
 from ._json import encode
 from ._requests import Request, path
-from .types import ProcessAnswer
+from .types import ProcessAnswer, ProcessCancellation
 
 _NO_RESULT = object()
 
@@ -36,6 +36,11 @@ class ProcessCommands(Appends):
         its result, or say not_done."""
         said = {} if result is _NO_RESULT else {"result": result}
         return await self._tell_process(name, "retry", {"process": tag, "not_done": not_done, **said})
+
+    async def process_cancellations(self, name: str) -> list[ProcessCancellation]:
+        """Return the processes that were cancelled and have not finished their compensations."""
+        result: list[ProcessCancellation] = (await self._caller.fetch(Request(path("processes", name, "cancellations"))))["cancellations"]
+        return result
 
     async def _tell_process(self, name: str, to: str, command: dict[str, Any]) -> ProcessAnswer:
         body = encode({**command, "id": new_id()}).encode()

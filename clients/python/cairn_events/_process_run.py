@@ -15,8 +15,8 @@ from ._io import IO
 from ._process_failure import Failure, restored, stored
 from ._process_way import Ways
 from ._reads import read_event
+from ._times import seconds
 from ._verdicts import Park, RetryIn, answer_of, reason_of
-from ._work import seconds
 from .errors import InvalidEvent, InvalidRequest, TooLarge
 
 T = TypeVar("T")

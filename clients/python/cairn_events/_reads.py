@@ -1,19 +1,19 @@
-"""Reads of events, rows and states."""
+"""Reads of events."""
 
 from __future__ import annotations
 
 import base64
 import warnings
-from collections.abc import AsyncGenerator, Iterable
-from datetime import datetime
+from collections.abc import AsyncGenerator, Iterable, Mapping
 from typing import Any, TypeVar, cast
+from urllib.parse import parse_qsl
 
 from ._calls import Caller
-from ._event import Delivery, Event, rfc3339
+from ._event import Delivery, Event
 from ._json import encode
 from ._requests import CHANGE_LIMIT, Request, checked, path, with_query
-from .errors import CairnError
-from .types import Cluster, Query, QueryItem, Row, RowState, StreamState
+from ._times import seconds
+from .types import Cluster, Query, QueryItem
 
 _PAGE = 1000
 _ALWAYS = {"position", "stream", "version", "time", "id", "type", "data"}
@@ -51,6 +51,11 @@ def place(at: int | str | None) -> tuple[int, str]:
     return int(number), log
 
 
+def consistency(min_position: int | str | None, local: bool) -> dict[str, Any]:
+    """Return the parameters that select the consistency of a read."""
+    return {"min_position": min_position, "consistency": "local" if local else ""}
+
+
 def texts(value: str | Iterable[str]) -> list[str]:
     return [value] if isinstance(value, str) else list(value)
 
@@ -81,7 +86,7 @@ class Reads:
         self, stream: str | None = None, *, category: str | None = None, prefix: str = "", type: str | Iterable[str] = (),
         tag: str | Iterable[str] = (), correlation_id: str | None = None, from_version: int | None = None, after: int | str | None = None,
         limit: int | None = None, descending: bool = False, at_position: int | str | None = None, raw: bool = False,
-        projection: str | None = None, row: str | None = None,
+        projection: str | None = None, row: str | None = None, min_position: int | str | None = None, local: bool = False,
     ) -> AsyncGenerator[Event, None]:
         """Iterate over the events of a stream, or of all streams that the other arguments choose.
 
@@ -91,7 +96,7 @@ class Reads:
         must have one of the types, and all tags. from_version begins within a stream, after behind a position.
         With descending the newest event comes first. at_position reads as of an earlier moment. raw returns events
         as they are stored, not converted to the newest schema of their type. projection and row choose the events that
-        were folded into this row.
+        were folded into this row. min_position and local are as in the method row.
         """
         if "" in (projection, row):
             raise ValueError("projection and row can't be ''; is a variable empty?")
@@ -99,8 +104,8 @@ class Reads:
         parameters = choosing(category, type, tag, correlation_id) | {
             "stream_prefix": prefix, "from": from_version or None, "after": after or None, "at_position": at_position,
             "order": "desc" if descending else "", "raw": raw, "schema": self._caller.schemas(raw),
-            "projection": projection, "row": row}
-        (position, log), (at, at_log) = place(after), place(at_position)
+            "projection": projection, "row": row} | consistency(min_position, local)
+        (position, log), (at, at_log) = place(after), max(place(at_position), place(min_position))
         request = Request(target, log=log or at_log, position=max(position, at))
         async for events in self._pages(request, parameters, limit):
             for event in events:
@@ -108,18 +113,18 @@ class Reads:
 
     async def query(
         self, items: Iterable[QueryItem] | Query, *, after: int | str | None = None, limit: int | None = None, descending: bool = False,
-        at_position: int | str | None = None, raw: bool = False,
+        at_position: int | str | None = None, raw: bool = False, min_position: int | str | None = None, local: bool = False,
     ) -> AsyncGenerator[Event, None]:
         """Iterate over the events that match one of the items. An event matches an item if it has one of its types
         and all of its tags: {"types": ["SeatBooked"], "tags": ["course:7"]}.
 
         {"items": […], "streams": […]} only looks in these streams, and {"items": […], "category": "user"} in those of a
         category. Then a token needs the right to read only them. raw returns events as they are stored, as read does."""
-        (position, log), (at, at_log) = place(after), place(at_position)
+        (position, log), (at, at_log) = place(after), max(place(at_position), place(min_position))
         request = Request("/v1/query", "POST", encode({"query": query_of(items)}).encode(), log=log or at_log,
                           position=max(position, at))
         parameters = {"after": after, "at_position": at_position, "order": "desc" if descending else "",
-                      "raw": raw, "schema": self._caller.schemas(raw)}
+                      "raw": raw, "schema": self._caller.schemas(raw)} | consistency(min_position, local)
         async for events in self._pages(request, parameters, limit):
             for event in events:
                 yield event
@@ -137,59 +142,6 @@ class Reads:
             target = self._caller.next_page(response, page)
             request.log, request.position = response.log, response.position
 
-    async def row(
-        self, projection: str, key: str, *, at_version: int | None = None, at_position: int | str | None = None,
-        at_time: datetime | str | None = None,
-    ) -> RowState:
-        """Return a row of a projection as a dict, as it is or was. No row is NotFound."""
-        result: RowState = await self._at(path("projections", projection, "rows", key), at_version, at_position, at_time)
-        return result
-
-    async def stream_state(
-        self, stream: str, *, at_version: int | None = None, at_position: int | str | None = None,
-        at_time: datetime | str | None = None,
-    ) -> StreamState:
-        """Return the data of a stream's events, merged, with its version, as a dict. No stream is NotFound."""
-        target = with_query(path("streams", stream, "state"), {"schema": self._caller.schemas()})
-        result: StreamState = await self._at(target, at_version, at_position, at_time)
-        return result
-
-    async def _at(self, target: str, version: int | None, position: int | str | None, time: datetime | str | None) -> Any:
-        parameters = {"at_version": version, "at_position": position, "at_time": rfc3339(time) if time else None}
-        number, log = place(position)
-        query = with_query("", parameters)
-        target += query.replace("?", "&") if "?" in target else query
-        return await self._caller.fetch(Request(target, log=log, position=number))
-
-    async def rows(
-        self, projection: str, *, prefix: str = "", at_position: int | str | None = None, at_time: datetime | str | None = None,
-    ) -> AsyncGenerator[Row, None]:
-        """Iterate over the rows of a projection whose keys begin with prefix, in the order of their keys. Each
-        row is a dict. All are as of the moment when the iteration begins.
-
-        A warning says which rows of an earlier moment are missing, because their streams were deleted since."""
-        parameters = {"prefix": prefix, "at_position": at_position, "at_time": rfc3339(at_time) if at_time else None,
-                      "limit": _PAGE}
-        number, log = place(at_position)
-        request = Request("", log=log, position=number)
-        generation = 0
-        while True:
-            request.target = with_query(path("projections", projection, "rows"), parameters)
-            response = await self._caller.do(request)
-            page = self._caller.decode(response.body)
-            if generation not in (0, page["generation"]):
-                raise CairnError(f"projection {projection} got a new definition while it was read: read it again")
-            generation = page["generation"]
-            if gone := page.get("deleted"):  # the first page says it
-                warnings.warn(f"rows of deleted streams are missing in projection {projection}: {gone['streams']}, such as that of {gone['stream']}",
-                              stacklevel=2)
-            for row in page["rows"]:
-                yield row
-            if "next" not in page:
-                return
-            parameters |= {"after": page["next"], "at_position": page["as_of"], "at_time": None}
-            request.log, request.position = response.log, page["as_of"]
-
     async def position(self) -> str:
         """Return the position of the newest event, with its log. To follow only what comes from now on, pass it
         as after."""
@@ -202,12 +154,20 @@ class Reads:
         self._caller.learn(state)
         return state
 
-    async def request(self, method: str, target: str, body: object = None) -> Any:
+    async def request(
+        self, method: str, target: str, body: object = None, *, headers: Mapping[str, str] | None = None, timeout: float | None = None,
+    ) -> Any:
         """Send any other request, such as "GET", "/v1/projections", with the same retries. Return what the node says.
-        A POST that may have succeeded is not repeated, and raises OutcomeUnknown.
+        A POST that may have succeeded is not repeated, and raises OutcomeUnknown, unless it has an Idempotency-Key header.
+
+        timeout is how many seconds a node may stay silent in one attempt. The default is attempt_timeout for a read and 35 for a
+        write, plus the wait, timeout and during parameters of the URL.
 
         /v1/openapi.json lists all of them."""
-        write, once = method.upper() not in ("GET", "HEAD"), method.upper() == "POST"
+        header = {name.title(): value for name, value in (headers or {}).items()}
+        write, once = method.upper() not in ("GET", "HEAD"), method.upper() == "POST" and not header.get("Idempotency-Key")
+        long_poll = sum(seconds(value) for name, value in parse_qsl(target.partition("?")[2]) if name in ("wait", "timeout", "during"))
+        limit = timeout or long_poll + (CHANGE_LIMIT if write else self._caller.options.attempt_timeout)
         form = None if body is None else encode(body).encode()
-        return await self._caller.fetch(Request(checked(target), method.upper(), form, leader=write, write=write,
-                                                once=once, limit=CHANGE_LIMIT if once else 0))
+        return await self._caller.fetch(Request(checked(target), method.upper(), form, header, leader=write, write=write,
+                                                once=once, limit=limit))

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import logging
 import os
-import re
 import socket
 import threading
 import time
@@ -19,6 +18,7 @@ from ._event import Delivery, Event, new_id
 from ._json import encode
 from ._reads import read_event, texts
 from ._requests import Request, path, with_query
+from ._times import seconds
 from ._trace import in_trace_of
 from ._verdicts import Park, RetryIn, answer_of, events_of, reason_of
 from .errors import (
@@ -51,18 +51,11 @@ _WAIT = 2.0
 _AHEAD = 0.1
 _MOST = 100
 
-_UNITS = {"d": 86400.0, "h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "us": 1e-6, "µs": 1e-6, "ns": 1e-9}
-
 
 class Stop(Protocol):
     """What tells work to end, such as threading.Event or asyncio.Event."""
 
     def is_set(self) -> bool: ...
-
-
-def seconds(duration: str) -> float:
-    """Read a duration such as 1m30s or 2d."""
-    return sum(float(number) * _UNITS[unit] for number, unit in re.findall(r"([\d.]+)([a-zµ]+)", duration))
 
 
 # An answer that gets one of these can never be stored: because of its events, or because the token lacks a right.

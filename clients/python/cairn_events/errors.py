@@ -65,6 +65,12 @@ class Erased(CairnError):
         self.position = position
 
 
+class NotLive(CairnError):
+    """The awaited generation of a projection will never be live: it was replaced, or an event blocks it."""
+
+    code = "not-live"
+
+
 class Problem(CairnError):
     """A node refused the request. Each code has a class of its own."""
 

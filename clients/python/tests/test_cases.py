@@ -8,7 +8,8 @@ import threading
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AbstractContextManager, aclosing
+from contextlib import AbstractContextManager, aclosing, closing
+from dataclasses import asdict
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
@@ -179,6 +180,8 @@ class Blocking(Runner):
             return list(getattr(self.client, name)(**reading(a)))
         if name == "follow":
             return self.follow(a, meanwhile)
+        if name == "follow_rows":
+            return self.follow_rows(a, meanwhile)
         if name == "work":
             return self.work(a, meanwhile)
         if name == "process":
@@ -209,6 +212,18 @@ class Blocking(Runner):
             pass
         if thread:
             thread.join()
+        return seen
+
+    def follow_rows(self, a: dict[str, Any], meanwhile: list[dict[str, Any]]) -> list[dict[str, Any]]:
+        seen: list[dict[str, Any]] = []
+        checkpoint = os.path.join(self.folder, a["checkpoint"]) if "checkpoint" in a else None
+        with closing(self.client.follow_rows(**reading(a), checkpoint=checkpoint)) as batches:
+            for batch in batches:
+                seen.append(asdict(batch) | {"checkpoint": batch.checkpoint is not None})
+                if len(seen) == 1:
+                    self.steps(meanwhile)
+                if len(seen) == a["take"]:
+                    break
         return seen
 
     def work(self, a: dict[str, Any], meanwhile: list[dict[str, Any]]) -> list[Event]:
@@ -279,6 +294,8 @@ class Awaiting(Runner):
             return [item async for item in getattr(self.client, name)(**reading(a))]
         if name == "follow":
             return await self.follow(a, meanwhile)
+        if name == "follow_rows":
+            return await self.follow_rows(a, meanwhile)
         if name == "work":
             return await self.work(a, meanwhile)
         if name == "process":
@@ -305,6 +322,18 @@ class Awaiting(Runner):
             pass
         if beside:
             await beside
+        return seen
+
+    async def follow_rows(self, a: dict[str, Any], meanwhile: list[dict[str, Any]]) -> list[dict[str, Any]]:
+        seen: list[dict[str, Any]] = []
+        checkpoint = os.path.join(self.folder, a["checkpoint"]) if "checkpoint" in a else None
+        async with aclosing(self.client.follow_rows(**reading(a), checkpoint=checkpoint)) as batches:
+            async for batch in batches:
+                seen.append(asdict(batch) | {"checkpoint": batch.checkpoint is not None})
+                if len(seen) == 1:
+                    await self.steps(meanwhile)
+                if len(seen) == a["take"]:
+                    break
         return seen
 
     async def work(self, a: dict[str, Any], meanwhile: list[dict[str, Any]]) -> list[Event]:

@@ -9,6 +9,7 @@ from unittest import mock
 
 from cairn_events import Cairn, Event, Process, ProcessTest
 from cairn_events.errors import InvalidEvent, InvalidRequest
+
 from tests.proxy import Proxy, need_cairn
 
 
