@@ -21,6 +21,34 @@ export type Appended = {
      */
     receipts?: string[];
 };
+/** What a definition makes of events that are there. */
+export type Attempt = {
+    /** There are more rows. */
+    more: boolean;
+    /** Events that it has rules for and was tried with. */
+    tried: number;
+    /** Of them, those that it can't fold, or not ask its guards about. */
+    failed: number;
+    /** The first that fail, one of each row. */
+    failures?: RowFailure[];
+    /** Examples of schemas that it can't fold, so it could fold no such event. */
+    examples?: string[];
+    /** How many deleted events its rows lack, at most. */
+    deleted?: number;
+    /** Why it would be refused if it were defined now, without `force`. */
+    refusal?: string;
+    /** The newest events that its guards would refuse. */
+    refusals?: Array<{
+        stream: StreamName;
+        position: Position;
+        reason: string;
+    }>;
+    /** Position up to which it was tried. The rows are as of there. */
+    through: number;
+    /** That was the end of the log. */
+    complete: boolean;
+    rows: Row[];
+};
 /** The state of a cluster, as one node sees it. */
 export type Cluster = {
     /** Id of the log, empty before its birth. */
@@ -103,6 +131,95 @@ export type Condition = {
     /** 0 if left out. `"123@<log id>"` says which log it was read in, as with `version`. */
     after?: number;
 };
+/** There are no parts if the log has no events in that time. */
+export type Counts = {
+    parts: Array<{
+        /** When the part begins. */
+        time: Time;
+        /** Its events come after this position. */
+        after: number;
+        /** That match. */
+        events: number;
+    }>;
+    /** When the last part ends. Left out if there are no parts. */
+    until?: Time;
+    /** In all parts. */
+    events: number;
+};
+export type Defined = {
+    generation: Generation;
+    state: "building" | "live";
+    name: ProjectionName;
+    trial?: Trial;
+    /** As in the projection. */
+    warnings?: string[];
+};
+/**
+ * Which events are folded into which rows, and how. Up to 64 KiB. Expressions are CEL, over `event` and
+ * `state`.
+ */
+export type Definition = {
+    name?: ProjectionName;
+    /** All that is given must hold; `{}` is every event. Events of '$' streams never match. */
+    match?: {
+        /** Any of them. */
+        streams?: StreamName[];
+        stream_prefix?: string;
+        /** What stands before the first '-' of the stream's name. */
+        category?: string;
+        /** Any of them. */
+        types?: string[];
+        /** All of them. */
+        tags?: string[];
+        /**
+         * Streams by name or pattern, as in the rights of tokens: `order-*`. Any of them. From cluster version 7
+         * on.
+         */
+        within?: string[];
+    };
+    /**
+     * By type, or `*` for all others: yields a list of up to 1,000 parts of the event. `key`, `when`, `ends`
+     * and `guards` are evaluated for each, in order, and read it as `part`. For types without an entry `part`
+     * is `event.data`. From cluster version 4 on.
+     */
+    parts?: Record<string, string>;
+    /** Yields the key of the row, or null: the event is for none. `event.stream` by default. */
+    key?: string;
+    /** The state before the first event. */
+    init?: Record<string, unknown>;
+    /**
+     * By type, or `*` for all others: yields a JSON Merge Patch (RFC 7396) to the state. `{"*":"event.data"}`
+     * by default.
+     */
+    when?: Record<string, string>;
+    /**
+     * By type, or `*` for all others: true if the event ends the row. `state` is the row after `when`. An
+     * ended row is not listed any more, and the next event for its key begins another one. From cluster
+     * version 4 on.
+     */
+    ends?: Record<string, string | boolean>;
+    /** By type, or `*` for all: rules that must be true before the event, else its append is refused. */
+    guards?: Record<string, Array<{
+        rule: string;
+        message?: string;
+    }>>;
+};
+/** An event that a worker has given back, and that waits until a time. */
+export type DelayedEvent = {
+    /** Of the event. */
+    position: number;
+    stream: StreamName;
+    /** Of the event. */
+    type: string;
+    /** Whose events come in order; left out if the event waits for no other. */
+    key?: string;
+    /** Those that count, as in a delivery. */
+    attempts: number;
+    /** Then it is handed out again. `POST /v1/groups/{name}/parked/retry` does that at once. */
+    until: string;
+    /** That a worker gave last. Left out if there is none, or if it was erased. */
+    reason?: string;
+};
 /** What was deleted of a stream. */
 export type Deletion = {
     stream: StreamName;
@@ -110,6 +227,159 @@ export type Deletion = {
     events: number;
     /** The version with which the stream begins now. It is not there if the stream has no event. */
     first?: number;
+};
+/** What the deletion of a stream would do. */
+export type DeletionPlan = {
+    stream: StreamName;
+    /** Version of the stream; 0 = all of it is deleted already. */
+    version: number;
+    /** How many events it would delete. */
+    events: number;
+    /** Size of their data and meta. */
+    bytes: number;
+    /** Projections with rows that keep what they have counted of the events. */
+    keeping?: string[];
+    /** Projections in which the row of the stream ends. */
+    ending?: string[];
+    /** Groups that still have one of the events to do. No worker gets it any more. */
+    groups?: string[];
+    /** Left out if no process needs the events. */
+    processes?: NeedingProcesses;
+};
+/** An erasure. */
+export type Erasure = {
+    /** A UUID. */
+    id: string;
+    position: Position;
+    time: Time;
+    /** Whose payloads it takes. */
+    events: number;
+    /** Why. */
+    reason: string;
+    /** Who wanted it, as the caller said. */
+    by?: string;
+    /** The name of his token, if the cluster asked for one. */
+    caller?: string;
+    /** What was asked for, if it was a stream. */
+    stream?: string;
+    /** Likewise. */
+    tag?: string;
+    /** More streams that were asked for. */
+    streams?: string[];
+    /** More tags. */
+    tags?: string[];
+    /**
+     * `true`: no node has any of the payloads in its files any more, nor the archive. A list does not ask the
+     * nodes for it.
+     */
+    gone?: boolean;
+    nodes: ErasureNode[];
+    /** The same, as a C2SP signed note of the node that was asked. */
+    statement?: string;
+    /** As in a plan, of a new erasure. */
+    identifying?: string[];
+    /** What it leaves, as in a plan. Only in the response to the request that erases. */
+    mixed?: string[];
+    /** Likewise. */
+    related?: string[];
+    /** Likewise. */
+    tagged?: string[];
+    /** Likewise. */
+    more_left?: boolean;
+};
+/** What an erasure would hit. */
+export type ErasurePlan = {
+    /** Events whose payloads would go. */
+    events: number;
+    /** Events that are meant and erased already. */
+    erased: number;
+    first?: Position;
+    last?: Position;
+    /** Of data and meta. */
+    bytes: number;
+    /** Streams of these events; counting ends at 1,000. */
+    streams: number;
+    /** Those that are built anew without the events. */
+    projections?: string[];
+    /**
+     * Groups that still have one of the events to do: a worker has it, or it waits or is parked. From the
+     * erasure on their workers get it without its data.
+     */
+    groups?: string[];
+    /**
+     * Rows that stop, since an event which stays can't be folded without those that go. Up to 10, of those
+     * that could be tried in a second.
+     */
+    stops?: StoppedRow[];
+    /**
+     * An example of a row that stays, with its state before and after: it will be as if the events had never
+     * been.
+     */
+    changed?: {
+        projection: string;
+        key: string;
+        before: unknown;
+        after: unknown;
+    };
+    /** Streams from which `whole_streams` adds events. Up to 1,000. */
+    whole?: string[];
+    /** Streams of the events that also have other events or timers, which stay. Up to 20. */
+    mixed?: string[];
+    /**
+     * Streams with none of the events, but with the correlation id of one: what followed from it, such as an
+     * agent's answers, may be there, and stays. Up to 20.
+     */
+    related?: string[];
+    /** Tags of the events that others have, too, which stay. Up to 20. */
+    tagged?: string[];
+    /**
+     * More may stay than `mixed`, `related` and `tagged` say: a list is full, or the time for the search was
+     * over.
+     */
+    more_left?: boolean;
+    /** Stream names, tags and ids that look as if they said who somebody is, 20 at most. They stay. */
+    identifying?: string[];
+    /** The log that `first` and `last` are positions of. */
+    log?: string;
+    /** Left out if no process needs the events. */
+    processes?: NeedingProcesses;
+};
+/**
+ * Which payloads to erase: those at `positions`, all of `stream` and `streams`, and all with `tag` or one of
+ * `tags`, whatever their stream. At least one of them is there, and each adds events.
+ */
+export type ErasureRequest = {
+    /**
+     * Of the events; `"123@<log id>"` says which log one was read in. If one may be another event in this log
+     * than in the log that it is from, nothing is erased: 409 `log-changed`.
+     */
+    positions?: Position[];
+    /** All events that the stream has now. */
+    stream?: string;
+    /** All events with the tag that there are now. */
+    tag?: string;
+    /** All events of more streams. */
+    streams?: string[];
+    /** All events with one of more tags. */
+    tags?: string[];
+    /**
+     * With `row`: all events that were folded into this row of the projection, whose rows are not streams. It
+     * finds events by a value of their data, which the log does not note.
+     */
+    projection?: string;
+    /** Key of the row. */
+    row?: string;
+    /**
+     * Also all other events of the streams in which these events are, and their timers. So a person who was
+     * found by a value goes as a whole. A shared stream is left out, and is among `mixed`: one with events of
+     * another row of the projection, or with another tag of the same kind, such as `customer:8` beside
+     * `customer:7`.
+     */
+    whole_streams?: boolean;
+    /** Why. It stands in the log for good, so it should name nobody. Only a dry run can do without. */
+    reason?: string;
+    /** Who wants it. */
+    by?: string;
 };
 /** An event as it is read. */
 export type Event = {
@@ -172,6 +442,14 @@ export type Event = {
     data_size?: number;
     /** With `preview`: how many bytes the meta has that was left out. */
     meta_size?: number;
+};
+/** All rules that end streams. */
+export type Expiry = {
+    rules: ExpiryRule[];
+    /** The rules rest after a restore or a recovery, until `POST /v1/cluster/resume`. */
+    held: boolean;
+    /** Projections that hold the data of deleted events. */
+    space: ExpirySpace[];
 };
 /** A rule that ends the streams of a category some time after their last event. */
 export type ExpiryRule = {
@@ -305,6 +583,85 @@ export type GroupDefinition = {
     replaces?: number;
     name?: ProjectionName;
 };
+/** One of both. */
+export type GroupSeek = {
+    /**
+     * The group goes on with the events after this position; 0: with the first one. A text has the id of its
+     * log, too: `7@<log id>`.
+     */
+    position?: number | string;
+    /** The group goes on with the events from this time on. */
+    time?: string;
+};
+/** Without a token there is only `required`. */
+export type Identity = {
+    /** The cluster asks who calls. Else everybody may do everything. */
+    required: boolean;
+    number?: Position;
+    /**
+     * Streams that may be read. A `*` at the end stands for any text, and `order-*` is the stream `order` too.
+     * `*` leaves out the store's own streams, which are named in full.
+     */
+    read?: string[];
+    /**
+     * Streams that may be appended to, with conditions on their versions. `order-*:OrderPlaced` allows only
+     * events of this type, which needs cluster version 5.
+     */
+    append?: string[];
+    /** Projections that may be read, whole; `*` is all. Who may read `*` may read all. */
+    projections?: string[];
+    /** Appends may have queries as conditions. Whoever may not read `*` learns only that one failed. */
+    condition?: boolean;
+    /**
+     * Groups whose events may be taken and settled, by name; `*` is all. Answers need the right to append,
+     * too. Needs cluster version 4.
+     */
+    work?: string[];
+    /** Streams that may be deleted. No other right but `admin` includes it. Needs cluster version 5. */
+    delete?: string[];
+    /** The whole log may be copied, with the store's own streams. Needs cluster version 4. */
+    backup?: boolean;
+    /** Everything may be done. */
+    admin?: boolean;
+    /**
+     * Names under which projections, groups, processes and schemas may be defined, such as `billing-*`. Needs
+     * cluster version 7.
+     */
+    define?: string[];
+    /** The metrics may be read. Needs cluster version 7. */
+    metrics?: boolean;
+    /**
+     * Requests per second that each node takes; 0 is no limit. Each further event of an append counts as a
+     * request. Needs cluster version 7.
+     */
+    rate?: number;
+    /** No request is taken until the token is resumed. Needs cluster version 7. */
+    paused?: boolean;
+    /** The token has no secret, and is for users of this provider. Needs cluster version 7. */
+    provider?: string;
+    /**
+     * What a user's JWT must have, all of it, such as `groups=billing`. Dots lead into objects. A list must
+     * contain the value.
+     */
+    claims?: string[];
+    /**
+     * This is a person or program that has signed in with a provider. Its rights are those of the roles that
+     * its JWT picks.
+     */
+    user?: boolean;
+    /** Names of these roles. Only in the answer to the user. */
+    roles?: string[];
+    /** Name of the token that made it, or `operator`. */
+    made_by?: string;
+    created?: string;
+    expires?: string;
+    /**
+     * A sentence for each right with a name that can never match. Only tokens of earlier releases have such
+     * rights.
+     */
+    warnings?: string[];
+    name?: string;
+};
 /** A worker's request for events of a group. */
 export type LeaseRequest = {
     /** A name for the worker, for people. */
@@ -374,6 +731,21 @@ export type Member = {
      */
     certificate_expires?: string;
 };
+/**
+ * In the order of their bytes, or as `order` says. Of categories only those that the caller may read. A page
+ * may have fewer than `limit`, or none, and `next`.
+ */
+export type Names = {
+    names: Array<{
+        name: string;
+        /** That have it. */
+        events: number;
+        /** Of the newest of them. */
+        position: Position;
+    }>;
+    /** Where the next page is, as of the same position. */
+    next?: string;
+};
 /** An event as it is appended to a stream that it names. */
 export type NewStreamEvent = {
     stream: StreamName;
@@ -431,6 +803,32 @@ export type NewStreamEvent = {
      * it. Below cluster version 4 it is stored as an ordinary event.
      */
     erased?: boolean;
+};
+/** The response to a decision about parked events. */
+export type ParkedDecided = {
+    /** How many were parked or delayed, and are not any more. */
+    events: number;
+};
+/** An event that no worker could handle. */
+export type ParkedEvent = {
+    /** Of the event. */
+    position: number;
+    stream: StreamName;
+    /** Of the event. */
+    type: string;
+    /** Whose events come in order; left out if the event waits for no other. */
+    key?: string;
+    /** Later events of its key wait for it. */
+    holds?: boolean;
+    /** How often it was handed out. */
+    attempts: number;
+    /** When it was parked. */
+    time: string;
+    /**
+     * That the worker gave, or that it did not answer. Left out if it answered without one, or if the reason
+     * was erased: that is an event of `$group-<name>`.
+     */
+    reason?: string;
 };
 /**
  * What went wrong (RFC 9457). After every 4xx, 503 and 507 nothing was written. `outcome-unknown`: the
@@ -542,6 +940,20 @@ export type ProcessAnswer = {
     state: "not-begun" | "running" | "retrying" | "sleeping" | "needs-person" | "undoing" | "ended";
     /** What was done and what will happen, for people. The text follows the tag. */
     done: string;
+};
+/** That of a process which has not ended yet. */
+export type ProcessCancellation = {
+    /** Its tag. */
+    process: string;
+    /** In which it is now. */
+    state: "not-begun" | "running" | "retrying" | "sleeping" | "needs-person" | "undoing";
+    reason: string;
+    /** When it was cancelled. */
+    time: string;
+};
+export type ProcessCancellations = {
+    /** Ordered by tag. */
+    cancellations: ProcessCancellation[];
 };
 /** What a person tells a process. */
 export type ProcessCommand = {
@@ -665,6 +1077,67 @@ export type ProcessWait = {
     name?: string;
 };
 /**
+ * A generation of a projection, as the answering node has it: the live one, or the first one while it is
+ * built.
+ */
+export type Projection = {
+    name: ProjectionName;
+    generation: Generation;
+    /** `live`: rows can be read, and guards hold. */
+    state: "building" | "live";
+    /** It has guards. */
+    guarding: boolean;
+    /** The position from which it is live; left out while it is not. */
+    since?: number;
+    /** This node has folded all up to here. */
+    position: number;
+    /** This node has applied all up to here. */
+    head: number;
+    /** From 0 to 1. */
+    progress: number;
+    rows?: {
+        /** Rows that stopped, and events that belong to no known row. Counted up to 1,000. */
+        failed: number;
+        /** Of them, events that belong to no known row: their key or parts can't be calculated. */
+        unkeyed?: number;
+    };
+    /** Some of the failed rows. */
+    failures?: RowFailure[];
+    /**
+     * That of its expressions: 1 calculates in doubles, 2 in decimals, and 3 treats members of null like
+     * missing ones where access is optional. A definition that is applied again without a change goes over to
+     * the newest.
+     */
+    engine?: number;
+    definition: Definition;
+    next?: Projection;
+    /**
+     * The event that keeps this generation from going live: it may belong to any row, so the guards would
+     * refuse every append. Change the definition so that the event has a key, or null.
+     */
+    blocked?: {
+        position: Position;
+        reason: string;
+    };
+    /**
+     * A later definition that is not in force: it was blocked, and an erasure or a schema could not wait for
+     * it. Correct it and define it again, or define the present one again to remove this.
+     */
+    withdrawn?: {
+        generation: Position;
+        blocked_by: Position;
+    };
+    /**
+     * A sentence for each name in the definition that can never match, or that looks like a pattern. Left out
+     * if there is none.
+     */
+    warnings?: string[];
+};
+export type Projections = {
+    projections: Projection[];
+    as_of: AsOf;
+};
+/**
  * Matches an event that one of its items matches, if it is of `category` and one of `streams`, where these
  * are given. Without any member it matches every event. Events of `$` streams never match. A token needs the
  * right to read `category`, or each of `streams`; else `*`. In conditions, both need cluster version 5.
@@ -683,6 +1156,58 @@ export type QueryItem = {
     types?: string[];
     tags?: string[];
 };
+export type Registered = {
+    type: TypeName;
+    number: SchemaNumber;
+    /** False: it was registered before, the same. */
+    created: boolean;
+    /** It is not in force yet. */
+    pending?: boolean;
+};
+/** A schema of a type, with the way to it from the one before. */
+export type Registration = {
+    /**
+     * JSON Schema 2020-12 that the data of events must be valid under, up to 32 KiB. It refers to nothing
+     * outside of itself. Patterns are those of ECMA-262 without lookaround and references to groups.
+     */
+    schema: Record<string, unknown>;
+    /** Data must be of the `format` that the schema gives to its parts, which only describes it otherwise. */
+    assert_format?: boolean;
+    /**
+     * CEL expression that makes data of this schema of `data` of the one before. Also `event` can be used, the
+     * stored event. Required but for the first schema, where it is the way from events that are older than it.
+     */
+    upcast?: string;
+    /**
+     * What the type is called from here on. The upcast then leads to the newest schema that this type has, and
+     * on from there.
+     */
+    renamed?: string;
+    /** What the upcast does; at least one where there is an upcast. Each must come out as it says. */
+    examples?: Array<{
+        /** Data before the upcast, valid under the schema before. */
+        old: unknown;
+        /** Data after it, valid under this schema. */
+        new: unknown;
+        /** Schema of the old data, if it is one in `from`. */
+        schema?: number;
+    }>;
+    /**
+     * CEL expression that makes data of the schema before (or of the oldest in `from`) of `data` of this one,
+     * for programs that know only an older schema.
+     */
+    downcast?: string;
+    /**
+     * Schema that programs write and read which name none, until a later schema says otherwise. Where no
+     * schema says it, that is the newest.
+     */
+    unnamed?: number;
+    /**
+     * CEL expressions that make data of this schema of `data` of older ones, by their numbers, past those
+     * between. 0 is from before the first schema.
+     */
+    from?: Record<string, string>;
+};
 export type Row = {
     key: RowKey;
     /** A JSON object, in canonical form. */
@@ -692,6 +1217,78 @@ export type Row = {
     /** Of the last of them. */
     position: number;
     failed?: Failure;
+};
+export type RowChanges = {
+    /** Rows that changed, each once. Left out with `compare`. */
+    rows?: Row[];
+    /** Keys of rows that no longer exist. You may never have had them. Left out with `compare`. */
+    ended?: RowKey[];
+    /**
+     * Compare all rows: `after` was left out, the projection has another definition, payloads were erased, the
+     * checkpoint is of another log, or so much has happened that comparing takes less time.
+     */
+    compare?: "beginning" | "definition" | "erasure" | "history" | "absence";
+    /**
+     * More rows have changed. Ask again at once, and use the responses together: only with the last one are
+     * the rows as of one position.
+     */
+    more?: true;
+    /** The `after` of the next request. */
+    checkpoint: string;
+    as_of: AsOf;
+    generation: Generation;
+};
+export type RowHistory = {
+    history: Array<{
+        position: Position;
+        version: Version;
+        type: string;
+        stream: StreamName;
+        time: Time;
+        /**
+         * Name of the token with which the event was appended, or `operator`. The server says so, never the
+         * client. Left out where the cluster did not ask, and of what it appended itself.
+         */
+        by?: string;
+        /** The row before this event. Left out if that is the `state` of the previous entry. */
+        before?: unknown;
+        /** The row after this event. Left out if the event ended it. */
+        state?: unknown;
+        /** The event ended the row. */
+        ended?: boolean;
+        event?: Event;
+    }>;
+    /** The `after` of the next page. Left out on the last. */
+    next?: number;
+    as_of: AsOf;
+    generation: Generation;
+};
+export type RowPage = {
+    rows: Row[];
+    /** The `after` of the next page, which is best read with `at_position` = `as_of`. Left out on the last. */
+    next?: string;
+    as_of: AsOf;
+    generation: Generation;
+    /**
+     * Streams that were deleted after that moment: the first page says it. Nobody gets their rows any more, so
+     * the list lacks these.
+     */
+    deleted?: {
+        /** How many, counted up to 1,000. */
+        streams: number;
+        /** The first that was deleted. */
+        stream: StreamName;
+    };
+    /**
+     * Rows of this page for which `where` failed, for example because a member is missing, with the first of
+     * them. They are not listed.
+     */
+    failed?: {
+        /** How many. */
+        rows: number;
+        key: RowKey;
+        reason: string;
+    };
 };
 export type RowState = {
     key: RowKey;
@@ -709,6 +1306,93 @@ export type RowState = {
     as_of: AsOf;
     generation: Generation;
     origins?: ValueOrigins;
+};
+/**
+ * What a schema would change. The newest 1,000 events of the type are tried for half a second, and each list
+ * has up to 20 findings of a kind.
+ */
+export type SchemaTrial = {
+    type: string;
+    /** Of the schema. */
+    number: number;
+    /** Newest events of the type that were tried. */
+    tried: number;
+    /** Why the schema would be refused without `stop_rows`; missing if it would be registered. */
+    refusal?: string;
+    /** Events that could not be read in the new form. */
+    unreadable?: Array<{
+        stream: string;
+        position: Position;
+        reason: string;
+    }>;
+    /** Rows that would stop, also of projections without guards. */
+    stops?: StoppedRow[];
+    /**
+     * Projections that can't fold an example of the schema, so they could fold no such event, or whose guards
+     * would refuse it and not the old data.
+     */
+    examples?: Array<{
+        projection: string;
+        reason: string;
+    }>;
+    /** Events that guards accept now, and would refuse if they were sent again. */
+    refused?: Array<{
+        projection: string;
+        stream: string;
+        position: Position;
+        reason: string;
+    }>;
+    /** Projections that would fold other values of existing events, with the first such event. */
+    changed?: Array<{
+        projection: string;
+        position: Position;
+        /** The row after that event, now and then. */
+        reason: string;
+    }>;
+    /**
+     * Who appended these events, the newest first, and what would happen if they sent them again without a
+     * schema number.
+     */
+    writers?: Array<{
+        /** Name of the caller; empty if the cluster asked for no token. */
+        by: string;
+        /** Schema of the events. */
+        schema: number;
+        /** How many. */
+        events: number;
+        last: Position;
+        /** So many would be refused. */
+        refused: number;
+        /** So many would mean something else. */
+        changed: number;
+        /** Of the first of them. */
+        reason?: string;
+    }>;
+    /** An event that programs which name no schema would read in another form; missing if none was found. */
+    unnamed?: {
+        stream: string;
+        position: Position;
+        type: TypeName;
+        /** Its data as they read it now. */
+        before: unknown;
+        /** Its data as they would read it; missing if they could not go on. */
+        after?: unknown;
+        /** Why they could not go on. */
+        reason?: string;
+    };
+    /**
+     * Who read events of the type from this node in the last day, since its start. Reads with `raw=true` don't
+     * count.
+     */
+    readers?: Array<{
+        /** Name of the caller; empty if the cluster asked for no token. */
+        by: string;
+        /** For which the program was written; 0 if it named none. */
+        schema: number;
+        /** It asked for events of all types. */
+        all_types: boolean;
+        last: string;
+    }>;
 };
 export type SettleRequest = {
     /** A name for the worker, for people. */
@@ -761,6 +1445,15 @@ export type Settlement = {
     /** Of its delivery. */
     fence: number;
 };
+/** Streams, in the order of their names. */
+export type StreamPage = {
+    streams: Array<{
+        stream: StreamName;
+        version: Version;
+    }>;
+    /** Where the next page is, as of the same position. */
+    next?: string;
+};
 export type StreamState = {
     stream: StreamName;
     /** The data of the stream's events, merged (RFC 7396). */
@@ -802,12 +1495,43 @@ export type TimerSet = {
     /** When the append is decided. */
     at: string;
 };
+export type Types = {
+    types: Array<{
+        type: TypeName;
+        /** The newest schema in force; 0 while the first one is pending. */
+        newest: number;
+        /** The numbers of its schemas that are in force. */
+        schemas: SchemaNumber[];
+        /** What events of the type are read as. */
+        renamed?: string;
+        /** The schema of programs that name none, if that is not the newest. */
+        unnamed?: number;
+        /**
+         * A schema that is registered and not yet in force: the projections that fold the type are being built
+         * for it.
+         */
+        pending?: number;
+    }>;
+};
 /** Place of an event in the whole log: 1, 2, 3, … without gaps, the same on every node. */
 export type Position = number;
 /** Place of an event in its stream: 1, 2, 3, … without gaps. A stream at version n has had n events. */
 export type Version = number;
 /** RFC 3339, UTC, nanoseconds. Never runs backwards from one position to the next. */
 export type Time = string;
+/** A row that stopped at an event that could not be folded into it. */
+export type RowFailure = {
+    /** The key of the row, empty if the event has none. */
+    key: string;
+    position: Position;
+    /** Why the event there can't be folded. */
+    reason: string;
+};
+/**
+ * Up to 512 bytes of UTF-8 without control characters, not `.` or `..`. Names that begin with `$` are the
+ * store's own: they can be read, not appended to.
+ */
+export type StreamName = string;
 /** The next cluster version that a program of the cluster knows; left out when there is none. */
 export type ClusterUpgrade = {
     version: number;
@@ -834,11 +1558,87 @@ export type ClusterSecret = {
     /** Nodes with older programs: what is sent to them can be read on the way. */
     plain?: string[];
 };
-/**
- * Up to 512 bytes of UTF-8 without control characters, not `.` or `..`. Names that begin with `$` are the
- * store's own: they can be read, not appended to.
- */
-export type StreamName = string;
+/** Position of the event that defined it: a name for this definition of the projection. */
+export type Generation = number;
+export type ProjectionName = string;
+/** How a new definition did with events that are there. */
+export type Trial = {
+    /** Events that it has rules for and was tried with. */
+    tried: number;
+    /** Of them, those that it can't fold, or not ask its guards about. */
+    failed: number;
+    /** The first that fail, one of each row. */
+    failures?: RowFailure[];
+    /** Examples of schemas that it can't fold, so it could fold no such event. */
+    examples?: string[];
+    /** How many deleted events its rows lack, at most. */
+    deleted?: number;
+};
+export type NeedingProcesses = {
+    count: number;
+    /** Up to 20 of them. Left out if the caller may not read the events. */
+    first?: NeedingProcess[];
+};
+/** How far a node is with an erasure. Each step follows the one before it. */
+export type ErasureNode = {
+    /** Id of the node. */
+    node: string;
+    /** No reader gets the payloads. */
+    hidden: boolean;
+    /** All projections that had folded them were built anew. */
+    projections: boolean;
+    /** No node needs them any more. */
+    released: boolean;
+    /** They are overwritten in the log. */
+    segments: boolean;
+    /** They are in no other file either: state, Raft's log, snapshots. */
+    gone: boolean;
+    snapshot?: Position;
+    /** Why the node can't be asked. */
+    error?: string;
+    /**
+     * The same for the archive of the log, where this node may have stored the payloads. Left out without an
+     * archive.
+     */
+    archive?: {
+        /** Where it is. */
+        place: string;
+        /** No file there has the payloads, and no older version of one. */
+        gone: boolean;
+        /** A lock keeps older versions until then. */
+        kept_until?: string;
+        /** Why they are not gone. */
+        reason?: string;
+        /**
+         * The same for the archives of logs that this log continues, at the same place. They have the events
+         * from before it was restored, too. `common` is the last position that both logs have in common, and
+         * `last` the last one there: this log never had the events between them, so an erasure does not reach
+         * them. The archives of copies are listed here, too.
+         */
+        earlier?: Array<{
+            /** Where it is. */
+            place: string;
+            /** No file there has the payloads, and no older version of one. */
+            gone: boolean;
+            /** A lock keeps older versions until then. */
+            kept_until?: string;
+            /** Why they are not gone. */
+            reason?: string;
+            common: Position;
+            last: Position;
+        }>;
+    };
+};
+/** A row that an erasure stops. */
+export type StoppedRow = {
+    projection: string;
+    /** The projection has guards: no event is accepted for the row any more. */
+    guarding: boolean;
+    position: Position;
+    /** Why the event there can't be folded. */
+    reason: string;
+    key: string;
+};
 /** An event of a group, or a timer, that an append has settled. */
 export type SettledBy = {
     /** Name of the group, or `$timers`. */
@@ -850,29 +1650,21 @@ export type SettledBy = {
     /** When the timer was due. */
     due?: string;
 };
+/**
+ * A projection that holds the data of deleted events, because it has counted them and may have to be built
+ * again.
+ */
+export type ExpirySpace = {
+    projection: string;
+    /** How many deletions it holds the data of. */
+    deletions: number;
+};
 /** What streams that are due wait for. */
 export type ExpiryWaiting = {
     /** This group has yet to settle their events. It is not there if timers will append to them. */
     group?: string;
     /** How many streams wait for it. */
     streams: number;
-};
-export type ProjectionName = string;
-/** An event that a worker has given back, and that waits until a time. */
-export type DelayedEvent = {
-    /** Of the event. */
-    position: number;
-    stream: StreamName;
-    /** Of the event. */
-    type: string;
-    /** Whose events come in order; left out if the event waits for no other. */
-    key?: string;
-    /** Those that count, as in a delivery. */
-    attempts: number;
-    /** Then it is handed out again. `POST /v1/groups/{name}/parked/retry` does that at once. */
-    until: string;
-    /** That a worker gave last. Left out if there is none, or if it was erased. */
-    reason?: string;
 };
 /** An event that a worker has until it settles it, or its time is up. */
 export type Delivery = {
@@ -939,6 +1731,12 @@ export type ProcessRow = {
     /** An expression over `key` and `state`, such as `state.left > 0`. */
     where: string;
 };
+/** Position that the answer is as of. */
+export type AsOf = number;
+/** Type of events. */
+export type TypeName = string;
+/** Number of a type's schema. The first is 1, and each the next. */
+export type SchemaNumber = number;
 /** What the projection's key expression yields. */
 export type RowKey = string;
 /** The row stopped at this event. */
@@ -946,10 +1744,6 @@ export type Failure = {
     position: Position;
     reason: string;
 };
-/** Position that the answer is as of. */
-export type AsOf = number;
-/** Position of the event that defined it: a name for this definition of the projection. */
-export type Generation = number;
 export type ValueOrigins = {
     /** The newest first. */
     events: Array<{
@@ -970,4 +1764,18 @@ export type ValueOrigins = {
      * events, or from earlier ones.
      */
     complete: boolean;
+};
+/** One such process. */
+export type NeedingProcess = {
+    /** Of its definition. */
+    name: string;
+    /** Its tag. */
+    process: string;
+    /**
+     * It loses events of its stream, the event with which it began, or events that it can hear. It is woken
+     * afterwards, and parked if it can't go on without them. If all of its stream is deleted, it has ended.
+     */
+    events?: boolean;
+    /** It loses the timer of its wait, whose time is then never up. */
+    timer?: boolean;
 };

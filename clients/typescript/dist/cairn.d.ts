@@ -1,12 +1,16 @@
 import type * as api from "./api.js";
 import type { CheckpointStore } from "./checkpoint.js";
 import { type Decider, type Decision } from "./decide.js";
+import { type CallOptions } from "./endpoints.js";
 import { type AnyEvent, type Filter, type NewEvent, type OfRow, type ReadOptions, type Recorded } from "./events.js";
 import { type FollowOptions } from "./follow.js";
+import { type FollowRowsOptions, type RowBatch } from "./followrows.js";
+import { GroupEndpoints } from "./groups.js";
 import { type Place } from "./history.js";
 import { type Process, type ProcessOptions } from "./process.js";
 import { type StepVerdict } from "./processcommands.js";
-import { Found, FoundInStream, FoundRows } from "./reading.js";
+import { type RequestOptions } from "./rawcall.js";
+import { Found, FoundInStream } from "./reading.js";
 import { type Delivery } from "./settling.js";
 import type { Transport } from "./transport.js";
 import { type Handler, type WorkOptions } from "./work.js";
@@ -75,19 +79,10 @@ export interface AppendOptions {
     key?: string | undefined;
     signal?: AbortSignal | undefined;
 }
-/** As of when a state is read. */
-export interface StateOptions {
-    atVersion?: number | undefined;
-    atPosition?: Place | undefined;
-    atTime?: Date | string | undefined;
-    minPosition?: Place | undefined;
-    local?: boolean | undefined;
-    signal?: AbortSignal | undefined;
-}
 /**
  * A client of one cluster. Any number of calls may run at once. A process ends without closing it.
  */
-export declare abstract class Client {
+export declare abstract class Client extends GroupEndpoints {
     #private;
     protected constructor(platform: Platform, given?: string | Options);
     /**
@@ -100,10 +95,20 @@ export declare abstract class Client {
     /**
      * Has an append wait until a time, or for a duration such as `15m` or `2d`. The cluster appends the
      * events then, once, if the conditions hold, even if the program has ended. With the same key
-     * there is one timer, however often this is called. After it has ended, the error is `already-settled`.
+     * there is one timer, however often this is called. Reusing the key with a different date throws `IdReused`
+     * (see `rescheduleTimer`), or `AlreadySettled` once the timer has finished.
      */
     appendAt<E extends AnyEvent>(when: Date | string, stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.TimerSet>;
     appendAt<E extends AnyEvent>(when: Date | string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.TimerSet>;
+    /**
+     * Replaces the timer `id` with a new one, which takes the arguments of `appendAt` and needs its own key. It throws
+     * {@link AlreadySettled} if the old timer has fired.
+     *
+     * The new timer is set before the old one is cancelled, so a failure never leaves you without a timer. If the call is
+     * interrupted, both may be pending: repeat it with the same key.
+     */
+    rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.TimerSet>;
+    rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.TimerSet>;
     /** The timers that wait, the earliest first. */
     timers(signal?: AbortSignal): Found<api.Timer>;
     /** A timer, also one that has ended. */
@@ -121,6 +126,8 @@ export declare abstract class Client {
     wakeProcess(name: string, tag: string): Promise<api.ProcessAnswer>;
     /** Has a process go on that needs a person, or waits after a failure. */
     retryProcess(name: string, tag: string, step?: StepVerdict): Promise<api.ProcessAnswer>;
+    /** Lists the processes that were cancelled and have not finished their compensations. */
+    processCancellations(name: string, options?: CallOptions): Promise<api.ProcessCancellation[]>;
     /**
      * Reads the events of a stream, from version `from` on. It is {@link NotFound} if there is no
      * such stream. `version` of the result is that of the stream.
@@ -140,42 +147,15 @@ export declare abstract class Client {
         after?: Place;
     }): Found<Recorded<E>>;
     /**
-     * Deletes a stream for good, or with `before` only the versions before that one. No node returns
-     * the events any more. To repeat it changes nothing.
-     */
-    delete(stream: string, { before, signal }?: {
-        before?: number | undefined;
-        signal?: AbortSignal | undefined;
-    }): Promise<api.Deletion>;
-    /**
-     * Deletes each stream of a category that long after its last event, such as `"30d"`. `null` ends this
-     * rule. It needs the right to administer.
-     */
-    expire(category: string, after: string): Promise<api.ExpiryRule>;
-    expire(category: string, after: null): Promise<undefined>;
-    /** A row of a projection, as it is or was. */
-    row<S = unknown>(projection: string, key: string, options?: StateOptions): Promise<Omit<api.RowState, "state"> & {
-        state: S;
-    }>;
-    /** The rows of a projection, in the order of their keys. `deleted` of the result says which earlier rows it lacks. */
-    rows<S = unknown>(projection: string, options?: StateOptions & {
-        prefix?: string;
-        after?: string;
-    }): FoundRows<Omit<api.Row, "state"> & {
-        state: S;
-    }>;
-    /**
-     * The data of a stream's events, merged one after the other, as it is or was. It needs no
-     * projection.
-     */
-    streamState<S = unknown>(stream: string, options?: StateOptions): Promise<Omit<api.StreamState, "state"> & {
-        state: S;
-    }>;
-    /**
      * Follows events: first those that there are, then new ones as they are appended. The loop ends
      * only by `break` or an exception.
      */
     follow<E extends AnyEvent = AnyEvent>(options?: FollowOptions): AsyncGenerator<Recorded<E>, never, void>;
+    /**
+     * Subscribes to a projection: yields all rows first, then the rows that change. After an erasure, a new definition or a
+     * restore, it starts over with a batch that has `reset` set. The loop ends only by `break` or an exception.
+     */
+    followRows<S = unknown>(projection: string, options?: FollowRowsOptions): AsyncGenerator<RowBatch<S>, never, void>;
     /**
      * Appends events that depend on others, only if no such event was added meanwhile. Otherwise it
      * reads the new ones and decides again. Decisions that compete for a stream, or for the same query,
@@ -183,11 +163,6 @@ export declare abstract class Client {
      * without it.
      */
     decide<E extends AnyEvent, S>(decider: Decider<E, S>): Promise<Decision<S>>;
-    /**
-     * Defines a group, such as `{ match: { category: "order" }, start: "beginning" }`. If it is there,
-     * its options, such as the lease, are changed.
-     */
-    defineGroup(name: string, definition: api.GroupDefinition): Promise<api.Group>;
     /**
      * Handles the events of a group, together with all its other workers. The events that the handler
      * returns are appended, exactly once, even if the same event is handled again after a crash. If
@@ -219,9 +194,9 @@ export declare abstract class Client {
     cluster(): Promise<api.Cluster>;
     /**
      * Sends any other request of the API, such as `request("GET", "/v1/projections")`, and returns the
-     * response. A POST that may have succeeded is not repeated.
+     * response. A POST that may have succeeded is not repeated, unless it has an Idempotency-Key header.
      */
-    request<T = unknown>(method: "GET" | "PUT" | "POST" | "DELETE", path: string, body?: unknown): Promise<T>;
+    request<T = unknown>(method: "GET" | "PUT" | "POST" | "DELETE", path: string, body?: unknown, options?: RequestOptions): Promise<T>;
     /** Closes idle connections. Calls that still run are not disturbed. */
     close(): void;
     [Symbol.dispose](): void;

@@ -1,27 +1,36 @@
 import { Appends } from "./appends.js";
 import { Cluster } from "./cluster.js";
 import { decide } from "./decide.js";
-import { eventsOf, filterOf, queryOf, readCall, rowOf, schemasOf, streamPath, } from "./events.js";
+import { apiPath, list, send, signalOf } from "./endpoints.js";
+import { AlreadySettled } from "./errors.js";
+import { eventsOf, filterNames, filterOf, queryOf, readCall, readOptionNames, rowOf, schemasOf, streamPath, } from "./events.js";
 import { follow } from "./follow.js";
+import { followRows } from "./followrows.js";
+import { GroupEndpoints } from "./groups.js";
 import { part } from "./history.js";
 import { complete, newId } from "./ids.js";
-import { parse, stringify } from "./json.js";
-import { checkNames } from "./names.js";
+import { stringify } from "./json.js";
+import { checkNames, invalid } from "./names.js";
 import { address } from "./nodes.js";
+import { checkOptions, checkSettings } from "./options.js";
 import { define, work } from "./process.js";
 import { processCommand } from "./processcommands.js";
-import { Found, FoundInStream, FoundRows, pageSize, pages, withQuery } from "./reading.js";
+import { rawCall } from "./rawcall.js";
+import { Found, FoundInStream, pageSize, withQuery } from "./reading.js";
 import { answering, latest, settling, tagged } from "./settling.js";
+import { parseTime, timeFormats } from "./times.js";
 import { currentTrace } from "./trace.js";
-import { Work } from "./work.js";
+import { Work, workerOptionNames } from "./work.js";
 /**
  * A client of one cluster. Any number of calls may run at once. A process ends without closing it.
  */
-export class Client {
+export class Client extends GroupEndpoints {
     #cluster;
     #appends;
     #platform;
     constructor(platform, given = {}) {
+        if (typeof given !== "string")
+            checkSettings("Cairn", given ?? {}, ["nodes", "token", "ca", "schemas", "fixed", "attemptTimeout", "retryFor"]);
         const options = { ...platform.defaults(), ...(typeof given === "string" ? { nodes: given } : given) };
         const { token = "", schemas = {}, fixed = false, attemptTimeout = 3_000, retryFor = 30_000 } = options;
         const nodes = [options.nodes ?? []].flat().map((node) => {
@@ -32,8 +41,10 @@ export class Client {
         });
         if (nodes.length === 0)
             throw new TypeError("nodes: at least one address is needed");
+        const cluster = new Cluster({ nodes, token, schemas, fixed, attemptTimeout, retryFor }, platform.transport(options.ca));
+        super(cluster);
         this.#platform = platform;
-        this.#cluster = new Cluster({ nodes, token, schemas, fixed, attemptTimeout, retryFor }, platform.transport(options.ca));
+        this.#cluster = cluster;
         this.#appends = new Appends(this.#cluster);
     }
     async append(...given) {
@@ -43,6 +54,7 @@ export class Client {
     #appendOf(given) {
         const stream = typeof given[0] === "string" ? given.shift() : undefined;
         const [events, options = {}] = given;
+        checkOptions("append", options, ["version", "exists", "conditions", "settles", "key", "signal"]);
         const { version, exists, conditions = [], settles = [], key, signal } = options;
         if (stream !== undefined)
             checkNames(streamPath(stream));
@@ -60,14 +72,36 @@ export class Client {
         const place = latest(this.#cluster.history, { position: Math.max(0, ...positions), log: "" }, settles);
         // The node makes the ids of the key.
         const answers = (key === undefined ? answering : tagged)(settles, [events].flat());
-        const list = complete(this.#cluster, answers, stream, key === undefined);
-        const append = { events: list, ...(all.length > 0 && { conditions: all }), ...settling(settles) };
+        const completed = complete(this.#cluster, answers, stream, key === undefined);
+        const append = { events: completed, ...(all.length > 0 && { conditions: all }), ...settling(settles) };
         return { append, key, place, signal, settles };
     }
-    async appendAt(when, ...given) {
+    appendAt(when, ...given) {
+        return this.#setTimer(when, given);
+    }
+    async rescheduleTimer(id, when, ...given) {
+        // Cancelling a finished timer throws, unless it was cancelled, as by an earlier attempt of this call.
+        if ((await this.timer(id)).state !== "waiting")
+            await this.cancelTimer(id);
+        const set = await this.#setTimer(when, given);
+        if (set.timer === id)
+            throw invalid("the new timer needs a different key than the timer that it replaces");
+        try {
+            await this.cancelTimer(id);
+        }
+        catch (error) {
+            if (error instanceof AlreadySettled)
+                await this.cancelTimer(set.timer); // the old timer fired in between
+            throw error;
+        }
+        return set;
+    }
+    async #setTimer(when, given) {
         const { append, key = newId(), place, signal } = this.#appendOf(given);
-        const time = when instanceof Date ? { at: when.toISOString() } : { in: when };
-        return this.#ask({
+        const time = parseTime(when);
+        if (!time)
+            throw invalid(`a timer takes ${timeFormats}, not ${when}`);
+        return send(this, {
             method: "POST",
             path: withQuery("/v1/append", { schema: schemasOf(this.#cluster) }),
             body: stringify({ ...append, ...time }),
@@ -79,43 +113,51 @@ export class Client {
     }
     /** The timers that wait, the earliest first. */
     timers(signal) {
-        const first = { path: "/v1/timers", signal };
-        const cluster = this.#cluster;
-        return new Found(async function* () {
-            for await (const page of pages(cluster, first, ({ next }) => next ? { ...first, path: next } : undefined))
-                yield* page.timers;
-        });
+        return list(this, "timers", { path: "/v1/timers", signal });
     }
     /** A timer, also one that has ended. */
     timer(id) {
-        return this.#ask({ path: `/v1/timers/${encodeURIComponent(id)}` });
+        return send(this, { path: `/v1/timers/${encodeURIComponent(id)}` });
     }
     /** Cancels a timer. It is {@link AlreadySettled} if the timer has ended. */
     cancelTimer(id) {
-        return this.#ask({ method: "DELETE", path: `/v1/timers/${encodeURIComponent(id)}`, write: true });
+        return send(this, { method: "DELETE", path: `/v1/timers/${encodeURIComponent(id)}`, write: true });
     }
     /**
      * Has the process with a tag such as `order:71` fail: no new step starts, and those that were done are undone. The
      * answer says what will happen. It is {@link ConditionFailed} if this doesn't fit the state of the process.
      */
     cancelProcess(name, tag, reason) {
-        return this.#ask(processCommand(name, "cancel", { process: tag, reason }));
+        return send(this, processCommand(name, "cancel", { process: tag, reason }));
     }
     /** Ends a process for good, and undoes nothing. */
     endProcess(name, tag, reason = "") {
-        return this.#ask(processCommand(name, "end", { process: tag, reason }));
+        return send(this, processCommand(name, "end", { process: tag, reason }));
     }
     /** Wakes a process that sleeps. If its wait has a limit, the time is up. */
     wakeProcess(name, tag) {
-        return this.#ask(processCommand(name, "wake", { process: tag }));
+        return send(this, processCommand(name, "wake", { process: tag }));
     }
     /** Has a process go on that needs a person, or waits after a failure. */
     retryProcess(name, tag, step) {
-        return this.#ask(processCommand(name, "retry", { process: tag, ...step }));
+        return send(this, processCommand(name, "retry", { process: tag, ...step }));
+    }
+    /** Lists the processes that were cancelled and have not finished their compensations. */
+    async processCancellations(name, options) {
+        const call = {
+            path: apiPath("processes", name, "cancellations"),
+            signal: signalOf("processCancellations", options),
+        };
+        return (await send(this, call)).cancellations;
     }
     read(what, more = {}) {
-        if (typeof what !== "string")
-            return new Found(this.#events("/v1/events", what, { ...filterOf(what), ...rowOf(what) }));
+        if (typeof what !== "string") {
+            const all = { ...what, ...more };
+            for (const given of [what, all])
+                checkOptions("read", given, [...filterNames, "projection", "row", "after", ...readOptionNames]);
+            return new Found(this.#events("/v1/events", all, { ...filterOf(all), ...rowOf(all) }));
+        }
+        checkOptions("read", more, ["from", ...readOptionNames]);
         return new FoundInStream(this.#events(`${streamPath(what)}/events`, more, { from: more.from }));
     }
     /**
@@ -123,6 +165,7 @@ export class Client {
      * only there: then a token needs the right to read only that.
      */
     query(items, options = {}) {
+        checkOptions("query", options, ["after", ...readOptionNames]);
         return new Found(this.#events("/v1/query", options, {}, { query: queryOf(items) }));
     }
     #events(path, options, parameters, body) {
@@ -132,76 +175,21 @@ export class Client {
         return (note) => eventsOf(this.#cluster, readCall(this.#cluster, path, page, { ...parameters, schema }, body), limit, note);
     }
     /**
-     * Deletes a stream for good, or with `before` only the versions before that one. No node returns
-     * the events any more. To repeat it changes nothing.
-     */
-    delete(stream, { before, signal } = {}) {
-        const path = streamPath(stream);
-        checkNames(path);
-        return this.#ask({
-            method: "DELETE",
-            path: withQuery(path, { before }),
-            headers: { "idempotency-key": newId() },
-            write: true,
-            limit: 35_000,
-            signal,
-        });
-    }
-    expire(category, after) {
-        const path = `/v1/expiry/${encodeURIComponent(category)}`;
-        checkNames(path);
-        if (after === null)
-            return this.#ask({ method: "DELETE", path, write: true });
-        return this.#ask({ method: "PUT", path, body: stringify({ after }), write: true, limit: 35_000 });
-    }
-    /** A row of a projection, as it is or was. */
-    row(projection, key, options = {}) {
-        return this.#state(`/v1/projections/${encodeURIComponent(projection)}/rows/${encodeURIComponent(key)}`, options, {});
-    }
-    /** The rows of a projection, in the order of their keys. `deleted` of the result says which earlier rows it lacks. */
-    rows(projection, options = {}) {
-        const { prefix, after, ...as } = options;
-        const cluster = this.#cluster;
-        const call = (from, now) => stateCall(cluster, `/v1/projections/${encodeURIComponent(projection)}/rows`, now, {
-            prefix,
-            after: from,
-            limit: 500,
-        });
-        return new FoundRows(async function* (note) {
-            let generation = 0;
-            let deleted; // the first page says it
-            const all = pages(cluster, call(after, as), ({ next, as_of, answer }) => {
-                // A time that is not over would be another moment for each page.
-                const moment = { ...as, atTime: undefined, atPosition: `${as_of}@${answer.log}` };
-                return next === undefined ? undefined : call(next, moment);
-            });
-            for await (const page of all) {
-                if (generation && page.generation !== generation)
-                    throw new Error(`projection ${projection} got a new definition while it was read: read it again`);
-                generation = page.generation;
-                deleted ??= page.deleted;
-                note(page.as_of, deleted);
-                yield* page.rows;
-            }
-        });
-    }
-    /**
-     * The data of a stream's events, merged one after the other, as it is or was. It needs no
-     * projection.
-     */
-    streamState(stream, options = {}) {
-        return this.#state(`${streamPath(stream)}/state`, options, { schema: schemasOf(this.#cluster) });
-    }
-    #state(path, options, parameters) {
-        return this.#ask(stateCall(this.#cluster, path, options, parameters));
-    }
-    /**
      * Follows events: first those that there are, then new ones as they are appended. The loop ends
      * only by `break` or an exception.
      */
     follow(options = {}) {
-        const { checkpoint } = options;
-        return follow(this.#cluster, options, typeof checkpoint === "string" ? this.#platform.checkpoint(checkpoint) : checkpoint);
+        return follow(this.#cluster, options, this.#store(options.checkpoint));
+    }
+    /**
+     * Subscribes to a projection: yields all rows first, then the rows that change. After an erasure, a new definition or a
+     * restore, it starts over with a batch that has `reset` set. The loop ends only by `break` or an exception.
+     */
+    followRows(projection, options = {}) {
+        return followRows(this.#cluster, projection, options, this.#store(options.checkpoint));
+    }
+    #store(checkpoint) {
+        return typeof checkpoint === "string" ? this.#platform.checkpoint(checkpoint) : checkpoint;
     }
     /**
      * Appends events that depend on others, only if no such event was added meanwhile. Otherwise it
@@ -213,20 +201,14 @@ export class Client {
         return decide(this.#cluster, this.#appends, decider);
     }
     /**
-     * Defines a group, such as `{ match: { category: "order" }, start: "beginning" }`. If it is there,
-     * its options, such as the lease, are changed.
-     */
-    defineGroup(name, definition) {
-        return this.request("PUT", `/v1/groups/${encodeURIComponent(name)}`, definition);
-    }
-    /**
      * Handles the events of a group, together with all its other workers. The events that the handler
      * returns are appended, exactly once, even if the same event is handled again after a crash. If
      * they can never be appended, the event is parked: a person reads why. After an exception it is
      * handed out again. `work` ends with an exception: the reason of the signal, or that the cluster
      * refuses.
      */
-    work(group, handle, options = {}) {
+    async work(group, handle, options = {}) {
+        checkSettings("work", options, [...workerOptionNames, "erased", "inheritTags"]);
         return new Work(this.#cluster, this.#appends, group, handle, options).run();
     }
     /**
@@ -257,26 +239,14 @@ export class Client {
     }
     /** The state of the cluster, as one node sees it. */
     cluster() {
-        return this.#ask({ path: "/v1/cluster" });
+        return send(this, { path: "/v1/cluster" });
     }
     /**
      * Sends any other request of the API, such as `request("GET", "/v1/projections")`, and returns the
-     * response. A POST that may have succeeded is not repeated.
+     * response. A POST that may have succeeded is not repeated, unless it has an Idempotency-Key header.
      */
-    request(method, path, body) {
-        const write = method !== "GET";
-        return this.#ask({
-            method,
-            path,
-            write,
-            once: method === "POST",
-            limit: write ? 35_000 : undefined,
-            ...(body !== undefined && { body: stringify(body) }),
-        });
-    }
-    async #ask(call) {
-        const { text } = await this.#cluster.request(call);
-        return (text ? parse(text) : undefined);
+    async request(method, path, body, options = {}) {
+        return send(this, rawCall(this.#cluster, method, path, body, options));
     }
     /** Closes idle connections. Calls that still run are not disturbed. */
     close() {
@@ -286,7 +256,4 @@ export class Client {
     [Symbol.dispose]() {
         this.close();
     }
-}
-function stateCall(cluster, path, { atVersion, atTime, ...options }, parameters) {
-    return readCall(cluster, path, options, { ...parameters, at_version: atVersion, at_time: atTime });
 }

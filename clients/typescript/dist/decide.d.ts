@@ -15,9 +15,12 @@ export interface Decider<E extends AnyEvent, S> {
      * `{ items, category }` look only there.
      */
     query?: readonly api.QueryItem[] | api.Query;
-    /** The state before the first event. */
+    /**
+     * The state before the first event. `fold` receives a deep copy, except of class instances and frozen objects, so one
+     * value can be shared between decisions.
+     */
     begin: S;
-    /** Returns the state after an event. It must not change the state that it gets. */
+    /** Returns the state after an event. It must not modify a class instance that is part of `begin`. */
     fold: (state: S, event: Recorded<E>) => S | Promise<S>;
     /**
      * Throws `Erased` at an event whose data were erased. Without it, `fold` gets such an event, with
@@ -50,3 +53,5 @@ export interface Decision<S> {
  * again.
  */
 export declare function decide<E extends AnyEvent, S>(cluster: Cluster, appends: Appends, decider: Decider<E, S>): Promise<Decision<S>>;
+/** Returns the state after the events, without modifying `decider.begin`. */
+export declare function foldEvents<E extends AnyEvent, S>(decider: Pick<Decider<E, S>, "begin" | "fold" | "failOnErased">, from: S, events: readonly Recorded[]): Promise<S>;

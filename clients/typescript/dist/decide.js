@@ -1,7 +1,9 @@
 import { pause } from "./attempt.js";
+import { copyState } from "./copy.js";
 import { ConditionFailed, Deleted, Erased, NotFound } from "./errors.js";
 import { eventPages, queryOf, readCall, schemasOf, streamPath, } from "./events.js";
 import { complete, newId } from "./ids.js";
+import { checkSettings } from "./options.js";
 import { answering, latest, settling } from "./settling.js";
 import { QueuePlace } from "./turns.js";
 /**
@@ -9,6 +11,17 @@ import { QueuePlace } from "./turns.js";
  * again.
  */
 export async function decide(cluster, appends, decider) {
+    checkSettings("decide", decider, [
+        "streams",
+        "query",
+        "begin",
+        "fold",
+        "failOnErased",
+        "decide",
+        "tries",
+        "settles",
+        "signal",
+    ]);
     const { streams = [], query = [], settles = [], tries = 30, signal } = decider;
     const chosen = "length" in query && query.length === 0 ? undefined : queryOf(query);
     if (streams.length === 0 && !chosen)
@@ -37,12 +50,7 @@ export async function decide(cluster, appends, decider) {
                 decided = [];
                 continue;
             }
-            for (const event of events) {
-                if (decider.failOnErased && event.erased)
-                    throw new Erased(event);
-                const next = decider.fold(state, event);
-                state = next instanceof Promise ? await next : next;
-            }
+            state = await foldEvents(decider, state, events);
             if (events.length > 0 || decided.length === 0) {
                 tried++;
                 decided = await decider.decide(state);
@@ -78,6 +86,18 @@ export async function decide(cluster, appends, decider) {
     finally {
         queued.leave();
     }
+}
+/** Returns the state after the events, without modifying `decider.begin`. */
+export async function foldEvents(decider, from, events) {
+    let state = from;
+    for (const event of events) {
+        if (decider.failOnErased && event.erased)
+            throw new Erased(event);
+        // Checked for every event, because a fold may return `begin` to reset the state.
+        const next = decider.fold(state === decider.begin ? copyState(state) : state, event);
+        state = next instanceof Promise ? await next : next;
+    }
+    return state;
 }
 /** For how many tries of other programs a decision pauses at most. */
 const crowd = 16;

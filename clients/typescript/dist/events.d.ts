@@ -12,6 +12,17 @@ export interface AnyEvent {
  * `data` it has.
  */
 export type Recorded<E extends AnyEvent = AnyEvent> = E extends AnyEvent ? Omit<api.Event, "type" | "data"> & E : never;
+/**
+ * Adds the erased variant to an event type. With `read<Erasable<Booked>>(…)`, and likewise `follow`, `decide`, `work` and
+ * `process`, the compiler requires a check of `event.erased` before `event.data` is used.
+ */
+export type Erasable<E extends AnyEvent> = E extends AnyEvent ? (E & {
+    erased?: false;
+}) | {
+    type: E["type"];
+    data: null;
+    erased: true;
+} : never;
 /** An event to append. Only `type` is required. */
 export type NewEvent<E extends AnyEvent = AnyEvent> = E extends AnyEvent ? Omit<api.NewStreamEvent, "type" | "data" | "stream"> & {
     stream?: string;
@@ -50,6 +61,8 @@ export interface ReadOptions {
     raw?: boolean | undefined;
     signal?: AbortSignal | undefined;
 }
+export declare const filterNames: readonly ["category", "streamPrefix", "type", "tag", "correlationId", "causationId"];
+export declare const readOptionNames: readonly ["limit", "descending", "atPosition", "minPosition", "local", "raw", "signal"];
 type EventPage = {
     events: Recorded[];
     version?: number;
@@ -71,6 +84,10 @@ export declare function queryOf(given: readonly api.QueryItem[] | api.Query): ap
 export declare function streamPath(stream: string): string;
 /** Fetches pages of events. */
 export declare function eventPages(cluster: Cluster, first: Call): AsyncGenerator<Page<EventPage>, void, void>;
+/** Returns the call for the page that `next` links to, or undefined after the last page. */
+export declare function nextPageCall(first: Call, { next, answer: { node, position, log } }: Page<{
+    next?: string;
+}>): Call | undefined;
 /** Yields events, at most `limit`. */
 export declare function eventsOf<E extends AnyEvent>(cluster: Cluster, first: Call, limit?: number, note?: Note): AsyncGenerator<Recorded<E>, void, void>;
 export {};

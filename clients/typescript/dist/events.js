@@ -2,6 +2,8 @@ import { part } from "./history.js";
 import { stringify } from "./json.js";
 import { invalid } from "./names.js";
 import { pages, withQuery } from "./reading.js";
+export const filterNames = ["category", "streamPrefix", "type", "tag", "correlationId", "causationId"];
+export const readOptionNames = ["limit", "descending", "atPosition", "minPosition", "local", "raw", "signal"];
 /** Returns the call that reads a path with these options, and more parameters. */
 export function readCall(cluster, path, options, parameters, body) {
     const { limit, descending, atPosition, minPosition, after, local, raw, signal } = options;
@@ -50,13 +52,15 @@ export function streamPath(stream) {
 }
 /** Fetches pages of events. */
 export function eventPages(cluster, first) {
-    return pages(cluster, first, ({ next, answer: { node, position, log } }) => {
-        if (!next)
-            return undefined;
-        // A proxy whose address has a path adds it to what its nodes say.
-        const prefix = node.startsWith("unix:") ? "" : new URL(node).pathname.replace(/\/$/, "");
-        return { ...first, path: next.startsWith(prefix) ? next.slice(prefix.length) : next, place: { position, log } };
-    });
+    return pages(cluster, first, (page) => nextPageCall(first, page));
+}
+/** Returns the call for the page that `next` links to, or undefined after the last page. */
+export function nextPageCall(first, { next, answer: { node, position, log } }) {
+    if (!next)
+        return undefined;
+    // Behind a proxy with a path prefix, links already include that prefix.
+    const prefix = node.startsWith("unix:") ? "" : new URL(node).pathname.replace(/\/$/, "");
+    return { ...first, path: next.startsWith(prefix) ? next.slice(prefix.length) : next, place: { position, log } };
 }
 /** Yields events, at most `limit`. */
 export async function* eventsOf(cluster, first, limit = Number.POSITIVE_INFINITY, note) {

@@ -1,3 +1,4 @@
+import type * as api from "./api.js";
 import { type CheckpointStore } from "./checkpoint.js";
 import { type Cluster } from "./cluster.js";
 import { type AnyEvent, type Filter, type Recorded } from "./events.js";
@@ -6,6 +7,8 @@ import { type Place } from "./history.js";
 export interface FollowOptions extends Filter {
     /** Only this stream, which need not exist yet. No other filter is possible then. */
     stream?: string | undefined;
+    /** Only events that match this query, as in `query`. It cannot be combined with another filter. */
+    query?: readonly api.QueryItem[] | api.Query | undefined;
     /** Begin with this version of `stream`, such as `version + 1` of what you have read. */
     from?: number | undefined;
     /** Begin after this position. Left out: with the first event. */
@@ -18,7 +21,7 @@ export interface FollowOptions extends Filter {
     checkpoint?: string | CheckpointStore | undefined;
     /** Ends the loop with an exception: the reason of the signal. */
     signal?: AbortSignal | undefined;
-    /** Called when the connection is lost, before the next node is tried. */
+    /** Called when the connection is lost, before the next node is tried. By default, outages over 10 s are logged. */
     interrupted?: ((error: unknown) => void) | undefined;
     /** Events as they are stored, not in the form of the newest schema. */
     raw?: boolean | undefined;

@@ -2,11 +2,13 @@ import { Attempt, abortable } from "./attempt.js";
 import { Progress } from "./checkpoint.js";
 import { refusalOf } from "./cluster.js";
 import { problemOf } from "./errors.js";
-import { filterOf, schemasOf, streamPath } from "./events.js";
+import { filterNames, filterOf, queryOf, schemasOf, streamPath, } from "./events.js";
 import { followersOf } from "./followers.js";
 import { part } from "./history.js";
-import { parse } from "./json.js";
+import { parse, stringify } from "./json.js";
 import { checkNames } from "./names.js";
+import { checkOptions } from "./options.js";
+import { Outage } from "./outage.js";
 import { withQuery } from "./reading.js";
 import { BadResponse, Refusal, Retries } from "./retries.js";
 /** Nodes send something every 10 seconds. */
@@ -20,11 +22,25 @@ const turn = 250;
  * takes.
  */
 export async function* follow(cluster, options, store) {
+    checkOptions("follow", options, [
+        ...filterNames,
+        "stream",
+        "query",
+        "from",
+        "after",
+        "checkpoint",
+        "signal",
+        "interrupted",
+        "raw",
+    ]);
     const progress = store && new Progress(store);
     const subscription = new Subscription(cluster, options, part((await progress?.load()) ?? options.after));
     try {
+        // The start is saved first. Otherwise a subscriber that starts from the current position would skip events after a restart.
+        await progress?.save(subscription.reached);
         for (;;) {
             const { events, position } = await subscription.next();
+            await progress?.save(subscription.reached); // a start without a log id can be saved only now
             for (const event of events) {
                 yield event;
                 subscription.reach(event.position); // the loop has asked for the next event
@@ -46,6 +62,9 @@ class Subscription {
     #cluster;
     #options;
     #path;
+    /** The request body, if the subscription has a query. */
+    #body;
+    #outage;
     #retries;
     #connection;
     #attempt;
@@ -56,8 +75,13 @@ class Subscription {
         this.#cluster = cluster;
         this.#options = options;
         this.reached = from;
+        this.#outage = new Outage("a subscription", options.interrupted);
         const parameters = { follow: true, raw: options.raw || undefined, schema: schemasOf(cluster, options.raw) };
-        const path = options.stream === undefined ? "/v1/events" : `${streamPath(options.stream)}/events`;
+        if (options.query && [...filterNames, "stream"].some((name) => options[name] !== undefined))
+            throw new TypeError("follow: a query cannot be combined with another filter");
+        this.#body = options.query && stringify({ query: queryOf(options.query) });
+        const acrossStreams = options.query ? "/v1/query" : "/v1/events";
+        const path = options.stream === undefined ? acrossStreams : `${streamPath(options.stream)}/events`;
         checkNames(path);
         this.#path = withQuery(path, { ...parameters, from: options.from, ...filterOf(options) });
         this.#retries = this.#newRetries();
@@ -82,6 +106,7 @@ class Subscription {
                 const { value } = await this.#connection.next();
                 if (value) {
                     this.#retries = this.#newRetries();
+                    this.#outage.recovered();
                     return value;
                 }
                 throw new BadResponse("the node ended the stream");
@@ -91,7 +116,7 @@ class Subscription {
                 if (error === released)
                     continue;
                 await this.#retries.again(error);
-                this.#options.interrupted?.(error);
+                this.#outage.failed(error);
             }
         }
     }
@@ -102,7 +127,7 @@ class Subscription {
     /** Waits until a web page needs a stream for this loop. */
     async #needed() {
         if (this.#waits)
-            await this.#followers?.growth(this.#cluster, this.#path, this.reached.position);
+            await this.#followers?.growth(this.#cluster, this.#path, this.reached.position, this.#body);
         this.#waits = false;
         await this.#cluster.transport.visible?.(this.#release);
     }
@@ -120,12 +145,13 @@ class Subscription {
             attempt.rest();
             if (this.#followers)
                 await abortable(this.#followers.open(attempt.signal), attempt.signal);
-            const headers = await this.#cluster.headers(log, { signal: attempt.signal });
+            const headers = await this.#cluster.headers(log, { body: this.#body, signal: attempt.signal });
             attempt.expect(settings.attemptTimeout);
             if (position > 0)
                 headers["last-event-id"] = `${position}${this.reached.log && `@${this.reached.log}`}`;
             const response = await this.#cluster.open(node, {
-                method: "GET",
+                method: this.#body ? "POST" : "GET",
+                body: this.#body,
                 path: this.#path,
                 headers,
                 signal: attempt.signal,

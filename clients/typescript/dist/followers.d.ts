@@ -15,8 +15,8 @@ export declare class Followers {
     /** Waits until a loop may open its stream. `closed` ends with the stream. */
     open(closed: AbortSignal): Promise<void>;
     /**
-     * Waits until there may be events after a position, up to which a loop has everything. `path` is
-     * that of its stream.
+     * Waits until there may be events after a position, up to which a loop has everything. `path` and
+     * `body` are those of its stream.
      */
-    growth(cluster: Cluster, path: string, after: number): Promise<void>;
+    growth(cluster: Cluster, path: string, after: number, body?: string): Promise<void>;
 }

@@ -8,6 +8,8 @@ export interface Parted {
     log: string;
 }
 export declare function part(place: Place | undefined): Parted;
+/** Returns the place of a request that contains these positions. */
+export declare function highest(positions?: readonly number[]): Parted;
 export type Ancestors = api.Cluster["ancestors"];
 /**
  * What the client knows of the logs that its cluster has had. A restore or a recovery begins a new

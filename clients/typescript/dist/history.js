@@ -6,6 +6,10 @@ export function part(place) {
         throw new TypeError(`${place} is no position`);
     return { position: number, log: log ?? "" };
 }
+/** Returns the place of a request that contains these positions. */
+export function highest(positions = []) {
+    return { position: positions.reduce((a, b) => Math.max(a, b), 0), log: "" };
+}
 /**
  * What the client knows of the logs that its cluster has had. A restore or a recovery begins a new
  * log, which has the events of the old one up to some position.

@@ -3,7 +3,7 @@ import type { Cluster } from "./cluster.js";
 import { type AnyEvent, type NewEvent, type Recorded } from "./events.js";
 import { type IfJsonChanges, type Json } from "./json.js";
 import { type Worker } from "./processrun.js";
-import type { WorkOptions } from "./work.js";
+import { type WorkOptions } from "./work.js";
 /** An attempt to do a step. */
 export interface Step {
     /**
@@ -47,7 +47,10 @@ export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
     doOnce<T>(type: IfJsonChanges<T, string>, step: (step: Step) => T | Promise<T>): Promise<Json<T>>;
     /** `doOnce` for a step whose result JSON leaves as it is. */
     doOnce<T>(type: string, step: (step: Step) => T | Promise<T>): Promise<T>;
-    /** Names a step that undoes an earlier one. If the function throws a {@link Failure}, they are done, the last one first. */
+    /**
+     * Registers a compensation. If the function throws a {@link Failure}, compensations run in reverse order. Calling this
+     * inside a step parks the process, because a replay skips completed steps and would lose the registration.
+     */
     onFailure(type: string, step: (step: Step) => unknown): void;
     /**
      * Gives the next wait or sleep a name: `await p.named("trial").sleep("14d")`. After a deploy the nodes then know which

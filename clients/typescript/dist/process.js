@@ -4,11 +4,13 @@ import { NotFound } from "./errors.js";
 import { schemasOf } from "./events.js";
 import { complete, newId } from "./ids.js";
 import { parse, stringify } from "./json.js";
+import { checkSettings } from "./options.js";
 import { Run } from "./processrun.js";
 import { Ways } from "./processways.js";
 import { withQuery } from "./reading.js";
 import { noteSettled } from "./settling.js";
 import { currentTrace } from "./trace.js";
+import { workerOptionNames } from "./work.js";
 const pathOf = (name) => `/v1/processes/${encodeURIComponent(name)}`;
 /** Makes sure that the group hands out what the processes hear. */
 export async function define(cairn, name, options) {
@@ -28,12 +30,15 @@ export async function work(cairn, cluster, name, run, options) {
         if (how === "settled")
             noteSettled(delivery);
     };
-    return cairn.work(name, handle, { ...options, erased: true });
+    const { key: _key, begins: _begins, hears: _hears, ...workOptions } = options;
+    return cairn.work(name, handle, { ...workOptions, erased: true });
 }
 export function workerOf(name, run, options) {
     return { name, definition: definitionOf(name, options), run: run, id: newId(), ways: new Ways() };
 }
-function definitionOf(name, { key, begins, hears = [] }) {
+function definitionOf(name, options) {
+    checkSettings("process", options, ["key", "begins", "hears", ...workerOptionNames]);
+    const { key, begins, hears = [] } = options;
     for (const [what, text] of Object.entries({ name, key, begins }))
         if (!text)
             throw new TypeError(`process ${name}: ${what} is missing`);

@@ -2,7 +2,8 @@ import { InvalidEvent, InvalidRequest, TooLarge } from "./errors.js";
 import { reactionId } from "./ids.js";
 import { stringify } from "./json.js";
 import { Failure, restored, stored } from "./processfailure.js";
-import { milliseconds, Park, RetryIn, reasonOf, textOf } from "./settling.js";
+import { Park, RetryIn, reasonOf, textOf } from "./settling.js";
+import { parseTime, timeFormats } from "./times.js";
 /** The node has the worker leave the function, and nothing went wrong. */
 class Leave extends Error {
     how;
@@ -42,6 +43,8 @@ export class Run {
     #came = 0;
     /** The call that is under way. */
     #doing;
+    /** The step whose effect is running. */
+    #inStep;
     /** Why the function was left. From then on nothing is done or reported for it. */
     #left;
     /** The function still runs, but the worker has gone on without it, and may be undoing its steps. */
@@ -207,8 +210,14 @@ export class Run {
         return this.#call(type, () => this.#step({ type, once: true }, effect));
     }
     onFailure(type, effect) {
-        if (!this.#left && !this.#over)
-            this.#undo.unshift({ type, effect });
+        if (this.#left || this.#over)
+            return;
+        if (this.#inStep !== undefined) {
+            const reason = `compensation ${type} was registered inside step ${this.#inStep} and would be lost on replay: register it after the step`;
+            this.#left = { why: new Park(reason) };
+            throw this.#left.why;
+        }
+        this.#undo.unshift({ type, effect });
     }
     async #step(kind, effect) {
         const which = { ...kind, n: this.#count(`step ${kind.type}`) };
@@ -232,6 +241,7 @@ export class Run {
         signal.throwIfAborted(); // no effect may happen beside those of another worker
         let data;
         try {
+            this.#inStep = type;
             data = (await effect(step)) ?? null;
         }
         catch (error) {
@@ -239,9 +249,14 @@ export class Run {
                 return this.#report({ did: { ...which, failure: stored(error) } });
             if (once)
                 await this.#report({ did: { ...which, error: reasonOf(error), again: error instanceof RetryIn } });
-            if (error instanceof Park || error instanceof RetryIn)
+            if (error instanceof Park)
+                throw new Park(`${type}: ${error.message}`, { cause: error });
+            if (error instanceof RetryIn)
                 throw error;
             throw new Error(`${type}: ${reasonOf(error)}`, { cause: error });
+        }
+        finally {
+            this.#inStep = undefined;
         }
         const unstorable = whyNoJson(data) ?? whyNoJson(step.also);
         if (unstorable)
@@ -321,10 +336,10 @@ function fits(outcome, { for: types = [], limit, row, name }) {
     return (outcome.limit === limit && outcome.name === name && JSON.stringify(outcome.for ?? []) === JSON.stringify(types));
 }
 function limitOf(time) {
-    const length = time instanceof Date ? time.getTime() : milliseconds(String(time).replace(/^-/, ""));
-    if (Number.isNaN(length))
-        throw new Park(`wait takes a duration such as "15m" or a date, not ${time}`);
-    return time instanceof Date ? time.toISOString() : String(time);
+    const parsed = parseTime(time);
+    if (!parsed)
+        throw new Park(`wait takes ${timeFormats}, not ${time}`);
+    return "at" in parsed ? parsed.at : parsed.in;
 }
 /** Returns why a value can't be written, or undefined. */
 function whyNoJson(value) {

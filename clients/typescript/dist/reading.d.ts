@@ -29,13 +29,23 @@ export interface DeletedRows {
     /** The first that was deleted. */
     readonly stream: string;
 }
+/** Rows that were omitted because `where` could not be evaluated for them, for example because a field is missing. */
+export interface FailedRows {
+    /** The number of such rows. */
+    readonly rows: number;
+    /** The key of the first one, and its error. */
+    readonly key: string;
+    readonly reason: string;
+}
 /** The rows of a projection. */
 export declare class FoundRows<T> extends Found<T> {
     #private;
     /** @internal */
-    constructor(items: (note: (position: number, deleted?: DeletedRows) => void) => AsyncGenerator<T, void, void>);
-    /** Which rows are missing, if they were read as of an earlier moment. Undefined = none, or nothing was read yet. */
+    constructor(items: (note: (position: number, deleted?: DeletedRows, failed?: FailedRows) => void) => AsyncGenerator<T, void, void>);
+    /** The rows that a read of the past lacks because their streams were deleted, if any. */
     get deleted(): DeletedRows | undefined;
+    /** The rows read so far for which `where` failed, if any. */
+    get failed(): FailedRows | undefined;
 }
 /** A page, and what is known of its place. */
 export type Page<T> = T & {

@@ -44,16 +44,22 @@ export class FoundInStream extends Found {
 /** The rows of a projection. */
 export class FoundRows extends Found {
     #deleted;
+    #failed;
     /** @internal */
     constructor(items) {
-        super((note) => items((position, deleted) => {
+        super((note) => items((position, deleted, failed) => {
             note(position);
             this.#deleted = deleted;
+            this.#failed = failed;
         }));
     }
-    /** Which rows are missing, if they were read as of an earlier moment. Undefined = none, or nothing was read yet. */
+    /** The rows that a read of the past lacks because their streams were deleted, if any. */
     get deleted() {
         return this.#deleted;
+    }
+    /** The rows read so far for which `where` failed, if any. */
+    get failed() {
+        return this.#failed;
     }
 }
 /** Fetches page after page. `next` returns the call for the page after this one, or undefined. */

@@ -38,6 +38,7 @@ export interface WorkOptions<E extends AnyEvent> {
     /** Called when no node responds, before the work goes on. */
     interrupted?: ((error: unknown) => void) | undefined;
 }
+export declare const workerOptionNames: readonly ["parallel", "worker", "signal", "grace", "failed", "interrupted"];
 export declare class Work<E extends AnyEvent> {
     #private;
     constructor(cluster: Cluster, appends: Appends, group: string, handle: Handler<E>, options: WorkOptions<E>);

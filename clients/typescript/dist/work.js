@@ -4,9 +4,11 @@ import { AlreadySettled, LeaseLost } from "./errors.js";
 import { schemasOf } from "./events.js";
 import { complete, newId } from "./ids.js";
 import { parse, stringify } from "./json.js";
+import { Outage } from "./outage.js";
 import { withQuery } from "./reading.js";
 import { answering, deliver, end, isSettled, milliseconds, reasonOf, resultOf, Settling, settling, } from "./settling.js";
 import { inTraceOf } from "./trace.js";
+export const workerOptionNames = ["parallel", "worker", "signal", "grace", "failed", "interrupted"];
 /** How often leases are checked, in milliseconds. */
 const checkEvery = 250;
 /** How long a node waits for events, in milliseconds. */
@@ -25,6 +27,7 @@ export class Work {
     #options;
     #parallel;
     #worker;
+    #outage;
     #settling;
     /** Ends requests for events, and then everything. */
     #asks = new AbortController();
@@ -49,6 +52,7 @@ export class Work {
         this.#group = group;
         this.#handle = handle;
         this.#options = options;
+        this.#outage = new Outage(`the worker of group ${group}`, options.interrupted);
         this.#parallel = Math.max(options.parallel ?? 1, 1);
         this.#worker = options.worker ?? newId().slice(-12);
         this.#settling = new Settling(cluster, group, this.#worker, this.#calls.signal);
@@ -114,6 +118,7 @@ export class Work {
                 const run = 1 + Math.floor(ahead / this.#parallel);
                 this.#take(await this.#lease(key, { worker: this.#worker, max: wanted, run, wait: `${leaseWait}ms` }, this.#asks.signal));
                 key = newId();
+                this.#outage.recovered();
             }
             catch (error) {
                 if (this.#asks.signal.aborted) {
@@ -125,7 +130,7 @@ export class Work {
                 }
                 if (!mayStillSucceed(error))
                     throw error;
-                this.#options.interrupted?.(error);
+                this.#outage.failed(error, this.#cluster.settings.retryFor);
                 await pause(1_000, this.#asks.signal);
             }
         }

@@ -1,14 +1,15 @@
 import type * as api from "./api.js";
 import { Appends } from "./appends.js";
 import type { CheckpointStore } from "./checkpoint.js";
-import { type Call, Cluster } from "./cluster.js";
+import { Cluster } from "./cluster.js";
 import { type Decider, type Decision, decide } from "./decide.js";
+import { apiPath, type CallOptions, list, send, signalOf } from "./endpoints.js";
+import { AlreadySettled } from "./errors.js";
 import {
   type AnyEvent,
   eventsOf,
   type Filter,
   filterNames,
-  readOptionNames,
   filterOf,
   type NewEvent,
   type OfRow,
@@ -16,23 +17,26 @@ import {
   type ReadOptions,
   type Recorded,
   readCall,
+  readOptionNames,
   rowOf,
   schemasOf,
   streamPath,
 } from "./events.js";
 import { type FollowOptions, follow } from "./follow.js";
+import { type FollowRowsOptions, followRows, type RowBatch } from "./followrows.js";
+import { GroupEndpoints } from "./groups.js";
 import { type Place, part } from "./history.js";
 import { complete, newId } from "./ids.js";
-import { parse, stringify } from "./json.js";
-import { checkOptions, checkSettings } from "./options.js";
-import { parseTime, timeFormats } from "./times.js";
-import { AlreadySettled } from "./errors.js";
+import { stringify } from "./json.js";
 import { checkNames, invalid } from "./names.js";
 import { address } from "./nodes.js";
+import { checkOptions, checkSettings } from "./options.js";
 import { define, type Process, type ProcessOptions, work } from "./process.js";
 import { processCommand, type StepVerdict } from "./processcommands.js";
-import { type DeletedRows, Found, FoundInStream, FoundRows, type Note, pageSize, pages, withQuery } from "./reading.js";
+import { type RequestOptions, rawCall } from "./rawcall.js";
+import { Found, FoundInStream, type Note, pageSize, withQuery } from "./reading.js";
 import { answering, type Delivery, latest, settling, tagged } from "./settling.js";
+import { parseTime, timeFormats } from "./times.js";
 import { currentTrace } from "./trace.js";
 import type { Transport } from "./transport.js";
 import { type Handler, Work, type WorkOptions, workerOptionNames } from "./work.js";
@@ -105,26 +109,17 @@ export interface AppendOptions {
   signal?: AbortSignal | undefined;
 }
 
-/** As of when a state is read. */
-export interface StateOptions {
-  atVersion?: number | undefined;
-  atPosition?: Place | undefined;
-  atTime?: Date | string | undefined;
-  minPosition?: Place | undefined;
-  local?: boolean | undefined;
-  signal?: AbortSignal | undefined;
-}
-
 /**
  * A client of one cluster. Any number of calls may run at once. A process ends without closing it.
  */
-export abstract class Client {
+export abstract class Client extends GroupEndpoints {
   readonly #cluster: Cluster;
   readonly #appends: Appends;
   readonly #platform: Platform;
 
   protected constructor(platform: Platform, given: string | Options = {}) {
-    if (typeof given !== "string") checkSettings("Cairn", given ?? {}, ["nodes", "token", "ca", "schemas", "fixed", "attemptTimeout", "retryFor"]);
+    if (typeof given !== "string")
+      checkSettings("Cairn", given ?? {}, ["nodes", "token", "ca", "schemas", "fixed", "attemptTimeout", "retryFor"]);
     const options = { ...platform.defaults(), ...(typeof given === "string" ? { nodes: given } : given) };
     const { token = "", schemas = {}, fixed = false, attemptTimeout = 3_000, retryFor = 30_000 } = options;
     const nodes = [options.nodes ?? []].flat().map((node) => {
@@ -133,11 +128,13 @@ export abstract class Client {
       return base;
     });
     if (nodes.length === 0) throw new TypeError("nodes: at least one address is needed");
-    this.#platform = platform;
-    this.#cluster = new Cluster(
+    const cluster = new Cluster(
       { nodes, token, schemas, fixed, attemptTimeout, retryFor },
       platform.transport(options.ca),
     );
+    super(cluster);
+    this.#platform = platform;
+    this.#cluster = cluster;
     this.#appends = new Appends(this.#cluster);
   }
 
@@ -177,8 +174,8 @@ export abstract class Client {
     const place = latest(this.#cluster.history, { position: Math.max(0, ...positions), log: "" }, settles);
     // The node makes the ids of the key.
     const answers = (key === undefined ? answering : tagged)(settles, [events].flat() as NewEvent[]);
-    const list = complete(this.#cluster, answers, stream, key === undefined);
-    const append = { events: list, ...(all.length > 0 && { conditions: all }), ...settling(settles) };
+    const completed = complete(this.#cluster, answers, stream, key === undefined);
+    const append = { events: completed, ...(all.length > 0 && { conditions: all }), ...settling(settles) };
     return { append, key, place, signal, settles };
   }
 
@@ -210,8 +207,19 @@ export abstract class Client {
    * The new timer is set before the old one is cancelled, so a failure never leaves you without a timer. If the call is
    * interrupted, both may be pending: repeat it with the same key.
    */
-  rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.TimerSet>;
-  rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.TimerSet>;
+  rescheduleTimer<E extends AnyEvent>(
+    id: string,
+    when: Date | string,
+    stream: string,
+    events: NewEvent<E> | readonly NewEvent<E>[],
+    options?: AppendOptions,
+  ): Promise<api.TimerSet>;
+  rescheduleTimer<E extends AnyEvent>(
+    id: string,
+    when: Date | string,
+    events: NewEvent<E> | readonly NewEvent<E>[],
+    options?: AppendOptions,
+  ): Promise<api.TimerSet>;
   async rescheduleTimer(id: string, when: Date | string, ...given: unknown[]): Promise<api.TimerSet> {
     // Cancelling a finished timer throws, unless it was cancelled, as by an earlier attempt of this call.
     if ((await this.timer(id)).state !== "waiting") await this.cancelTimer(id);
@@ -230,7 +238,7 @@ export abstract class Client {
     const { append, key = newId(), place, signal } = this.#appendOf(given);
     const time = parseTime(when);
     if (!time) throw invalid(`a timer takes ${timeFormats}, not ${when}`);
-    return this.#ask({
+    return send(this, {
       method: "POST",
       path: withQuery("/v1/append", { schema: schemasOf(this.#cluster) }),
       body: stringify({ ...append, ...time }),
@@ -243,25 +251,17 @@ export abstract class Client {
 
   /** The timers that wait, the earliest first. */
   timers(signal?: AbortSignal): Found<api.Timer> {
-    const first = { path: "/v1/timers", signal };
-    const cluster = this.#cluster;
-    return new Found(async function* () {
-      type Timers = { timers: api.Timer[]; next?: string };
-      for await (const page of pages<Timers>(cluster, first, ({ next }) =>
-        next ? { ...first, path: next } : undefined,
-      ))
-        yield* page.timers;
-    });
+    return list(this, "timers", { path: "/v1/timers", signal });
   }
 
   /** A timer, also one that has ended. */
   timer(id: string): Promise<api.Timer> {
-    return this.#ask({ path: `/v1/timers/${encodeURIComponent(id)}` });
+    return send(this, { path: `/v1/timers/${encodeURIComponent(id)}` });
   }
 
   /** Cancels a timer. It is {@link AlreadySettled} if the timer has ended. */
   cancelTimer(id: string): Promise<api.Timer> {
-    return this.#ask({ method: "DELETE", path: `/v1/timers/${encodeURIComponent(id)}`, write: true });
+    return send(this, { method: "DELETE", path: `/v1/timers/${encodeURIComponent(id)}`, write: true });
   }
 
   /**
@@ -269,22 +269,31 @@ export abstract class Client {
    * answer says what will happen. It is {@link ConditionFailed} if this doesn't fit the state of the process.
    */
   cancelProcess(name: string, tag: string, reason: string): Promise<api.ProcessAnswer> {
-    return this.#ask(processCommand(name, "cancel", { process: tag, reason }));
+    return send(this, processCommand(name, "cancel", { process: tag, reason }));
   }
 
   /** Ends a process for good, and undoes nothing. */
   endProcess(name: string, tag: string, reason = ""): Promise<api.ProcessAnswer> {
-    return this.#ask(processCommand(name, "end", { process: tag, reason }));
+    return send(this, processCommand(name, "end", { process: tag, reason }));
   }
 
   /** Wakes a process that sleeps. If its wait has a limit, the time is up. */
   wakeProcess(name: string, tag: string): Promise<api.ProcessAnswer> {
-    return this.#ask(processCommand(name, "wake", { process: tag }));
+    return send(this, processCommand(name, "wake", { process: tag }));
   }
 
   /** Has a process go on that needs a person, or waits after a failure. */
   retryProcess(name: string, tag: string, step?: StepVerdict): Promise<api.ProcessAnswer> {
-    return this.#ask(processCommand(name, "retry", { process: tag, ...step }));
+    return send(this, processCommand(name, "retry", { process: tag, ...step }));
+  }
+
+  /** Lists the processes that were cancelled and have not finished their compensations. */
+  async processCancellations(name: string, options?: CallOptions): Promise<api.ProcessCancellation[]> {
+    const call = {
+      path: apiPath("processes", name, "cancellations"),
+      signal: signalOf("processCancellations", options),
+    };
+    return (await send<api.ProcessCancellations>(this, call)).cancellations;
   }
 
   /**
@@ -303,7 +312,8 @@ export abstract class Client {
   ): Found<Recorded<E>> {
     if (typeof what !== "string") {
       const all = { ...what, ...more };
-      for (const given of [what, all]) checkOptions("read", given, [...filterNames, "projection", "row", "after", ...readOptionNames]);
+      for (const given of [what, all])
+        checkOptions("read", given, [...filterNames, "projection", "row", "after", ...readOptionNames]);
       return new Found(this.#events("/v1/events", all, { ...filterOf(all), ...rowOf(all) }));
     }
     checkOptions("read", more, ["from", ...readOptionNames]);
@@ -336,118 +346,26 @@ export abstract class Client {
   }
 
   /**
-   * Deletes a stream for good, or with `before` only the versions before that one. No node returns
-   * the events any more. To repeat it changes nothing.
-   */
-  delete(
-    stream: string,
-    options: { before?: number | undefined; signal?: AbortSignal | undefined } = {},
-  ): Promise<api.Deletion> {
-    checkOptions("delete", options, ["before", "signal"]);
-    const { before, signal } = options;
-    const path = streamPath(stream);
-    checkNames(path);
-    return this.#ask({
-      method: "DELETE",
-      path: withQuery(path, { before }),
-      headers: { "idempotency-key": newId() },
-      write: true,
-      limit: 35_000,
-      signal,
-    });
-  }
-
-  /**
-   * Deletes each stream of a category that long after its last event, such as `"30d"`. `null` ends this
-   * rule. It needs the right to administer.
-   */
-  expire(category: string, after: string): Promise<api.ExpiryRule>;
-  expire(category: string, after: null): Promise<undefined>;
-  expire(category: string, after: string | null): Promise<api.ExpiryRule | undefined> {
-    const path = `/v1/expiry/${encodeURIComponent(category)}`;
-    checkNames(path);
-    if (after === null) return this.#ask({ method: "DELETE", path, write: true });
-    return this.#ask({ method: "PUT", path, body: stringify({ after }), write: true, limit: 35_000 });
-  }
-
-  /** A row of a projection, as it is or was. */
-  row<S = unknown>(
-    projection: string,
-    key: string,
-    options: StateOptions = {},
-  ): Promise<Omit<api.RowState, "state"> & { state: S }> {
-    return this.#state(
-      `/v1/projections/${encodeURIComponent(projection)}/rows/${encodeURIComponent(key)}`,
-      options,
-      {},
-    );
-  }
-
-  /** The rows of a projection, in the order of their keys. `deleted` of the result says which earlier rows it lacks. */
-  rows<S = unknown>(
-    projection: string,
-    options: StateOptions & { prefix?: string; after?: string } = {},
-  ): FoundRows<Omit<api.Row, "state"> & { state: S }> {
-    type Rows = {
-      rows: (Omit<api.Row, "state"> & { state: S })[];
-      next?: string;
-      as_of: number;
-      generation: number;
-      deleted?: DeletedRows;
-    };
-    const { prefix, after, ...as } = options;
-    const cluster = this.#cluster;
-    const call = (from: string | undefined, now: StateOptions) =>
-      stateCall(cluster, `/v1/projections/${encodeURIComponent(projection)}/rows`, now, {
-        prefix,
-        after: from,
-        limit: 500,
-      });
-    return new FoundRows(async function* (note) {
-      let generation = 0;
-      let deleted: DeletedRows | undefined; // the first page says it
-      const all = pages<Rows>(cluster, call(after, as), ({ next, as_of, answer }) => {
-        // A time that is not over would be another moment for each page.
-        const moment = { ...as, atTime: undefined, atPosition: `${as_of}@${answer.log}` };
-        return next === undefined ? undefined : call(next, moment);
-      });
-      for await (const page of all) {
-        if (generation && page.generation !== generation)
-          throw new Error(`projection ${projection} got a new definition while it was read: read it again`);
-        generation = page.generation;
-        deleted ??= page.deleted;
-        note(page.as_of, deleted);
-        yield* page.rows;
-      }
-    });
-  }
-
-  /**
-   * The data of a stream's events, merged one after the other, as it is or was. It needs no
-   * projection.
-   */
-  streamState<S = unknown>(
-    stream: string,
-    options: StateOptions = {},
-  ): Promise<Omit<api.StreamState, "state"> & { state: S }> {
-    return this.#state(`${streamPath(stream)}/state`, options, { schema: schemasOf(this.#cluster) });
-  }
-
-  #state<T>(path: string, options: StateOptions, parameters: object): Promise<T> {
-    return this.#ask(stateCall(this.#cluster, path, options, parameters));
-  }
-
-  /**
    * Follows events: first those that there are, then new ones as they are appended. The loop ends
    * only by `break` or an exception.
    */
   follow<E extends AnyEvent = AnyEvent>(options: FollowOptions = {}): AsyncGenerator<Recorded<E>, never, void> {
-    const { checkpoint } = options;
-    return follow<E>(
-      this.#cluster,
-      options,
-      typeof checkpoint === "string" ? this.#platform.checkpoint(checkpoint) : checkpoint,
-    );
+    return follow<E>(this.#cluster, options, this.#store(options.checkpoint));
+  }
+
+  /**
+   * Subscribes to a projection: yields all rows first, then the rows that change. After an erasure, a new definition or a
+   * restore, it starts over with a batch that has `reset` set. The loop ends only by `break` or an exception.
+   */
+  followRows<S = unknown>(
+    projection: string,
+    options: FollowRowsOptions = {},
+  ): AsyncGenerator<RowBatch<S>, never, void> {
+    return followRows<S>(this.#cluster, projection, options, this.#store(options.checkpoint));
+  }
+
+  #store(checkpoint: string | CheckpointStore | undefined): CheckpointStore | undefined {
+    return typeof checkpoint === "string" ? this.#platform.checkpoint(checkpoint) : checkpoint;
   }
 
   /**
@@ -461,21 +379,17 @@ export abstract class Client {
   }
 
   /**
-   * Defines a group, such as `{ match: { category: "order" }, start: "beginning" }`. If it is there,
-   * its options, such as the lease, are changed.
-   */
-  defineGroup(name: string, definition: api.GroupDefinition): Promise<api.Group> {
-    return this.request("PUT", `/v1/groups/${encodeURIComponent(name)}`, definition);
-  }
-
-  /**
    * Handles the events of a group, together with all its other workers. The events that the handler
    * returns are appended, exactly once, even if the same event is handled again after a crash. If
    * they can never be appended, the event is parked: a person reads why. After an exception it is
    * handed out again. `work` ends with an exception: the reason of the signal, or that the cluster
    * refuses.
    */
-  async work<E extends AnyEvent = AnyEvent>(group: string, handle: Handler<E>, options: WorkOptions<E> = {}): Promise<never> {
+  async work<E extends AnyEvent = AnyEvent>(
+    group: string,
+    handle: Handler<E>,
+    options: WorkOptions<E> = {},
+  ): Promise<never> {
     checkSettings("work", options, [...workerOptionNames, "erased", "inheritTags"]);
     return new Work(this.#cluster, this.#appends, group, handle, options).run();
   }
@@ -518,28 +432,20 @@ export abstract class Client {
 
   /** The state of the cluster, as one node sees it. */
   cluster(): Promise<api.Cluster> {
-    return this.#ask({ path: "/v1/cluster" });
+    return send(this, { path: "/v1/cluster" });
   }
 
   /**
    * Sends any other request of the API, such as `request("GET", "/v1/projections")`, and returns the
-   * response. A POST that may have succeeded is not repeated.
+   * response. A POST that may have succeeded is not repeated, unless it has an Idempotency-Key header.
    */
-  request<T = unknown>(method: "GET" | "PUT" | "POST" | "DELETE", path: string, body?: unknown): Promise<T> {
-    const write = method !== "GET";
-    return this.#ask({
-      method,
-      path,
-      write,
-      once: method === "POST",
-      limit: write ? 35_000 : undefined,
-      ...(body !== undefined && { body: stringify(body) }),
-    });
-  }
-
-  async #ask<T>(call: Call): Promise<T> {
-    const { text } = await this.#cluster.request(call);
-    return (text ? parse(text) : undefined) as T;
+  async request<T = unknown>(
+    method: "GET" | "PUT" | "POST" | "DELETE",
+    path: string,
+    body?: unknown,
+    options: RequestOptions = {},
+  ): Promise<T> {
+    return send(this, rawCall(this.#cluster, method, path, body, options));
   }
 
   /** Closes idle connections. Calls that still run are not disturbed. */
@@ -551,13 +457,4 @@ export abstract class Client {
   [Symbol.dispose](): void {
     this.close();
   }
-}
-
-function stateCall(
-  cluster: Cluster,
-  path: string,
-  { atVersion, atTime, ...options }: StateOptions,
-  parameters: object,
-): Call {
-  return readCall(cluster, path, options, { ...parameters, at_version: atVersion, at_time: atTime });
 }

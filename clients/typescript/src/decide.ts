@@ -3,7 +3,6 @@ import type { Appends } from "./appends.js";
 import { pause } from "./attempt.js";
 import type { Answer, Cluster } from "./cluster.js";
 import { copyState } from "./copy.js";
-import { checkSettings } from "./options.js";
 import { ConditionFailed, Deleted, Erased, NotFound } from "./errors.js";
 import {
   type AnyEvent,
@@ -17,6 +16,7 @@ import {
 } from "./events.js";
 import type { Parted } from "./history.js";
 import { complete, newId } from "./ids.js";
+import { checkSettings } from "./options.js";
 import { answering, type Delivery, latest, settling } from "./settling.js";
 import { QueuePlace } from "./turns.js";
 
@@ -76,7 +76,17 @@ export async function decide<E extends AnyEvent, S>(
   appends: Appends,
   decider: Decider<E, S>,
 ): Promise<Decision<S>> {
-  checkSettings("decide", decider, ["streams", "query", "begin", "fold", "failOnErased", "decide", "tries", "settles", "signal"]);
+  checkSettings("decide", decider, [
+    "streams",
+    "query",
+    "begin",
+    "fold",
+    "failOnErased",
+    "decide",
+    "tries",
+    "settles",
+    "signal",
+  ]);
   const { streams = [], query = [], settles = [], tries = 30, signal } = decider;
   const chosen = "length" in query && query.length === 0 ? undefined : queryOf(query);
   if (streams.length === 0 && !chosen) throw new TypeError("a decision needs streams or a query to depend on");

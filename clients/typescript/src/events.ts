@@ -131,16 +131,18 @@ export function streamPath(stream: string): string {
 
 /** Fetches pages of events. */
 export function eventPages(cluster: Cluster, first: Call): AsyncGenerator<Page<EventPage>, void, void> {
-  return pages<EventPage>(
-    cluster,
-    first,
-    ({ next, answer: { node, position, log } }: Page<EventPage>): Call | undefined => {
-      if (!next) return undefined;
-      // A proxy whose address has a path adds it to what its nodes say.
-      const prefix = node.startsWith("unix:") ? "" : new URL(node).pathname.replace(/\/$/, "");
-      return { ...first, path: next.startsWith(prefix) ? next.slice(prefix.length) : next, place: { position, log } };
-    },
-  );
+  return pages<EventPage>(cluster, first, (page) => nextPageCall(first, page));
+}
+
+/** Returns the call for the page that `next` links to, or undefined after the last page. */
+export function nextPageCall(
+  first: Call,
+  { next, answer: { node, position, log } }: Page<{ next?: string }>,
+): Call | undefined {
+  if (!next) return undefined;
+  // Behind a proxy with a path prefix, links already include that prefix.
+  const prefix = node.startsWith("unix:") ? "" : new URL(node).pathname.replace(/\/$/, "");
+  return { ...first, path: next.startsWith(prefix) ? next.slice(prefix.length) : next, place: { position, log } };
 }
 
 /** Yields events, at most `limit`. */

@@ -3,32 +3,51 @@ export type {
   Appended,
   Cluster,
   Condition,
+  Defined,
+  Definition,
+  DelayedEvent,
   Deletion,
+  DeletionPlan,
+  Erasure,
+  ErasurePlan,
+  ErasureRequest,
   ExpiryRule,
   Group,
   GroupDefinition,
+  ParkedEvent,
   ProcessAnswer,
+  Projection,
   Query,
   QueryItem,
+  Registered,
+  Registration,
   Row,
   RowState,
+  SchemaTrial,
   StreamState,
   Timer,
   TimerSet,
 } from "./api.js";
-export type { AppendOptions, Options, StateOptions } from "./cairn.js";
+export type { AppendOptions, Options } from "./cairn.js";
 export type { CheckpointStore } from "./checkpoint.js";
 export type { Decider, Decision } from "./decide.js";
+export type { CallOptions } from "./endpoints.js";
 export * from "./errors.js";
 export type { AnyEvent, Erasable, Filter, NewEvent, OfRow, ReadOptions, Recorded } from "./events.js";
 export type { FollowOptions } from "./follow.js";
+export type { FollowRowsOptions, RowBatch } from "./followrows.js";
 export type { Place } from "./history.js";
 export { reactionId } from "./ids.js";
 export type { Json } from "./json.js";
+export type { CountOptions, ListOptions, LookupOptions } from "./lookups.js";
 export type { Process, ProcessOptions, Step } from "./process.js";
 export type { StepVerdict } from "./processcommands.js";
 export { Failure } from "./processfailure.js";
 export { ProcessTest } from "./processtest.js";
-export type { DeletedRows, Found, FoundInStream, FoundRows } from "./reading.js";
+export type { DefineOptions, TryOptions } from "./projections.js";
+export type { RequestOptions } from "./rawcall.js";
+export type { DeletedRows, FailedRows, Found, FoundInStream, FoundRows } from "./reading.js";
+export type { DeleteOptions, EraseOptions } from "./removals.js";
+export type { RowOf, RowsOptions, RowsPage, StateOptions } from "./rows.js";
 export { type Delivery, Park, RetryIn } from "./settling.js";
 export type { Handler, WorkOptions } from "./work.js";

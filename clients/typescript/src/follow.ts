@@ -1,11 +1,21 @@
+import type * as api from "./api.js";
 import { Attempt, abortable } from "./attempt.js";
 import { type CheckpointStore, Progress } from "./checkpoint.js";
 import { type Cluster, refusalOf } from "./cluster.js";
 import { problemOf } from "./errors.js";
-import { type AnyEvent, type Filter, filterNames, filterOf, type Recorded, schemasOf, streamPath } from "./events.js";
+import {
+  type AnyEvent,
+  type Filter,
+  filterNames,
+  filterOf,
+  queryOf,
+  type Recorded,
+  schemasOf,
+  streamPath,
+} from "./events.js";
 import { type Followers, followersOf } from "./followers.js";
 import { type Parted, type Place, part } from "./history.js";
-import { parse } from "./json.js";
+import { parse, stringify } from "./json.js";
 import { checkNames } from "./names.js";
 import { checkOptions } from "./options.js";
 import { Outage } from "./outage.js";
@@ -16,6 +26,8 @@ import { BadResponse, Refusal, Retries } from "./retries.js";
 export interface FollowOptions extends Filter {
   /** Only this stream, which need not exist yet. No other filter is possible then. */
   stream?: string | undefined;
+  /** Only events that match this query, as in `query`. It cannot be combined with another filter. */
+  query?: readonly api.QueryItem[] | api.Query | undefined;
   /** Begin with this version of `stream`, such as `version + 1` of what you have read. */
   from?: number | undefined;
   /** Begin after this position. Left out: with the first event. */
@@ -64,7 +76,17 @@ export async function* follow<E extends AnyEvent>(
   options: FollowOptions,
   store?: CheckpointStore,
 ): AsyncGenerator<Recorded<E>, never, void> {
-  checkOptions("follow", options, [...filterNames, "stream", "from", "after", "checkpoint", "signal", "interrupted", "raw"]);
+  checkOptions("follow", options, [
+    ...filterNames,
+    "stream",
+    "query",
+    "from",
+    "after",
+    "checkpoint",
+    "signal",
+    "interrupted",
+    "raw",
+  ]);
   const progress = store && new Progress(store);
   const subscription = new Subscription(cluster, options, part((await progress?.load()) ?? options.after));
   try {
@@ -94,6 +116,8 @@ class Subscription {
   readonly #cluster: Cluster;
   readonly #options: FollowOptions;
   readonly #path: string;
+  /** The request body, if the subscription has a query. */
+  readonly #body: string | undefined;
   readonly #outage: Outage;
   #retries: Retries;
   #connection: AsyncGenerator<Arrived, void, void> | undefined;
@@ -108,7 +132,11 @@ class Subscription {
     this.reached = from;
     this.#outage = new Outage("a subscription", options.interrupted);
     const parameters = { follow: true, raw: options.raw || undefined, schema: schemasOf(cluster, options.raw) };
-    const path = options.stream === undefined ? "/v1/events" : `${streamPath(options.stream)}/events`;
+    if (options.query && [...filterNames, "stream" as const].some((name) => options[name] !== undefined))
+      throw new TypeError("follow: a query cannot be combined with another filter");
+    this.#body = options.query && stringify({ query: queryOf(options.query) });
+    const acrossStreams = options.query ? "/v1/query" : "/v1/events";
+    const path = options.stream === undefined ? acrossStreams : `${streamPath(options.stream)}/events`;
     checkNames(path);
     this.#path = withQuery(path, { ...parameters, from: options.from, ...filterOf(options) });
     this.#retries = this.#newRetries();
@@ -156,7 +184,7 @@ class Subscription {
 
   /** Waits until a web page needs a stream for this loop. */
   async #needed(): Promise<void> {
-    if (this.#waits) await this.#followers?.growth(this.#cluster, this.#path, this.reached.position);
+    if (this.#waits) await this.#followers?.growth(this.#cluster, this.#path, this.reached.position, this.#body);
     this.#waits = false;
     await this.#cluster.transport.visible?.(this.#release);
   }
@@ -174,11 +202,12 @@ class Subscription {
     try {
       attempt.rest();
       if (this.#followers) await abortable(this.#followers.open(attempt.signal), attempt.signal);
-      const headers = await this.#cluster.headers(log, { signal: attempt.signal });
+      const headers = await this.#cluster.headers(log, { body: this.#body, signal: attempt.signal });
       attempt.expect(settings.attemptTimeout);
       if (position > 0) headers["last-event-id"] = `${position}${this.reached.log && `@${this.reached.log}`}`;
       const response = await this.#cluster.open(node, {
-        method: "GET",
+        method: this.#body ? "POST" : "GET",
+        body: this.#body,
         path: this.#path,
         headers,
         signal: attempt.signal,

@@ -72,14 +72,14 @@ export class Followers {
   };
 
   /**
-   * Waits until there may be events after a position, up to which a loop has everything. `path` is
-   * that of its stream.
+   * Waits until there may be events after a position, up to which a loop has everything. `path` and
+   * `body` are those of its stream.
    */
-  growth(cluster: Cluster, path: string, after: number): Promise<void> {
+  growth(cluster: Cluster, path: string, after: number, body?: string): Promise<void> {
     if (this.#growth && after < this.#after) return pause(lookEvery); // there are some already
     if (!this.#growth) {
       this.#after = after;
-      this.#growth = this.#wait(cluster, path).finally(() => {
+      this.#growth = this.#wait(cluster, path, body).finally(() => {
         this.#looked = Date.now();
         this.#growth = undefined;
       });
@@ -87,7 +87,7 @@ export class Followers {
     return this.#growth;
   }
 
-  async #wait(cluster: Cluster, path: string): Promise<void> {
+  async #wait(cluster: Cluster, path: string, body: string | undefined): Promise<void> {
     await pause(Math.max(0, this.#looked + lookEvery - Date.now()));
     await cluster.transport.visible?.(this.#end);
     if (this.#loops.size === 0) return;
@@ -97,9 +97,10 @@ export class Followers {
     try {
       // The response begins when the node has the position.
       await cluster.open(node, {
-        method: "GET",
+        method: body ? "POST" : "GET",
+        body,
         path: `${path}&min_position=${this.#after + 1}&timeout=60s`,
-        headers: await cluster.headers(cluster.history.newest, { signal: attempt.signal }),
+        headers: await cluster.headers(cluster.history.newest, { body, signal: attempt.signal }),
         signal: attempt.signal,
       });
     } catch {

@@ -18,6 +18,11 @@ export function part(place: Place | undefined): Parted {
   return { position: number, log: log ?? "" };
 }
 
+/** Returns the place of a request that contains these positions. */
+export function highest(positions: readonly number[] = []): Parted {
+  return { position: positions.reduce((a, b) => Math.max(a, b), 0), log: "" };
+}
+
 export type Ancestors = api.Cluster["ancestors"];
 
 /**

@@ -31,7 +31,11 @@ const warned = new Set<string>();
  * Validates an object in which applications may also keep members of their own, such as a configuration or a decider.
  * It throws a TypeError for a misspelling of an option that is not set, and warns once about any other unknown member.
  */
-export function checkSettings<T extends object>(method: string, settings: T, known: readonly (keyof T & string)[]): void {
+export function checkSettings<T extends object>(
+  method: string,
+  settings: T,
+  known: readonly (keyof T & string)[],
+): void {
   for (const name of unknownNames(method, settings, known)) {
     const message = describe(method, name, known);
     const intended = suggestion(name, known);

@@ -7,12 +7,12 @@ import { NotFound } from "./errors.js";
 import { type AnyEvent, type NewEvent, type Recorded, schemasOf } from "./events.js";
 import { complete, newId } from "./ids.js";
 import { type IfJsonChanges, type Json, parse, stringify } from "./json.js";
+import { checkSettings } from "./options.js";
 import { Run, type Worker } from "./processrun.js";
 import { Ways } from "./processways.js";
 import { withQuery } from "./reading.js";
 import { type Delivery, noteSettled } from "./settling.js";
 import { currentTrace } from "./trace.js";
-import { checkSettings } from "./options.js";
 import { type WorkOptions, workerOptionNames } from "./work.js";
 
 // A worker runs the function and reports what it came to. The node decides what follows: see feature/process/DESIGN.md.

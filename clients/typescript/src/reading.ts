@@ -63,23 +63,43 @@ export interface DeletedRows {
   readonly stream: string;
 }
 
+/** Rows that were omitted because `where` could not be evaluated for them, for example because a field is missing. */
+export interface FailedRows {
+  /** The number of such rows. */
+  readonly rows: number;
+  /** The key of the first one, and its error. */
+  readonly key: string;
+  readonly reason: string;
+}
+
 /** The rows of a projection. */
 export class FoundRows<T> extends Found<T> {
   #deleted: DeletedRows | undefined;
+  #failed: FailedRows | undefined;
 
   /** @internal */
-  constructor(items: (note: (position: number, deleted?: DeletedRows) => void) => AsyncGenerator<T, void, void>) {
+  constructor(
+    items: (
+      note: (position: number, deleted?: DeletedRows, failed?: FailedRows) => void,
+    ) => AsyncGenerator<T, void, void>,
+  ) {
     super((note) =>
-      items((position, deleted) => {
+      items((position, deleted, failed) => {
         note(position);
         this.#deleted = deleted;
+        this.#failed = failed;
       }),
     );
   }
 
-  /** Which rows are missing, if they were read as of an earlier moment. Undefined = none, or nothing was read yet. */
+  /** The rows that a read of the past lacks because their streams were deleted, if any. */
   get deleted(): DeletedRows | undefined {
     return this.#deleted;
+  }
+
+  /** The rows read so far for which `where` failed, if any. */
+  get failed(): FailedRows | undefined {
+    return this.#failed;
   }
 }
 

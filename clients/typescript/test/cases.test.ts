@@ -112,7 +112,9 @@ class Program {
       case "append":
         return stream !== undefined ? cairn.append(stream, events, options) : cairn.append(events, options);
       case "append_at":
-        return stream !== undefined ? cairn.appendAt(when, stream, events, options) : cairn.appendAt(when, events, options);
+        return stream !== undefined
+          ? cairn.appendAt(when, stream, events, options)
+          : cairn.appendAt(when, events, options);
       case "reschedule_timer":
         return cairn.rescheduleTimer(given.id, when, stream, events, options);
       case "timers":
@@ -143,17 +145,25 @@ class Program {
       case "expire":
         return cairn.expire(given.category, given.after);
       case "decide":
-        return cairn.decide({
-          streams: given.streams,
-          begin: this.#begin,
-          fold: (state, event) => {
-            state.seen.push(event.type);
-            return state;
-          },
-          decide: ({ seen }) => (seen.length < given.below ? [given.add] : []),
-        }).then(({ state }) => ({ state: state.seen.length }));
+        return cairn
+          .decide({
+            streams: given.streams,
+            begin: this.#begin,
+            fold: (state, event) => {
+              state.seen.push(event.type);
+              return state;
+            },
+            decide: ({ seen }) => (seen.length < given.below ? [given.add] : []),
+          })
+          .then(({ state }) => ({ state: state.seen.length }));
       case "follow":
         return this.#follow(given, step.meanwhile ?? []);
+      case "follow_rows":
+        return this.#followRows(given, step.meanwhile ?? []);
+      case "define_projection":
+        return cairn.defineProjection(given.name, given.definition);
+      case "erase":
+        return cairn.erase(given);
       case "work":
         return this.#work(given, step.meanwhile ?? []);
       case "process":
@@ -170,7 +180,11 @@ class Program {
     const end = new Error("the case ends the loop");
     try {
       const after = given.from_now ? await this.#cairn.position() : given.after;
-      for await (const event of this.#cairn.follow({ ...optionsOf(given, "take", "throw", "from_now"), after, checkpoint })) {
+      for await (const event of this.#cairn.follow({
+        ...optionsOf(given, "take", "throw", "from_now"),
+        after,
+        checkpoint,
+      })) {
         events.push(event);
         if (events.length === 1) beside = this.run(meanwhile);
         if (events.length < given.take) continue;
@@ -182,6 +196,17 @@ class Program {
     }
     await beside;
     return events;
+  }
+
+  async #followRows(given: Arguments, meanwhile: readonly Step[]): Promise<unknown[]> {
+    const batches: unknown[] = [];
+    const checkpoint = given.checkpoint && join(this.#folder, given.checkpoint);
+    for await (const batch of this.#cairn.followRows(given.projection, { checkpoint, batchSize: given.batch_size })) {
+      batches.push({ ...batch, checkpoint: batch.checkpoint !== undefined });
+      if (batches.length === 1) await this.run(meanwhile);
+      if (batches.length === given.take) break;
+    }
+    return batches;
   }
 
   async #work(given: Arguments, meanwhile: readonly Step[]): Promise<unknown[]> {
@@ -249,7 +274,9 @@ function functionOf({ crash, run }: Arguments): [(p: Process) => Promise<void>, 
       if (act.from_now_on && !(await p.fromNowOn(act.from_now_on))) continue;
       if (act.now) start = p.now().getTime();
       if (act.name) p.named(act.name);
-      const limit = act.after ? new Date(start + Number.parseInt(act.after, 10) * 3_600_000) : (act.until ?? act.within);
+      const limit = act.after
+        ? new Date(start + Number.parseInt(act.after, 10) * 3_600_000)
+        : (act.until ?? act.within);
       if (act.do) {
         const step = act.registers ? () => p.onFailure(act.registers, () => null) : does(act.do, act, last);
         try {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { copyFile, mkdir, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
+import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -48,6 +48,22 @@ test("a project with another version of a framework can install the client", asy
   await writeFile(join(project, "core/package.json"), '{"name":"@langchain/core","version":"0.3.0"}');
   await writeFile(join(project, "package.json"), '{"dependencies":{"@langchain/core":"file:core"}}');
   await run("npm", ["install", "--no-audit", "--no-fund", "--offline", "../cairn-events.tgz"], { cwd: project });
+});
+
+test("a CommonJS project can require the client and resolve its types", async () => {
+  const { nodes } = await faulty.begin("{}");
+  const code = `const { Cairn } = require("cairn-events");
+    require("cairn-events/live");
+    new Cairn().append("a-1", { type: "Booked" }).then(({ version }) => console.log(String(version)));`;
+  await writeFile(join(folder, "common.cjs"), code);
+  assert.equal(await output("node", "common.cjs", nodes.join()), "1\n");
+
+  // The module resolution that TypeScript 5 uses for CommonJS ignores `exports`.
+  const manifest = JSON.parse(await readFile(join(folder, "node_modules/cairn-events/package.json"), "utf8"));
+  const { ".": root, ...subpaths } = manifest.exports;
+  assert.deepEqual([manifest.main, manifest.types], [root.default, root.types]);
+  for (const path of Object.keys(subpaths))
+    assert.deepEqual(manifest.typesVersions["*"][path.slice(2)], [subpaths[path].types]);
 });
 
 // RUNTIMES names the programs that this machine has, as node,deno,bun.

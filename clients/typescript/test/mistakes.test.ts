@@ -38,7 +38,8 @@ test("unknown options are rejected before anything is sent", async () => {
     [() => cairn.defineProcess("p", untyped({ key: "a", begins: "A", hear: ["B"] })), /did you mean "hears"/],
     [() => new Cairn(untyped({ url: "unix:/unused" })), /did you mean "nodes"/],
   ];
-  for (const [mistake, message] of mistakes) await assert.rejects(async () => mistake(), { name: "TypeError", message });
+  for (const [mistake, message] of mistakes)
+    await assert.rejects(async () => mistake(), { name: "TypeError", message });
   await assert.rejects(async () => cairn.delete("a-1", untyped({ before: "" })), InvalidRequest);
   assert.equal((await cairn.read("a-1").toArray()).length, 2);
 });

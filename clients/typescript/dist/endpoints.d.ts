@@ -1,0 +1,26 @@
+import type { Call, Cluster } from "./cluster.js";
+import { Found } from "./reading.js";
+/** Options of a call that can only be cancelled. */
+export interface CallOptions {
+    signal?: AbortSignal | undefined;
+}
+/** How long a node may take for a write other than an append, in milliseconds. */
+export declare const writeTimeout = 35000;
+/** The root of a chain of classes, each of which adds the methods for one area of the API to the client. */
+export declare abstract class Endpoints {
+    protected constructor(cluster: Cluster);
+}
+/** Returns the cluster of a client. It is not a property, so that logging a client does not print its token. */
+export declare function clusterOf(client: Endpoints): Cluster;
+/** Returns a path below /v1, with each segment escaped. */
+export declare function apiPath(...segments: (string | number)[]): string;
+/** Validates options that may only contain a signal, and returns the signal. */
+export declare function signalOf(method: string, options?: CallOptions): AbortSignal | undefined;
+/** Returns the call for an idempotent write. */
+export declare function writeCall(method: string, path: string, body: unknown, signal: AbortSignal | undefined): Call;
+/** Sends a request and returns its JSON response, or undefined if the response is empty. */
+export declare function send<T>(client: Endpoints, call: Call): Promise<T>;
+/** Iterates over the array `member` of pages that are linked by `next`. */
+export declare function list<T>(client: Endpoints, member: string, first: Call): Found<T>;
+/** Calls `read` at growing intervals until its result satisfies `done`, and returns that result. */
+export declare function poll<T>(read: () => Promise<T>, done: (result: T) => boolean, signal: AbortSignal | undefined): Promise<T>;

@@ -1,0 +1,61 @@
+import { pause } from "./attempt.js";
+import { nextPageCall } from "./events.js";
+import { parse, stringify } from "./json.js";
+import { checkOptions } from "./options.js";
+import { Found, pages } from "./reading.js";
+/** How long a node may take for a write other than an append, in milliseconds. */
+export const writeTimeout = 35_000;
+const clusters = new WeakMap();
+/** The root of a chain of classes, each of which adds the methods for one area of the API to the client. */
+export class Endpoints {
+    constructor(cluster) {
+        clusters.set(this, cluster);
+    }
+}
+/** Returns the cluster of a client. It is not a property, so that logging a client does not print its token. */
+export function clusterOf(client) {
+    return clusters.get(client);
+}
+/** Returns a path below /v1, with each segment escaped. */
+export function apiPath(...segments) {
+    return `/v1/${segments.map((segment) => encodeURIComponent(segment ?? "")).join("/")}`;
+}
+/** Validates options that may only contain a signal, and returns the signal. */
+export function signalOf(method, options = {}) {
+    checkOptions(method, options, ["signal"]);
+    return options.signal;
+}
+/** Returns the call for an idempotent write. */
+export function writeCall(method, path, body, signal) {
+    return {
+        method,
+        path,
+        write: true,
+        limit: writeTimeout,
+        signal,
+        ...(body !== undefined && { body: stringify(body) }),
+    };
+}
+/** Sends a request and returns its JSON response, or undefined if the response is empty. */
+export async function send(client, call) {
+    const { text } = await clusterOf(client).request(call);
+    return (text ? parse(text) : undefined);
+}
+/** Iterates over the array `member` of pages that are linked by `next`. */
+export function list(client, member, first) {
+    return new Found(async function* (note) {
+        for await (const page of pages(clusterOf(client), first, (page) => nextPageCall(first, page))) {
+            note(page.answer.position);
+            yield* page[member];
+        }
+    });
+}
+/** Calls `read` at growing intervals until its result satisfies `done`, and returns that result. */
+export async function poll(read, done, signal) {
+    for (let wait = 20;; wait = Math.min(2 * wait, 1_000)) {
+        const result = await read();
+        if (done(result))
+            return result;
+        await pause(wait, signal);
+    }
+}

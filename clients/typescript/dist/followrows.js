@@ -1,0 +1,105 @@
+import { pause } from "./attempt.js";
+import { apiPath } from "./endpoints.js";
+import { LogChanged, ProjectionBuilding, Unavailable } from "./errors.js";
+import { part } from "./history.js";
+import { parse } from "./json.js";
+import { checkOptions } from "./options.js";
+import { Outage } from "./outage.js";
+import { withQuery } from "./reading.js";
+import { rowPages } from "./rows.js";
+/** In milliseconds. */
+const longPoll = 10_000;
+const retryPause = 250;
+/** Yields the batches that keep a copy of a projection up to date, and retries through outages. */
+export async function* followRows(cluster, projection, options, store) {
+    checkOptions("followRows", options, ["after", "checkpoint", "batchSize", "interrupted", "signal"]);
+    if (typeof options.checkpoint === "string" && /^\d+@/.test(options.checkpoint))
+        throw new TypeError('followRows: "checkpoint" names a store; pass the checkpoint of a batch as "after"');
+    const outage = new Outage(`the subscription to projection ${projection}`, options.interrupted);
+    const feed = new RowFeed(cluster, projection, options, (await store?.load()) || options.after);
+    for (;;) {
+        let started = Date.now();
+        try {
+            for await (const batch of feed.poll()) {
+                yield batch;
+                if (batch.checkpoint)
+                    await store?.save(batch.checkpoint);
+                started = Date.now();
+            }
+            outage.recovered();
+        }
+        catch (error) {
+            if (error instanceof LogChanged && feed.restart())
+                continue;
+            if (!(error instanceof Unavailable || error instanceof ProjectionBuilding))
+                throw error;
+            outage.failed(error, Date.now() - started);
+            await pause(retryPause, options.signal);
+        }
+    }
+}
+/** Tracks how much of a projection the application has received. */
+class RowFeed {
+    #cluster;
+    #projection;
+    #options;
+    /** Undefined if the application needs a full copy. */
+    #after;
+    /** The position that an incomplete series of batches leads to. It is fixed, so that a growing log cannot outrun the reader. */
+    #target;
+    constructor(cluster, projection, options, after) {
+        this.#cluster = cluster;
+        this.#projection = projection;
+        this.#options = options;
+        this.#after = after;
+    }
+    /** Discards the progress, and reports whether a series of batches was incomplete. */
+    restart() {
+        const incomplete = this.#target !== undefined;
+        this.#after = this.#target = undefined;
+        return incomplete;
+    }
+    /** Requests changes once, and yields the resulting batches. */
+    async *poll() {
+        const { batchSize: limit, signal } = this.#options;
+        if (this.#after === undefined)
+            this.#target = undefined; // an interrupted full copy starts over
+        const target = this.#target;
+        const parameters = { after: this.#after, limit, ...(target ? { at_position: target } : { wait: `${longPoll}ms` }) };
+        const path = withQuery(apiPath("projections", this.#projection, "changes"), parameters);
+        // The call has no `place`, because the node accepts a checkpoint of any log and responds with `compare`.
+        const { text } = await this.#cluster.request({
+            path,
+            signal,
+            limit: longPoll + this.#cluster.settings.attemptTimeout,
+        });
+        const changes = parse(text);
+        const { rows = [], ended = [], more, checkpoint } = changes;
+        if (changes.compare)
+            return yield* this.#fullCopy(changes);
+        this.#after = checkpoint;
+        this.#target = more ? `${changes.as_of}@${part(checkpoint).log}` : undefined;
+        const completesSeries = target !== undefined && !more;
+        if (rows.length > 0 || ended.length > 0 || completesSeries)
+            yield { reset: false, rows: rows, ended, checkpoint: more ? undefined : checkpoint };
+    }
+    async *#fullCopy({ checkpoint, generation }) {
+        const { batchSize: limit, signal } = this.#options;
+        this.#after = undefined;
+        this.#target = checkpoint;
+        let reset = true;
+        for await (const page of rowPages(this.#cluster, this.#projection, { atPosition: checkpoint, limit, signal })) {
+            if (page.generation !== generation)
+                return; // redefined during the copy, so the next poll starts over
+            yield {
+                reset,
+                rows: page.rows,
+                ended: [],
+                checkpoint: page.next === undefined ? checkpoint : undefined,
+            };
+            reset = false;
+        }
+        this.#after = checkpoint;
+        this.#target = undefined;
+    }
+}

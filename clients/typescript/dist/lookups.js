@@ -1,0 +1,64 @@
+import { apiPath, clusterOf, Endpoints, list, send, signalOf } from "./endpoints.js";
+import { NotFound } from "./errors.js";
+import { filterNames, filterOf, readCall, schemasOf, } from "./events.js";
+import { checkOptions } from "./options.js";
+import { pageSize, withQuery } from "./reading.js";
+/** Reads of single events, names and counts. */
+export class LookupEndpoints extends Endpoints {
+    /** Returns the event at a position of the log, or throws `NotFound`. */
+    event(position, options) {
+        return this.#event(apiPath("events", position), options, position);
+    }
+    /** Returns the event with a version of a stream, or throws `NotFound`. */
+    eventAt(stream, version, options) {
+        return this.#event(apiPath("streams", stream, "events", version), options);
+    }
+    /** Returns the event with an id in a stream, or throws `NotFound`. */
+    eventById(stream, id, options) {
+        return this.#event(apiPath("streams", stream, "ids", id), options);
+    }
+    async #event(path, options = {}, position = 0) {
+        checkOptions("event", options, ["minPosition", "local", "raw", "signal"]);
+        const cluster = clusterOf(this);
+        const call = readCall(cluster, path, options, { schema: schemasOf(cluster, options.raw) });
+        return send(this, position > (call.place?.position ?? 0) ? { ...call, place: { position, log: "" } } : call);
+    }
+    /** Returns the current version of a stream, or 0 if the stream does not exist. */
+    async head(stream, options) {
+        // A HEAD request would be cheaper, but its error responses have no problem document.
+        const path = withQuery(apiPath("streams", stream, "events"), { order: "desc", limit: 1, raw: true });
+        try {
+            return (await send(this, { path, signal: signalOf("head", options) })).version;
+        }
+        catch (error) {
+            if (error instanceof NotFound)
+                return 0;
+            throw error;
+        }
+    }
+    /** Lists streams and their versions, ordered by name. */
+    streams(options = {}) {
+        checkOptions("streams", options, ["prefix", "signal"]);
+        const { prefix, signal } = options;
+        return list(this, "streams", { path: withQuery("/v1/streams", { prefix, limit: pageSize }), signal });
+    }
+    /** Lists the event types, tags or categories in use, with their event counts. */
+    names(kind, options = {}) {
+        checkOptions("names", options, ["prefix", "signal"]);
+        const { prefix, signal } = options;
+        return list(this, "names", { path: withQuery("/v1/names", { kind, prefix, limit: pageSize }), signal });
+    }
+    /** Counts the events that match a filter, in total and per time bucket. */
+    async count(options = {}) {
+        checkOptions("count", options, [...filterNames, "fromTime", "toTime", "parts", "signal"]);
+        const { fromTime, toTime, parts = 1, signal } = options;
+        return send(this, {
+            path: withQuery("/v1/counts", { ...filterOf(options), from_time: fromTime, to_time: toTime, parts }),
+            signal,
+        });
+    }
+    /** Returns the name and the permissions of the client's token. */
+    async whoAmI(options) {
+        return send(this, { path: "/v1/whoami", signal: signalOf("whoAmI", options) });
+    }
+}

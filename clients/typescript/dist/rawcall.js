@@ -1,0 +1,24 @@
+import { writeTimeout } from "./endpoints.js";
+import { stringify } from "./json.js";
+import { checkOptions } from "./options.js";
+import { milliseconds } from "./settling.js";
+/** Returns the call for a request that the application has composed itself. */
+export function rawCall(cluster, method, path, body, options) {
+    checkOptions("request", options, ["timeout", "headers", "signal"]);
+    const headers = Object.fromEntries(Object.entries(options.headers ?? {}).map(([name, value]) => [name.toLowerCase(), value]));
+    const write = method !== "GET";
+    const query = new URLSearchParams(/\?.*/s.exec(path)?.[0]);
+    let limit = write ? writeTimeout : cluster.settings.attemptTimeout;
+    for (const name of ["wait", "timeout", "during"])
+        limit += milliseconds(query.get(name) ?? "") || 0;
+    return {
+        method,
+        path,
+        headers,
+        write,
+        once: method === "POST" && !headers["idempotency-key"],
+        limit: options.timeout ?? limit,
+        signal: options.signal,
+        ...(body !== undefined && { body: stringify(body) }),
+    };
+}

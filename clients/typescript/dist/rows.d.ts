@@ -1,0 +1,68 @@
+import type * as api from "./api.js";
+import type { Cluster } from "./cluster.js";
+import type { Place } from "./history.js";
+import { LookupEndpoints } from "./lookups.js";
+import { type DeletedRows, type FailedRows, Found, FoundRows, type Page } from "./reading.js";
+/** Selects the point in time and the consistency of a read of state. */
+export interface StateOptions {
+    atVersion?: number | undefined;
+    atPosition?: Place | undefined;
+    atTime?: Date | string | undefined;
+    /** Waits until the node has this position. With `local`, pass `last_position` of an append to read your own write. */
+    minPosition?: Place | undefined;
+    /** Reads the node's own state without consulting the leader, so the result may be stale. */
+    local?: boolean | undefined;
+    signal?: AbortSignal | undefined;
+}
+/** Selects rows of a projection. */
+export interface RowsOptions extends StateOptions {
+    prefix?: string | undefined;
+    /** Only keys after this one. Pass `next` of the previous page. */
+    after?: string | undefined;
+    /** A CEL expression over `key` and `state`, such as `state.total > 100`. */
+    where?: string | undefined;
+    limit?: number | undefined;
+}
+/** A row whose state has the type `S`. */
+export type RowOf<S> = Omit<api.Row, "state"> & {
+    state: S;
+};
+/** One page of rows. */
+export interface RowsPage<S> {
+    rows: RowOf<S>[];
+    /** `after` for the next page; undefined on the last page. With `where`, an empty page need not be the last. */
+    next: string | undefined;
+    /** The position of the read. Pass it as `atPosition` to read further pages from the same snapshot. */
+    asOf: number;
+    generation: number;
+    failed: FailedRows | undefined;
+    deleted: DeletedRows | undefined;
+}
+/** Reads of projection rows and stream states. */
+export declare abstract class RowEndpoints extends LookupEndpoints {
+    /**
+     * Returns a row of a projection, or throws `NotFound`. If `failed` is set, the row stopped at an event that could not be
+     * applied, and its state is out of date. `origins` adds the events that set each value.
+     */
+    row<S = unknown>(projection: string, key: string, options?: StateOptions & {
+        origins?: boolean;
+    }): Promise<Omit<api.RowState, "state"> & {
+        state: S;
+    }>;
+    /** Iterates over the rows of a projection in key order, all as of the same position. */
+    rows<S = unknown>(projection: string, options?: RowsOptions): FoundRows<RowOf<S>>;
+    /** Returns one page of rows, for cursor-based pagination. */
+    rowsPage<S = unknown>(projection: string, options?: RowsOptions): Promise<RowsPage<S>>;
+    /** Iterates over the events of a row, oldest first, each with the state after it. */
+    rowHistory(projection: string, key: string, options?: Pick<StateOptions, "minPosition" | "local" | "signal"> & {
+        after?: Place;
+    }): Found<api.RowHistory["history"][number]>;
+    /** Returns the data of a stream's events, merged in order (RFC 7396). It needs no projection. */
+    streamState<S = unknown>(stream: string, options?: StateOptions & {
+        origins?: boolean;
+    }): Promise<Omit<api.StreamState, "state"> & {
+        state: S;
+    }>;
+}
+/** Fetches all pages of rows, as of the position of the first page. The caller must compare their generations. */
+export declare function rowPages(cluster: Cluster, projection: string, options: RowsOptions): AsyncGenerator<Page<api.RowPage>, void, void>;

@@ -1,0 +1,98 @@
+import { apiPath, clusterOf, send } from "./endpoints.js";
+import { readCall, schemasOf } from "./events.js";
+import { LookupEndpoints } from "./lookups.js";
+import { checkOptions } from "./options.js";
+import { Found, FoundRows, pages } from "./reading.js";
+const stateOptionNames = ["atVersion", "atPosition", "atTime", "minPosition", "local", "signal"];
+const rowsOptionNames = [...stateOptionNames, "prefix", "after", "where", "limit"];
+const rowsPerPage = 500;
+/** Reads of projection rows and stream states. */
+export class RowEndpoints extends LookupEndpoints {
+    /**
+     * Returns a row of a projection, or throws `NotFound`. If `failed` is set, the row stopped at an event that could not be
+     * applied, and its state is out of date. `origins` adds the events that set each value.
+     */
+    async row(projection, key, options = {}) {
+        checkOptions("row", options, [...stateOptionNames, "origins"]);
+        const path = apiPath("projections", projection, "rows", key);
+        return send(this, stateCall(clusterOf(this), path, options, { origins: options.origins || undefined }));
+    }
+    /** Iterates over the rows of a projection in key order, all as of the same position. */
+    rows(projection, options = {}) {
+        checkOptions("rows", options, rowsOptionNames);
+        const cluster = clusterOf(this);
+        const { limit = Number.POSITIVE_INFINITY } = options;
+        return new FoundRows(async function* (note) {
+            let count = 0;
+            let first;
+            let failed;
+            for await (const page of rowPages(cluster, projection, options)) {
+                first ??= page;
+                checkGeneration(projection, first, page);
+                failed = failed ? { ...failed, rows: failed.rows + (page.failed?.rows ?? 0) } : page.failed;
+                note(page.as_of, first.deleted, failed);
+                yield* page.rows.slice(0, limit - count);
+                count += page.rows.length;
+                if (count >= limit)
+                    return;
+            }
+            // A misspelled field would otherwise look like an empty result.
+            if (failed && count === 0)
+                console.warn(`cairn: where failed for ${failed.rows} rows of projection ${projection}: ${failed.reason}`);
+        });
+    }
+    /** Returns one page of rows, for cursor-based pagination. */
+    async rowsPage(projection, options = {}) {
+        checkOptions("rowsPage", options, rowsOptionNames);
+        const { rows, next, as_of, generation, failed, deleted } = await send(this, rowsCall(clusterOf(this), projection, options));
+        return { rows: rows, next, asOf: as_of, generation, failed, deleted };
+    }
+    /** Iterates over the events of a row, oldest first, each with the state after it. */
+    rowHistory(projection, key, options = {}) {
+        checkOptions("rowHistory", options, ["after", "minPosition", "local", "signal"]);
+        const cluster = clusterOf(this);
+        const path = apiPath("projections", projection, "rows", key, "history");
+        const call = (after) => readCall(cluster, path, { ...options, after }, {});
+        return new Found(async function* (note) {
+            let first;
+            for await (const page of pages(cluster, call(options.after), ({ next }) => next ? call(next) : undefined)) {
+                first ??= page;
+                checkGeneration(projection, first, page);
+                note(page.as_of);
+                yield* page.history;
+            }
+        });
+    }
+    /** Returns the data of a stream's events, merged in order (RFC 7396). It needs no projection. */
+    async streamState(stream, options = {}) {
+        checkOptions("streamState", options, [...stateOptionNames, "origins"]);
+        const cluster = clusterOf(this);
+        const parameters = { schema: schemasOf(cluster), origins: options.origins || undefined };
+        return send(this, stateCall(cluster, apiPath("streams", stream, "state"), options, parameters));
+    }
+}
+/** Fetches all pages of rows, as of the position of the first page. The caller must compare their generations. */
+export function rowPages(cluster, projection, options) {
+    const first = { ...options, limit: Math.min(options.limit ?? rowsPerPage, rowsPerPage) };
+    return pages(cluster, rowsCall(cluster, projection, first), ({ next, as_of, answer }) => {
+        if (next === undefined)
+            return undefined;
+        // A time in the future would resolve to a different position for each page.
+        return rowsCall(cluster, projection, {
+            ...first,
+            after: next,
+            atTime: undefined,
+            atPosition: `${as_of}@${answer.log}`,
+        });
+    });
+}
+function checkGeneration(projection, first, page) {
+    if (page.generation !== first.generation)
+        throw new Error(`projection ${projection} got a new definition during the read: restart the read`);
+}
+function rowsCall(cluster, projection, { prefix, after, where, limit, ...options }) {
+    return stateCall(cluster, apiPath("projections", projection, "rows"), options, { prefix, after, where, limit });
+}
+function stateCall(cluster, path, { atVersion, atTime, ...options }, parameters) {
+    return readCall(cluster, path, options, { ...parameters, at_version: atVersion, at_time: atTime });
+}

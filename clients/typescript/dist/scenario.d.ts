@@ -1,0 +1,23 @@
+import { type Decider } from "./decide.js";
+import { type AnyEvent, type NewEvent } from "./events.js";
+/** The part of a decider that builds the state. Without `streams` and `query`, it receives all given events. */
+export type TestedDecider<E extends AnyEvent, S> = Pick<Decider<E, S>, "streams" | "query" | "begin" | "fold" | "failOnErased">;
+/** A decider with a history. */
+export interface Given<E extends AnyEvent, S> {
+    /** Sets the command under test: the `decide` function of the decider. */
+    when(decide: Decider<E, S>["decide"]): Scenario<E>;
+}
+/** Assertions about a command. Await them. */
+export interface Scenario<E extends AnyEvent> {
+    /** Asserts the new events: their type and data, and any other member that the expected event sets. */
+    thenEvents(expected: readonly NewEvent<E>[]): Promise<void>;
+    /** Asserts an error of this class, or with a matching message. */
+    thenThrows(expected: RegExp | (new (...args: never[]) => Error)): Promise<void>;
+}
+/** Marks a given event as erased, so that `fold` receives it with `erased` set and null as its data. */
+export declare function erased<const T extends AnyEvent>(event: T): T;
+/**
+ * Starts a test of a decider. As in a cluster, the events get positions, versions and times, their data passes through
+ * JSON, and `fold` receives only those that `streams` or `query` select. Each test runs twice to detect impure functions.
+ */
+export declare function given<E extends AnyEvent, S>(decider: TestedDecider<E, S>, history: readonly NoInfer<NewEvent<E>>[]): Given<E, S>;

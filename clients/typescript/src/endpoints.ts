@@ -1,0 +1,81 @@
+import { pause } from "./attempt.js";
+import type { Call, Cluster } from "./cluster.js";
+import { nextPageCall } from "./events.js";
+import { parse, stringify } from "./json.js";
+import { checkOptions } from "./options.js";
+import { Found, pages } from "./reading.js";
+
+/** Options of a call that can only be cancelled. */
+export interface CallOptions {
+  signal?: AbortSignal | undefined;
+}
+
+/** How long a node may take for a write other than an append, in milliseconds. */
+export const writeTimeout = 35_000;
+
+const clusters = new WeakMap<Endpoints, Cluster>();
+
+/** The root of a chain of classes, each of which adds the methods for one area of the API to the client. */
+export abstract class Endpoints {
+  protected constructor(cluster: Cluster) {
+    clusters.set(this, cluster);
+  }
+}
+
+/** Returns the cluster of a client. It is not a property, so that logging a client does not print its token. */
+export function clusterOf(client: Endpoints): Cluster {
+  return clusters.get(client) as Cluster;
+}
+
+/** Returns a path below /v1, with each segment escaped. */
+export function apiPath(...segments: (string | number)[]): string {
+  return `/v1/${segments.map((segment) => encodeURIComponent(segment ?? "")).join("/")}`;
+}
+
+/** Validates options that may only contain a signal, and returns the signal. */
+export function signalOf(method: string, options: CallOptions = {}): AbortSignal | undefined {
+  checkOptions(method, options, ["signal"]);
+  return options.signal;
+}
+
+/** Returns the call for an idempotent write. */
+export function writeCall(method: string, path: string, body: unknown, signal: AbortSignal | undefined): Call {
+  return {
+    method,
+    path,
+    write: true,
+    limit: writeTimeout,
+    signal,
+    ...(body !== undefined && { body: stringify(body) }),
+  };
+}
+
+/** Sends a request and returns its JSON response, or undefined if the response is empty. */
+export async function send<T>(client: Endpoints, call: Call): Promise<T> {
+  const { text } = await clusterOf(client).request(call);
+  return (text ? parse(text) : undefined) as T;
+}
+
+/** Iterates over the array `member` of pages that are linked by `next`. */
+export function list<T>(client: Endpoints, member: string, first: Call): Found<T> {
+  type Linked = Record<string, unknown> & { next?: string };
+  return new Found(async function* (note) {
+    for await (const page of pages<Linked>(clusterOf(client), first, (page) => nextPageCall(first, page))) {
+      note(page.answer.position);
+      yield* page[member] as T[];
+    }
+  });
+}
+
+/** Calls `read` at growing intervals until its result satisfies `done`, and returns that result. */
+export async function poll<T>(
+  read: () => Promise<T>,
+  done: (result: T) => boolean,
+  signal: AbortSignal | undefined,
+): Promise<T> {
+  for (let wait = 20; ; wait = Math.min(2 * wait, 1_000)) {
+    const result = await read();
+    if (done(result)) return result;
+    await pause(wait, signal);
+  }
+}

@@ -1,0 +1,115 @@
+import type * as api from "./api.js";
+import type { Call } from "./cluster.js";
+import { apiPath, type CallOptions, poll, send, signalOf, writeCall } from "./endpoints.js";
+import { highest } from "./history.js";
+import { newId } from "./ids.js";
+import { invalid } from "./names.js";
+import { checkOptions } from "./options.js";
+import { withQuery } from "./reading.js";
+import { SchemaEndpoints } from "./schemas.js";
+
+/** Options of `delete` and `planDeletion`. */
+export interface DeleteOptions extends CallOptions {
+  /** Deletes only the versions below this one. Default: the whole stream. */
+  before?: number | undefined;
+  /** The expected version of the stream. If it differs, the call throws `ConditionFailed`. */
+  version?: number | undefined;
+}
+
+/** Options of `erase`. */
+export interface EraseOptions extends CallOptions {
+  /** Waits until the payloads are gone from the files of all nodes and the archive. That requires every node to be up. */
+  wait?: boolean | undefined;
+  /** An idempotency key, for repeating the call after a restart. Default: a random one. */
+  key?: string | undefined;
+}
+
+/** Deletion and expiry of streams, and erasure of payloads. */
+export abstract class RemovalEndpoints extends SchemaEndpoints {
+  /** Permanently deletes a stream, or its oldest events. */
+  async delete(stream: string, options: DeleteOptions = {}): Promise<api.Deletion> {
+    return send(this, deleteCall(stream, options, false));
+  }
+
+  /** Reports what `delete` would remove. It changes nothing. */
+  async planDeletion(stream: string, options: DeleteOptions = {}): Promise<api.DeletionPlan> {
+    return send(this, deleteCall(stream, options, true));
+  }
+
+  /**
+   * Deletes each stream of a category a duration after its last event, such as `"30d"`. `null` removes the rule. It requires
+   * admin permission.
+   */
+  expire(category: string, after: string): Promise<api.ExpiryRule>;
+  expire(category: string, after: null): Promise<undefined>;
+  expire(category: string, after: string | null): Promise<api.ExpiryRule | undefined> {
+    const path = apiPath("expiry", category);
+    return send(
+      this,
+      after === null ? { method: "DELETE", path, write: true } : writeCall("PUT", path, { after }, undefined),
+    );
+  }
+
+  /** Reports how many streams an expiry rule would delete now. It changes nothing. */
+  async planExpiry(category: string, after: string, options?: CallOptions): Promise<api.ExpiryRule> {
+    const path = `${apiPath("expiry", category)}?dry_run=true`;
+    return send(this, { ...writeCall("PUT", path, { after }, signalOf("planExpiry", options)), write: false });
+  }
+
+  /** Returns all expiry rules. */
+  async expiry(options?: CallOptions): Promise<api.Expiry> {
+    return send(this, { path: "/v1/expiry", signal: signalOf("expiry", options) });
+  }
+
+  /**
+   * Permanently erases the data and metadata of the selected events. Stream names, types, ids, tags and `reason` remain in
+   * the log, so they must not contain personal data.
+   */
+  async erase(request: api.ErasureRequest, options: EraseOptions = {}): Promise<api.Erasure> {
+    checkOptions("erase", options, ["wait", "key", "signal"]);
+    const { wait, key = newId(), signal } = options;
+    const call = writeCall("POST", "/v1/erasures", request, signal);
+    const erasure = await send<api.Erasure>(this, {
+      ...call,
+      headers: { "idempotency-key": key },
+      place: highest(request.positions),
+    });
+    if (!wait) return erasure;
+    // Only the first response lists what the erasure leaves behind.
+    return {
+      ...erasure,
+      ...(await poll(
+        () => this.erasure(erasure.id, { signal }),
+        ({ gone }) => gone === true,
+        signal,
+      )),
+    };
+  }
+
+  /** Reports what `erase` would erase, and the affected projections, groups and processes. It changes nothing. */
+  async planErasure(request: api.ErasureRequest, options?: CallOptions): Promise<api.ErasurePlan> {
+    const call = writeCall("POST", "/v1/erasures?dry_run=true", request, signalOf("planErasure", options));
+    return send(this, { ...call, write: false, place: highest(request.positions) });
+  }
+
+  /** Returns an erasure with the progress of each node. */
+  async erasure(id: string, options?: CallOptions): Promise<api.Erasure> {
+    return send(this, { path: apiPath("erasures", id), signal: signalOf("erasure", options) });
+  }
+
+  /** Returns all erasures, oldest first, without their progress. */
+  async erasures(options?: CallOptions): Promise<api.Erasure[]> {
+    const call = { path: "/v1/erasures", signal: signalOf("erasures", options) };
+    return (await send<{ erasures: api.Erasure[] }>(this, call)).erasures;
+  }
+}
+
+function deleteCall(stream: string, options: DeleteOptions, dryRun: boolean): Call {
+  checkOptions(dryRun ? "planDeletion" : "delete", options, ["before", "version", "signal"]);
+  const { before, version, signal } = options;
+  // An empty value would be omitted from the URL, which would delete the whole stream.
+  if (String(before) === "") throw invalid("before must be a version, not an empty value");
+  const path = withQuery(apiPath("streams", stream), { before, dry_run: dryRun || undefined });
+  const headers = { "idempotency-key": newId(), ...(version !== undefined && { "if-match": `"${version}"` }) };
+  return { ...writeCall("DELETE", path, undefined, signal), headers, write: !dryRun };
+}

@@ -1,0 +1,175 @@
+import type * as api from "./api.js";
+import type { Call, Cluster } from "./cluster.js";
+import { apiPath, clusterOf, send } from "./endpoints.js";
+import { readCall, schemasOf } from "./events.js";
+import type { Place } from "./history.js";
+import { LookupEndpoints } from "./lookups.js";
+import { checkOptions } from "./options.js";
+import { type DeletedRows, type FailedRows, Found, FoundRows, type Page, pages } from "./reading.js";
+
+/** Selects the point in time and the consistency of a read of state. */
+export interface StateOptions {
+  atVersion?: number | undefined;
+  atPosition?: Place | undefined;
+  atTime?: Date | string | undefined;
+  /** Waits until the node has this position. With `local`, pass `last_position` of an append to read your own write. */
+  minPosition?: Place | undefined;
+  /** Reads the node's own state without consulting the leader, so the result may be stale. */
+  local?: boolean | undefined;
+  signal?: AbortSignal | undefined;
+}
+
+/** Selects rows of a projection. */
+export interface RowsOptions extends StateOptions {
+  prefix?: string | undefined;
+  /** Only keys after this one. Pass `next` of the previous page. */
+  after?: string | undefined;
+  /** A CEL expression over `key` and `state`, such as `state.total > 100`. */
+  where?: string | undefined;
+  limit?: number | undefined;
+}
+
+/** A row whose state has the type `S`. */
+export type RowOf<S> = Omit<api.Row, "state"> & { state: S };
+
+/** One page of rows. */
+export interface RowsPage<S> {
+  rows: RowOf<S>[];
+  /** `after` for the next page; undefined on the last page. With `where`, an empty page need not be the last. */
+  next: string | undefined;
+  /** The position of the read. Pass it as `atPosition` to read further pages from the same snapshot. */
+  asOf: number;
+  generation: number;
+  failed: FailedRows | undefined;
+  deleted: DeletedRows | undefined;
+}
+
+const stateOptionNames = ["atVersion", "atPosition", "atTime", "minPosition", "local", "signal"] as const;
+const rowsOptionNames = [...stateOptionNames, "prefix", "after", "where", "limit"] as const;
+const rowsPerPage = 500;
+
+/** Reads of projection rows and stream states. */
+export abstract class RowEndpoints extends LookupEndpoints {
+  /**
+   * Returns a row of a projection, or throws `NotFound`. If `failed` is set, the row stopped at an event that could not be
+   * applied, and its state is out of date. `origins` adds the events that set each value.
+   */
+  async row<S = unknown>(
+    projection: string,
+    key: string,
+    options: StateOptions & { origins?: boolean } = {},
+  ): Promise<Omit<api.RowState, "state"> & { state: S }> {
+    checkOptions("row", options, [...stateOptionNames, "origins"]);
+    const path = apiPath("projections", projection, "rows", key);
+    return send(this, stateCall(clusterOf(this), path, options, { origins: options.origins || undefined }));
+  }
+
+  /** Iterates over the rows of a projection in key order, all as of the same position. */
+  rows<S = unknown>(projection: string, options: RowsOptions = {}): FoundRows<RowOf<S>> {
+    checkOptions("rows", options, rowsOptionNames);
+    const cluster = clusterOf(this);
+    const { limit = Number.POSITIVE_INFINITY } = options;
+    return new FoundRows(async function* (note) {
+      let count = 0;
+      let first: api.RowPage | undefined;
+      let failed: FailedRows | undefined;
+      for await (const page of rowPages(cluster, projection, options)) {
+        first ??= page;
+        checkGeneration(projection, first, page);
+        failed = failed ? { ...failed, rows: failed.rows + (page.failed?.rows ?? 0) } : page.failed;
+        note(page.as_of, first.deleted, failed);
+        yield* page.rows.slice(0, limit - count) as RowOf<S>[];
+        count += page.rows.length;
+        if (count >= limit) return;
+      }
+      // A misspelled field would otherwise look like an empty result.
+      if (failed && count === 0)
+        console.warn(`cairn: where failed for ${failed.rows} rows of projection ${projection}: ${failed.reason}`);
+    });
+  }
+
+  /** Returns one page of rows, for cursor-based pagination. */
+  async rowsPage<S = unknown>(projection: string, options: RowsOptions = {}): Promise<RowsPage<S>> {
+    checkOptions("rowsPage", options, rowsOptionNames);
+    const { rows, next, as_of, generation, failed, deleted } = await send<api.RowPage>(
+      this,
+      rowsCall(clusterOf(this), projection, options),
+    );
+    return { rows: rows as RowOf<S>[], next, asOf: as_of, generation, failed, deleted };
+  }
+
+  /** Iterates over the events of a row, oldest first, each with the state after it. */
+  rowHistory(
+    projection: string,
+    key: string,
+    options: Pick<StateOptions, "minPosition" | "local" | "signal"> & { after?: Place } = {},
+  ): Found<api.RowHistory["history"][number]> {
+    checkOptions("rowHistory", options, ["after", "minPosition", "local", "signal"]);
+    const cluster = clusterOf(this);
+    const path = apiPath("projections", projection, "rows", key, "history");
+    const call = (after: Place | undefined) => readCall(cluster, path, { ...options, after }, {});
+    return new Found(async function* (note) {
+      let first: api.RowHistory | undefined;
+      for await (const page of pages<api.RowHistory>(cluster, call(options.after), ({ next }) =>
+        next ? call(next) : undefined,
+      )) {
+        first ??= page;
+        checkGeneration(projection, first, page);
+        note(page.as_of);
+        yield* page.history;
+      }
+    });
+  }
+
+  /** Returns the data of a stream's events, merged in order (RFC 7396). It needs no projection. */
+  async streamState<S = unknown>(
+    stream: string,
+    options: StateOptions & { origins?: boolean } = {},
+  ): Promise<Omit<api.StreamState, "state"> & { state: S }> {
+    checkOptions("streamState", options, [...stateOptionNames, "origins"]);
+    const cluster = clusterOf(this);
+    const parameters = { schema: schemasOf(cluster), origins: options.origins || undefined };
+    return send(this, stateCall(cluster, apiPath("streams", stream, "state"), options, parameters));
+  }
+}
+
+/** Fetches all pages of rows, as of the position of the first page. The caller must compare their generations. */
+export function rowPages(
+  cluster: Cluster,
+  projection: string,
+  options: RowsOptions,
+): AsyncGenerator<Page<api.RowPage>, void, void> {
+  const first = { ...options, limit: Math.min(options.limit ?? rowsPerPage, rowsPerPage) };
+  return pages<api.RowPage>(cluster, rowsCall(cluster, projection, first), ({ next, as_of, answer }) => {
+    if (next === undefined) return undefined;
+    // A time in the future would resolve to a different position for each page.
+    return rowsCall(cluster, projection, {
+      ...first,
+      after: next,
+      atTime: undefined,
+      atPosition: `${as_of}@${answer.log}`,
+    });
+  });
+}
+
+function checkGeneration(projection: string, first: { generation: number }, page: { generation: number }): void {
+  if (page.generation !== first.generation)
+    throw new Error(`projection ${projection} got a new definition during the read: restart the read`);
+}
+
+function rowsCall(
+  cluster: Cluster,
+  projection: string,
+  { prefix, after, where, limit, ...options }: RowsOptions,
+): Call {
+  return stateCall(cluster, apiPath("projections", projection, "rows"), options, { prefix, after, where, limit });
+}
+
+function stateCall(
+  cluster: Cluster,
+  path: string,
+  { atVersion, atTime, ...options }: StateOptions,
+  parameters: object,
+): Call {
+  return readCall(cluster, path, options, { ...parameters, at_version: atVersion, at_time: atTime });
+}

@@ -1,0 +1,107 @@
+// Given/when/then tests of deciders, without a cluster.
+import assert from "node:assert/strict";
+import { type Decider, foldEvents } from "./decide.js";
+import { type AnyEvent, type NewEvent, queryOf, type Recorded } from "./events.js";
+import { parse, stringify } from "./json.js";
+
+/** The part of a decider that builds the state. Without `streams` and `query`, it receives all given events. */
+export type TestedDecider<E extends AnyEvent, S> = Pick<
+  Decider<E, S>,
+  "streams" | "query" | "begin" | "fold" | "failOnErased"
+>;
+
+/** A decider with a history. */
+export interface Given<E extends AnyEvent, S> {
+  /** Sets the command under test: the `decide` function of the decider. */
+  when(decide: Decider<E, S>["decide"]): Scenario<E>;
+}
+
+/** Assertions about a command. Await them. */
+export interface Scenario<E extends AnyEvent> {
+  /** Asserts the new events: their type and data, and any other member that the expected event sets. */
+  thenEvents(expected: readonly NewEvent<E>[]): Promise<void>;
+  /** Asserts an error of this class, or with a matching message. */
+  thenThrows(expected: RegExp | (new (...args: never[]) => Error)): Promise<void>;
+}
+
+/** Marks a given event as erased, so that `fold` receives it with `erased` set and null as its data. */
+export function erased<const T extends AnyEvent>(event: T): T {
+  return { ...event, erased: true };
+}
+
+/**
+ * Starts a test of a decider. As in a cluster, the events get positions, versions and times, their data passes through
+ * JSON, and `fold` receives only those that `streams` or `query` select. Each test runs twice to detect impure functions.
+ */
+export function given<E extends AnyEvent, S>(
+  decider: TestedDecider<E, S>,
+  history: readonly NoInfer<NewEvent<E>>[],
+): Given<E, S> {
+  const stream = decider.streams?.[0] ?? "test";
+  return {
+    when(decide) {
+      const run = async () => {
+        const events = record(history, stream).filter((event) => selects(decider, event));
+        const decided = await decide(await foldEvents(decider, decider.begin, events));
+        return decided.map((event) => ({ stream, ...throughJson(event) }));
+      };
+      return {
+        async thenEvents(expected) {
+          const wanted = expected.map(throughJson);
+          const compared = async () => (await run()).map((event, i) => withMembersOf(wanted[i] ?? event, event));
+          assert.deepEqual(await compared(), wanted);
+          assert.deepEqual(await compared(), wanted, impure);
+        },
+        async thenThrows(expected) {
+          await assert.rejects(run, expected);
+          await assert.rejects(run, expected, impure);
+        },
+      };
+    },
+  };
+}
+
+const impure = "a second run had a different result: fold and decide must be deterministic and free of side effects";
+
+function throughJson(event: NewEvent): NewEvent {
+  return { data: null, ...(parse(stringify(event)) as NewEvent) };
+}
+
+function withMembersOf(pattern: object, event: object): object {
+  return Object.fromEntries(Object.entries(event).filter(([name]) => name in pattern));
+}
+
+function record(history: readonly NewEvent[], defaultStream: string): Recorded[] {
+  const versions = new Map<string, number>();
+  return history.map(throughJson).map((event, i) => {
+    const { stream = defaultStream, id = `event-${i + 1}` } = event;
+    const version = (versions.get(stream) ?? 0) + 1;
+    versions.set(stream, version);
+    if (event.erased) {
+      event.data = null;
+      delete event.meta;
+    }
+    return {
+      time: new Date(Date.UTC(2030, 0, 1, 0, 0, i)).toISOString(),
+      ...event,
+      stream,
+      id,
+      version,
+      position: i + 1,
+    };
+  });
+}
+
+function selects(
+  { streams = [], query = [] }: Pick<Decider<AnyEvent, unknown>, "streams" | "query">,
+  event: Recorded,
+): boolean {
+  const allows = (names: readonly string[] | undefined, name: string) => !names?.length || names.includes(name);
+  if ("length" in query && query.length === 0) return allows(streams, event.stream);
+  const { items = [], category, streams: within } = queryOf(query);
+  const inScope = allows(within, event.stream) && (category === undefined || category === event.stream.split("-")[0]);
+  const matches =
+    items.length === 0 ||
+    items.some(({ types, tags = [] }) => allows(types, event.type) && tags.every((tag) => event.tags?.includes(tag)));
+  return streams.includes(event.stream) || (inScope && matches);
+}
