@@ -1,0 +1,42 @@
+"""Request helpers shared by the classes that each implement one area of the API."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator, Awaitable, Callable
+from typing import Any, TypeVar
+
+from ._json import encode
+from ._reads import Reads
+from ._requests import CHANGE_LIMIT, Request
+
+T = TypeVar("T")
+
+
+def write_request(method: str, target: str, body: object = None, *, dry_run: bool = False, position: int = 0) -> Request:
+    """Return the request for an idempotent write. position is the highest position in the body."""
+    if dry_run:
+        target += ("&" if "?" in target else "?") + "dry_run=true"
+    content = None if body is None else encode(body).encode()
+    return Request(target, method, content, position=position, leader=True, write=not dry_run, limit=CHANGE_LIMIT)
+
+
+class Endpoints(Reads):
+    """The base of these classes."""
+
+    async def _list(self, target: str, member: str) -> AsyncGenerator[Any, None]:
+        """Iterate over the list member of pages that are linked by "next"."""
+        request = Request(target)
+        while request.target:
+            response = await self._caller.do(request)
+            page = self._caller.decode(response.body)
+            for item in page[member]:
+                yield item
+            request = Request(self._caller.next_page(response, page), log=response.log, position=response.position)
+
+    async def _poll(self, read: Callable[[], Awaitable[T]], done: Callable[[T], bool]) -> T:
+        """Call read at growing intervals until its result satisfies done, and return that result."""
+        pause = 0.02
+        while not done(result := await read()):
+            await self._caller.io.sleep(pause)
+            pause = min(2 * pause, 1)
+        return result

@@ -1,0 +1,70 @@
+"""Reads of single events, names and counts."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator, Iterable
+from datetime import datetime
+from typing import Literal
+
+from ._endpoints import Endpoints
+from ._event import Event, rfc3339
+from ._reads import choosing, read_event
+from ._requests import Request, path, with_query
+from .errors import NotFound
+from .types import Counts, Identity, NamesNames, StreamPageStreams
+
+_PAGE = 1000
+
+
+class Lookups(Endpoints):
+    """The lookup methods."""
+
+    async def event(self, position: int, *, raw: bool = False) -> Event:
+        """Return the event at a position of the log, or raise NotFound. raw skips the conversion to another schema version."""
+        return await self._event(path("events", str(position)), raw, position)
+
+    async def event_at(self, stream: str, version: int, *, raw: bool = False) -> Event:
+        """Return the event with a version of a stream, or raise NotFound."""
+        return await self._event(path("streams", stream, "events", str(version)), raw)
+
+    async def event_by_id(self, stream: str, id: str, *, raw: bool = False) -> Event:
+        """Return the event with an id in a stream, or raise NotFound."""
+        return await self._event(path("streams", stream, "ids", id), raw)
+
+    async def _event(self, target: str, raw: bool, position: int = 0) -> Event:
+        response = await self._caller.do(Request(with_query(target, {"raw": raw, "schema": self._caller.schemas(raw)}), position=position))
+        return read_event(self._caller.decode(response.body), response.log, Event)
+
+    async def head(self, stream: str) -> int:
+        """Return the current version of a stream, or 0 if the stream does not exist."""
+        # A HEAD request would be cheaper, but its error responses have no problem document.
+        target = with_query(path("streams", stream, "events"), {"order": "desc", "limit": 1, "raw": True})
+        try:
+            return int((await self._caller.fetch(Request(target)))["version"])
+        except NotFound:
+            return 0
+
+    async def streams(self, *, prefix: str = "") -> AsyncGenerator[StreamPageStreams, None]:
+        """Iterate over streams and their versions, ordered by name."""
+        async for item in self._list(with_query("/v1/streams", {"prefix": prefix, "limit": _PAGE}), "streams"):
+            yield item
+
+    async def names(self, kind: Literal["type", "tag", "category"], *, prefix: str = "") -> AsyncGenerator[NamesNames, None]:
+        """Iterate over the event types, tags or categories in use, with their event counts."""
+        async for item in self._list(with_query("/v1/names", {"kind": kind, "prefix": prefix, "limit": _PAGE}), "names"):
+            yield item
+
+    async def count(
+        self, *, category: str | None = None, prefix: str = "", type: str | Iterable[str] = (), tag: str | Iterable[str] = (),
+        correlation_id: str | None = None, from_time: datetime | str = "", to_time: datetime | str = "", parts: int = 1,
+    ) -> Counts:
+        """Count the events that match a filter, in total and per time bucket. parts is the number of buckets."""
+        parameters = choosing(category, type, tag, correlation_id) | {
+            "stream_prefix": prefix, "from_time": rfc3339(from_time), "to_time": rfc3339(to_time), "parts": parts}
+        result: Counts = await self._caller.fetch(Request(with_query("/v1/counts", parameters)))
+        return result
+
+    async def who_am_i(self) -> Identity:
+        """Return the name and the permissions of the client's token."""
+        result: Identity = await self._caller.fetch(Request("/v1/whoami"))
+        return result

@@ -1,0 +1,114 @@
+"""Reads of projection rows and stream states."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import AsyncGenerator
+from datetime import datetime
+from typing import Any
+
+from ._endpoints import Endpoints
+from ._event import rfc3339
+from ._reads import consistency, place
+from ._requests import Request, path, with_query
+from .errors import CairnError
+from .types import Row, RowHistoryHistory, RowPage, RowState, StreamState
+
+ROWS_PER_PAGE = 1000
+
+
+def _state_request(
+    target: str, at_position: int | str | None, at_time: datetime | str | None, min_position: int | str | None, local: bool, **more: Any,
+) -> Request:
+    position, log = max(place(at_position), place(min_position))
+    parameters = more | {"at_position": at_position, "at_time": rfc3339(at_time or "")} | consistency(min_position, local)
+    return Request(with_query(target, parameters), log=log, position=position)
+
+
+def _same_generation(projection: str, previous: int, current: int) -> int:
+    """Return the generation of a page, which must be that of the previous page, if there was one."""
+    if previous not in (0, current):
+        raise CairnError(f"projection {projection} got a new definition during the read: restart the read")
+    return current
+
+
+class Rows(Endpoints):
+    """The methods that read state."""
+
+    async def row(
+        self, projection: str, key: str, *, at_version: int | None = None, at_position: int | str | None = None,
+        at_time: datetime | str | None = None, min_position: int | str | None = None, local: bool = False, origins: bool = False,
+    ) -> RowState:
+        """Return a row of a projection as a dict, or raise NotFound. If it has "failed", the row stopped at an event that could
+        not be applied, and its state is out of date.
+
+        local reads the node's own state without consulting the leader, so the result may be stale. min_position waits until the
+        node has that position: pass "last_position" of an append to read your own write. origins adds the events that set each value."""
+        target = path("projections", projection, "rows", key)
+        result: RowState = await self._caller.fetch(_state_request(target, at_position, at_time, min_position, local, at_version=at_version, origins=origins))
+        return result
+
+    async def stream_state(
+        self, stream: str, *, at_version: int | None = None, at_position: int | str | None = None,
+        at_time: datetime | str | None = None, min_position: int | str | None = None, local: bool = False, origins: bool = False,
+    ) -> StreamState:
+        """Return the data of a stream's events, merged in order (RFC 7396), or raise NotFound. The options are those of row."""
+        request = _state_request(path("streams", stream, "state"), at_position, at_time, min_position, local,
+                                 at_version=at_version, origins=origins, schema=self._caller.schemas())
+        result: StreamState = await self._caller.fetch(request)
+        return result
+
+    async def rows_page(
+        self, projection: str, *, prefix: str = "", after: str | None = None, where: str = "", limit: int | None = None,
+        at_position: int | str | None = None, at_time: datetime | str | None = None, min_position: int | str | None = None, local: bool = False,
+    ) -> RowPage:
+        """Return one page of rows. Pass its "next" as after to get the following page; the last page has no "next".
+
+        With where, an empty page need not be the last, and "failed" describes the rows for which the expression failed."""
+        request = _state_request(path("projections", projection, "rows"), at_position, at_time, min_position, local,
+                                 prefix=prefix, after=after, where=where, limit=limit)
+        result: RowPage = await self._caller.fetch(request)
+        return result
+
+    async def rows(
+        self, projection: str, *, prefix: str = "", after: str | None = None, where: str = "", limit: int | None = None,
+        at_position: int | str | None = None, at_time: datetime | str | None = None, min_position: int | str | None = None, local: bool = False,
+    ) -> AsyncGenerator[Row, None]:
+        """Iterate over the rows of a projection in key order, all as of the same position. Each row is a dict.
+
+        where is a CEL expression over key and state, such as "state.total > 100". Rows for which it fails are omitted with a
+        warning. So are rows of the past whose streams have since been deleted."""
+        generation = 0
+        while limit != 0:
+            request = _state_request(path("projections", projection, "rows"), at_position, at_time, min_position, local,
+                                     prefix=prefix, after=after, where=where, limit=min(limit or ROWS_PER_PAGE, ROWS_PER_PAGE))
+            response = await self._caller.do(request)
+            page: RowPage = self._caller.decode(response.body)
+            generation = _same_generation(projection, generation, page["generation"])
+            if gone := page.get("deleted"):
+                warnings.warn(f"rows of deleted streams are missing in projection {projection}: {gone['streams']}, such as that of {gone['stream']}",
+                              stacklevel=2)
+            if failed := page.get("failed"):
+                warnings.warn(f"where failed for {failed['rows']} rows of projection {projection}: {failed['reason']}", stacklevel=2)
+            for row in page["rows"]:
+                yield row
+            if "next" not in page:
+                return
+            after, at_position, at_time = page["next"], f"{page['as_of']}@{response.log}", None
+            if limit is not None:
+                limit -= len(page["rows"])
+
+    async def row_history(
+        self, projection: str, key: str, *, after: int | str | None = None, min_position: int | str | None = None, local: bool = False,
+    ) -> AsyncGenerator[RowHistoryHistory, None]:
+        """Iterate over the events of a row, oldest first, each with the state after it."""
+        target, generation = path("projections", projection, "rows", key, "history"), 0
+        while True:
+            position, log = max(place(after), place(min_position))
+            page = await self._caller.fetch(Request(with_query(target, {"after": after} | consistency(min_position, local)), log=log, position=position))
+            generation = _same_generation(projection, generation, page["generation"])
+            for change in page["history"]:
+                yield change
+            if "next" not in page:
+                return
+            after = page["next"]

@@ -1,0 +1,47 @@
+"""The schema registry."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from ._endpoints import Endpoints, write_request
+from ._requests import Request, path, with_query
+from .types import Registered, SchemaTrial, TypesTypes
+
+
+def _schema_path(type: str, version: int) -> str:
+    return path("types", type, "schemas", str(version))
+
+
+class Schemas(Endpoints):
+    """The methods that manage the schemas of event types."""
+
+    async def register_schema(self, type: str, version: int, registration: Mapping[str, object], *, wait: bool = True, force: bool = False) -> Registered:
+        """Register the next schema version of an event type permanently, and by default wait until it is active, which may require
+        rebuilding projections. The call is idempotent. force accepts a schema that stops rows of projections with guards."""
+
+        def is_active(types: list[TypesTypes]) -> bool:
+            return any(one["type"] == type and one["newest"] >= version for one in types)
+
+        target = with_query(_schema_path(type, version), {"stop_rows": force})
+        registered: Registered = await self._caller.fetch(write_request("PUT", target, dict(registration)))
+        if wait and registered.get("pending"):
+            await self._poll(self.types, is_active)
+            registered["pending"] = False
+        return registered
+
+    async def try_schema(self, type: str, version: int, registration: Mapping[str, object]) -> SchemaTrial:
+        """Report how a schema would affect stored events, projections and writers. Nothing is registered."""
+        result: SchemaTrial = await self._caller.fetch(write_request("PUT", _schema_path(type, version), dict(registration), dry_run=True))
+        return result
+
+    async def schema(self, type: str, version: int) -> dict[str, Any]:
+        """Return a schema version as it was registered."""
+        result: dict[str, Any] = await self._caller.fetch(Request(_schema_path(type, version)))
+        return result
+
+    async def types(self) -> list[TypesTypes]:
+        """Return the event types that have schemas, with their versions."""
+        result: list[TypesTypes] = (await self._caller.fetch(Request("/v1/types")))["types"]
+        return result

@@ -1,0 +1,42 @@
+"""A temporary node for integration tests."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from collections.abc import Generator
+from contextlib import contextmanager
+
+from ._client import Cairn
+
+# The node runs as long as this script, which exits when its input closes. So a killed test leaves no node behind.
+_SCRIPT = 'echo "$CAIRN_NODE"; exec cat'
+
+
+@contextmanager
+def start_node() -> Generator[str, None, None]:
+    """Start an empty node on a free port, and yield its address. On exit, stop it and delete its data.
+
+    This runs CAIRN_BIN, or cairn from the PATH. Other CAIRN_ variables are ignored, so a test cannot reach another cluster."""
+    binary = os.environ.get("CAIRN_BIN") or "cairn"
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("CAIRN_")}
+    command = [binary, "dev", "--single", "--", "sh", "-c", _SCRIPT]
+    try:
+        node = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment, text=True)
+    except OSError as error:
+        raise RuntimeError(f"cannot start {binary} ({error.strerror}): install cairn on the PATH, or set CAIRN_BIN") from error
+    with node:  # closes the input, and waits for the exit
+        assert node.stdout
+        if not (url := node.stdout.readline().strip()):
+            raise RuntimeError(f"cannot start {binary}: exit status {node.wait()}")
+        yield url
+
+
+def cairn_fixture() -> Generator[Cairn, None, None]:
+    """Yield a client with a node of its own. For pytest, add `cairn = pytest.fixture(cairn_fixture, name="cairn")` to conftest.py."""
+    with start_node() as url, Cairn(url, token="") as cairn:
+        yield cairn
+
+
+start_cairn = contextmanager(cairn_fixture)
+"""The same as a context manager: `with start_cairn() as cairn`."""
