@@ -58,7 +58,7 @@ def addresses(nodes: str | Iterable[str] | None) -> list[Address]:
         nodes = nodes.replace(",", " ").split()
     found = list(dict.fromkeys(map(address, nodes)))
     if not found:
-        raise ValueError("no node is named: pass the address of one, such as http://127.0.0.1:7010, or set CAIRN_NODE")
+        raise ValueError("no node is configured: pass an address such as http://127.0.0.1:7010, or set CAIRN_NODE")
     return found
 
 

@@ -78,7 +78,7 @@ async def collect(events: AsyncGenerator[Event, None]) -> list[Event]:
 
 def overtaken(conversation: str, again: str, refusal: ConditionFailed | None = None) -> ConditionFailed:
     """Return the error of a run that has not seen all of its conversation. again says what to do."""
-    detail = (f"another run has carried on {conversation} meanwhile, or it was deleted or erased: {again}, and it begins with what "
-              "there is now")
-    document = refusal.document if refusal else {"type": "urn:cairn:error:condition-failed", "title": "The run was overtaken", "status": 409}
+    detail = (f"another run has modified {conversation} concurrently, or it was deleted or erased: {again} to continue from "
+              "the current state")
+    document = refusal.document if refusal else {"type": "urn:cairn:error:condition-failed", "title": "Concurrent modification", "status": 409}
     return ConditionFailed({**document, "detail": detail})

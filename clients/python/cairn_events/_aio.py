@@ -74,7 +74,7 @@ class Link(asyncio.BufferedProtocol):
             self._writer = self._loop.create_future()
             await self._wait(self._writer, timeout)
             if self._paused:
-                raise TimeoutError(f"the node took no data for {timeout:g} s")
+                raise TimeoutError(f"the node accepted no data for {timeout:g} s")
 
     async def receive(self, timeout: float) -> bytes | None:
         if not self._data and not self._ended:
@@ -163,7 +163,7 @@ def _discard(opening: asyncio.Task[tuple[asyncio.BaseTransport, Link]]) -> None:
 
 
 class AsyncIO:
-    stalled = "a handler blocked the event loop", "Await in handlers, or run what blocks with asyncio.to_thread."
+    stalled = "a handler blocked the event loop", "Run blocking code with asyncio.to_thread."
 
     def __init__(self) -> None:
         self._tasks: set[asyncio.Task[None]] = set()  # asyncio itself keeps no strong reference

@@ -92,7 +92,7 @@ class Appends(Reads):
     def _conditions(stream: str | None, version: int | None, exists: bool | None, more: Iterable[Condition]) -> list[Condition]:
         required: list[Condition] = []
         if (version is not None or exists is not None) and not stream:
-            raise ValueError("version and exists are about the stream, which is not named")
+            raise ValueError("version and exists require a stream")
         if stream and version is not None:
             required.append({"stream": stream, "version": version})
         if stream and exists is not None:

@@ -76,7 +76,7 @@ class Socket:
             except (BlockingIOError, ssl.SSLWantWriteError):
                 pass
             if not self._wait(writable, timeout):
-                raise TimeoutError(f"the node took no data for {timeout:g} s")
+                raise TimeoutError(f"the node accepted no data for {timeout:g} s")
 
     async def receive(self, timeout: float) -> bytes | None:
         writable = False
@@ -148,7 +148,7 @@ def _refusal(what: str) -> TypeError:
 
 
 class BlockingIO:
-    stalled = "the program stood still", "Was the machine suspended?"
+    stalled = "the application was stalled", "Was the machine suspended?"
 
     async def connect(self, node: Address, tls: ssl.SSLContext | None, timeout: float) -> Socket:
         if node.socket:

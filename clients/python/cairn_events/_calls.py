@@ -46,7 +46,7 @@ class Caller:
         self.closed = False
         self._idle: dict[Address, list[Connection]] = {}
         self._long: set[Connection] = set()
-        io.check_callable("the function for the token", options.token)
+        io.check_callable("the token callback", options.token)
         self.after_fork: Callable[[], None] = lambda: None
         """Called in a new process that was forked."""
         _callers.add(self)
@@ -125,13 +125,13 @@ class Caller:
     async def _ask_for_token(self, function: Callable[[], object], node: Address) -> str:
         """Return what the program's function gives. Its failure is a refusal, because an OSError would blame the node."""
         try:
-            token = await self.io.result("the function for the token", function())
+            token = await self.io.result("the token callback", function())
             if not isinstance(token, str):
                 raise TypeError(f"it returned {type(token).__name__}, not str")
             return checked_token(token.strip())
         except Exception as error:
             problem = Problem.of({"type": "urn:cairn:error:unauthenticated", "status": 401,
-                                  "detail": f"the function for the token failed: {type(error).__name__}: {error}"})
+                                  "detail": f"the token callback failed: {type(error).__name__}: {error}"})
             problem.__cause__ = error
             raise Refusal(problem, Response(401, {}, node)) from None
 
@@ -161,8 +161,8 @@ class Caller:
         try:
             return await self.io.connect(node, self.options.tls if node.secure else None, limit)
         except ssl.SSLCertVerificationError as error:
-            raise Untrusted(f"{node.text} has a certificate that is not trusted here ({error.verify_message}); name the "
-                            "authority that issued it with ca or CAIRN_CA") from error
+            raise Untrusted(f"{node.text} has a certificate that is not trusted here ({error.verify_message}); specify the "
+                            "CA certificate with ca or CAIRN_CA") from error
         except ssl.SSLError as error:
             raise Untrusted(f"{node.text} does not speak HTTPS, or refused the connection: {error}") from error
         except OSError as error:

@@ -190,7 +190,7 @@ class _Model:
         if self.query == {"items": []}:  # there is none; a node would take it for all events
             self.query = {}
         if not self.streams and not self.query:
-            raise ValueError("there is nothing to decide on: name streams or a query")
+            raise ValueError("decide requires streams or a query")
         self._versions = dict.fromkeys(self.streams, 0)
 
     @property

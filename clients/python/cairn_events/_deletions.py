@@ -14,7 +14,7 @@ def _delete_request(stream: str, before: int | None, version: int | None, dry_ru
     target = with_query(path("streams", stream), {"before": before})
     if before is not None and "?" not in target:  # without the parameter, the whole stream would be deleted
         raise ValueError(f"before must be a version, not {before!r}")
-    request = write_request("DELETE", target, dry_run=dry_run)
+    request = write_request("DELETE", target, dry_run=dry_run, slow=True)
     request.header["Idempotency-Key"] = new_id()
     if version is not None:
         request.header["If-Match"] = f'"{version}"'
@@ -39,7 +39,7 @@ class Deletions(Appends):
 
     async def plan_expiry(self, category: str, after: str) -> ExpiryRule:
         """Report how many streams an expiry rule would delete now. Nothing is changed."""
-        result: ExpiryRule = await self._caller.fetch(write_request("PUT", path("expiry", category), {"after": after}, dry_run=True))
+        result: ExpiryRule = await self._caller.fetch(write_request("PUT", path("expiry", category), {"after": after}, dry_run=True, slow=True))
         return result
 
     async def expiry(self) -> Expiry:

@@ -12,12 +12,14 @@ from ._requests import CHANGE_LIMIT, Request
 T = TypeVar("T")
 
 
-def write_request(method: str, target: str, body: object = None, *, dry_run: bool = False, position: int = 0) -> Request:
-    """Return the request for an idempotent write. position is the highest position in the body."""
+def write_request(method: str, target: str, body: object = None, *, dry_run: bool = False, position: int = 0, slow: bool = False) -> Request:
+    """Return the request for an idempotent write. position is the highest position in the body.
+
+    A slow request may keep a node busy for longer than attempt_timeout, at the price of not failing over from a node that hangs."""
     if dry_run:
         target += ("&" if "?" in target else "?") + "dry_run=true"
     content = None if body is None else encode(body).encode()
-    return Request(target, method, content, position=position, leader=True, write=not dry_run, limit=CHANGE_LIMIT)
+    return Request(target, method, content, position=position, leader=True, write=not dry_run, limit=CHANGE_LIMIT if slow else 0)
 
 
 class Endpoints(Reads):

@@ -20,7 +20,7 @@ def _erasure_request(tags: list[str], streams: list[str], positions: list[int], 
         else:
             body[name + "s"] = values
     body = {name: value for name, value in body.items() if value not in (None, False, [])}
-    return write_request("POST", "/v1/erasures", body, dry_run=dry_run, position=max(positions, default=0))
+    return write_request("POST", "/v1/erasures", body, dry_run=dry_run, position=max(positions, default=0), slow=True)
 
 
 class Erases(Endpoints):

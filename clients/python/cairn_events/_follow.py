@@ -48,8 +48,8 @@ class Follows(Reads):
         store = CheckpointFile(checkpoint) if isinstance(checkpoint, (str, os.PathLike)) else checkpoint
         io, saved = self._caller.io, None
         if store is not None:
-            io.check_callable("save of the checkpoint", store.save)
-            saved = await io.result("load of the checkpoint", store.load())
+            io.check_callable("checkpoint.save", store.save)
+            saved = await io.result("checkpoint.load", store.load())
         target = "/v1/events" if stream is None else path("streams", stream, "events")
         body = None
         if query is not None:
@@ -66,7 +66,7 @@ class Follows(Reads):
                         yield event
                     at = f"{following.position}@{following.log}"
                     if store is not None and following.position and following.log and at != saved:
-                        await io.result("save of the checkpoint", store.save(at))
+                        await io.result("checkpoint.save", store.save(at))
                         saved = at
         finally:
             if isinstance(store, CheckpointFile):
@@ -98,7 +98,7 @@ class _Subscription:
                 async with aclosing(self._connect(retries)) as items:
                     async for item in items:
                         yield item
-                error: Exception = ConnectionResetError("the node ended the stream")
+                error: Exception = ConnectionResetError("the node closed the stream")
             except (Refusal, OSError) as broken:
                 error = broken
             if self._caller.closed:

@@ -56,15 +56,15 @@ class FollowsRows(Rows):
         store = CheckpointFile(checkpoint) if isinstance(checkpoint, (str, os.PathLike)) else checkpoint
         io = self._caller.io
         if store is not None:
-            io.check_callable("save of the checkpoint", store.save)
-            after = await io.result("load of the checkpoint", store.load()) or after
+            io.check_callable("checkpoint.save", store.save)
+            after = await io.result("checkpoint.load", store.load()) or after
         feed = _RowFeed(self, self._caller, projection, batch_size, after)
         try:
             async with aclosing(feed.batches(Outage(io, f"the subscription to projection {projection}", interrupted))) as batches:
                 async for batch in batches:
                     yield batch
                     if store is not None and batch.checkpoint:
-                        await io.result("save of the checkpoint", store.save(batch.checkpoint))
+                        await io.result("checkpoint.save", store.save(batch.checkpoint))
         finally:
             if isinstance(store, CheckpointFile):
                 store.close()

@@ -44,7 +44,7 @@ class Groups(Endpoints):
         """Restart a group after a position or from a time, once no event is in flight. Its parked events are discarded."""
         if (position is None) == (time is None):
             raise ValueError("pass either position or time")
-        request = write_request("POST", path("groups", name, "seek"), {"position": position} if time is None else {"time": rfc3339(time)})
+        request = write_request("POST", path("groups", name, "seek"), {"position": position} if time is None else {"time": rfc3339(time)}, slow=True)
         request.position, request.log = place(position)
         request.once = True  # a second seek would redeliver events again
         result: Group = await self._caller.fetch(request)

@@ -72,10 +72,10 @@ class History:
 def changed(node: str, log: str, before: str, common: int) -> LogChanged:
     """Return the error that a log is not the one that a position belongs to."""
     if common:
-        detail = (f"the cluster has log {log}, which continues log {before} after position {common}: undo what "
-                  "came of later events, or begin again from the start")
+        detail = (f"the cluster has log {log}, which continues log {before} after position {common}: revert the "
+                  "effects of later events, or reprocess the log from the start")
     else:
         detail = (f"node {node} has log {log}, which does not continue log {before}: restart the "
-                  "program if it only appends; else begin again from the start")
+                  "application if it only appends; otherwise reprocess the log from the start")
     return LogChanged({"type": "urn:cairn:error:log-changed", "status": 409, "detail": detail, "log": log,
                        "common_position": common}, node)

@@ -91,7 +91,7 @@ class Exchange:
         lines = [f"{method} {self.node.path}{target} HTTP/1.1", f"Host: {self.node.name}", f"Cairn-Request: {self._name}"]
         lines += [f"{name}: {value}" for name, value in header.items()]
         if _CONTROL.search("".join(lines)):
-            raise ValueError("a line end or another control character can't be part of a request's header")
+            raise ValueError("a request header must not contain a newline or another control character")
         return "\r\n".join(lines).encode() + b"\r\n\r\n"
 
     async def response(self, method: str) -> Response:
@@ -164,7 +164,7 @@ class Exchange:
         while (at := self._data.find(end, begin)) < 0:
             begin = max(len(self._data) - len(end), 0)
             if begin > 1 << 20:
-                raise BrokenResponse(f"{self.node.text} sent a header without an end")
+                raise BrokenResponse(f"{self.node.text} sent an unterminated header")
             await self._more()
         before = bytes(self._data[:at])
         del self._data[:at + len(end)]

@@ -57,7 +57,7 @@ def _holds(value: Any, name: str, wanted: Any) -> bool:
     if name in ("$in", "$nin"):
         return (isinstance(wanted, (list, tuple)) and value in as_json(wanted)) == (name == "$in")
     if name not in _ORDERS:
-        raise ValueError(f"a filter can't have {name}: use $eq, $ne, $in, $nin, $gt, $gte, $lt or $lte")
+        raise ValueError(f"unsupported filter operator {name}: use $eq, $ne, $in, $nin, $gt, $gte, $lt or $lte")
     bound = wanted if isinstance(wanted, float) else as_json(wanted)  # infinity is a bound, too
     a, b = _number(value), _number(bound)
     if a is not None and b is not None:

@@ -34,7 +34,7 @@ class Steps(Saves):
         if not own:
             return input, marked
         if own[-1].position < seen:
-            error = CairnError(f"the step can't be done again, because another run has carried on thread {thread.id} since. "
+            error = CairnError(f"the step cannot be retried, because another run has modified thread {thread.id} since. "
                                "Give each process a thread of its own")
             error.code = "thread-shared"
             raise error

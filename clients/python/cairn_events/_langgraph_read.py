@@ -158,7 +158,7 @@ class Reads(BaseCheckpointSaver[int]):
         # It is no error, because the graph may have dropped the channel together with the class.
         if lost := lost_classes(self.serde, *packed, channels):
             warnings.warn(f"thread {thread.id} has an object of {lost} that LangGraph reads as None, because the class is gone or its fields "
-                          "have changed. Let the class take the fields that it had, and give new ones a default", RuntimeWarning, stacklevel=1)
+                          "have changed. Keep its previous fields, and give new fields a default", RuntimeWarning, stacklevel=1)
         return value
 
     def _pending(self, thread: Thread, events: Sequence[Event], of: str) -> list[tuple[str, str, Any]]:

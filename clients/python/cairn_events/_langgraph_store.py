@@ -37,7 +37,7 @@ class CairnStore(BaseStore):
     def __init__(self, cairn: Cairn | AsyncCairn | None = None, *, category: str = "store", threads: str = "langgraph",
                  tags: Callable[[tuple[str, ...]], str | Sequence[str]] | None = None) -> None:
         if not category or "-" in category:
-            raise ValueError(f"a category can't be {category!r}")
+            raise ValueError(f"invalid category {category!r}")
         _, blocking, suspending = ways(cairn)
         self._blocking, self._async = blocking.client, suspending.client
         self._category = category

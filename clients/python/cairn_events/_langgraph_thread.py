@@ -158,15 +158,15 @@ class Thread:
         if event.erased:
             raise self.lost(f"the data of the event at position {event.position} were erased")
         if is_foreign(event.data):
-            error = CairnError(f"thread {self.id} was saved by LangGraph.js, and only a program in JavaScript can go on with it. "
-                               "Use another thread_id, or give one of the programs a category of its own: CairnSaver(category=…)")
+            error = CairnError(f"thread {self.id} was saved by LangGraph.js, and only a JavaScript application can resume it. "
+                               "Use another thread_id, or give each application its own category: CairnSaver(category=…)")
             error.code = "thread-foreign"
             raise error
         return event.data
 
     def lost(self, why: str) -> CairnError:
         """Return the error of a thread that can't be loaded."""
-        error = CairnError(f"thread {self.id} can't be loaded: {why}. To begin it anew, delete it whole: delete_thread({self.id!r})")
+        error = CairnError(f"thread {self.id} can't be loaded: {why}. To start over, delete the whole thread: delete_thread({self.id!r})")
         error.code = "thread-lost"
         return error
 

@@ -43,7 +43,7 @@ def restored(text: str) -> Failure:
             raise Park(f"a step has failed with the class {name}, which may be {' or '.join(sorted(meanings))}: rename one of them")
         if kinds:
             return _instance(kinds, message)
-        log.warning("a step has failed with the class %s, which this program doesn't have, so the function gets its base class", name)
+        log.warning("a step has failed with the class %s, which this application does not define, so the function receives its base class", name)
     return Failure(message)
 
 

@@ -142,7 +142,7 @@ class Run:
         """Call the function, and return how it has ended. Once it was left, it makes no difference what it returns or raises."""
         try:
             if inspect.isgenerator(await answer_of(self._worker.function(self))):
-                raise TypeError("the function of the process has a yield, so it has not run")
+                raise TypeError("the process function contains a yield, so it has not run")
         except BaseException as raised:
             errors = _members(raised)
             if not all(isinstance(one, (Exception, Left)) for one in errors):
@@ -151,7 +151,7 @@ class Run:
                 error = errors[0] if len(errors) == 1 else raised
                 if isinstance(error, Failure):
                     return {"failure": reason_of(error, False)}
-                self._leave(error if isinstance(error, Exception) else Park("the function has used another process than its own"))
+                self._leave(error if isinstance(error, Exception) else Park("the function used the handle of a different process"))
         if not isinstance(self._error, Failure):
             return {}
         del self._way[self._gone:]  # an earlier run may have come further
@@ -202,7 +202,7 @@ class Run:
             return self._got(self._steps[type, n])
         await self._yield()
         if self._is_over():
-            self._leave(RetryIn(0, f"the worker ends, or has lost the process, before {type}"))
+            self._leave(RetryIn(0, f"the worker stopped or lost its lease before {type}"))
         which: Document = {"type": type, "n": n, "once": once, "undoes": undoes}
         if once or not self._reply.get("ahead") or type.startswith(self._worker.name + "."):  # the node refuses such a type
             await self._tell({"starts": which})
@@ -280,8 +280,8 @@ class Run:
     def _come(self, to: str) -> None:
         self._check()
         if self._busy:
-            rule = "do one thing after the other" + ("" if self._awaited else ", and with AsyncCairn be async and await each call")
-            self._leave(Park(f"the function comes to {to} before {self._busy} is done: it has to {rule}"))
+            rule = "run steps and waits sequentially" + ("" if self._awaited else ", and with AsyncCairn be async and await each call")
+            self._leave(Park(f"the function reached {to} before {self._busy} had completed: it must {rule}"))
 
     async def _yield(self) -> None:
         """Let other tasks of the function run, so that a second call is noticed before the first one has an effect."""
@@ -293,8 +293,8 @@ class Run:
         if self._gone == len(self._way):
             self._way.append(to)
         elif (before := self._way[self._gone]) != to:
-            self._leave(Park(f"the function took another way than before: it comes to {to}, and came to {before}. Outside of steps it "
-                             "must not depend on the time, on chance or on settings that change: make these the result of a step"))
+            self._leave(Park(f"the function is not deterministic: this replay reached {to}, but an earlier run reached {before}. Outside of steps it "
+                             "must not depend on the clock, random values or mutable configuration: read these values in a step"))
         self._gone += 1
 
     def _check(self) -> None:

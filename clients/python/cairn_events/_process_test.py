@@ -213,7 +213,7 @@ class _Rules:
         try:
             self._child = subprocess.Popen([self._program, "process", "test"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         except OSError as error:
-            raise RuntimeError(f"ProcessTest needs the program cairn, and can't start {self._program!r}: {error.strerror}. Install it in "
+            raise RuntimeError(f"ProcessTest needs the cairn binary, but can't start {self._program!r}: {error.strerror}. Install it in "
                                "a directory of PATH, or set CAIRN_BIN to its path") from None
         self._end = weakref.finalize(self, _end, self._child)  # also at exit
 
@@ -226,7 +226,7 @@ class _Rules:
             answer: Document = _decode(self._child.stdout.readline())
         except (OSError, ValueError):
             self._end()
-            raise RuntimeError(f"'{self._program} process test' gives no answer. If that program is older than this client, install a "
+            raise RuntimeError(f"'{self._program} process test' did not respond. If that binary is older than this client, install a "
                                "newer one, or set CAIRN_BIN to its path") from None
         self.now = answer.get("now", self.now)
         for document in answer.get("events", ()):

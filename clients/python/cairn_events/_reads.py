@@ -47,7 +47,7 @@ def place(at: int | str | None) -> tuple[int, str]:
     """Return the position and the log of 812 or "812@log"."""
     number, _, log = str(at or 0).partition("@")
     if not number.isdecimal():
-        raise ValueError(f"{at!r} is no position, such as 812 or '812@' and the id of its log")
+        raise ValueError(f"{at!r} is not a position such as 812 or '812@LOG_ID'")
     return int(number), log
 
 
@@ -70,7 +70,7 @@ def choosing(category: str | None, type: str | Iterable[str], tag: str | Iterabl
     chosen = {"category": category, "type": texts(type), "tag": texts(tag), "correlation_id": correlation_id}
     for name, value in chosen.items():
         if value == "":
-            warnings.warn(f"{name}='' chooses all events: leave it out if you want that. Is a variable empty?", stacklevel=3)
+            warnings.warn(f"{name}='' selects all events: omit it if that is intended. Is a variable empty?", stacklevel=3)
         elif isinstance(value, list) and "" in value:
             raise ValueError(f"{name} can't be ''; is a variable empty?")
     return chosen
@@ -160,14 +160,14 @@ class Reads:
         """Send any other request, such as "GET", "/v1/projections", with the same retries. Return what the node says.
         A POST that may have succeeded is not repeated, and raises OutcomeUnknown, unless it has an Idempotency-Key header.
 
-        timeout is how many seconds a node may stay silent in one attempt. The default is attempt_timeout for a read and 35 for a
-        write, plus the wait, timeout and during parameters of the URL.
+        timeout is how many seconds a node may stay silent in one attempt. The default is attempt_timeout, or 35 for a
+        POST, plus the wait, timeout and during parameters of the URL.
 
         /v1/openapi.json lists all of them."""
         header = {name.title(): value for name, value in (headers or {}).items()}
         write, once = method.upper() not in ("GET", "HEAD"), method.upper() == "POST" and not header.get("Idempotency-Key")
         long_poll = sum(seconds(value) for name, value in parse_qsl(target.partition("?")[2]) if name in ("wait", "timeout", "during"))
-        limit = timeout or long_poll + (CHANGE_LIMIT if write else self._caller.options.attempt_timeout)
+        limit = timeout or long_poll + (CHANGE_LIMIT if method.upper() == "POST" else self._caller.options.attempt_timeout)
         form = None if body is None else encode(body).encode()
         return await self._caller.fetch(Request(checked(target), method.upper(), form, header, leader=write, write=write,
                                                 once=once, limit=limit))

@@ -79,7 +79,7 @@ class Refusal(Exception):
 def checked_token(token: str) -> str:
     """Return a token, unless it can't be one."""
     if not _is_token(token):
-        raise ValueError("the token has characters that no token has, such as spaces")  # without the token itself
+        raise ValueError("the token contains invalid characters, such as spaces")  # without the token itself
     return token
 
 

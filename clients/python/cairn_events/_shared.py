@@ -211,7 +211,7 @@ class Duplex:
         self._out.append((number, line))
         await self._send_all()
         if self._ended:
-            self._end(ConnectionResetError("the connection has ended"))
+            self._end(ConnectionResetError("the connection was closed"))
 
     async def _send_all(self) -> None:
         """Send the lines of all callers, unless one of them does so already."""
@@ -273,7 +273,7 @@ class Duplex:
         late = [number for number, line in self._open.copy().items() if now - line.since > limit]
         for number in late:
             if line := self._open.pop(number, None):
-                line.fail(TimeoutError(f"{self.node.text} left an append unanswered for {limit:g} s"))
+                line.fail(TimeoutError(f"{self.node.text} did not respond to an append within {limit:g} s"))
         if late and now - self._heard > limit:
             return True
         return not self._open and (self._over or now - self._heard > _IDLE)

@@ -49,7 +49,7 @@ def reason_of(error: BaseException, kind: bool = True) -> str:
     try:
         text = str(error)
     except Exception:  # its own __str__ fails
-        text = "it has no text"
+        text = "no message"
     text = f"{type(error).__name__}: {text}" if kind else text
     # Half of an emoji can't be sent.
     return text[:_REASON].encode("utf-16", "surrogatepass").decode("utf-16", "replace")

@@ -91,7 +91,7 @@ class Works(Appends):
     ) -> None:
         """Handle the events of a group. Each lane asks for up to most events at once."""
         if stop is not None and is_async(stop.is_set):
-            raise TypeError("is_set of stop is an async function, but it must answer at once: use an asyncio.Event")
+            raise TypeError("stop.is_set is an async function, but it must return immediately: use an asyncio.Event")
 
         async def answer(event: Delivery, events: list[Event]) -> None:
             await self._append([one.stream or event.stream for one in events], events, [], settles=event)
@@ -145,7 +145,7 @@ class _Work:
                 try:
                     events = await self._lease(key, _WAIT)
                 except (Unavailable, OutcomeUnknown) as error:
-                    log.warning("no events of group %s can be had now: %s", self._group, error)
+                    log.warning("cannot lease events of group %s, retrying: %s", self._group, error)
                     continue  # the same key gets what a node may have handed out
                 asking = False
                 key = new_id()
@@ -213,7 +213,7 @@ class _Work:
             del self._held[lease_of(event)]
             return False
         if event.erased and not self._erased:
-            self._warn("erased", "the data of the event at position %d were erased, so it is done without the handler, as all such events; "
+            self._warn("erased", "the data of the event at position %d were erased, so it is acknowledged without calling the handler, like all erased events; "
                        "work(…, erased=True) changes that", event.position)
             done.append(event)
             return True
@@ -251,8 +251,8 @@ class _Work:
         took = time.monotonic() - begun
         self._took += (max(took, 1e-5) - self._took) / (8 if self._took else 1)
         if others:
-            self._warn("returned", "the handler of group %s returned %.200r, which is no new event, so it is ignored, and the handled "
-                       "event is done. A handler may return None, an Event or a list of them", self._group, others[0])
+            self._warn("returned", "the handler of group %s returned %.200r, which is not a new event, so it is ignored, and the handled "
+                       "event is acknowledged. A handler may return None, an Event or a list of them", self._group, others[0])
         return events
 
     def _warn(self, reason: str, text: str, *values: object) -> None:
@@ -268,12 +268,12 @@ class _Work:
         elif isinstance(error, RetryIn):
             await self._settle([event], "retry", {"in": error.pause, "reason": reason_of(error, False)})
         elif isinstance(refused, (LeaseLost, AlreadySettled, LogChanged)):
-            log.warning("the answer to the event at position %d did not count: %s", event.position, refused)
+            log.warning("the handler's append for the event at position %d was rejected: %s", event.position, refused)
         elif isinstance(refused, PASSING):
-            log.warning("the event at position %d will be handed out again: %s", event.position, refused)
+            log.warning("the event at position %d will be redelivered: %s", event.position, refused)
         elif isinstance(refused, _WRONG):
             reason = reason_of(error, not isinstance(error, CairnError))
-            log.error("the event at position %d is parked, because its answer can never be stored: %s", event.position, reason)
+            log.error("the event at position %d is parked, because the handler's append was rejected permanently: %s", event.position, reason)
             await self._settle([event], "park", {"reason": reason})
         else:
             log.error("the handler failed for the event at position %d, attempt %d", event.position, event.attempt, exc_info=error)
@@ -290,7 +290,7 @@ class _Work:
         try:
             answer = await self._tell(events, result, more)
         except CairnError as error:
-            log.warning("group %s will hand out %d events again, because it could not be told what became of them: %s",
+            log.warning("group %s will redeliver %d events, because their results could not be reported: %s",
                         self._group, len(events), error)
             return False
         finally:
@@ -299,7 +299,7 @@ class _Work:
                     self._held.pop(lease_of(event), None)
         for event, settled in zip(events, answer["results"]):
             if settled["status"] != 200 and result in ("done", "extend") and settled["type"].endswith("lease-lost"):
-                log.warning("another worker may have got the event at position %d too, because its lease had ended", event.position)
+                log.warning("another worker may have received the event at position %d too, because its lease had expired", event.position)
                 if lease_of(event) in self._held:
                     self._held[lease_of(event)].lost = True
         return True
@@ -344,5 +344,5 @@ class _Work:
         now = time.monotonic()
         if now > held.until and now - self._kept > held.lease / 2:
             what, advice = self._caller.io.stalled
-            log.warning("%s for %.1f s, and the lease of %.1f s has ended: another worker may have got the event at position %d "
+            log.warning("%s for %.1f s, and the lease of %.1f s has expired: another worker may have received the event at position %d "
                         "too. %s", what, now - self._kept, held.lease, held.event.position, advice)

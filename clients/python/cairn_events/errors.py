@@ -48,7 +48,7 @@ class OutcomeUnknown(CairnError):
     code = "outcome-unknown"
 
     def __init__(self, cause: BaseException, ids: Sequence[str] = ()) -> None:
-        super().__init__(f"it is not known whether this happened: {cause}")
+        super().__init__(f"the outcome of the write is unknown: {cause}")
         self.ids = ids
         """Of the events, in their order."""
 

@@ -42,7 +42,7 @@ class CairnSaver(Steps):
 
     def __init__(self, cairn: Cairn | AsyncCairn | None = None, *, category: str = "langgraph", serde: SerializerProtocol | None = None) -> None:
         if not category or "-" in category:
-            raise ValueError(f"a category can't be {category!r}")
+            raise ValueError(f"invalid category {category!r}")
         given, self._blocking, self._async = ways(cairn)
         super().__init__(given, category, serde)
 

@@ -179,7 +179,7 @@ class CairnSession(SessionABC):
         try:
             given = [plain(item) for item in items]
         except (TypeError, ValueError) as error:
-            raise TypeError(f"session {self.session_id} stays as it was: an item can't be saved: {error}") from error
+            raise TypeError(f"session {self.session_id} was not changed: an item can't be saved: {error}") from error
         async with self._turn():
             await self._begin()
             if not self._looked:
@@ -385,13 +385,13 @@ class CairnSession(SessionABC):
         return overtaken(f"session {self.session_id}", "run the agent again", refusal)
 
     def _lost(self, why: str) -> CairnError:
-        error = CairnError(f"session {self.session_id} can't be loaded: {why}. To begin it anew, clear it: clear_session()")
+        error = CairnError(f"session {self.session_id} can't be loaded: {why}. To start over, clear it: clear_session()")
         error.code = "session-lost"
         return error
 
     def _foreign(self) -> CairnError:
-        error = CairnError(f"session {self.session_id} is one of OpenAI Agents for JavaScript, and only a program in JavaScript can go on with it. "
-                           "Use another id, or give one of the programs a category of its own: CairnSession(id, category=…)")
+        error = CairnError(f"session {self.session_id} was saved by OpenAI Agents for JavaScript, and only a JavaScript application can resume it. "
+                           "Use another id, or give each application its own category: CairnSession(id, category=…)")
         error.code = "session-foreign"
         return error
 

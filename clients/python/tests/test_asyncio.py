@@ -176,7 +176,7 @@ class AsyncFunctions(WithNode):
 
     async def test_stop_must_answer_at_once(self) -> None:
         stop: Any = mock.AsyncMock()
-        with self.assertRaisesRegex(TypeError, "is_set of stop is an async function"):
+        with self.assertRaisesRegex(TypeError, "stop.is_set is an async function"):
             await self.client().work("g", lambda event: None, stop=stop)
 
     def test_the_blocking_client_says_so_at_once(self) -> None:
@@ -196,8 +196,8 @@ class AsyncFunctions(WithNode):
             "fold": lambda f: client.decide("a", begin=0, fold=f, decide=lambda state: []),
             "decide": lambda f: client.decide("a", begin=0, fold=lambda state, event: state, decide=f),
             "the handler": lambda f: client.work("g", f),
-            "the function of the process": lambda f: client.process("p", f, key="a", begins="A"),
-            "save of the checkpoint": lambda f: next(client.follow(checkpoint=mock.Mock(save=f))),
+            "the process function": lambda f: client.process("p", f, key="a", begins="A"),
+            "checkpoint.save": lambda f: next(client.follow(checkpoint=mock.Mock(save=f))),
         }
         with mock.patch("cairn_events._calls.Caller.learn_if_due", no_request):
             for (what, call), function in itertools.product(calls.items(), (report, generate, functools.partial(count, 1), Handler())):
@@ -211,8 +211,8 @@ class AsyncFunctions(WithNode):
         calls: dict[str, Callable[[], object]] = {
             "fold": lambda: client.decide("a", begin=0, fold=lambda state, event: count(state, event), decide=lambda state: []),
             "decide": lambda: client.decide("a", begin=0, fold=lambda state, event: state, decide=lambda state: report(state)),
-            "load of the checkpoint": lambda: next(client.follow(checkpoint=mock.Mock(load=Store().load, save=print))),
-            "save of the checkpoint": lambda: list(client.follow(checkpoint=mock.Mock(load=str, save=lambda at: Store().save(at)))),
+            "checkpoint.load": lambda: next(client.follow(checkpoint=mock.Mock(load=Store().load, save=print))),
+            "checkpoint.save": lambda: list(client.follow(checkpoint=mock.Mock(load=str, save=lambda at: Store().save(at)))),
         }
         for what, call in calls.items():
             with self.subTest(what), self.assertRaisesRegex(TypeError, f"^{what} is an async function"):

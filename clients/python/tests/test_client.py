@@ -279,7 +279,7 @@ class Client(unittest.TestCase):
 
         define("{'n': 1}")
         client.append(None, [Event("A", stream="a-1"), Event("A", stream="a-2")])
-        with unittest.mock.patch("cairn_events._reads._PAGE", 1):
+        with unittest.mock.patch("cairn_events._rows.ROWS_PER_PAGE", 1):
             rows = client.rows("p")
             next(rows)
             define("{'n': 2}")

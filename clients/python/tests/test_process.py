@@ -152,14 +152,14 @@ class Tests(unittest.TestCase):
             yield p.do("Asked", lambda step: None)
 
         mistakes: list[tuple[str, Callable[[Process], Any]]] = [
-            ("on chance", lambda p: p.do(f"Asked {random.random()}", lambda step: None)),
-            ("has a yield", generator),
-            ("bad operand type", waits_for_text),
+            ("random values", lambda p: p.do(f"Asked {random.random()}", lambda step: None)),
+            ("contains a yield", generator),
+            ("expected a duration", waits_for_text),
             ("has no time zone", lambda p: p.sleep_until(datetime(2030, 1, 1))),
             ("waits for no event, and without a limit", lambda p: p.wait()),
             ("Sent was done, and its result can't be stored: .* has no stream", lambda p: p.do("Sent", lambda step: step.also.append(Event("A")))),
             ("can't be stored: .* is not JSON", lambda p: p.restart({1})),
-            ("one thing after the other", lambda p: p.do("Asked", lambda step: p.sleep(timedelta(0)))),
+            ("sequentially", lambda p: p.do("Asked", lambda step: p.sleep(timedelta(0)))),
             ("Read was done, and its result can't be stored: .* is not JSON", lambda p: p.do("Read", lambda step: step)),
             ("type cairn process retry fulfil order:7 with a --result that can be stored", lambda p: p.do_once("Read", lambda step: step)),
             ("PaymentRecieved, which is not among the types", lambda p: p.wait("PaymentRecieved")),
@@ -193,9 +193,9 @@ class Tests(unittest.TestCase):
             p.wait("PaymentReceived")
 
         for function, mistake in (
-            (another_step, "comes to Refunded, and came to Charged"),
-            (another_order, "comes to B, and came to A"),
-            (a_missing_step, "comes to wait/PaymentReceived, and came to A"),
+            (another_step, "reached Refunded, but an earlier run reached Charged"),
+            (another_order, "reached B, but an earlier run reached A"),
+            (a_missing_step, "reached wait/PaymentReceived, but an earlier run reached A"),
         ):
             with self.subTest(mistake):
                 before = True
@@ -237,7 +237,7 @@ class Tests(unittest.TestCase):
         orders = new_test(good)
         orders.append(about("OrderPlaced"))
         self.assertEqual("Begun Asked Waited Ended", story(orders.read("fulfil-7")))
-        for function, mistake in ((forgets, "before Asked is done: .* await each call"), (hurries, "Asked was cancelled")):
+        for function, mistake in ((forgets, "before Asked had completed: .* await each call"), (hurries, "Asked was cancelled")):
             orders = new_test(function)
             with self.subTest(mistake), self.assertRaisesRegex(Exception, mistake):
                 orders.append(about("OrderPlaced"))
@@ -393,7 +393,7 @@ class Tests(unittest.TestCase):
 
             await asyncio.gather(task("A"), task("B"), return_exceptions=True)
 
-        with self.assertRaisesRegex(Park, "comes to B before A is done"):
+        with self.assertRaisesRegex(Park, "reached B before A had completed"):
             new_test(function).append(about("OrderPlaced"))
         self.assertEqual([], done)
 
@@ -402,7 +402,7 @@ class Tests(unittest.TestCase):
             with ThreadPoolExecutor(1) as pool:
                 p.do("A", lambda step: str(pool.submit(lambda: p.do("B", lambda step: 1)).exception()))
 
-        with self.assertRaisesRegex(Park, "comes to B before A is done"):
+        with self.assertRaisesRegex(Park, "reached B before A had completed"):
             new_test(function).append(about("OrderPlaced"))
 
 
@@ -412,13 +412,13 @@ class Program(unittest.TestCase):
     def test_it_is_found_in_the_path(self) -> None:
         with tempfile.TemporaryDirectory() as folder, mock.patch.dict(os.environ, PATH=folder):
             program = os.path.abspath(os.environ.pop("CAIRN_BIN"))
-            with self.assertRaisesRegex(RuntimeError, "needs the program cairn, and can't start 'cairn': .* PATH, or set CAIRN_BIN"):
+            with self.assertRaisesRegex(RuntimeError, "needs the cairn binary, but can't start 'cairn': .* PATH, or set CAIRN_BIN"):
                 new_test(undo)
             os.symlink(program, Path(folder) / "cairn")
             new_test(lambda p: None).append(about("OrderPlaced"))
 
     def test_it_is_too_old(self) -> None:
-        with mock.patch.dict(os.environ, CAIRN_BIN="false"), self.assertRaisesRegex(RuntimeError, "gives no answer. If that program is older"):
+        with mock.patch.dict(os.environ, CAIRN_BIN="false"), self.assertRaisesRegex(RuntimeError, "did not respond. If that binary is older"):
             new_test(undo)
 
     def test_it_ends_with_its_test(self) -> None:
@@ -444,7 +444,7 @@ def results(test: ProcessTest, type: str) -> list[Any]:
 
 def waits_for_text(p: Any) -> None:
     try:
-        p.wait("PaymentReceived", within="15m")
+        p.wait("PaymentReceived", within="soon")
     except TypeError:
         p.do("Dropped", blocked)
 
@@ -541,7 +541,7 @@ class Workers(unittest.TestCase):
 
         class Warnings(logging.Handler):
             def emit(self, record: logging.LogRecord) -> None:
-                if "another worker may have got" in record.msg:
+                if "another worker may have received" in record.msg:
                     lost.set()
 
         logger, warnings = logging.getLogger("cairn_events"), Warnings()

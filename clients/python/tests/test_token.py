@@ -86,7 +86,7 @@ class Token(unittest.TestCase):
 
     def test_a_function_that_fails_is_named(self) -> None:
         client = self.client()
-        with self.assertRaisesRegex(errors.Unauthenticated, "function for the token.*FileNotFoundError") as raised:
+        with self.assertRaisesRegex(errors.Unauthenticated, "token callback.*FileNotFoundError") as raised:
             client.append("a-1", Event("A"))
         self.assertIsInstance(raised.exception.__cause__, FileNotFoundError)
         for content, reason in (("two words", "no token has"), ("cairn_1_unknown", "does not hold")):
@@ -107,5 +107,5 @@ class Token(unittest.TestCase):
         asyncio.run(append())
         self.assertEqual(["mine"], [event.by for event in self.client().read("a-1")])
         wrong: Any = token
-        with self.assertRaisesRegex(TypeError, "function for the token"):
+        with self.assertRaisesRegex(TypeError, "token callback"):
             Cairn(self.nodes, token=wrong)

@@ -68,7 +68,7 @@ export class Cluster {
         catch (error) {
             if (error instanceof LogChanged)
                 throw new OtherLog(error, written);
-            throw new BadResponse(`${node} did not say what its log continues: ${messageOf(error)}`, { cause: error });
+            throw new BadResponse(`${node} did not report the ancestors of its log: ${messageOf(error)}`, { cause: error });
         }
     }
     /**
@@ -163,7 +163,7 @@ async function tokenFrom(source) {
         return token.trim();
     }
     catch (cause) {
-        const detail = `the function for the token failed: ${messageOf(cause)}`;
+        const detail = `the token callback failed: ${messageOf(cause)}`;
         const document = { type: "urn:cairn:error:unauthenticated", title: "No token", status: 401, detail };
         throw new Refusal(Object.assign(new Unauthenticated(document), { cause }));
     }
@@ -195,7 +195,7 @@ export function refusalOf(node, response, text) {
     });
     if (problem)
         return new Refusal(problem, response.header);
-    const detail = `${node}, or a proxy before it, takes no request of this size (status ${response.status})`;
+    const detail = `${node} or a proxy in front of it rejected the request as too large (status ${response.status})`;
     const tooLarge = [413, 414, 431].includes(response.status) &&
         problemOf({ type: "urn:cairn:error:too-large", title: "Too large", status: 413, detail });
     if (tooLarge)

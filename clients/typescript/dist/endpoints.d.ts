@@ -4,7 +4,7 @@ import { Found } from "./reading.js";
 export interface CallOptions {
     signal?: AbortSignal | undefined;
 }
-/** How long a node may take for a write other than an append, in milliseconds. */
+/** How long a node may take for a slow request, such as a deletion, in milliseconds. */
 export declare const writeTimeout = 35000;
 /** The root of a chain of classes, each of which adds the methods for one area of the API to the client. */
 export declare abstract class Endpoints {
@@ -18,6 +18,8 @@ export declare function apiPath(...segments: (string | number)[]): string;
 export declare function signalOf(method: string, options?: CallOptions): AbortSignal | undefined;
 /** Returns the call for an idempotent write. */
 export declare function writeCall(method: string, path: string, body: unknown, signal: AbortSignal | undefined): Call;
+/** Returns the call for a write that may take longer than `attemptTimeout`. It fails over late from a node that hangs. */
+export declare function slowWriteCall(...call: Parameters<typeof writeCall>): Call;
 /** Sends a request and returns its JSON response, or undefined if the response is empty. */
 export declare function send<T>(client: Endpoints, call: Call): Promise<T>;
 /** Iterates over the array `member` of pages that are linked by `next`. */

@@ -3,7 +3,7 @@ import { nextPageCall } from "./events.js";
 import { parse, stringify } from "./json.js";
 import { checkOptions } from "./options.js";
 import { Found, pages } from "./reading.js";
-/** How long a node may take for a write other than an append, in milliseconds. */
+/** How long a node may take for a slow request, such as a deletion, in milliseconds. */
 export const writeTimeout = 35_000;
 const clusters = new WeakMap();
 /** The root of a chain of classes, each of which adds the methods for one area of the API to the client. */
@@ -31,10 +31,13 @@ export function writeCall(method, path, body, signal) {
         method,
         path,
         write: true,
-        limit: writeTimeout,
         signal,
         ...(body !== undefined && { body: stringify(body) }),
     };
+}
+/** Returns the call for a write that may take longer than `attemptTimeout`. It fails over late from a node that hangs. */
+export function slowWriteCall(...call) {
+    return { ...writeCall(...call), limit: writeTimeout };
 }
 /** Sends a request and returns its JSON response, or undefined if the response is empty. */
 export async function send(client, call) {

@@ -109,7 +109,7 @@ class Subscription {
                     this.#outage.recovered();
                     return value;
                 }
-                throw new BadResponse("the node ended the stream");
+                throw new BadResponse("the node closed the stream");
             }
             catch (error) {
                 this.#connection = undefined;

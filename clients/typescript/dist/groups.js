@@ -1,4 +1,4 @@
-import { apiPath, list, send, signalOf, writeCall } from "./endpoints.js";
+import { apiPath, list, send, signalOf, slowWriteCall, writeCall } from "./endpoints.js";
 import { highest, part } from "./history.js";
 import { RemovalEndpoints } from "./removals.js";
 /** Management of consumer groups and their parked (dead-lettered) events. */
@@ -29,7 +29,7 @@ export class GroupEndpoints extends RemovalEndpoints {
     }
     /** Restarts a group after `{ position }` or from `{ time }`, once no event is in flight. It discards the parked events. */
     async seekGroup(name, to, options) {
-        const call = writeCall("POST", apiPath("groups", name, "seek"), to, signalOf("seekGroup", options));
+        const call = slowWriteCall("POST", apiPath("groups", name, "seek"), to, signalOf("seekGroup", options));
         return send(this, { ...call, once: true, place: part(to.position) }); // a second seek would redeliver events again
     }
     /** Lists the parked events of a group with their reasons, in log order. */

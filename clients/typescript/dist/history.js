@@ -3,7 +3,7 @@ export function part(place) {
     const [position, log] = String(place ?? 0).split("@");
     const number = Number(position);
     if (!Number.isSafeInteger(number) || number < 0)
-        throw new TypeError(`${place} is no position`);
+        throw new TypeError(`${place} is not a position`);
     return { position: number, log: log ?? "" };
 }
 /** Returns the place of a request that contains these positions. */
@@ -91,8 +91,8 @@ export class History {
 }
 function changed(log, was, common) {
     const detail = common
-        ? `the cluster has log ${log}, which continues log ${was} after position ${common}: undo what came of later events, or begin again from the start`
-        : `the cluster has log ${log}, which does not continue log ${was}: restart the program if it only appends; else begin again from the start`;
+        ? `the cluster has log ${log}, which continues log ${was} after position ${common}: revert the effects of later events, or reprocess the log from the start`
+        : `the cluster has log ${log}, which does not continue log ${was}: restart the application if it only appends; otherwise reprocess the log from the start`;
     return new LogChanged({
         type: "urn:cairn:error:log-changed",
         title: "Log changed",

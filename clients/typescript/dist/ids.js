@@ -46,7 +46,7 @@ export function complete({ settings: { schemas }, nodes }, events, stream, ids) 
     return events.map((event) => {
         const to = event.stream ?? stream;
         if (to === undefined)
-            throw new TypeError(`the event ${event.type} names no stream`);
+            throw new TypeError(`the event ${event.type} has no stream`);
         const id = event.id ?? (ids ? newId() : undefined);
         const schema = event.schema ?? schemas[event.type];
         return {

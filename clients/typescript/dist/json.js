@@ -25,7 +25,7 @@ export function stringify(value) {
             return `${mark}${original}`;
         }
         if (typeof replaced === "number" && !Number.isFinite(replaced))
-            throw new TypeError(`${name}: JSON has no ${replaced}`);
+            throw new TypeError(`${name}: JSON cannot represent ${replaced}`);
         return replaced;
     });
     return found ? text.replace(marked, "$1") : text;

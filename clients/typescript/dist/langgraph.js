@@ -36,7 +36,7 @@ export class CairnSaver extends BaseCheckpointSaver {
     constructor(cairn = new Cairn(), { category = "langgraph", serde } = {}) {
         super(serde);
         if (category === "" || category.includes("-"))
-            throw new TypeError(`a category can't be ${JSON.stringify(category)}`);
+            throw new TypeError(`invalid category ${JSON.stringify(category)}`);
         this.#cairn = cairn;
         this.#category = category;
     }
@@ -50,7 +50,7 @@ export class CairnSaver extends BaseCheckpointSaver {
     async once(input, config, key) {
         const { thread_id } = config.configurable ?? {};
         if (thread_id === undefined)
-            throw new TypeError('the config lacks "thread_id", which says where the run is kept');
+            throw new TypeError('the config lacks "thread_id", which identifies the thread');
         return once(this.#thread(thread_id).stream, input, config, key);
     }
     async getTuple(config) {
@@ -105,7 +105,7 @@ export class CairnSaver extends BaseCheckpointSaver {
     async put(config, checkpoint, metadata, newVersions) {
         const { thread_id, checkpoint_ns: namespace = "" } = config.configurable ?? {};
         if (thread_id === undefined)
-            throw new TypeError('the config lacks "thread_id", which says where to keep the checkpoint');
+            throw new TypeError('the config lacks "thread_id", which identifies the thread of the checkpoint');
         const thread = this.#thread(thread_id);
         await underWay(thread, config, this.#save(thread, config, checkpoint, metadata, newVersions));
         return { configurable: { thread_id, checkpoint_ns: namespace, checkpoint_id: checkpoint.id } };
@@ -171,7 +171,7 @@ export class CairnSaver extends BaseCheckpointSaver {
     async putWrites(config, writes, task, path = "") {
         const { thread_id, checkpoint_ns: namespace = "", checkpoint_id: id } = config.configurable ?? {};
         if (thread_id === undefined || id === undefined)
-            throw new TypeError('the config lacks "thread_id" or "checkpoint_id", which say what the writes belong to');
+            throw new TypeError('the config lacks "thread_id" or "checkpoint_id", which identify the checkpoint of the writes');
         const thread = this.#thread(thread_id);
         const turn = turnOf(thread, config, namespace, id);
         await turn.take(writes, this.#saveWrites(thread, turn, config, writes, task, path));

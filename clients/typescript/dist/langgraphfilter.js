@@ -34,7 +34,7 @@ function holds(value, operator, wanted) {
         case "$lte":
             return compare(value, wanted) <= 0;
         default:
-            throw new TypeError(`a filter can't have ${operator}: use $eq, $ne, $in, $nin, $gt, $gte, $lt or $lte`);
+            throw new TypeError(`unsupported filter operator ${operator}: use $eq, $ne, $in, $nin, $gt, $gte, $lt or $lte`);
     }
 }
 function isEqual(value, wanted) {

@@ -22,7 +22,7 @@ export class CairnStore extends BaseStore {
     constructor(cairn = new Cairn(), { category = "store", threads = "langgraph", tags } = {}) {
         super();
         if (category === "" || category.includes("-"))
-            throw new TypeError(`a category can't be ${JSON.stringify(category)}`);
+            throw new TypeError(`invalid category ${JSON.stringify(category)}`);
         this.#cairn = cairn;
         this.#category = category;
         this.#threads = threads;

@@ -68,13 +68,13 @@ export class ThreadStream {
     }
     /** Returns the error of a thread that can't be loaded. */
     lost(why) {
-        const how = `To begin it anew, delete it whole: deleteThread(${JSON.stringify(this.thread)})`;
+        const how = `To start over, delete the whole thread: deleteThread(${JSON.stringify(this.thread)})`;
         return new CairnError("thread-lost", `thread ${this.thread} can't be loaded: ${why}. ${how}`);
     }
     /** Returns the error of a thread that a program in another language has begun. */
     foreign() {
-        const how = "Use another thread_id, or give one of the programs a category of its own: new CairnSaver(cairn, { category })";
-        return new CairnError("thread-foreign", `thread ${this.thread} was saved by LangGraph for Python, and only a program in Python can go on with it. ${how}`);
+        const how = "Use another thread_id, or give each application its own category: new CairnSaver(cairn, { category })";
+        return new CairnError("thread-foreign", `thread ${this.thread} was saved by LangGraph for Python, and only a Python application can resume it. ${how}`);
     }
     /**
      * Serializes a value as it is now. Call it before any wait: LangGraph goes on while it saves, and a node may change the
@@ -91,7 +91,7 @@ export class ThreadStream {
         const [format, bytes] = await value;
         const text = format === "json" ? new TextDecoder().decode(bytes) : undefined;
         if (text?.startsWith(unwritable))
-            throw new TypeError(`thread ${this.thread} stays as it was: the state has a value that can't be saved, such as a bigint. Make it a text or a number`);
+            throw new TypeError(`thread ${this.thread} was not changed: the state has a value that can't be saved, such as a bigint. Convert it to a string or a number`);
         let data;
         if (text !== undefined && fits(`[${stringify(head)},${text}]`))
             data = { ...head, value: JSON.parse(text) };

@@ -67,7 +67,7 @@ export class LiveAnswer {
         }
         catch (error) {
             if (!this.#warned)
-                console.warn(`cairn: nobody can watch the answer ${this.#stream}:`, error);
+                console.warn(`cairn: cannot publish the live answer ${this.#stream}:`, error);
             this.#warned = true;
             return false;
         }

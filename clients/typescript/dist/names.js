@@ -19,6 +19,6 @@ export function checkNames(path) {
  */
 export function checkedHeader(name, value) {
     if (/[^\P{Cc}\t]/u.test(value))
-        throw invalid(`${name} can't have a line end or another control character`);
+        throw invalid(`${name} must not contain a newline or another control character`);
     return /\P{ASCII}/u.test(value) ? String.fromCharCode(...new TextEncoder().encode(value)) : value;
 }

@@ -111,7 +111,7 @@ export class NodeTransport {
 function textOf(response, arrived) {
     return new Promise((resolve, reject) => {
         let text = "";
-        const broken = () => reject(response.errored ?? new Error("the connection ended before the response did"));
+        const broken = () => reject(response.errored ?? new Error("the connection closed before the response was complete"));
         if (response.destroyed)
             return broken();
         response.on("data", (piece) => {

@@ -418,11 +418,11 @@ export class CairnSession {
         return overtaken(`session ${this.#id}`, "run the agent again", refusal);
     }
     #lost(why) {
-        return new CairnError("session-lost", `session ${this.#id} can't be loaded: ${why}. To begin it anew, clear it: clearSession()`);
+        return new CairnError("session-lost", `session ${this.#id} can't be loaded: ${why}. To start over, clear it: clearSession()`);
     }
     #foreign() {
-        const how = "Use another id, or give one of the programs a category of its own: new CairnSession(id, cairn, { category })";
-        return new CairnError("session-foreign", `session ${this.#id} is one of OpenAI Agents for Python, and only a program in Python can go on with it. ${how}`);
+        const how = "Use another id, or give each application its own category: new CairnSession(id, cairn, { category })";
+        return new CairnError("session-foreign", `session ${this.#id} was saved by OpenAI Agents for Python, and only a Python application can resume it. ${how}`);
     }
 }
 /** Returns the event that takes back so many items, if there are any. */

@@ -1,7 +1,7 @@
 import { ConditionFailed } from "./errors.js";
 /** Returns the error of a run that has not seen all of its conversation. `again` says what to do. */
 export function overtaken(conversation, again, refusal) {
-    const detail = `another run has carried on ${conversation} meanwhile, or it was deleted or erased: ${again}, and it begins with what there is now`;
-    const document = { type: "urn:cairn:error:condition-failed", title: "The run was overtaken", status: 409 };
+    const detail = `another run has modified ${conversation} concurrently, or it was deleted or erased: ${again} to continue from the current state`;
+    const document = { type: "urn:cairn:error:condition-failed", title: "Concurrent modification", status: 409 };
     return new ConditionFailed({ ...(refusal?.document ?? document), detail }, refusal);
 }

@@ -148,7 +148,9 @@ export class Run {
     async #one(what, run) {
         if (this.#doing !== undefined) {
             // Neither call throws, because one of them may be in a function that nobody awaits.
-            this.#left = { why: new Park(`the function came to ${what} before ${this.#doing} had ended: await that first`) };
+            this.#left = {
+                why: new Park(`the function reached ${what} before ${this.#doing} had completed: await that first`),
+            };
             return this.#refuse();
         }
         this.#doing = what;
@@ -158,7 +160,7 @@ export class Run {
             if (before === undefined)
                 this.#way.push(what);
             else if (before !== what)
-                throw new Park(`the function took another way than before: it comes to ${what}, and came to ${before}. Outside of steps it must not depend on the time, on chance or on settings that change: use p.now(), or make these the result of a step`);
+                throw new Park(`the function is not deterministic: this replay reached ${what}, but an earlier run reached ${before}. Outside of steps it must not depend on the clock, random values or mutable configuration: use p.now(), or read these values in a step`);
             return await run();
         }
         catch (why) {
@@ -178,7 +180,7 @@ export class Run {
     /** Answers a call of a function that was left. */
     #refuse() {
         if (this.#refusals-- > 0)
-            return Promise.reject(new Error("this run of the process is over, and its function runs again when it goes on"));
+            return Promise.reject(new Error("this run of the process was suspended; the function is replayed when the process resumes"));
         this.#letGo();
         return new Promise(() => undefined);
     }
@@ -344,9 +346,9 @@ function limitOf(time) {
 /** Returns why a value can't be written, or undefined. */
 function whyNoJson(value) {
     try {
-        return stringify(value) === undefined ? `it has no JSON form: it is a ${typeof value}` : undefined;
+        return stringify(value) === undefined ? `it is not JSON-serializable: it is a ${typeof value}` : undefined;
     }
     catch (error) {
-        return `it has no JSON form: ${reasonOf(error)}`;
+        return `it is not JSON-serializable: ${reasonOf(error)}`;
     }
 }

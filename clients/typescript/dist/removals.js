@@ -1,4 +1,4 @@
-import { apiPath, poll, send, signalOf, writeCall } from "./endpoints.js";
+import { apiPath, poll, send, signalOf, slowWriteCall } from "./endpoints.js";
 import { highest } from "./history.js";
 import { newId } from "./ids.js";
 import { invalid } from "./names.js";
@@ -17,12 +17,12 @@ export class RemovalEndpoints extends SchemaEndpoints {
     }
     expire(category, after) {
         const path = apiPath("expiry", category);
-        return send(this, after === null ? { method: "DELETE", path, write: true } : writeCall("PUT", path, { after }, undefined));
+        return send(this, after === null ? { method: "DELETE", path, write: true } : slowWriteCall("PUT", path, { after }, undefined));
     }
     /** Reports how many streams an expiry rule would delete now. It changes nothing. */
     async planExpiry(category, after, options) {
         const path = `${apiPath("expiry", category)}?dry_run=true`;
-        return send(this, { ...writeCall("PUT", path, { after }, signalOf("planExpiry", options)), write: false });
+        return send(this, { ...slowWriteCall("PUT", path, { after }, signalOf("planExpiry", options)), write: false });
     }
     /** Returns all expiry rules. */
     async expiry(options) {
@@ -35,7 +35,7 @@ export class RemovalEndpoints extends SchemaEndpoints {
     async erase(request, options = {}) {
         checkOptions("erase", options, ["wait", "key", "signal"]);
         const { wait, key = newId(), signal } = options;
-        const call = writeCall("POST", "/v1/erasures", request, signal);
+        const call = slowWriteCall("POST", "/v1/erasures", request, signal);
         const erasure = await send(this, {
             ...call,
             headers: { "idempotency-key": key },
@@ -51,7 +51,7 @@ export class RemovalEndpoints extends SchemaEndpoints {
     }
     /** Reports what `erase` would erase, and the affected projections, groups and processes. It changes nothing. */
     async planErasure(request, options) {
-        const call = writeCall("POST", "/v1/erasures?dry_run=true", request, signalOf("planErasure", options));
+        const call = slowWriteCall("POST", "/v1/erasures?dry_run=true", request, signalOf("planErasure", options));
         return send(this, { ...call, write: false, place: highest(request.positions) });
     }
     /** Returns an erasure with the progress of each node. */
@@ -72,5 +72,5 @@ function deleteCall(stream, options, dryRun) {
         throw invalid("before must be a version, not an empty value");
     const path = withQuery(apiPath("streams", stream), { before, dry_run: dryRun || undefined });
     const headers = { "idempotency-key": newId(), ...(version !== undefined && { "if-match": `"${version}"` }) };
-    return { ...writeCall("DELETE", path, undefined, signal), headers, write: !dryRun };
+    return { ...slowWriteCall("DELETE", path, undefined, signal), headers, write: !dryRun };
 }

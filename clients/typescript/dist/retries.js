@@ -140,7 +140,7 @@ export class Retries {
         return this.#unknown && mayHoldLater(problem) ? this.#unknownAfter(problem) : problem;
     }
     #unknownAfter(cause) {
-        return new OutcomeUnknown(`it is not known whether this happened: ${messageOf(cause)}`, this.#call.ids ?? [], {
+        return new OutcomeUnknown(`the outcome of the write is unknown: ${messageOf(cause)}`, this.#call.ids ?? [], {
             cause,
         });
     }
@@ -148,9 +148,7 @@ export class Retries {
         if (this.#unknown)
             return this.#unknownAfter(error);
         const cause = this.#refusal ?? error; // a refusal says more than that the time is over
-        const hint = isUntrusted(error)
-            ? "; if the authority is your own, name its certificate in the option ca or in CAIRN_CA"
-            : "";
+        const hint = isUntrusted(error) ? "; for a private CA, specify its certificate with the option ca or CAIRN_CA" : "";
         const proxy = (!this.#refusal && this.#cluster.transport.proxyNote?.(this.#node)) || "";
         const attempts = this.#attempts === 1 ? "1 attempt" : `${this.#attempts} attempts`;
         return new Unavailable(`no node could serve the request (${attempts} at ${[...this.#asked].join(", ")}): ${messageOf(cause)}${hint}${proxy}`, { cause });

@@ -109,7 +109,7 @@ export function textOf(error, most) {
         text = String(error instanceof Error ? error.message : error);
     }
     catch {
-        text = "an exception without a text";
+        text = "an exception without a message";
     }
     return text.slice(0, most).replace(/\p{Surrogate}/gu, "\ufffd");
 }
@@ -182,7 +182,7 @@ export class Settling {
                 const { results } = parse(answer.text);
                 for (const [i, { answer: told }] of batch.entries()) {
                     const { type, position, status } = results[i] ?? { position: 0, status: 200 };
-                    const detail = `the event at position ${position} was settled already, or handed out again`;
+                    const detail = `the event at position ${position} was already acknowledged or has been redelivered`;
                     told(type && problemOf({ type, title: "Not settled", status, detail }, answer));
                 }
                 return;

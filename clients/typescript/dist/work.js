@@ -256,7 +256,7 @@ export class Work {
         // request, or in an append of its handler.
         if (inTime && refusal instanceof AlreadySettled) {
             if (handled.length > 0)
-                this.#tell(event, "the events that the handler returned were not appended, because an append of its own had settled the event", "settled", refusal);
+                this.#tell(event, "the events that the handler returned were not appended, because an append in the handler had already acknowledged the event", "settled", refusal);
             return true;
         }
         this.#failed(event, refusal);
@@ -280,13 +280,13 @@ export class Work {
     /** Has the handler handle an event, and returns the events that it answers. */
     async #answer(event, delivery) {
         if (event.erased && !this.#options.erased) {
-            const what = "the data of the event were erased, so no handler got it; the option erased changes that";
+            const what = "the data of the event were erased, so the handler was skipped; set the option erased to receive such events";
             this.#tell(event, what, "erased");
             return [];
         }
         const { events, other } = await inTraceOf(event, async () => eventsIn(await this.#handle(event, delivery)));
         if (other !== undefined)
-            this.#warn(`a handler of group ${this.#group} returned ${nameOfValue(other)}, which is no event, so its event is done: return events such as [{ type: "MailSent" }], or nothing`, "returned");
+            this.#warn(`a handler of group ${this.#group} returned ${nameOfValue(other)}, which is not an event, so the value is ignored and the delivery is acknowledged: return events such as [{ type: "MailSent" }], or nothing`, "returned");
         return events;
     }
     /** Calls `failed`. Its exception ends the work: nobody awaits this call, so it would end the whole program otherwise. */
@@ -374,7 +374,7 @@ export class Work {
         run.lost.abort(why);
         if (run.blocked < run.lease / 3)
             return;
-        const what = `a handler of group ${this.#group} blocked the event loop for ${run.blocked} ms, and lost its event`;
+        const what = `a handler of group ${this.#group} blocked the event loop for ${run.blocked} ms, and its lease expired`;
         console.warn(`cairn: ${what}: move long computations to a worker thread`);
     }
 }

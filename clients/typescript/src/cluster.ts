@@ -117,7 +117,7 @@ export class Cluster {
       await this.history.meet(node, log, named);
     } catch (error) {
       if (error instanceof LogChanged) throw new OtherLog(error, written);
-      throw new BadResponse(`${node} did not say what its log continues: ${messageOf(error)}`, { cause: error });
+      throw new BadResponse(`${node} did not report the ancestors of its log: ${messageOf(error)}`, { cause: error });
     }
   }
 
@@ -208,7 +208,7 @@ async function tokenFrom(source: () => string | Promise<string>): Promise<string
     if (typeof token !== "string") throw new TypeError(`it returned ${typeof token}, not a string`);
     return token.trim();
   } catch (cause) {
-    const detail = `the function for the token failed: ${messageOf(cause)}`;
+    const detail = `the token callback failed: ${messageOf(cause)}`;
     const document = { type: "urn:cairn:error:unauthenticated", title: "No token", status: 401, detail } as const;
     throw new Refusal(Object.assign(new Unauthenticated(document), { cause }));
   }
@@ -239,7 +239,7 @@ export function refusalOf(node: string, response: Response, text: string): Refus
     position: Number(response.header("cairn-position") ?? 0),
   });
   if (problem) return new Refusal(problem, response.header);
-  const detail = `${node}, or a proxy before it, takes no request of this size (status ${response.status})`;
+  const detail = `${node} or a proxy in front of it rejected the request as too large (status ${response.status})`;
   const tooLarge =
     [413, 414, 431].includes(response.status) &&
     problemOf({ type: "urn:cairn:error:too-large", title: "Too large", status: 413, detail });

@@ -10,7 +10,7 @@ export interface CallOptions {
   signal?: AbortSignal | undefined;
 }
 
-/** How long a node may take for a write other than an append, in milliseconds. */
+/** How long a node may take for a slow request, such as a deletion, in milliseconds. */
 export const writeTimeout = 35_000;
 
 const clusters = new WeakMap<Endpoints, Cluster>();
@@ -44,10 +44,14 @@ export function writeCall(method: string, path: string, body: unknown, signal: A
     method,
     path,
     write: true,
-    limit: writeTimeout,
     signal,
     ...(body !== undefined && { body: stringify(body) }),
   };
+}
+
+/** Returns the call for a write that may take longer than `attemptTimeout`. It fails over late from a node that hangs. */
+export function slowWriteCall(...call: Parameters<typeof writeCall>): Call {
+  return { ...writeCall(...call), limit: writeTimeout };
 }
 
 /** Sends a request and returns its JSON response, or undefined if the response is empty. */

@@ -1,5 +1,5 @@
 import type * as api from "./api.js";
-import { apiPath, type CallOptions, list, send, signalOf, writeCall } from "./endpoints.js";
+import { apiPath, type CallOptions, list, send, signalOf, slowWriteCall, writeCall } from "./endpoints.js";
 import { highest, part } from "./history.js";
 import type { Found } from "./reading.js";
 import { RemovalEndpoints } from "./removals.js";
@@ -38,7 +38,7 @@ export abstract class GroupEndpoints extends RemovalEndpoints {
 
   /** Restarts a group after `{ position }` or from `{ time }`, once no event is in flight. It discards the parked events. */
   async seekGroup(name: string, to: api.GroupSeek, options?: CallOptions): Promise<api.Group> {
-    const call = writeCall("POST", apiPath("groups", name, "seek"), to, signalOf("seekGroup", options));
+    const call = slowWriteCall("POST", apiPath("groups", name, "seek"), to, signalOf("seekGroup", options));
     return send(this, { ...call, once: true, place: part(to.position) }); // a second seek would redeliver events again
   }
 

@@ -14,7 +14,7 @@ export interface Parted {
 export function part(place: Place | undefined): Parted {
   const [position, log] = String(place ?? 0).split("@");
   const number = Number(position);
-  if (!Number.isSafeInteger(number) || number < 0) throw new TypeError(`${place} is no position`);
+  if (!Number.isSafeInteger(number) || number < 0) throw new TypeError(`${place} is not a position`);
   return { position: number, log: log ?? "" };
 }
 
@@ -105,8 +105,8 @@ export class History {
 
 function changed(log: string, was: string, common: number): LogChanged {
   const detail = common
-    ? `the cluster has log ${log}, which continues log ${was} after position ${common}: undo what came of later events, or begin again from the start`
-    : `the cluster has log ${log}, which does not continue log ${was}: restart the program if it only appends; else begin again from the start`;
+    ? `the cluster has log ${log}, which continues log ${was} after position ${common}: revert the effects of later events, or reprocess the log from the start`
+    : `the cluster has log ${log}, which does not continue log ${was}: restart the application if it only appends; otherwise reprocess the log from the start`;
   return new LogChanged({
     type: "urn:cairn:error:log-changed",
     title: "Log changed",

@@ -57,7 +57,7 @@ export function complete(
   const trace = nodes.clusterVersion >= traceVersion ? currentTrace() : {};
   return events.map((event) => {
     const to = event.stream ?? stream;
-    if (to === undefined) throw new TypeError(`the event ${event.type} names no stream`);
+    if (to === undefined) throw new TypeError(`the event ${event.type} has no stream`);
     const id = event.id ?? (ids ? newId() : undefined);
     const schema = event.schema ?? schemas[event.type];
     return {

@@ -96,8 +96,7 @@ export class CairnSaver extends BaseCheckpointSaver {
 
   constructor(cairn: Cairn = new Cairn(), { category = "langgraph", serde }: CairnSaverOptions = {}) {
     super(serde);
-    if (category === "" || category.includes("-"))
-      throw new TypeError(`a category can't be ${JSON.stringify(category)}`);
+    if (category === "" || category.includes("-")) throw new TypeError(`invalid category ${JSON.stringify(category)}`);
     this.#cairn = cairn;
     this.#category = category;
   }
@@ -111,7 +110,7 @@ export class CairnSaver extends BaseCheckpointSaver {
    */
   async once<I, C extends RunnableConfig>(input: I, config: C, key: string): Promise<[I | null, C]> {
     const { thread_id } = config.configurable ?? {};
-    if (thread_id === undefined) throw new TypeError('the config lacks "thread_id", which says where the run is kept');
+    if (thread_id === undefined) throw new TypeError('the config lacks "thread_id", which identifies the thread');
     return once(this.#thread(thread_id).stream, input, config, key);
   }
 
@@ -169,7 +168,7 @@ export class CairnSaver extends BaseCheckpointSaver {
   ): Promise<RunnableConfig> {
     const { thread_id, checkpoint_ns: namespace = "" } = config.configurable ?? {};
     if (thread_id === undefined)
-      throw new TypeError('the config lacks "thread_id", which says where to keep the checkpoint');
+      throw new TypeError('the config lacks "thread_id", which identifies the thread of the checkpoint');
     const thread = this.#thread(thread_id);
     await underWay(thread, config, this.#save(thread, config, checkpoint, metadata, newVersions));
     return { configurable: { thread_id, checkpoint_ns: namespace, checkpoint_id: checkpoint.id } };
@@ -251,7 +250,9 @@ export class CairnSaver extends BaseCheckpointSaver {
   async putWrites(config: RunnableConfig, writes: PendingWrite[], task: string, path = ""): Promise<void> {
     const { thread_id, checkpoint_ns: namespace = "", checkpoint_id: id } = config.configurable ?? {};
     if (thread_id === undefined || id === undefined)
-      throw new TypeError('the config lacks "thread_id" or "checkpoint_id", which say what the writes belong to');
+      throw new TypeError(
+        'the config lacks "thread_id" or "checkpoint_id", which identify the checkpoint of the writes',
+      );
     const thread = this.#thread(thread_id);
     const turn = turnOf(thread, config, namespace, id);
     await turn.take(writes, this.#saveWrites(thread, turn, config, writes, task, path));

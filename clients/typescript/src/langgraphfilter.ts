@@ -36,7 +36,7 @@ function holds(value: unknown, operator: string, wanted: unknown): boolean {
     case "$lte":
       return compare(value, wanted) <= 0;
     default:
-      throw new TypeError(`a filter can't have ${operator}: use $eq, $ne, $in, $nin, $gt, $gte, $lt or $lte`);
+      throw new TypeError(`unsupported filter operator ${operator}: use $eq, $ne, $in, $nin, $gt, $gte, $lt or $lte`);
   }
 }
 

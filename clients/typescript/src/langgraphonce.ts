@@ -34,7 +34,7 @@ export async function once<I, C extends RunnableConfig>(
   if ((own.at(-1)?.position ?? 0) < (attempt.seen ?? 0))
     throw new CairnError(
       "thread-shared",
-      `the step can't be done again, because another run has carried on thread ${stream.thread} since. Give each process a thread of its own`,
+      `the step cannot be retried, because another run has modified thread ${stream.thread} since. Give each process a thread of its own`,
     );
   // A checkpoint of the outermost graph has the input, or all that the answers have led to.
   if (own.some(({ type, tags }) => type === saved && tags?.includes(tagOf("namespace", "")))) return [null, marked];

@@ -45,8 +45,7 @@ export class CairnStore extends BaseStore {
 
   constructor(cairn: Cairn = new Cairn(), { category = "store", threads = "langgraph", tags }: CairnStoreOptions = {}) {
     super();
-    if (category === "" || category.includes("-"))
-      throw new TypeError(`a category can't be ${JSON.stringify(category)}`);
+    if (category === "" || category.includes("-")) throw new TypeError(`invalid category ${JSON.stringify(category)}`);
     this.#cairn = cairn;
     this.#category = category;
     this.#threads = threads;

@@ -85,7 +85,7 @@ export class LiveAnswer {
       this.#sent = to;
       return true;
     } catch (error) {
-      if (!this.#warned) console.warn(`cairn: nobody can watch the answer ${this.#stream}:`, error);
+      if (!this.#warned) console.warn(`cairn: cannot publish the live answer ${this.#stream}:`, error);
       this.#warned = true;
       return false;
     }

@@ -23,6 +23,6 @@ export function checkNames(path: string): void {
  * character, so other characters are written as their UTF-8 bytes.
  */
 export function checkedHeader(name: string, value: string): string {
-  if (/[^\P{Cc}\t]/u.test(value)) throw invalid(`${name} can't have a line end or another control character`);
+  if (/[^\P{Cc}\t]/u.test(value)) throw invalid(`${name} must not contain a newline or another control character`);
   return /\P{ASCII}/u.test(value) ? String.fromCharCode(...new TextEncoder().encode(value)) : value;
 }

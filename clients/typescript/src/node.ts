@@ -115,7 +115,8 @@ export class NodeTransport implements Transport {
 function textOf(response: http.IncomingMessage, arrived: () => void): Promise<string> {
   return new Promise((resolve, reject) => {
     let text = "";
-    const broken = () => reject(response.errored ?? new Error("the connection ended before the response did"));
+    const broken = () =>
+      reject(response.errored ?? new Error("the connection closed before the response was complete"));
     if (response.destroyed) return broken();
     response.on("data", (piece: string) => {
       text += piece;

@@ -494,16 +494,15 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
   #lost(why: string): CairnError {
     return new CairnError(
       "session-lost",
-      `session ${this.#id} can't be loaded: ${why}. To begin it anew, clear it: clearSession()`,
+      `session ${this.#id} can't be loaded: ${why}. To start over, clear it: clearSession()`,
     );
   }
 
   #foreign(): CairnError {
-    const how =
-      "Use another id, or give one of the programs a category of its own: new CairnSession(id, cairn, { category })";
+    const how = "Use another id, or give each application its own category: new CairnSession(id, cairn, { category })";
     return new CairnError(
       "session-foreign",
-      `session ${this.#id} is one of OpenAI Agents for Python, and only a program in Python can go on with it. ${how}`,
+      `session ${this.#id} was saved by OpenAI Agents for Python, and only a Python application can resume it. ${how}`,
     );
   }
 }

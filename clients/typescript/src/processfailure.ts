@@ -42,9 +42,7 @@ export function stored(failure: Failure): string {
   const fields = Object.keys(failure).filter((field) => field !== "name" && field !== "message");
   if (fields.length > 0 && !warned.has(suffix)) {
     warned.add(suffix);
-    console.warn(
-      `cairn: a step threw ${names[0]}. Its process gets the class and the message, and not ${fields.join(", ")}`,
-    );
+    console.warn(`cairn: a step threw ${names[0]}. Only its class and message are stored, not ${fields.join(", ")}`);
   }
   return `${textOf(failure)} ${suffix}`;
 }

@@ -1,5 +1,5 @@
 import type * as api from "./api.js";
-import { apiPath, type CallOptions, poll, send, signalOf, writeCall } from "./endpoints.js";
+import { apiPath, type CallOptions, poll, send, signalOf, slowWriteCall, writeCall } from "./endpoints.js";
 import { CairnError } from "./errors.js";
 import { checkOptions } from "./options.js";
 import { withQuery } from "./reading.js";
@@ -55,7 +55,7 @@ export abstract class ProjectionEndpoints extends RowEndpoints {
     checkOptions("tryProjection", options, ["after", "prefix", "limit", "duration", "signal"]);
     const { after, prefix, limit, duration = "500ms", signal } = options;
     const path = withQuery("/v1/projections/try", { after, prefix, limit, timeout: duration });
-    return send(this, { ...writeCall("POST", path, definition, signal), write: false });
+    return send(this, { ...slowWriteCall("POST", path, definition, signal), write: false });
   }
 
   /** Returns the definition and the status of a projection. */

@@ -1,6 +1,6 @@
 import type * as api from "./api.js";
 import type { Call } from "./cluster.js";
-import { apiPath, type CallOptions, poll, send, signalOf, writeCall } from "./endpoints.js";
+import { apiPath, type CallOptions, poll, send, signalOf, slowWriteCall } from "./endpoints.js";
 import { highest } from "./history.js";
 import { newId } from "./ids.js";
 import { invalid } from "./names.js";
@@ -46,14 +46,14 @@ export abstract class RemovalEndpoints extends SchemaEndpoints {
     const path = apiPath("expiry", category);
     return send(
       this,
-      after === null ? { method: "DELETE", path, write: true } : writeCall("PUT", path, { after }, undefined),
+      after === null ? { method: "DELETE", path, write: true } : slowWriteCall("PUT", path, { after }, undefined),
     );
   }
 
   /** Reports how many streams an expiry rule would delete now. It changes nothing. */
   async planExpiry(category: string, after: string, options?: CallOptions): Promise<api.ExpiryRule> {
     const path = `${apiPath("expiry", category)}?dry_run=true`;
-    return send(this, { ...writeCall("PUT", path, { after }, signalOf("planExpiry", options)), write: false });
+    return send(this, { ...slowWriteCall("PUT", path, { after }, signalOf("planExpiry", options)), write: false });
   }
 
   /** Returns all expiry rules. */
@@ -68,7 +68,7 @@ export abstract class RemovalEndpoints extends SchemaEndpoints {
   async erase(request: api.ErasureRequest, options: EraseOptions = {}): Promise<api.Erasure> {
     checkOptions("erase", options, ["wait", "key", "signal"]);
     const { wait, key = newId(), signal } = options;
-    const call = writeCall("POST", "/v1/erasures", request, signal);
+    const call = slowWriteCall("POST", "/v1/erasures", request, signal);
     const erasure = await send<api.Erasure>(this, {
       ...call,
       headers: { "idempotency-key": key },
@@ -88,7 +88,7 @@ export abstract class RemovalEndpoints extends SchemaEndpoints {
 
   /** Reports what `erase` would erase, and the affected projections, groups and processes. It changes nothing. */
   async planErasure(request: api.ErasureRequest, options?: CallOptions): Promise<api.ErasurePlan> {
-    const call = writeCall("POST", "/v1/erasures?dry_run=true", request, signalOf("planErasure", options));
+    const call = slowWriteCall("POST", "/v1/erasures?dry_run=true", request, signalOf("planErasure", options));
     return send(this, { ...call, write: false, place: highest(request.positions) });
   }
 
@@ -111,5 +111,5 @@ function deleteCall(stream: string, options: DeleteOptions, dryRun: boolean): Ca
   if (String(before) === "") throw invalid("before must be a version, not an empty value");
   const path = withQuery(apiPath("streams", stream), { before, dry_run: dryRun || undefined });
   const headers = { "idempotency-key": newId(), ...(version !== undefined && { "if-match": `"${version}"` }) };
-  return { ...writeCall("DELETE", path, undefined, signal), headers, write: !dryRun };
+  return { ...slowWriteCall("DELETE", path, undefined, signal), headers, write: !dryRun };
 }

@@ -146,7 +146,7 @@ export class Retries {
   }
 
   #unknownAfter(cause: unknown): OutcomeUnknown {
-    return new OutcomeUnknown(`it is not known whether this happened: ${messageOf(cause)}`, this.#call.ids ?? [], {
+    return new OutcomeUnknown(`the outcome of the write is unknown: ${messageOf(cause)}`, this.#call.ids ?? [], {
       cause,
     });
   }
@@ -154,9 +154,7 @@ export class Retries {
   #giveUp(error: unknown): Error {
     if (this.#unknown) return this.#unknownAfter(error);
     const cause = this.#refusal ?? error; // a refusal says more than that the time is over
-    const hint = isUntrusted(error)
-      ? "; if the authority is your own, name its certificate in the option ca or in CAIRN_CA"
-      : "";
+    const hint = isUntrusted(error) ? "; for a private CA, specify its certificate with the option ca or CAIRN_CA" : "";
     const proxy = (!this.#refusal && this.#cluster.transport.proxyNote?.(this.#node)) || "";
     const attempts = this.#attempts === 1 ? "1 attempt" : `${this.#attempts} attempts`;
     return new Unavailable(

@@ -158,7 +158,7 @@ export function textOf(error: unknown, most?: number): string {
   try {
     text = String(error instanceof Error ? error.message : error);
   } catch {
-    text = "an exception without a text";
+    text = "an exception without a message";
   }
   return text.slice(0, most).replace(/\p{Surrogate}/gu, "\ufffd");
 }
@@ -241,7 +241,7 @@ export class Settling {
         const { results } = parse(answer.text) as api.Settled;
         for (const [i, { answer: told }] of batch.entries()) {
           const { type, position, status } = results[i] ?? { position: 0, status: 200 };
-          const detail = `the event at position ${position} was settled already, or handed out again`;
+          const detail = `the event at position ${position} was already acknowledged or has been redelivered`;
           told(type && problemOf({ type, title: "Not settled", status, detail }, answer));
         }
         return;

@@ -9,7 +9,7 @@ test("no number changes", () => {
   assert.equal(parse("9007199254740993"), 9007199254740993n);
   assert.deepEqual(parse('{"a":\n -9007199254740993}'), { a: -9007199254740993n });
   assert.deepEqual(parse('["a:9007199254740993"]'), ["a:9007199254740993"]);
-  assert.throws(() => stringify({ amount: Number.NaN }), /amount: JSON has no NaN/);
+  assert.throws(() => stringify({ amount: Number.NaN }), /amount: JSON cannot represent NaN/);
 });
 
 test("other values are written as JSON.stringify does", () => {

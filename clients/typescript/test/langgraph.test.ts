@@ -85,7 +85,7 @@ for (const durability of ["sync", "async", "exit"] as const) {
         const refused = ends.filter((end) => end.status === "rejected");
         assert.equal(refused.length, 1, JSON.stringify(ends));
         assert.ok(refused[0]?.reason instanceof ConditionFailed, String(refused[0]?.reason));
-        assert.match(refused[0]?.reason.message, /another run has carried on thread t\d/);
+        assert.match(refused[0]?.reason.message, /another run has modified thread t\d/);
         const { words } = (await echo(new CairnSaver(cairn)).getState(thread(id))).values;
         const winner = ends[0]?.status === "fulfilled" ? ["a", "A"] : ["b", "B"];
         assert.deepEqual(words, [...(begun ? ["hi", "1"] : []), ...winner]);
@@ -389,7 +389,7 @@ test("a thread of Python is named, and never deleted", async () => {
 });
 
 test("a thread that has lost values can't be loaded, and never looks new", async () => {
-  const lost = { code: "thread-lost", message: /thread t can't be loaded: .* To begin it anew, delete it whole/ };
+  const lost = { code: "thread-lost", message: /thread t can't be loaded: .* To start over, delete the whole thread/ };
   const damages: ((events: readonly Recorded[]) => Promise<unknown>)[] = [
     (events) => cairn.delete("langgraph-t", { before: events.at(-1)?.version }),
     async (events) => {

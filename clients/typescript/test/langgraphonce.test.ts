@@ -152,7 +152,7 @@ test("a step never takes the answer of another run", async () => {
   const saver = new CairnSaver(cairn);
   await desk(saver).invoke(...(await saver.once(hello(), thread("t"), "key")));
   await desk(new CairnSaver(cairn)).invoke(hello(), thread("t"));
-  await assert.rejects(saver.once(hello(), thread("t"), "key"), /another run has carried on thread t since/);
+  await assert.rejects(saver.once(hello(), thread("t"), "key"), /another run has modified thread t since/);
 });
 
 test("the process of the page asks once and pays once, although each step is done twice", async () => {

@@ -107,7 +107,7 @@ test("order, times and filters", async () => {
     [{ no: { $lt: 1 } }, ""],
   ] as const)
     assert.equal(keys(await store.search(ann, { filter })), found);
-  await assert.rejects(store.search(ann, { filter: { of: { $like: 1 } } }), /can't have \$like/);
+  await assert.rejects(store.search(ann, { filter: { of: { $like: 1 } } }), /unsupported filter operator \$like/);
 });
 
 test("what was erased is gone, and is not written back", async () => {

@@ -177,7 +177,7 @@ test("a session that was deleted while an agent worked doesn't come back", async
   await session.getItems();
   await session.addItems([user("c")]);
   await cairn.request("POST", "/v1/erasures", { stream: "openai-7", reason: "a test" });
-  await assert.rejects(session.getItems(), /session 7 can't be loaded: .* were erased. To begin it anew, clear it/);
+  await assert.rejects(session.getItems(), /session 7 can't be loaded: .* were erased. To start over, clear it/);
   await session.clearSession();
   assert.deepEqual(await session.getItems(), []);
 });
@@ -216,7 +216,7 @@ test("of two runs at once on one session, the second is refused", { timeout: 120
     const refused = ends.flatMap((end) => (end.status === "rejected" ? [end.reason] : []));
     assert.equal(refused.length, 1, `${i}: ${ends.map(({ status }) => status)}`);
     assert.ok(refused[0] instanceof ConditionFailed, String(refused[0]));
-    assert.match(refused[0].message, /another run has carried on session \d/);
+    assert.match(refused[0].message, /another run has modified session \d/);
     const items = (await new CairnSession(id, cairn).getItems()).slice(before);
     const won = ends[0]?.status === "fulfilled" ? "a" : "b";
     assert.deepEqual([items.length, texts(items)[0]], [4, won]);

@@ -85,30 +85,33 @@ test("a step that fails is done again, later each time", async () => {
 test("mistakes of a process are named", async () => {
   const nothing = () => undefined;
   const mistakes: [(p: Process) => Promise<unknown>, RegExp][] = [
-    [(p) => p.do(`Step ${Math.random()}`, nothing), /took another way than before: it comes to Step .* on chance/],
-    [(p) => Promise.all([p.do("A", nothing), p.do("B", nothing)]), /came to B before A had ended: await that first/],
-    [async (p) => void p.do("A", nothing), /came to its end before A had ended/],
-    [async (p) => void p.sleep("1h"), /came to its end before the wait for \[\] had ended/],
+    [(p) => p.do(`Step ${Math.random()}`, nothing), /not deterministic: this replay reached Step .* random values/],
+    [
+      (p) => Promise.all([p.do("A", nothing), p.do("B", nothing)]),
+      /reached B before A had completed: await that first/,
+    ],
+    [async (p) => void p.do("A", nothing), /reached its end before A had completed/],
+    [async (p) => void p.sleep("1h"), /reached its end before the wait for \[\] had completed/],
     [
       (p) => Promise.race([p.sleep("1h"), p.wait("PaymentReceived")]),
-      /came to the wait for \[PaymentReceived\] before/,
+      /reached the wait for \[PaymentReceived\] before/,
     ],
-    [(p) => p.do("A", () => p.do("B", nothing)), /came to B before A had ended/],
+    [(p) => p.do("A", () => p.do("B", nothing)), /reached B before A had completed/],
     [
       async (p) => {
         p.onFailure("Undone", () => p.do("B", nothing));
         throw new Failure("no");
       },
-      /came to B before a failure with \[Undone\] to undo had ended/,
+      /reached B before a failure with \[Undone\] to undo had completed/,
     ],
     [(p) => p.do("A", () => "\ud800"), /A was done, and its result can't be stored/],
-    [(p) => p.restart(nothing), /the state of the restart can't be stored: it has no JSON form/],
-    [(p) => p.sleep(new Date(Number.NaN)), /or a date, not Invalid Date/],
-    [(p) => p.do("A", () => nothing), /A was done, and its result can't be stored: it has no JSON form/],
+    [(p) => p.restart(nothing), /the state of the restart can't be stored: it is not JSON-serializable/],
+    [(p) => p.sleep(new Date(Number.NaN)), /time zone, not Invalid Date/],
+    [(p) => p.do("A", () => nothing), /A was done, and its result can't be stored: it is not JSON-serializable/],
     [(p) => p.doOnce("A", () => nothing), /type cairn process retry fulfil order:7 with a --result that can be stored/],
     [(p) => p.do("fulfil.Ended", nothing), /can't have the type fulfil.Ended/],
     [(p) => p.wait("PaymentRecieved"), /waits for PaymentRecieved, which is not among the types that fulfil hears/],
-    [(p) => p.wait("PaymentReceived", "soon"), /takes a duration such as "15m" or a date, not soon/],
+    [(p) => p.wait("PaymentReceived", "soon"), /takes a duration such as "15m" time zone, not soon/],
   ];
   for (const [run, want] of mistakes) {
     const orders = new ProcessTest("fulfil", run, order);
@@ -128,21 +131,21 @@ test("a function that takes another way than before waits for a person", async (
   const ways: [(p: Process) => Promise<unknown>, RegExp][] = [
     [
       (p) => p.do(before ? "Charged" : "Refunded", () => Promise.reject(new Error("busy"))),
-      /comes to Refunded, and came to Charged/,
+      /reached Refunded, but an earlier run reached Charged/,
     ],
     [
       async (p) => {
         for (const type of before ? ["A", "B"] : ["B", "A"]) await p.do(type, nothing);
         await p.wait("PaymentReceived");
       },
-      /comes to B, and came to A/,
+      /reached B, but an earlier run reached A/,
     ],
     [
       async (p) => {
         if (before) await p.do("A", nothing);
         await p.wait("PaymentReceived");
       },
-      /comes to the wait for \[PaymentReceived\], and came to A/,
+      /reached the wait for \[PaymentReceived\], but an earlier run reached A/,
     ],
   ];
   for (const [run, want] of ways) {
@@ -238,7 +241,7 @@ test("of two calls at once none is done, and a function that nobody awaits ends 
     await b;
   };
   const orders = new ProcessTest("fulfil", run, order);
-  await assert.rejects(orders.append(about("OrderPlaced")), /came to B before A had ended/);
+  await assert.rejects(orders.append(about("OrderPlaced")), /reached B before A had completed/);
   assert.deepEqual([done, stepsOf(orders)], [[], []]);
 });
 
@@ -391,7 +394,7 @@ test("a test plays a deploy that sorts the types of a wait, and adds a sleep", a
 
 test("a process goes on when its program is corrected", async () => {
   const orders = new ProcessTest("fulfil", (p: Process) => p.do("Charged", () => Number.NaN), order);
-  await assert.rejects(orders.append(about("OrderPlaced")), /JSON has no NaN/);
+  await assert.rejects(orders.append(about("OrderPlaced")), /JSON cannot represent NaN/);
   await orders.deploy((p) => p.do("Charged", () => 7));
   await assert.rejects(orders.advance("1h"), Park);
   await orders.retry();

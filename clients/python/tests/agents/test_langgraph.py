@@ -378,7 +378,7 @@ class Erasures(WithNode):
                 chat(self.saver).invoke(say(large()), T)
                 damage()
                 for saver in (self.saver, CairnSaver(self.cairn)):
-                    with self.assertRaisesRegex(CairnError, r"thread t can't be loaded: .* delete it whole: delete_thread\('t'\)"):
+                    with self.assertRaisesRegex(CairnError, r"thread t can't be loaded: .* delete the whole thread: delete_thread\('t'\)"):
                         chat(saver).invoke(say("Who am I?"), T)
                 self.saver.delete_thread("t")
                 self.assertEqual(len(chat(self.saver).invoke(say("Who am I?"), T)["messages"]), 2)

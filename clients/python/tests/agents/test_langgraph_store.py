@@ -117,7 +117,7 @@ class Store(unittest.TestCase):
         self.assertTrue(a.created_at <= b.created_at == b.updated_at <= c.created_at <= a.updated_at and a.created_at < a.updated_at)
         for filter, keys in (({"n": {"$in": [1, 3]}}, "ab"), ({"n": {"$nin": [1, 3]}}, "c"), ({"missing": {"$lt": 1}}, "")):
             self.assertEqual("".join(item.key for item in self.store.search(ANN, filter=filter)), keys)
-        with self.assertRaisesRegex(ValueError, r"can't have \$like"):
+        with self.assertRaisesRegex(ValueError, r"unsupported filter operator \$like"):
             self.store.search(ANN, filter={"n": {"$like": 1}})
         self.assertRaises((TypeError, ValueError), self.store.put, ANN, "a", {"n": object()})
         self.assertEqual(contents([self.store.get(ANN, "a")]), [(ANN, "a", {"n": 3})])

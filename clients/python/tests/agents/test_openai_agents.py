@@ -171,7 +171,7 @@ class Sessions(WithNode):
     async def test_what_can_not_be_saved_is_refused_before_anything_is_appended(self) -> None:
         await self.session().add_items([user("one")])
         for value in (b"bytes", {1}, object()):
-            with self.assertRaisesRegex(TypeError, "session 7 stays as it was"):
+            with self.assertRaisesRegex(TypeError, "session 7 was not changed"):
                 await self.session().add_items([user("x" * 3_000_000), user(value)])
         self.assertEqual(len(await self.events()), 1)
 
@@ -196,7 +196,7 @@ class Sessions(WithNode):
         with self.assertRaises(ConditionFailed):
             await Runner.run(agent(gate=erase), "Who am I?", session=self.session())
         self.assertEqual([event for event in await self.events() if event.position > erased[0]], [])
-        with self.assertRaisesRegex(CairnError, "were erased. To begin it anew, clear it"):
+        with self.assertRaisesRegex(CairnError, "were erased. To start over, clear it"):
             await self.session().get_items()
         await self.session().clear_session()
         self.assertEqual(await self.session().get_items(), [])
