@@ -1,6 +1,5 @@
-// Package deploy holds manifests for Kubernetes. Its test reads them with the types of
-// Kubernetes, which refuse unknown fields, and checks what those don't see: whether the parts
-// find each other, and whether cairn-node takes what it is given.
+// Package deploy holds the Kubernetes manifests. Its test decodes them with the Kubernetes API types, rejecting unknown
+// fields. It also checks that the resources refer to each other correctly and that cairn-node accepts the settings.
 package deploy
 
 import (
@@ -20,6 +19,8 @@ import (
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/yaml"
+
+	"cairn/internal/built"
 )
 
 // manifests are what the file has, by kind.
@@ -133,10 +134,8 @@ func value(c core.Container, name string) string {
 // cairn-node knows all variables, and takes their values together, whatever addresses pods have.
 func TestKubernetes_Settings(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "cairn-node")
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", program, "./cmd/node")
-	build.Dir = ".."
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
+	if err := built.Node(program); err != nil {
+		t.Fatal(err)
 	}
 	help, err := exec.CommandContext(t.Context(), program, "-help").Output()
 	if err != nil {

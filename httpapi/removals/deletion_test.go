@@ -101,7 +101,7 @@ func TestDelete_Refused(t *testing.T) {
 		{"thread-7?before=4", "before: must be a version of the stream, which is at version 3", 400},
 		{"thread-7?before=0", "before: must be a whole number", 400},
 		{"thread-7?after=1", "after: is not a parameter", 400},
-		{"$log", "is one of the store's own streams", 400},
+		{"$log", "is a system stream", 400},
 	} {
 		if a := ts.Do("DELETE", "/v1/streams/"+test.path, ""); a.Status != test.status || !strings.Contains(a.Body, test.want) {
 			t.Errorf("%s: %d %s", test.path, a.Status, a.Body)
@@ -143,7 +143,7 @@ func TestToken_DeleteNeedsVersion(t *testing.T) {
 	for version, want := range map[uint32]int{event.ClusterVersionDeletions - 1: 400, event.ClusterVersionDeletions: 201} {
 		ts := apitest.Serve(t, apitest.NewNodeAt(version))
 		a := ts.Post("/v1/tokens", `{"name":"cleaner","delete":["thread-*"]}`, ts.Operator())
-		if a.Status != want || want == 400 && !strings.Contains(a.Body, "rights to delete streams need cluster version 5, and this cluster has version 4") {
+		if a.Status != want || want == 400 && !strings.Contains(a.Body, "permissions to delete streams need cluster version 5, and this cluster has version 4") {
 			t.Errorf("cluster version %d: %d %s", version, a.Status, a.Body)
 		}
 	}

@@ -34,13 +34,13 @@ func TestExpiry(t *testing.T) {
 	ts.Get("/v1/expiry").Check(t, 200, `"after":"30d"`, `"streams":2`)
 	ts.Get("/v1/streams/$deletions/events").Check(t, 200, `"type":"expiry-set"`, `{"category":"session","after":"30d"}`)
 	ts.Do("DELETE", "/v1/expiry/session", "").Check(t, 204)
-	ts.Do("DELETE", "/v1/expiry/session", "").Check(t, 404, "has no rule")
+	ts.Do("DELETE", "/v1/expiry/session", "").Check(t, 404, "has no expiry rule")
 	ts.Get("/v1/expiry").Check(t, 200, `"rules":[]`)
 }
 
 func TestExpiry_Refused(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
-	for path, why := range map[string]string{"session-1": "has a '-'", "$log": "store's own"} {
+	for path, why := range map[string]string{"session-1": "has a '-'", "$log": "is a system category"} {
 		ts.Do("PUT", "/v1/expiry/"+path, `{"after":"30d"}`, apitest.IsJSON).Check(t, 400, why)
 	}
 	for _, body := range []string{``, `{}`, `{"after":"soon"}`, `{"after":"0d"}`, `{"after":30}`, `{"before":"30d"}`} {

@@ -7,44 +7,44 @@ class _Appended(TypedDict):
     first_position: int
     last_position: int
     versions: dict[str, int]
-    """Version of each stream that was appended to, after the append."""
+    """The version of each stream after the append."""
     time: str
     duplicate: bool
-    """This append was accepted before; the rest is the answer it got then."""
+    """The append had already been accepted. The other fields repeat the original result."""
 
 
 class Appended(_Appended, total=False):
-    """The outcome of an append. `version` is there when it was to one stream."""
+    """The result of an append. `version` is present if the append was to a single stream."""
     version: int
     erased: bool
-    """`true` with `duplicate`: at least one of the events is erased, so that its data could not be
+    """Set with `duplicate` if at least one of the events has been erased, so its data could not be
     compared."""
     deleted: bool
-    """`true` with `duplicate`: at least one of the events was deleted since. Nobody can read it, and nothing
-    was written."""
+    """Set with `duplicate` if at least one of the events has since been deleted. It cannot be read, and was
+    not written again."""
     receipts: list[str]
-    """With `receipt=true`: that of each event, as `/v1/receipts/{position}` gives it. Left out if they can't
-    be made in time."""
+    """With `receipt=true`, each event's receipt as returned by `/v1/receipts/{position}`. Omitted if the
+    receipts cannot be created in time."""
 
 
 class RowFailure(TypedDict):
-    """A row that stopped at an event that could not be folded into it."""
+    """A projection row that is no longer updated because an event could not be applied to it."""
     key: str
     """The key of the row, empty if the event has none."""
     position: int
     reason: str
-    """Why the event there can't be folded."""
+    """Why the event at `position` could not be applied."""
 
 
 class AttemptRefusals(TypedDict):
-    """An event that a guard would refuse if it were appended again."""
+    """An existing event that a guard would reject if it were appended again."""
     stream: str
     position: int
     reason: str
 
 
 class Failure(TypedDict):
-    """The row stopped at this event."""
+    """The event that could not be applied to the row. The row is not updated past it."""
     position: int
     reason: str
 
@@ -52,11 +52,11 @@ class Failure(TypedDict):
 class _Row(TypedDict):
     key: str
     state: Any
-    """A JSON object, in canonical form."""
+    """The row's state, as a JSON object in canonical form."""
     events: int
-    """Events that are folded into it."""
+    """Number of events applied to the row."""
     position: int
-    """Of the last of them."""
+    """Position of the last event applied to the row."""
 
 
 class Row(_Row, total=False):
@@ -65,104 +65,103 @@ class Row(_Row, total=False):
 
 class _Attempt(TypedDict):
     more: bool
-    """There are more rows."""
+    """The dry run produced more rows than were returned."""
     tried: int
-    """Events that it has rules for and was tried with."""
+    """Number of matching events that were tested."""
     failed: int
-    """Of them, those that it can't fold, or not ask its guards about."""
+    """Number of tested events that could not be applied or checked by guards."""
     through: int
-    """Position up to which it was tried. The rows are as of there."""
+    """Position that the dry run reached, and as of which the rows are valid."""
     complete: bool
-    """That was the end of the log."""
+    """The dry run reached the end of the log."""
     rows: list[Row]
 
 
 class Attempt(_Attempt, total=False):
-    """What a definition makes of events that are there."""
+    """The result of a dry run of a projection definition against existing events."""
     failures: list[RowFailure]
-    """The first that fail, one of each row."""
+    """The first failures, at most one per row."""
     examples: list[str]
-    """Examples of schemas that it can't fold, so it could fold no such event."""
+    """Schema examples that cannot be applied, so events like them would fail too."""
     deleted: int
-    """How many deleted events its rows lack, at most."""
+    """Upper bound on the number of deleted events that the rows would not reflect."""
     refusal: str
-    """Why it would be refused if it were defined now, without `force`."""
+    """Why the definition would be rejected without `force`."""
     refusals: list[AttemptRefusals]
-    """The newest events that its guards would refuse."""
+    """The newest events that its guards would reject."""
 
 
 class ClusterAncestors(TypedDict):
     log: str
-    """Id of that log."""
+    """ID of an earlier log that this log continues."""
     position: int
-    """Up to here both have the same events."""
+    """Both logs have the same events up to this position."""
 
 
 class MemberDisk(TypedDict):
-    """The disk of its data. Left out when the node can't say how full it is."""
+    """Free space on the node's data disk. Omitted if the node cannot determine it."""
     free: int
     """Bytes that the node can still write."""
     reserve: int
-    """Of them, those that appends leave free for what must go on."""
+    """Bytes that appends must leave free for essential operations."""
     state: Literal["ok", "low", "full"]
-    """`low`: less than the reserve is free. `full`: less than half of it; the node takes nothing that others
-    can take without it."""
+    """`low`: less than the reserve is free. `full`: less than half of the reserve is free, and the node
+    declines writes that the other nodes can commit without it."""
 
 
 class _Member(TypedDict):
     id: str
-    """Node id."""
+    """Node ID."""
     http: str
-    """Where clients reach it; empty when another server is there now, and for a standby."""
+    """Address for clients. Empty for a standby, or if another server has taken over the address."""
     role: Literal["leader", "voter", "non-voter"]
     alive: bool
     applied: int
-    """Position up to which it has applied the log."""
+    """Position up to which the node has applied the log."""
     lag: int
-    """Positions it is behind the leader."""
+    """Number of events by which the node lags behind the leader."""
     version: str
-    """Version of its program."""
+    """Cairn release that the node runs."""
 
 
 class Member(_Member, total=False):
     """One node of a cluster."""
     server: str
-    """Id of the server that the node is: it belongs to the node's disk, and is another one when that was
-    lost."""
+    """Server ID of the node. It is tied to the node's data directory, and changes if that is lost."""
     standby: bool
-    """It was started with `-standby`, and never becomes a voter. Its `applied` and `lag` may be a second old.
-    Left out otherwise."""
+    """The node was started with `-standby` and never becomes a voter. Its `applied` and `lag` may be one
+    second old. Omitted if false."""
     standby_http: str
-    """Where a standby is reached. It isn't in `http`, so that only those clients use a standby that were
-    given its address."""
+    """Address of a standby. It is kept out of `http` so that clients use a standby only if they are
+    configured with its address."""
     disk: MemberDisk
-    """The disk of its data. Left out when the node can't say how full it is."""
+    """Free space on the node's data disk. Omitted if the node cannot determine it."""
     clock_off: float
-    """Seconds by which its clock is ahead of most nodes', or behind them if it is below 0. Left out when it
-    is less than one."""
+    """Clock offset in seconds relative to the majority of nodes: positive if ahead, negative if behind.
+    Omitted if less than one second."""
     error: str
-    """Why it does not respond to the node that was asked. Left out if it does, or if nobody knows."""
+    """Why the responding node cannot reach this member. Omitted if it can, or if the reason is unknown."""
     archive_error: str
-    """Why it can't store the log in the archive. Left out when it can, or has none."""
+    """Why the node cannot upload to the archive. Omitted if uploads work or no archive is configured."""
     certificate_expires: str
-    """When the first of the certificates expires that it shows to clients and other nodes. Left out if it has
-    none, or doesn't say."""
+    """Earliest expiry among the certificates that the node presents to clients and peers. Omitted if it has
+    none or does not report it."""
 
 
 class _ClusterArchive(TypedDict):
     position: int
-    """Position of its last event at that time."""
+    """Position of the last archived event as of `restorable`."""
     node: str
-    """Id of the node that stored it."""
+    """ID of the node that made the upload."""
 
 
 class ClusterArchive(_ClusterArchive, total=False):
-    """The copy of the log that the nodes keep in a store (`-archive`). Left out when no live node has one."""
+    """Status of the log archive (`-archive`). Omitted if no live node has an archive configured."""
     restorable: str
-    """It has everything that was acknowledged before. Left out while no node knows."""
+    """The archive contains every event acknowledged before this time. Omitted if unknown."""
     notice: str
-    """Something to look at, although the log is stored: another cluster stores other events of the same log
-    there, for example. Left out if there is nothing."""
+    """A warning that does not prevent archiving, for example that another cluster is writing different events
+    of the same log to this archive. Omitted if there is none."""
 
 
 class _ClusterUpgrade(TypedDict):
@@ -170,107 +169,113 @@ class _ClusterUpgrade(TypedDict):
 
 
 class ClusterUpgrade(_ClusterUpgrade, total=False):
-    """The next cluster version that a program of the cluster knows; left out when there is none."""
+    """The pending upgrade to a higher cluster version that at least one node supports. Omitted if there is
+    none."""
     at: str
-    """When it comes into force by itself; left out when something else comes first."""
+    """When the version will be activated automatically. Omitted while the upgrade is blocked."""
     held: bool
-    """It does not rise until `POST /v1/cluster/upgrade` is sent without `hold`."""
+    """The upgrade is on hold until `POST /v1/cluster/upgrade` is sent without `hold`."""
     waits_for: list[str]
-    """Ids of nodes that are away, or run programs that do not know it."""
+    """IDs of the nodes that are unreachable or do not support the version."""
 
 
 class _ClusterSecret(TypedDict):
     in_use: str
-    """The one that the node uses which was asked."""
+    """Fingerprint of the secret that the responding node uses."""
 
 
 class ClusterSecret(_ClusterSecret, total=False):
-    """How far a change of the cluster's secret is; left out where there is none. Secrets go by names that
-    can't be turned back into them."""
+    """The progress of a rotation of the cluster secret. Omitted if the cluster has no secret. Secrets are
+    identified by one-way fingerprints."""
     next: str
-    """Given to some nodes, and used once all have it."""
+    """Fingerprint of the new secret, which becomes active once all nodes have it."""
     waits_for: list[str]
-    """Nodes that have to have the next one, or to use the one in use."""
+    """Nodes that have yet to receive the new secret or to switch to the active one."""
     former: bool
-    """An earlier one is still valid."""
+    """A previous secret is still accepted."""
     plain: list[str]
-    """Nodes with older programs: what is sent to them can be read on the way."""
+    """Nodes that run an older release, to which traffic is not encrypted."""
 
 
 class _Cluster(TypedDict):
     log: str
-    """Id of the log, empty before its birth."""
+    """ID of the log. Empty until the log has been created."""
     ancestors: list[ClusterAncestors]
-    """The logs from which this one goes on, oldest first: it was restored from a backup, or recovered."""
+    """The logs that this log descends from through restores or recoveries, oldest first."""
     leader: str
-    """Node id of the leader, empty if none is known."""
+    """Node ID of the leader. Empty if no leader is known."""
     term: int
     """Raft term."""
     size: int
-    """How many voters the cluster wants: `PUT /v1/cluster/size`. 0 = there is no cluster yet."""
+    """Target number of voters, set with `PUT /v1/cluster/size`. 0 until the cluster has formed."""
     survives: int
-    """How many voters may fail now until nothing can be written. One that is dead, or whose disk is full, has
-    failed already."""
+    """Number of additional voter failures that the cluster can tolerate and still accept writes. A voter that
+    is down or has a full disk counts as already failed."""
     members: list[Member]
     cluster_version: int
-    """Version of the forms in force, which all programs of the cluster must know. 0 = there is no log yet."""
+    """The active cluster version, which determines data formats and features. Every node must support it. 0
+    until the log has been created."""
 
 
 class Cluster(_Cluster, total=False):
-    """The state of a cluster, as one node sees it."""
+    """The status of a cluster as seen by one node."""
     time: str
-    """The cluster's time, near the median of its voters' clocks. Durations begin at it."""
+    """The cluster's current time, close to the median of the voters' clocks. Relative delays are measured
+    from it."""
     reason: str
-    """Why there is no cluster yet, or why most voters are missing, if it isn't enough to start them. Or why a
-    log takes no appends after a restore or a recovery. Left out otherwise, and while nodes are still finding
-    each other."""
+    """Why the cluster has not formed, why it lacks a quorum (if starting the missing voters is not enough),
+    or why it accepts no appends after a restore or recovery. Omitted otherwise, and while nodes are still
+    discovering each other."""
     disk_full: bool
-    """Appends are refused with `disk-full`, because too few voters have room. Left out when they are not."""
+    """Appends are rejected with `disk-full`, because too few voters have free disk space. Omitted if
+    false."""
     held: bool
-    """After a restore or a recovery: groups hand no events out, and no timer fires, until `POST
-    /v1/cluster/resume`. Left out when they do."""
+    """Consumer groups and timers are suspended after a restore or recovery, until `POST /v1/cluster/resume`.
+    Omitted if false."""
     removed: int
-    """Position of the newest event about erasures or deletions. When it rises, nobody gets some of the events
-    or their data any more: who shows events reads them again. Left out if there is none."""
+    """Position of the latest system event about erasures or deletions. When it increases, some events or
+    payloads have been removed, so clients that display events should reload them. Omitted if there is
+    none."""
     archive: ClusterArchive
-    """The copy of the log that the nodes keep in a store (`-archive`). Left out when no live node has one."""
+    """Status of the log archive (`-archive`). Omitted if no live node has an archive configured."""
     backup: str
-    """When the newest backup of `cairn backup` was complete. Left out if none is known."""
+    """When `cairn backup` last completed. Omitted if no backup is known."""
     time_ahead: float
-    """Seconds by which the time of the newest event is ahead of the nodes' clocks, because that of an earlier
-    leader was wrong. Until they are there, times only tell which event came first. Left out when it is less
-    than one."""
+    """Number of seconds by which the newest event's timestamp is ahead of the nodes' clocks, because an
+    earlier leader's clock was wrong. Until the clocks catch up, timestamps indicate only the order of events.
+    Omitted if less than one."""
     upgrade: ClusterUpgrade
     secret: ClusterSecret
 
 
 class ConditionVersion(TypedDict):
-    """The stream has exactly so many events; 0 = it does not exist."""
+    """Expected version (optimistic concurrency): the stream must be at exactly this version. 0 means that it
+    must not exist."""
     stream: str
     version: int
 
 
 class ConditionExists(TypedDict):
-    """The stream exists, or does not."""
+    """The stream must exist, or must not exist."""
     stream: str
     exists: bool
 
 
 class QueryItem(TypedDict, total=False):
-    """Matches an event whose type is one of `types`, if there are any, and whose tags include all of `tags`.
-    A query may have up to 256 items, types and tags together."""
+    """Matches events that have one of `types` (any type if empty) and all of `tags`. A query may contain up
+    to 256 items, types and tags in total."""
     types: list[str]
     tags: list[str]
 
 
 class Query(TypedDict, total=False):
-    """Matches an event that one of its items matches, if it is of `category` and one of `streams`, where
-    these are given. Without any member it matches every event. Events of `$` streams never match. A token
-    needs the right to read `category`, or each of `streams`; else `*`. In conditions, both need cluster
-    version 5."""
+    """Selects events that match any of `items`, restricted to `category` and `streams` if those are set. An
+    empty query matches every event. System events (`$` streams) never match. The token needs read permission
+    for `category` or for each of `streams`, and otherwise for `*`. In append conditions, `category` and
+    `streams` require cluster version 5."""
     items: list[QueryItem]
     category: str
-    """The part before the first `-` of the streams' names."""
+    """The part of a stream name before the first `-`."""
     streams: list[str]
 
 
@@ -279,9 +284,9 @@ class _ConditionQuery(TypedDict):
 
 
 class ConditionQuery(_ConditionQuery, total=False):
-    """No event that the query matches stands behind the position."""
+    """Dynamic consistency boundary (DCB): no event after the given position may match the query."""
     after: int
-    """0 if left out. `"123@<log id>"` says which log it was read in, as with `version`."""
+    """Defaults to 0. Like `version`, it can specify the log that it was read from: `"123@<log id>"`."""
 
 
 Condition: TypeAlias = ConditionVersion | ConditionExists | ConditionQuery
@@ -289,40 +294,40 @@ Condition: TypeAlias = ConditionVersion | ConditionExists | ConditionQuery
 
 class CountsParts(TypedDict):
     time: str
-    """When the part begins."""
+    """Start of the interval."""
     after: int
-    """Its events come after this position."""
+    """The interval's events come after this position."""
     events: int
-    """That match."""
+    """Number of matching events in the interval."""
 
 
 class _Counts(TypedDict):
     parts: list[CountsParts]
     events: int
-    """In all parts."""
+    """Total number of matching events."""
 
 
 class Counts(_Counts, total=False):
-    """There are no parts if the log has no events in that time."""
+    """A histogram of event counts over time. `parts` is empty if the log has no events in the time range."""
     until: str
-    """When the last part ends. Left out if there are no parts."""
+    """End of the last interval. Omitted if `parts` is empty."""
 
 
 class _Trial(TypedDict):
     tried: int
-    """Events that it has rules for and was tried with."""
+    """Number of matching events that were tested."""
     failed: int
-    """Of them, those that it can't fold, or not ask its guards about."""
+    """Number of tested events that could not be applied or checked by guards."""
 
 
 class Trial(_Trial, total=False):
-    """How a new definition did with events that are there."""
+    """The result of testing a new projection definition against existing events."""
     failures: list[RowFailure]
-    """The first that fail, one of each row."""
+    """The first failures, at most one per row."""
     examples: list[str]
-    """Examples of schemas that it can't fold, so it could fold no such event."""
+    """Schema examples that cannot be applied, so events like them would fail too."""
     deleted: int
-    """How many deleted events its rows lack, at most."""
+    """Upper bound on the number of deleted events that the rows would not reflect."""
 
 
 class _Defined(TypedDict):
@@ -334,55 +339,55 @@ class _Defined(TypedDict):
 class Defined(_Defined, total=False):
     trial: Trial
     warnings: list[str]
-    """As in the projection."""
+    """Warnings about the definition, as in the projection's status."""
 
 
 class _DelayedEvent(TypedDict):
     position: int
-    """Of the event."""
+    """Position of the event."""
     stream: str
     type: str
-    """Of the event."""
+    """Event type."""
     attempts: int
-    """Those that count, as in a delivery."""
+    """Number of attempts that count toward the group's limit."""
     until: str
-    """Then it is handed out again. `POST /v1/groups/{name}/parked/retry` does that at once."""
+    """When the event is redelivered. `POST /v1/groups/{name}/parked/retry` skips the delay."""
 
 
 class DelayedEvent(_DelayedEvent, total=False):
-    """An event that a worker has given back, and that waits until a time."""
+    """An event that a worker has returned for redelivery at a later time."""
     key: str
-    """Whose events come in order; left out if the event waits for no other."""
+    """Ordering key. Omitted if the event is unordered."""
     reason: str
-    """That a worker gave last. Left out if there is none, or if it was erased."""
+    """Most recent reason given by a worker. Omitted if there is none or it was erased."""
 
 
 class _Deletion(TypedDict):
     stream: str
     events: int
-    """How many events this request deleted; 0 = they were deleted already."""
+    """Number of events that this request deleted. 0 if they were already deleted."""
 
 
 class Deletion(_Deletion, total=False):
-    """What was deleted of a stream."""
+    """The result of deleting or truncating a stream."""
     first: int
-    """The version with which the stream begins now. It is not there if the stream has no event."""
+    """Oldest remaining version of the stream. Omitted if no events remain."""
 
 
 class _NeedingProcess(TypedDict):
     name: str
-    """Of its definition."""
+    """Name of the workflow definition."""
     process: str
-    """Its tag."""
+    """Tag that identifies the instance."""
 
 
 class NeedingProcess(_NeedingProcess, total=False):
-    """One such process."""
+    """A workflow instance that depends on data that a deletion or erasure would remove."""
     events: bool
-    """It loses events of its stream, the event with which it began, or events that it can hear. It is woken
-    afterwards, and parked if it can't go on without them. If all of its stream is deleted, it has ended."""
+    """The instance would lose events of its own stream, its starting event, or events that it subscribes to.
+    It is then woken, and parked if it cannot continue without them. Deleting its whole stream ends it."""
     timer: bool
-    """It loses the timer of its wait, whose time is then never up."""
+    """The instance would lose the timer of its current wait, which would then never time out."""
 
 
 class _NeedingProcesses(TypedDict):
@@ -390,92 +395,94 @@ class _NeedingProcesses(TypedDict):
 
 
 class NeedingProcesses(_NeedingProcesses, total=False):
+    """A summary of the unfinished workflow instances (processes) that depend on data that a deletion or
+    erasure would remove."""
     first: list[NeedingProcess]
-    """Up to 20 of them. Left out if the caller may not read the events."""
+    """Up to 20 of the instances. Omitted if the caller may not read the events."""
 
 
 class _DeletionPlan(TypedDict):
     stream: str
     version: int
-    """Version of the stream; 0 = all of it is deleted already."""
+    """Current stream version. 0 if the whole stream is already deleted."""
     events: int
-    """How many events it would delete."""
+    """Number of events that would be deleted."""
     bytes: int
-    """Size of their data and meta."""
+    """Total size of the events' data and metadata."""
 
 
 class DeletionPlan(_DeletionPlan, total=False):
-    """What the deletion of a stream would do."""
+    """The result of a dry run of a stream deletion."""
     keeping: list[str]
-    """Projections with rows that keep what they have counted of the events."""
+    """Projections whose rows keep the effects of the deleted events."""
     ending: list[str]
-    """Projections in which the row of the stream ends."""
+    """Projections in which the stream's row would be deleted."""
     groups: list[str]
-    """Groups that still have one of the events to do. No worker gets it any more."""
+    """Consumer groups that have yet to process some of the events, which would not be delivered."""
     processes: NeedingProcesses
-    """Left out if no process needs the events."""
+    """Workflows that depend on the events. Omitted if there are none."""
 
 
 class _ErasureNodeArchiveEarlier(TypedDict):
     place: str
-    """Where it is."""
+    """Location of the archive."""
     gone: bool
-    """No file there has the payloads, and no older version of one."""
+    """No archived file, including older object versions, contains the payloads."""
     common: int
     last: int
 
 
 class ErasureNodeArchiveEarlier(_ErasureNodeArchiveEarlier, total=False):
-    """The progress of an erasure in the archive of an earlier log."""
+    """The progress of an erasure in the archive of a log that predates a restore or recovery."""
     kept_until: str
-    """A lock keeps older versions until then."""
+    """A retention lock protects older object versions until this time."""
     reason: str
-    """Why they are not gone."""
+    """Why the payloads have not been removed yet."""
 
 
 class _ErasureNodeArchive(TypedDict):
     place: str
-    """Where it is."""
+    """Location of the archive."""
     gone: bool
-    """No file there has the payloads, and no older version of one."""
+    """No archived file, including older object versions, contains the payloads."""
 
 
 class ErasureNodeArchive(_ErasureNodeArchive, total=False):
-    """The same for the archive of the log, where this node may have stored the payloads. Left out without an
+    """Progress in the log archive, to which this node may have uploaded the payloads. Omitted if there is no
     archive."""
     kept_until: str
-    """A lock keeps older versions until then."""
+    """A retention lock protects older object versions until this time."""
     reason: str
-    """Why they are not gone."""
+    """Why the payloads have not been removed yet."""
     earlier: list[ErasureNodeArchiveEarlier]
-    """The same for the archives of logs that this log continues, at the same place. They have the events from
-    before it was restored, too. `common` is the last position that both logs have in common, and `last` the
-    last one there: this log never had the events between them, so an erasure does not reach them. The
-    archives of copies are listed here, too."""
+    """Progress in the archives of ancestor logs and of copies at the same location, which also contain the
+    events from before the restore. `common` is the last position shared with this log, and `last` is the last
+    position in that archive. This log never contained the events in between, so the erasure does not cover
+    them."""
 
 
 class _ErasureNode(TypedDict):
     node: str
-    """Id of the node."""
+    """Node ID."""
     hidden: bool
-    """No reader gets the payloads."""
+    """Reads no longer return the payloads."""
     projections: bool
-    """All projections that had folded them were built anew."""
+    """All projections that used the payloads have been rebuilt."""
     released: bool
-    """No node needs them any more."""
+    """No node needs the payloads any more, so they may be overwritten."""
     segments: bool
-    """They are overwritten in the log."""
+    """The payloads have been overwritten in the log's segment files."""
     gone: bool
-    """They are in no other file either: state, Raft's log, snapshots."""
+    """The payloads are also gone from state files, the Raft log and snapshots."""
 
 
 class ErasureNode(_ErasureNode, total=False):
-    """How far a node is with an erasure. Each step follows the one before it."""
+    """One node's progress with an erasure. The stages complete in the order listed."""
     snapshot: int
     error: str
-    """Why the node can't be asked."""
+    """Why the node could not be queried."""
     archive: ErasureNodeArchive
-    """The same for the archive of the log, where this node may have stored the payloads. Left out without an
+    """Progress in the log archive, to which this node may have uploaded the payloads. Omitted if there is no
     archive."""
 
 
@@ -485,57 +492,57 @@ class _Erasure(TypedDict):
     position: int
     time: str
     events: int
-    """Whose payloads it takes."""
+    """Number of events whose payloads it erases."""
     reason: str
-    """Why."""
+    """Reason given in the request."""
     nodes: list[ErasureNode]
 
 
 class Erasure(_Erasure, total=False):
-    """An erasure."""
+    """An erasure of event payloads and its progress."""
     by: str
-    """Who wanted it, as the caller said."""
+    """Requester, as stated in the request."""
     caller: str
-    """The name of his token, if the cluster asked for one."""
+    """Name of the caller's token, if authentication was enabled."""
     stream: str
-    """What was asked for, if it was a stream."""
+    """Stream selected in the request, if any."""
     tag: str
-    """Likewise."""
+    """Tag selected in the request, if any."""
     streams: list[str]
-    """More streams that were asked for."""
+    """Additional streams selected in the request."""
     tags: list[str]
-    """More tags."""
+    """Additional tags selected in the request."""
     gone: bool
-    """`true`: no node has any of the payloads in its files any more, nor the archive. A list does not ask the
-    nodes for it."""
+    """The payloads have been removed from the files of every node and from the archive. Not determined when
+    listing erasures."""
     statement: str
-    """The same, as a C2SP signed note of the node that was asked."""
+    """The erasure's status as a C2SP signed note, signed by the responding node."""
     identifying: list[str]
-    """As in a plan, of a new erasure."""
+    """For a new erasure, remaining stream names, tags and IDs that appear to identify a person."""
     mixed: list[str]
-    """What it leaves, as in a plan. Only in the response to the request that erases."""
+    """Affected streams with data that was not erased. Only in the response that creates the erasure."""
     related: list[str]
-    """Likewise."""
+    """Other streams that share a correlation ID with an erased event. Only on creation."""
     tagged: list[str]
-    """Likewise."""
+    """Tags of the erased events that also occur on other events. Only on creation."""
     more_left: bool
-    """Likewise."""
+    """`mixed`, `related` and `tagged` may be incomplete. Only on creation."""
 
 
 class StoppedRow(TypedDict):
-    """A row that an erasure stops."""
+    """A read model row that can no longer be computed because of an erasure."""
     projection: str
     guarding: bool
-    """The projection has guards: no event is accepted for the row any more."""
+    """The projection has guards, so appends that affect the row would be rejected."""
     position: int
     reason: str
-    """Why the event there can't be folded."""
+    """Why the event at `position` could not be applied."""
     key: str
 
 
 class ErasurePlanChanged(TypedDict):
-    """An example of a row that stays, with its state before and after: it will be as if the events had never
-    been."""
+    """An example of a row that would change, with its state before and after. Rows are rebuilt as if the
+    erased events had never existed."""
     projection: str
     key: str
     before: Any
@@ -544,116 +551,118 @@ class ErasurePlanChanged(TypedDict):
 
 class _ErasurePlan(TypedDict):
     events: int
-    """Events whose payloads would go."""
+    """Number of events whose payloads would be erased."""
     erased: int
-    """Events that are meant and erased already."""
+    """Number of selected events that are already erased."""
     bytes: int
-    """Of data and meta."""
+    """Total size of the data and metadata that would be erased."""
     streams: int
-    """Streams of these events; counting ends at 1,000."""
+    """Number of affected streams, capped at 1,000."""
 
 
 class ErasurePlan(_ErasurePlan, total=False):
-    """What an erasure would hit."""
+    """The result of a dry run of an erasure."""
     first: int
     last: int
     projections: list[str]
-    """Those that are built anew without the events."""
+    """Projections that would be rebuilt without the events."""
     groups: list[str]
-    """Groups that still have one of the events to do: a worker has it, or it waits or is parked. From the
-    erasure on their workers get it without its data."""
+    """Consumer groups in which some of the events are still waiting, leased or parked. After the erasure,
+    their workers receive those events without data."""
     stops: list[StoppedRow]
-    """Rows that stop, since an event which stays can't be folded without those that go. Up to 10, of those
-    that could be tried in a second."""
+    """Projection rows that would fail, because a remaining event cannot be applied without the erased ones.
+    Lists up to 10 of the rows that could be checked in one second."""
     changed: ErasurePlanChanged
-    """An example of a row that stays, with its state before and after: it will be as if the events had never
-    been."""
+    """An example of a row that would change, with its state before and after. Rows are rebuilt as if the
+    erased events had never existed."""
     whole: list[str]
-    """Streams from which `whole_streams` adds events. Up to 1,000."""
+    """Up to 1,000 streams from which `whole_streams` adds events."""
     mixed: list[str]
-    """Streams of the events that also have other events or timers, which stay. Up to 20."""
+    """Up to 20 affected streams that also have events or timers that would not be erased."""
     related: list[str]
-    """Streams with none of the events, but with the correlation id of one: what followed from it, such as an
-    agent's answers, may be there, and stays. Up to 20."""
+    """Up to 20 unaffected streams that share a correlation ID with a selected event. They may contain derived
+    data, such as an agent's replies, which would not be erased."""
     tagged: list[str]
-    """Tags of the events that others have, too, which stay. Up to 20."""
+    """Up to 20 tags of the selected events that also occur on events that would not be erased."""
     more_left: bool
-    """More may stay than `mixed`, `related` and `tagged` say: a list is full, or the time for the search was
-    over."""
+    """`mixed`, `related` and `tagged` may be incomplete, because a list reached its limit or the search timed
+    out."""
     identifying: list[str]
-    """Stream names, tags and ids that look as if they said who somebody is, 20 at most. They stay."""
+    """Up to 20 stream names, tags and IDs that appear to identify a person. An erasure does not remove
+    them."""
     log: str
-    """The log that `first` and `last` are positions of."""
+    """ID of the log that `first` and `last` refer to."""
     processes: NeedingProcesses
-    """Left out if no process needs the events."""
+    """Workflows that depend on the events. Omitted if there are none."""
 
 
 class _ExpiryWaiting(TypedDict):
     streams: int
-    """How many streams wait for it."""
+    """Number of streams that are waiting for this reason."""
 
 
 class ExpiryWaiting(_ExpiryWaiting, total=False):
-    """What streams that are due wait for."""
+    """A reason why expired streams have not been deleted yet."""
     group: str
-    """This group has yet to settle their events. It is not there if timers will append to them."""
+    """Consumer group that has yet to process their events. Omitted if pending timers are the reason."""
 
 
 class _ExpiryRule(TypedDict):
     category: str
     after: str
-    """How long after its last event a stream ends, such as `12h` or `30d`."""
+    """How long after its last event a stream is deleted, such as `12h` or `30d`."""
     streams: int
-    """How many streams are due now, with those that wait."""
+    """Number of streams that are due for deletion, including those in `waiting`."""
 
 
 class ExpiryRule(_ExpiryRule, total=False):
-    """A rule that ends the streams of a category some time after their last event."""
+    """A retention rule that deletes each stream of a category a fixed time after its last event."""
     set: str
-    """When the rule was set. It is not there in a dry run."""
+    """When the rule was set. Omitted in a dry run."""
     by: str
-    """The caller that has set it."""
+    """The caller that set the rule."""
     more: bool
-    """There are others: counting them would have taken too long."""
+    """`streams` is a lower bound, because counting timed out."""
     waiting: list[ExpiryWaiting]
     """Why streams that are due are not deleted yet."""
 
 
 class ExpirySpace(TypedDict):
-    """A projection that holds the data of deleted events, because it has counted them and may have to be
-    built again."""
+    """A projection for which the data of deleted events is retained, because its rows include those events
+    and may have to be rebuilt."""
     projection: str
     deletions: int
-    """How many deletions it holds the data of."""
+    """Number of deletions whose data is retained for the projection."""
 
 
 class Expiry(TypedDict):
-    """All rules that end streams."""
+    """The list of all stream expiry (retention) rules."""
     rules: list[ExpiryRule]
     held: bool
-    """The rules rest after a restore or a recovery, until `POST /v1/cluster/resume`."""
+    """Expiry is suspended after a restore or recovery, until `POST /v1/cluster/resume`."""
     space: list[ExpirySpace]
-    """Projections that hold the data of deleted events."""
+    """Projections that keep the disk space of deleted events from being reclaimed."""
 
 
 class GroupMatch(TypedDict, total=False):
-    """All that is given must hold; `{}` is every event. Events of '$' streams never match."""
+    """Selects the events to deliver. All given criteria must match, and `{}` matches every event. Events of
+    system (`$`) streams never match."""
     streams: list[str]
-    """Any of them."""
+    """Matches events in any of these streams."""
     stream_prefix: str
     category: str
-    """What stands before the first '-' of the stream's name."""
+    """The part of a stream name before the first `-`."""
     types: list[str]
-    """Any of them."""
+    """Matches events of any of these types."""
     tags: list[str]
-    """All of them."""
+    """Matches events that have all of these tags."""
     within: list[str]
-    """Streams by name or pattern, as in the rights of tokens: `order-*`. Any of them. From cluster version 7
-    on."""
+    """Matches streams by any of these names or patterns, such as `order-*`, with the syntax of token
+    permissions. Requires cluster version 7."""
 
 
 class GroupLastWorker(TypedDict):
-    """The last worker that got or settled an event. Left out if there is none, or if it gave no name."""
+    """The worker that last leased or settled an event. Omitted if there is none or it gave no name."""
     name: str
     time: str
 
@@ -661,156 +670,166 @@ class GroupLastWorker(TypedDict):
 class _Group(TypedDict):
     name: str
     match: GroupMatch
-    """All that is given must hold; `{}` is every event. Events of '$' streams never match."""
+    """Selects the events to deliver. All given criteria must match, and `{}` matches every event. Events of
+    system (`$`) streams never match."""
     key: str
-    """Whose events are handed out in order: `stream`, `correlation_id`, or `tag:customer` for events with the
-    same tag that begins with `customer:`. An event without one waits for no other. Left out: `stream`."""
+    """Ordering key: events with the same key are delivered in order. Use `stream`, `correlation_id`, or for
+    example `tag:customer` to order by the tag that starts with `customer:`. Events without a key are
+    unordered. Defaults to `stream`."""
     lease: str
-    """How long a worker has for its events, from 1s to 24h. Left out: 30s."""
+    """How long a worker has to settle or extend a delivery, from 1s to 24h. Defaults to 30s."""
     attempts: int
-    """How often an event is handed out before it is parked. Left out: 20."""
+    """Number of delivery attempts before an event is parked (dead-lettered). Defaults to 20."""
     on_failure: Literal["hold", "skip"]
-    """Whether later events of its key then wait for a person (`hold`) or go on (`skip`). Left out: `hold`."""
+    """Whether a parked event blocks later events with the same key (`hold`) or lets them proceed (`skip`).
+    Defaults to `hold`."""
     defined: int
-    """The position of its definition. See `replaces` there."""
+    """Position of the group's current definition, for use as `replaces`."""
     after: int
-    """The position after which it began."""
+    """Position after which the group started."""
     cursor: int
-    """Later events were not handed out yet."""
+    """Events after this position have not been delivered yet."""
     under_way: int
-    """Events that workers have."""
+    """Number of events currently leased to workers."""
     waiting: int
-    """Events that are to be handed out, also those behind a parked one. Counted up to 10,000."""
+    """Number of events awaiting delivery, including those blocked by a parked event. Capped at 10,000."""
     parked: int
-    """Events that wait for a person. Counted up to 10,000."""
+    """Number of parked (dead-lettered) events. Capped at 10,000."""
 
 
 class Group(_Group, total=False):
-    """A group and its state."""
+    """A consumer group and its status."""
     paused: bool
-    """It hands nothing out until it is resumed."""
+    """The group delivers no events until it is resumed."""
     held: bool
-    """After a restore or a recovery no group hands anything out until `POST /v1/cluster/resume`."""
+    """All groups are suspended after a restore or recovery, until `POST /v1/cluster/resume`."""
     delayed: int
-    """Events that were given back, and wait until a time. Later ones of their keys wait for them. Left out if
-    there are none."""
+    """Number of events waiting for a delayed retry. They block later events with the same ordering key.
+    Omitted if zero."""
     oldest: str
-    """Time of the oldest event that a worker has or can get; left out if there is none."""
+    """Time of the oldest event that is leased or deliverable. Omitted if there is none."""
     first: int
-    """Position of the first event that is not done; parked ones count. Left out if there is none."""
+    """Position of the first unacknowledged event, including parked events. Omitted if there is none."""
     unattended: bool
-    """Events could be handed out, and no worker has taken any for a minute."""
+    """Events are deliverable, but no worker has leased any for a minute."""
     last_worker: GroupLastWorker
-    """The last worker that got or settled an event. Left out if there is none, or if it gave no name."""
+    """The worker that last leased or settled an event. Omitted if there is none or it gave no name."""
     delays: list[DelayedEvent]
-    """The first 100 delayed events, the earliest time first. Lists of groups leave it out."""
+    """The first 100 delayed events, earliest due time first. Omitted when listing groups."""
     warnings: list[str]
-    """A sentence for each name in the definition that can never match, or that looks like a pattern. Left out
-    if there is none."""
+    """One warning for each name in the definition that can never match or that looks like a pattern. Omitted
+    if there are none."""
 
 
 class GroupDefinitionMatch(TypedDict, total=False):
-    """All that is given must hold; `{}` is every event. Events of '$' streams never match."""
+    """Selects the events to deliver. All given criteria must match, and `{}` matches every event. Events of
+    system (`$`) streams never match."""
     streams: list[str]
-    """Any of them."""
+    """Matches events in any of these streams."""
     stream_prefix: str
     category: str
-    """What stands before the first '-' of the stream's name."""
+    """The part of a stream name before the first `-`."""
     types: list[str]
-    """Any of them."""
+    """Matches events of any of these types."""
     tags: list[str]
-    """All of them."""
+    """Matches events that have all of these tags."""
     within: list[str]
-    """Streams by name or pattern, as in the rights of tokens: `order-*`. Any of them. From cluster version 7
-    on."""
+    """Matches streams by any of these names or patterns, such as `order-*`, with the syntax of token
+    permissions. Requires cluster version 7."""
 
 
 class GroupDefinition(TypedDict, total=False):
-    """Which events a group hands out to workers, and how. The `key` of a group never changes, nor does
-    `match` before cluster version 5."""
+    """Defines which events a consumer group delivers to workers, and how. `key` cannot be changed. Changing
+    `match` requires cluster version 5."""
     match: GroupDefinitionMatch
-    """All that is given must hold; `{}` is every event. Events of '$' streams never match."""
+    """Selects the events to deliver. All given criteria must match, and `{}` matches every event. Events of
+    system (`$`) streams never match."""
     key: str
-    """Whose events are handed out in order: `stream`, `correlation_id`, or `tag:customer` for events with the
-    same tag that begins with `customer:`. An event without one waits for no other. Left out: `stream`."""
+    """Ordering key: events with the same key are delivered in order. Use `stream`, `correlation_id`, or for
+    example `tag:customer` to order by the tag that starts with `customer:`. Events without a key are
+    unordered. Defaults to `stream`."""
     start: str | int
-    """Where a new group begins: `beginning`, `now`, or the position after which it does. Has no effect on a
-    group that is there. Left out: `now`."""
+    """Where a new group starts: `beginning`, `now`, or the position after which to start. Ignored for an
+    existing group. Defaults to `now`."""
     lease: str
-    """How long a worker has for its events, from 1s to 24h. Left out: 30s."""
+    """How long a worker has to settle or extend a delivery, from 1s to 24h. Defaults to 30s."""
     attempts: int
-    """How often an event is handed out before it is parked. Left out: 20."""
+    """Number of delivery attempts before an event is parked (dead-lettered). Defaults to 20."""
     on_failure: Literal["hold", "skip"]
-    """Whether later events of its key then wait for a person (`hold`) or go on (`skip`). Left out: `hold`."""
+    """Whether a parked event blocks later events with the same key (`hold`) or lets them proceed (`skip`).
+    Defaults to `hold`."""
     replaces: int
-    """`defined` of the group that was read before, 0 = there was none. What the definition leaves out then
-    stays as it is. If the group was defined or deleted since, nothing changes: 409 `condition-failed`."""
+    """Makes the update conditional. Set it to the `defined` value that you read from the group, or to 0 if
+    the group did not exist. Omitted settings then keep their values. If the group has since been redefined or
+    deleted, the response is 409 `condition-failed`."""
     name: str
 
 
 class _Identity(TypedDict):
     required: bool
-    """The cluster asks who calls. Else everybody may do everything."""
+    """The cluster requires authentication. If false, every caller has full access."""
 
 
 class Identity(_Identity, total=False):
-    """Without a token there is only `required`."""
+    """The caller's identity. If the request has no token, only `required` is set."""
     number: int
     read: list[str]
-    """Streams that may be read. A `*` at the end stands for any text, and `order-*` is the stream `order`
-    too. `*` leaves out the store's own streams, which are named in full."""
+    """Streams that the token may read. A trailing `*` matches any suffix, and `order-*` also matches the
+    stream `order`. `*` excludes system streams, which must be listed explicitly."""
     append: list[str]
-    """Streams that may be appended to, with conditions on their versions. `order-*:OrderPlaced` allows only
-    events of this type, which needs cluster version 5."""
+    """Streams that the token may append to and use in expected-version conditions. `order-*:OrderPlaced`
+    allows only that event type, and requires cluster version 5."""
     projections: list[str]
-    """Projections that may be read, whole; `*` is all. Who may read `*` may read all."""
+    """Projections whose rows the token may read, or `*` for all. A token that may read all streams (`*`) may
+    also read all projections."""
     condition: bool
-    """Appends may have queries as conditions. Whoever may not read `*` learns only that one failed."""
+    """The token may use queries as append conditions. Unless it may read all streams (`*`), it learns only
+    that a condition failed, not which event matched."""
     work: list[str]
-    """Groups whose events may be taken and settled, by name; `*` is all. Answers need the right to append,
-    too. Needs cluster version 4."""
+    """Consumer groups whose events the token may lease and settle, or `*` for all. Appending results also
+    requires the `append` permission. Requires cluster version 4."""
     delete: list[str]
-    """Streams that may be deleted. No other right but `admin` includes it. Needs cluster version 5."""
+    """Streams that the token may delete. Only `admin` implies this permission. Requires cluster version 5."""
     backup: bool
-    """The whole log may be copied, with the store's own streams. Needs cluster version 4."""
+    """The token may copy the whole log, including system streams. Requires cluster version 4."""
     admin: bool
-    """Everything may be done."""
+    """The token has all permissions."""
     define: list[str]
-    """Names under which projections, groups, processes and schemas may be defined, such as `billing-*`. Needs
-    cluster version 7."""
+    """Name patterns, such as `billing-*`, under which the token may define projections, consumer groups,
+    processes and schemas. Requires cluster version 7."""
     metrics: bool
-    """The metrics may be read. Needs cluster version 7."""
+    """The token may read metrics. Requires cluster version 7."""
     rate: int
-    """Requests per second that each node takes; 0 is no limit. Each further event of an append counts as a
-    request. Needs cluster version 7."""
+    """Maximum requests per second on each node; 0 means no limit. An append counts as one request per event.
+    Requires cluster version 7."""
     paused: bool
-    """No request is taken until the token is resumed. Needs cluster version 7."""
+    """All requests are rejected until the token is resumed. Requires cluster version 7."""
     provider: str
-    """The token has no secret, and is for users of this provider. Needs cluster version 7."""
+    """Makes the token a role, without a secret, for users of this provider. Requires cluster version 7."""
     claims: list[str]
-    """What a user's JWT must have, all of it, such as `groups=billing`. Dots lead into objects. A list must
-    contain the value."""
+    """Claims that a user's JWT must all satisfy, such as `groups=billing`. Use dots for nested claims. An
+    array claim must contain the value."""
     user: bool
-    """This is a person or program that has signed in with a provider. Its rights are those of the roles that
-    its JWT picks."""
+    """The entry is a user or service that signed in through OpenID Connect. It has the permissions of the
+    roles that its JWT matches."""
     roles: list[str]
-    """Names of these roles. Only in the answer to the user."""
+    """Names of the user's roles. Returned only to that user."""
     made_by: str
-    """Name of the token that made it, or `operator`."""
+    """Name of the token that created this one, or `operator`."""
     created: str
     expires: str
     warnings: list[str]
-    """A sentence for each right with a name that can never match. Only tokens of earlier releases have such
-    rights."""
+    """One warning for each permission with a name that can never match. Only tokens created by earlier
+    releases can have such permissions."""
     name: str
 
 
 class NamesNames(TypedDict):
     name: str
     events: int
-    """That have it."""
+    """Number of events with this type, tag or category."""
     position: int
-    """Of the newest of them."""
+    """Position of the latest such event."""
 
 
 class _Names(TypedDict):
@@ -818,79 +837,81 @@ class _Names(TypedDict):
 
 
 class Names(_Names, total=False):
-    """In the order of their bytes, or as `order` says. Of categories only those that the caller may read. A
-    page may have fewer than `limit`, or none, and `next`."""
+    """A page of names, in byte order unless `order` specifies otherwise. Only categories that the caller may
+    read are listed. A page may have `next` even if it is empty or shorter than `limit`."""
     next: str
-    """Where the next page is, as of the same position."""
+    """URL of the next page, which reflects the same log position."""
 
 
 class _ParkedEvent(TypedDict):
     position: int
-    """Of the event."""
+    """Position of the event."""
     stream: str
     type: str
-    """Of the event."""
+    """Event type."""
     attempts: int
-    """How often it was handed out."""
+    """Number of delivery attempts."""
     time: str
-    """When it was parked."""
+    """When the event was parked."""
 
 
 class ParkedEvent(_ParkedEvent, total=False):
-    """An event that no worker could handle."""
+    """An event that was parked (dead-lettered) because no worker could handle it."""
     key: str
-    """Whose events come in order; left out if the event waits for no other."""
+    """Ordering key. Omitted if the event is unordered."""
     holds: bool
-    """Later events of its key wait for it."""
+    """The event blocks later events with the same ordering key."""
     reason: str
-    """That the worker gave, or that it did not answer. Left out if it answered without one, or if the reason
-    was erased: that is an event of `$group-<name>`."""
+    """The worker's reason, or a note that the worker did not respond. Omitted if the worker gave no reason,
+    or if the event in `$group-<name>` that stores the reason was erased."""
 
 
 class ProcessAnswer(TypedDict):
+    """The response to a workflow command."""
     process: str
-    """Its tag."""
+    """Tag that identifies the instance."""
     state: Literal["not-begun", "running", "retrying", "sleeping", "needs-person", "undoing", "ended"]
-    """In which the command found it."""
+    """State of the instance when the command arrived."""
     done: str
-    """What was done and what will happen, for people. The text follows the tag."""
+    """Human-readable description of the command's effect, worded to follow the tag in a sentence."""
 
 
 class ProcessCancellation(TypedDict):
-    """That of a process which has not ended yet."""
+    """The cancellation of a workflow instance that has not finished yet."""
     process: str
-    """Its tag."""
+    """Tag that identifies the instance."""
     state: Literal["not-begun", "running", "retrying", "sleeping", "needs-person", "undoing"]
-    """In which it is now."""
+    """Current state of the instance."""
     reason: str
     time: str
-    """When it was cancelled."""
+    """When the instance was cancelled."""
 
 
 class _ProjectionRows(TypedDict):
     failed: int
-    """Rows that stopped, and events that belong to no known row. Counted up to 1,000."""
+    """Number of failed rows plus events that could not be assigned to a row. Capped at 1,000."""
 
 
 class ProjectionRows(_ProjectionRows, total=False):
     unkeyed: int
-    """Of them, events that belong to no known row: their key or parts can't be calculated."""
+    """The part of `failed` that counts events whose row key or `parts` could not be computed."""
 
 
 class DefinitionMatch(TypedDict, total=False):
-    """All that is given must hold; `{}` is every event. Events of '$' streams never match."""
+    """Selects the events that satisfy all given filters. `{}` matches every event. System events (`$`
+    streams) never match."""
     streams: list[str]
-    """Any of them."""
+    """Matches events in any of these streams."""
     stream_prefix: str
     category: str
-    """What stands before the first '-' of the stream's name."""
+    """The part of a stream name before the first `-`."""
     types: list[str]
-    """Any of them."""
+    """Matches events of any of these types."""
     tags: list[str]
-    """All of them."""
+    """Matches events that have all of these tags."""
     within: list[str]
-    """Streams by name or pattern, as in the rights of tokens: `order-*`. Any of them. From cluster version 7
-    on."""
+    """Matches streams by any of these names or patterns, such as `order-*`, with the syntax of token
+    permissions. Requires cluster version 7."""
 
 
 class _DefinitionGuards(TypedDict):
@@ -902,40 +923,43 @@ class DefinitionGuards(_DefinitionGuards, total=False):
 
 
 class Definition(TypedDict, total=False):
-    """Which events are folded into which rows, and how. Up to 64 KiB. Expressions are CEL, over `event` and
-    `state`."""
+    """Defines how a projection builds read model rows from events. Up to 64 KiB. Expressions are written in
+    CEL and can use `event` and `state`."""
     name: str
     match: DefinitionMatch
-    """All that is given must hold; `{}` is every event. Events of '$' streams never match."""
+    """Selects the events that satisfy all given filters. `{}` matches every event. System events (`$`
+    streams) never match."""
     parts: dict[str, str]
-    """By type, or `*` for all others: yields a list of up to 1,000 parts of the event. `key`, `when`, `ends`
-    and `guards` are evaluated for each, in order, and read it as `part`. For types without an entry `part` is
-    `event.data`. From cluster version 4 on."""
+    """Maps an event type, or `*` for all others, to an expression that splits the event into a list of up to
+    1,000 parts. `key`, `when`, `ends` and `guards` are evaluated for each part in order, and can read it as
+    `part`. For types without an entry, `part` is `event.data`. Requires cluster version 4."""
     key: str
-    """Yields the key of the row, or null: the event is for none. `event.stream` by default."""
+    """An expression that returns the row key, or null to skip the event. Defaults to `event.stream`."""
     init: dict[str, Any]
-    """The state before the first event."""
+    """The initial state of a row, before its first event."""
     when: dict[str, str]
-    """By type, or `*` for all others: yields a JSON Merge Patch (RFC 7396) to the state. `{"*":"event.data"}`
-    by default."""
+    """Maps an event type, or `*` for all others, to an expression that returns a JSON Merge Patch (RFC 7396)
+    for the state. Defaults to `{"*":"event.data"}`."""
     ends: dict[str, str | bool]
-    """By type, or `*` for all others: true if the event ends the row. `state` is the row after `when`. An
-    ended row is not listed any more, and the next event for its key begins another one. From cluster version
-    4 on."""
+    """Maps an event type, or `*` for all others, to a condition under which the event removes the row.
+    `state` is the row after `when`. A removed row is no longer listed, and the next event for its key starts
+    a new row. Requires cluster version 4."""
     guards: dict[str, list[DefinitionGuards]]
-    """By type, or `*` for all: rules that must be true before the event, else its append is refused."""
+    """Invariants enforced at append time, by event type or `*` for all types. The append is rejected unless
+    every rule is true for the state before the event."""
 
 
 class ProjectionBlocked(TypedDict):
-    """The event that keeps this generation from going live: it may belong to any row, so the guards would
-    refuse every append. Change the definition so that the event has a key, or null."""
+    """The event that prevents this generation from going live. Its key cannot be computed, so it could belong
+    to any row and the guards would have to reject every append. Change the definition so that the event's key
+    is valid or null."""
     position: int
     reason: str
 
 
 class ProjectionWithdrawn(TypedDict):
-    """A later definition that is not in force: it was blocked, and an erasure or a schema could not wait for
-    it. Correct it and define it again, or define the present one again to remove this."""
+    """A newer definition that was withdrawn, because it was blocked and an erasure or schema change could not
+    wait for it. Correct and reapply it, or reapply the active definition to clear this field."""
     generation: int
     blocked_by: int
 
@@ -944,85 +968,88 @@ class _Projection(TypedDict):
     name: str
     generation: int
     state: Literal["building", "live"]
-    """`live`: rows can be read, and guards hold."""
+    """`live`: rows can be read and guards are enforced."""
     guarding: bool
-    """It has guards."""
+    """The projection has guards (invariants enforced at append time)."""
     position: int
-    """This node has folded all up to here."""
+    """Position up to which the projection has processed events on this node."""
     head: int
-    """This node has applied all up to here."""
+    """Position up to which this node has applied the log."""
     progress: float
-    """From 0 to 1."""
+    """Build progress, from 0 to 1."""
     definition: Definition
 
 
 class Projection(_Projection, total=False):
-    """A generation of a projection, as the answering node has it: the live one, or the first one while it is
-    built."""
+    """The status of one generation (build) of a projection on the responding node: the live generation, or
+    the first one while it is still being built."""
     since: int
-    """The position from which it is live; left out while it is not."""
+    """Position at which this generation went live. Omitted until then."""
     rows: ProjectionRows
     failures: list[RowFailure]
     """Some of the failed rows."""
     engine: int
-    """That of its expressions: 1 calculates in doubles, 2 in decimals, and 3 treats members of null like
-    missing ones where access is optional. A definition that is applied again without a change goes over to
-    the newest."""
+    """Version of the expression engine: 1 calculates in doubles, 2 in decimals, and 3 also treats optional
+    access to a field of null as a missing field. Reapplying an unchanged definition upgrades it to the latest
+    engine."""
     next: "Projection"
     blocked: ProjectionBlocked
-    """The event that keeps this generation from going live: it may belong to any row, so the guards would
-    refuse every append. Change the definition so that the event has a key, or null."""
+    """The event that prevents this generation from going live. Its key cannot be computed, so it could belong
+    to any row and the guards would have to reject every append. Change the definition so that the event's key
+    is valid or null."""
     withdrawn: ProjectionWithdrawn
-    """A later definition that is not in force: it was blocked, and an erasure or a schema could not wait for
-    it. Correct it and define it again, or define the present one again to remove this."""
+    """A newer definition that was withdrawn, because it was blocked and an erasure or schema change could not
+    wait for it. Correct and reapply it, or reapply the active definition to clear this field."""
     warnings: list[str]
-    """A sentence for each name in the definition that can never match, or that looks like a pattern. Left out
-    if there is none."""
+    """One warning for each name in the definition that can never match or that looks like a pattern. Omitted
+    if there are none."""
 
 
 class _Registered(TypedDict):
     type: str
     number: int
     created: bool
-    """False: it was registered before, the same."""
+    """False if an identical schema was already registered."""
 
 
 class Registered(_Registered, total=False):
     pending: bool
-    """It is not in force yet."""
+    """The schema is not active yet."""
 
 
 class _RowChanges(TypedDict):
     checkpoint: str
-    """The `after` of the next request."""
+    """The `after` value for the next request."""
     as_of: int
     generation: int
 
 
 class RowChanges(_RowChanges, total=False):
     rows: list[Row]
-    """Rows that changed, each once. Left out with `compare`."""
+    """The changed rows, each listed once. Omitted if `compare` is set."""
     ended: list[str]
-    """Keys of rows that no longer exist. You may never have had them. Left out with `compare`."""
+    """Keys of removed rows, possibly including rows that the client never received. Omitted if `compare` is
+    set."""
     compare: Literal["beginning", "definition", "erasure", "history", "absence"]
-    """Compare all rows: `after` was left out, the projection has another definition, payloads were erased,
-    the checkpoint is of another log, or so much has happened that comparing takes less time."""
+    """If set, the client must resynchronize all rows. The value gives the reason: `after` was omitted, the
+    definition changed, payloads were erased, the checkpoint belongs to another log, or so much has changed
+    that a full read is faster."""
     more: Literal[True]
-    """More rows have changed. Ask again at once, and use the responses together: only with the last one are
-    the rows as of one position."""
+    """More rows have changed. Request them immediately and apply the responses together, because the rows are
+    consistent only after the last one."""
 
 
 class _SettledBy(TypedDict):
     group: str
-    """Name of the group, or `$timers`."""
+    """Name of the consumer group, or `$timers`."""
     position: int
-    """Of the event, or of the timer."""
+    """Position of the delivered event or the timer."""
 
 
 class SettledBy(_SettledBy, total=False):
-    """An event of a group, or a timer, that an append has settled."""
+    """A consumer group delivery that an append acknowledged, or the timer that triggered the append."""
     fence: int
-    """Of the delivery."""
+    """Fencing token of the delivery."""
     due: str
     """When the timer was due."""
 
@@ -1033,54 +1060,56 @@ class _Event(TypedDict):
     version: int
     time: str
     type: str
-    """What happened."""
+    """The event type, such as `OrderPlaced`."""
     id: str
-    """Unique in its stream. A retry with the same id and content, however that is spelt, finds the event
-    instead of adding it again. If it is left out the event gets a UUIDv7, by which it is known as well."""
+    """The event ID, unique within its stream. A retry with the same ID and equivalent content is
+    deduplicated. If the client supplies no ID, the server generates a UUIDv7."""
 
 
 class Event(_Event, total=False):
-    """An event as it is read."""
+    """A stored event, as returned by reads."""
     data: Any
-    """Any JSON value, up to 1 MiB; kept as it was sent but for insignificant white space. `null` if it is
-    left out."""
+    """Any JSON value, up to 1 MiB. It is stored as sent, except for insignificant whitespace. Defaults to
+    `null`."""
     content_type: str
     """Media type of `data_base64`, for content that is not JSON."""
     data_base64: str
     """Content that is not JSON, up to 1 MiB, in base64."""
     tags: list[str]
-    """What queries find the event by, besides its type."""
+    """Tags that queries and append conditions can match."""
     correlation_id: str
-    """An id the event can be found by."""
+    """An ID shared by related events. Reads can filter by it."""
     causation_id: str
-    """An id the event can be found by."""
+    """An ID shared by related events. Reads can filter by it."""
     traceparent: str
-    """W3C trace context of the request that appended the event. An append takes it from the header
-    `traceparent` if the event has none. It is not part of the content."""
+    """W3C trace context of the request that appended the event. Defaults to the `traceparent` header. It is
+    ignored when detecting duplicates."""
     tracestate: str
-    """The rest of the trace context."""
+    """The `tracestate` part of the W3C trace context."""
     compensates: str
-    """Id of an event of the same stream."""
+    """The ID of an event in the same stream that this event compensates."""
     meta: dict[str, Any]
-    """Any JSON object, up to 64 KiB."""
+    """Metadata: any JSON object, up to 64 KiB."""
     schema: int
-    """Number of the type's schema that the data is valid under; 0 or left out = none."""
+    """The schema version of the data. It is 0 or omitted if the event has none."""
     erased: bool
-    """`true`: the payload is erased. `data` is `null`, or `data_base64` empty, and there is no `meta`."""
+    """If `true`, the payload has been erased: `data` is `null` or `data_base64` is empty, and `meta` is
+    omitted."""
     settles: list[SettledBy]
-    """What the append settled: events of groups, or the timer that it was; on its first event."""
+    """The consumer group deliveries that the append acknowledged, or the timer that triggered it. Set only on
+    the first event of an append."""
     by: str
-    """Name of the token with which the event was appended, or `operator`. The server says so, never the
-    client. Left out where the cluster did not ask, and of what it appended itself."""
+    """Name of the token that appended the event, or `operator`. Only the server can set it. Omitted if
+    authentication was off or the cluster appended the event itself."""
     upcast_error: str
-    """Why the event could not be brought to the newest schema of its type: type, data and schema are what is
-    stored."""
+    """Why upcasting to the latest schema version failed. If this is set, the type, data and schema are
+    returned as stored."""
     data_preview: str
-    """Instead of `data`, with `preview`: its beginning, which is no JSON by itself."""
+    """With `preview`, the start of the truncated data, in place of `data`. It is not valid JSON."""
     data_size: int
-    """With `preview`: how many bytes all of the data has, if it was shortened."""
+    """With `preview`, the full size of truncated data in bytes."""
     meta_size: int
-    """With `preview`: how many bytes the meta has that was left out."""
+    """With `preview`, the size of omitted metadata in bytes."""
 
 
 class _RowHistoryHistory(TypedDict):
@@ -1093,14 +1122,14 @@ class _RowHistoryHistory(TypedDict):
 
 class RowHistoryHistory(_RowHistoryHistory, total=False):
     by: str
-    """Name of the token with which the event was appended, or `operator`. The server says so, never the
-    client. Left out where the cluster did not ask, and of what it appended itself."""
+    """Name of the token that appended the event, or `operator`. Only the server can set it. Omitted if
+    authentication was off or the cluster appended the event itself."""
     before: Any
-    """The row before this event. Left out if that is the `state` of the previous entry."""
+    """The row before this event. Omitted if it equals the previous entry's `state`."""
     state: Any
-    """The row after this event. Left out if the event ended it."""
+    """The row after this event. Omitted if the event removed the row."""
     ended: bool
-    """The event ended the row."""
+    """The event removed the row."""
     event: Event
 
 
@@ -1112,23 +1141,23 @@ class _RowHistory(TypedDict):
 
 class RowHistory(_RowHistory, total=False):
     next: int
-    """The `after` of the next page. Left out on the last."""
+    """The `after` value for the next page. Omitted on the last page."""
 
 
 class RowPageDeleted(TypedDict):
-    """Streams that were deleted after that moment: the first page says it. Nobody gets their rows any more,
-    so the list lacks these."""
+    """Streams that were deleted after the requested point in time, whose rows are therefore missing from the
+    list. Reported on the first page only."""
     streams: int
-    """How many, counted up to 1,000."""
+    """Number of deleted streams, capped at 1,000."""
     stream: str
-    """The first that was deleted."""
+    """The first stream that was deleted."""
 
 
 class RowPageFailed(TypedDict):
-    """Rows of this page for which `where` failed, for example because a member is missing, with the first of
-    them. They are not listed."""
+    """Rows omitted from this page because `where` could not be evaluated, for example due to a missing field.
+    `key` and `reason` describe the first one."""
     rows: int
-    """How many."""
+    """Number of rows for which evaluation failed."""
     key: str
     reason: str
 
@@ -1141,13 +1170,14 @@ class _RowPage(TypedDict):
 
 class RowPage(_RowPage, total=False):
     next: str
-    """The `after` of the next page, which is best read with `at_position` = `as_of`. Left out on the last."""
+    """The `after` value for the next page. Set `at_position` to `as_of` for a consistent listing. Omitted on
+    the last page."""
     deleted: RowPageDeleted
-    """Streams that were deleted after that moment: the first page says it. Nobody gets their rows any more,
-    so the list lacks these."""
+    """Streams that were deleted after the requested point in time, whose rows are therefore missing from the
+    list. Reported on the first page only."""
     failed: RowPageFailed
-    """Rows of this page for which `where` failed, for example because a member is missing, with the first of
-    them. They are not listed."""
+    """Rows omitted from this page because `where` could not be evaluated, for example due to a missing field.
+    `key` and `reason` describe the first one."""
 
 
 class _ValueOriginsEvents(TypedDict):
@@ -1157,36 +1187,37 @@ class _ValueOriginsEvents(TypedDict):
     stream: str
     time: str
     set: list[str]
-    """JSON pointers (RFC 6901) of values that no later event has set. An array is one value."""
+    """JSON pointers (RFC 6901) to the values that this event was the last to set. An array counts as one
+    value."""
 
 
 class ValueOriginsEvents(_ValueOriginsEvents, total=False):
     by: str
-    """Name of the token that appended it."""
+    """Name of the token that appended the event."""
 
 
 class ValueOrigins(TypedDict):
     events: list[ValueOriginsEvents]
-    """The newest first."""
+    """The events that set the state's values, newest first."""
     looked_at: int
-    """How many events were looked at."""
+    """Number of events examined."""
     complete: bool
-    """`true`: values that no event has set are from the definition's `init`. `false`: they may be from
-    deleted events, or from earlier ones."""
+    """If `true`, values not attributed to an event come from the definition's `init`. If `false`, they may
+    come from deleted or earlier events."""
 
 
 class _RowState(TypedDict):
     key: str
     state: Any
-    """A JSON object, in canonical form."""
+    """The row's state, as a JSON object in canonical form."""
     events: int
-    """Events that are folded into it."""
+    """Number of events applied to the row."""
     position: int
-    """Of the last of them."""
+    """Position of the last event applied to the row."""
     replayed: int
-    """Events that were folded for this answer."""
+    """Number of events replayed to compute this response."""
     final: bool
-    """No later event can belong to that moment."""
+    """No future event can change the state at the requested point in time."""
     as_of: int
     generation: int
 
@@ -1197,20 +1228,20 @@ class RowState(_RowState, total=False):
 
 
 class SchemaTrialUnreadable(TypedDict):
-    """An event that can't be read in the form of a schema."""
+    """An event that cannot be upcast to a new schema version."""
     stream: str
     position: int
     reason: str
 
 
 class SchemaTrialExamples(TypedDict):
-    """A projection that can't fold an example of a schema. So it could fold no such event."""
+    """A projection that cannot apply one of a schema's examples, and so would fail for events like it."""
     projection: str
     reason: str
 
 
 class SchemaTrialRefused(TypedDict):
-    """An event that a guard accepts now, and would refuse in the form of a schema."""
+    """An event that a guard accepts now, but would reject under a new schema version."""
     projection: str
     stream: str
     position: int
@@ -1218,32 +1249,32 @@ class SchemaTrialRefused(TypedDict):
 
 
 class SchemaTrialChanged(TypedDict):
-    """A projection that would fold other values of existing events."""
+    """A projection that would compute different values from existing events under a new schema version."""
     projection: str
     position: int
     reason: str
-    """The row after that event, now and then."""
+    """The row's state after that event, under the current and the new schema."""
 
 
 class _SchemaTrialWriters(TypedDict):
     by: str
-    """Name of the caller; empty if the cluster asked for no token."""
+    """Name of the caller. Empty if authentication was disabled."""
     schema: int
-    """Schema of the events."""
+    """Schema version of the events."""
     events: int
-    """How many."""
+    """Number of tested events that this caller appended."""
     last: int
     refused: int
-    """So many would be refused."""
+    """Number of events that would be rejected."""
     changed: int
-    """So many would mean something else."""
+    """Number of events that would be interpreted differently."""
 
 
 class SchemaTrialWriters(_SchemaTrialWriters, total=False):
-    """A caller that appended events of a type with one schema. Refused and Changed say what would happen to
-    these events if they were sent again without a schema number."""
+    """A caller that appended events of a type with one schema version. `refused` and `changed` describe what
+    would happen if it resent those events without specifying a version."""
     reason: str
-    """Of the first of them."""
+    """Explanation for the first affected event."""
 
 
 class _SchemaTrialUnnamed(TypedDict):
@@ -1251,69 +1282,72 @@ class _SchemaTrialUnnamed(TypedDict):
     position: int
     type: str
     before: Any
-    """Its data as they read it now."""
+    """The data that such clients read now."""
 
 
 class SchemaTrialUnnamed(_SchemaTrialUnnamed, total=False):
-    """An event that programs which name no schema would read in another form; missing if none was found."""
+    """An example of an event that would look different to clients that do not specify a schema version.
+    Omitted if none was found."""
     after: Any
-    """Its data as they would read it; missing if they could not go on."""
+    """The data that such clients would read. Omitted if their reads would fail."""
     reason: str
-    """Why they could not go on."""
+    """Why their reads would fail."""
 
 
 class SchemaTrialReaders(TypedDict):
     """A caller that read events of a type."""
     by: str
-    """Name of the caller; empty if the cluster asked for no token."""
+    """Name of the caller. Empty if authentication was disabled."""
     schema: int
-    """For which the program was written; 0 if it named none."""
+    """Schema version that the caller requested, or 0 if it specified none."""
     all_types: bool
-    """It asked for events of all types."""
+    """The caller read events without filtering by type."""
     last: str
 
 
 class _SchemaTrial(TypedDict):
     type: str
     number: int
-    """Of the schema."""
+    """Schema version."""
     tried: int
-    """Newest events of the type that were tried."""
+    """Number of events that were tested."""
 
 
 class SchemaTrial(_SchemaTrial, total=False):
-    """What a schema would change. The newest 1,000 events of the type are tried for half a second, and each
-    list has up to 20 findings of a kind."""
+    """The result of a dry run of a schema registration. It tests up to 1,000 of the newest events of the
+    type, for at most half a second. Each list has up to 20 findings."""
     refusal: str
-    """Why the schema would be refused without `stop_rows`; missing if it would be registered."""
+    """Why the schema would be rejected without `stop_rows`. Omitted if it would be accepted."""
     unreadable: list[SchemaTrialUnreadable]
-    """Events that could not be read in the new form."""
+    """Events that could not be upcast to the new version."""
     stops: list[StoppedRow]
-    """Rows that would stop, also of projections without guards."""
+    """Rows that would fail, including those of projections without guards."""
     examples: list[SchemaTrialExamples]
-    """Projections that can't fold an example of the schema, so they could fold no such event, or whose guards
-    would refuse it and not the old data."""
+    """Projections that cannot apply one of the schema's examples, and so would fail for events like it, or
+    whose guards would reject the example but not the old data."""
     refused: list[SchemaTrialRefused]
-    """Events that guards accept now, and would refuse if they were sent again."""
+    """Events that guards accept now, but would reject if they were appended again under the new schema."""
     changed: list[SchemaTrialChanged]
-    """Projections that would fold other values of existing events, with the first such event."""
+    """Projections that would compute different values from existing events, each with the first such
+    event."""
     writers: list[SchemaTrialWriters]
-    """Who appended these events, the newest first, and what would happen if they sent them again without a
-    schema number."""
+    """Callers that appended the tested events, most recent first, and what would happen if they resent them
+    without a schema version."""
     unnamed: SchemaTrialUnnamed
-    """An event that programs which name no schema would read in another form; missing if none was found."""
+    """An example of an event that would look different to clients that do not specify a schema version.
+    Omitted if none was found."""
     readers: list[SchemaTrialReaders]
-    """Who read events of the type from this node in the last day, since its start. Reads with `raw=true`
-    don't count."""
+    """Callers that have read events of this type from this node in the last day, or since it started. Reads
+    with `raw=true` are not counted."""
 
 
 class Settlement(TypedDict):
-    """An event that a group handed out."""
+    """A consumer group delivery to acknowledge."""
     group: str
     position: int
-    """Of the event."""
+    """Position of the delivered event."""
     fence: int
-    """Of its delivery."""
+    """Fencing token of the delivery."""
 
 
 class StreamPageStreams(TypedDict):
@@ -1326,9 +1360,9 @@ class _StreamPage(TypedDict):
 
 
 class StreamPage(_StreamPage, total=False):
-    """Streams, in the order of their names."""
+    """A page of streams, ordered by name."""
     next: str
-    """Where the next page is, as of the same position."""
+    """URL of the next page, which reflects the same log position."""
 
 
 class _StreamState(TypedDict):
@@ -1336,13 +1370,13 @@ class _StreamState(TypedDict):
     state: Any
     """The data of the stream's events, merged (RFC 7396)."""
     version: int
-    """Of the stream at that moment."""
+    """The stream's version at the requested point in time."""
     events: int
     position: int
     replayed: int
-    """Events that were folded for this answer."""
+    """Number of events replayed to compute this response."""
     final: bool
-    """No later event can belong to that moment."""
+    """No future event can change the state at the requested point in time."""
     as_of: int
 
 
@@ -1352,51 +1386,51 @@ class StreamState(_StreamState, total=False):
 
 class _Timer(TypedDict):
     id: str
-    """The timer's id."""
+    """ID of the timer."""
     at: str
-    """When the append is decided, or was due."""
+    """When the append is or was due."""
     set: str
     """When the timer was set."""
     state: Literal["waiting", "fired", "refused", "cancelled", "erased"]
-    """How it ended. `erased` means that its events were erased before it was due."""
+    """State of the timer. `erased` means that its events were erased before it was due."""
 
 
 class Timer(_Timer, total=False):
-    """An append that waits for its time, or did."""
+    """A scheduled append, either pending or finished."""
     position: int
     """Position of the first event of its append, if it has fired."""
     reason: str
-    """Why its append was refused."""
+    """Why the scheduled append was rejected."""
     by: str
-    """Name of the token that set it."""
+    """Name of the token that set the timer."""
     events: list[dict[str, Any]]
-    """The events of its append. They are missing if they were erased."""
+    """The events to append. Omitted if they were erased."""
 
 
 class TimerSet(TypedDict):
-    """The response to an append that waits for its time."""
+    """The response to scheduling an append."""
     timer: str
-    """The timer's id."""
+    """ID of the timer."""
     at: str
-    """When the append is decided."""
+    """When the append is due."""
 
 
 class _TypesTypes(TypedDict):
     type: str
     newest: int
-    """The newest schema in force; 0 while the first one is pending."""
+    """The latest active schema version, or 0 while the first one is pending."""
     schemas: list[int]
-    """The numbers of its schemas that are in force."""
+    """All active schema versions."""
 
 
 class TypesTypes(_TypesTypes, total=False):
     renamed: str
-    """What events of the type are read as."""
+    """The new type name under which these events are read."""
     unnamed: int
-    """The schema of programs that name none, if that is not the newest."""
+    """The schema version for clients that specify none, if it is not the latest."""
     pending: int
-    """A schema that is registered and not yet in force: the projections that fold the type are being built
-    for it."""
+    """A schema version that is registered but not yet active, because the projections that use the type are
+    being rebuilt."""
 
 
 class Types(TypedDict):
