@@ -14,6 +14,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/feature/process"
 	"cairn/feature/removal"
 	"cairn/feature/work"
 	"cairn/fsm/access"
@@ -112,6 +113,10 @@ func (s *Service) Set(ctx context.Context, a *event.Append, when *Moment, at tim
 	if o.Code == event.Duplicate && t.Append != nil && !slices.EqualFunc(t.Append.Events, a.Events, sameWaiting) {
 		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "the same Idempotency-Key has set a timer with other events, %s: nothing was written", t.ID)
 	}
+	if o.Code == event.Duplicate && when.moves(&t, &e) && !wakesWorkflow(a) {
+		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "this Idempotency-Key belongs to timer %s, which is due at %s: nothing was written. "+
+			"To reschedule, set a timer with a new key and cancel this one", t.ID, time.Unix(0, t.Due).UTC().Format(time.RFC3339Nano))
+	}
 	if o.Code == event.Duplicate && !when.meant(&t, &e, s.Now()) {
 		return api.TimerSet{}, request.Problemf(api.CodeAlreadySettled, "the timer of this Idempotency-Key has ended already: it was %s. If this repeats a request, there is nothing to do; another timer needs another key", t.Result)
 	}
@@ -129,6 +134,24 @@ func (m *Moment) form() []byte {
 		return fmt.Appendf(nil, `{"in":%q}`, m.In)
 	}
 	return fmt.Appendf(nil, `{"at":%q}`, m.At.UTC().Format(time.RFC3339Nano))
+}
+
+// moves reports whether m asks for a different date than the pending timer t has. set is the event that created t. A
+// relative time never does, because clients recompute it for each retry.
+func (m *Moment) moves(t *work.Timer, set *event.Event) bool {
+	if t.Result != "" || m.At.IsZero() {
+		return false
+	}
+	due := time.Unix(0, t.Due)
+	// Due replaces a date in the past with the current time. Earlier releases did not record the requested date.
+	wasOverdue := len(set.Meta) == 0 && m.At.Before(due) && time.Duration(t.Due-set.Time) < time.Minute
+	return !m.At.Equal(due) && !bytes.Equal(set.Meta, m.form()) && !wasOverdue
+}
+
+// wakesWorkflow reports whether a is the timeout of a workflow's wait. Nodes, and workers of earlier releases, recompute its
+// date on replay and rely on getting the first one back.
+func wakesWorkflow(a *event.Append) bool {
+	return len(a.Events) == 1 && a.Events[0].Type == a.Events[0].Stream+"."+process.TypeWoken
 }
 
 // meant reports whether a request for m that reuses the idempotency key of timer t is a retry. It is if t is still

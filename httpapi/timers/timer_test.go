@@ -77,3 +77,23 @@ func TestSetTimer_Unknown(t *testing.T) {
 	ts.Post("/v1/append", timer).Check(t, 504, `outcome-unknown`, `check whether the timer exists before you set it again`)
 	ts.Post("/v1/append", timer, "Idempotency-Key: k").Check(t, 504, `outcome-unknown`, `it is safe to retry`)
 }
+
+func TestSetTimer_DifferentDate(t *testing.T) {
+	ts := apitest.Serve(t, apitest.NewNode())
+	for _, c := range []struct {
+		typ, first, second string
+		status             int
+	}{
+		{"Later", "2060-01-01T00:00:00Z", "2060-01-02T00:00:00Z", 409},
+		{"Earlier", "2060-01-01T00:00:00Z", "2059-01-01T00:00:00Z", 409},
+		{"OtherZone", "2060-01-01T00:00:00Z", "2060-01-01T02:00:00+02:00", 202},
+		{"Overdue", "2001-01-01T00:00:00Z", "2001-01-01T00:00:00Z", 202},
+		{"fulfil.Woken", "2060-01-01T00:00:00Z", "2060-01-02T00:00:00Z", 202},
+	} {
+		t.Run(c.typ, func(t *testing.T) {
+			rest, key := `","events":[{"stream":"fulfil","type":"`+c.typ+`"}]}`, "Idempotency-Key: "+c.typ
+			ts.Post("/v1/append", `{"at":"`+c.first+rest, key).Check(t, 202)
+			ts.Post("/v1/append", `{"at":"`+c.second+rest, key).Check(t, c.status)
+		})
+	}
+}

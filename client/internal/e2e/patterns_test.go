@@ -148,8 +148,9 @@ func TestPatterns_DoItLater(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
+	placed := event.Event{Time: time.Now().UnixNano()}
 	for range 2 {
-		if err := await(t.Context(), c, "7", event.Event{Time: time.Now().UnixNano()}); err != nil {
+		if err := await(t.Context(), c, "7", placed); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -21,7 +21,7 @@ func TestAppendAt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again, err := c.AppendAt(ctx, time.Now().Add(2*time.Hour), a); err != nil || again != first {
+	if again, err := c.AppendAt(ctx, first.At, a); err != nil || again != first {
 		t.Errorf("called again: %+v, want %+v", again, first)
 	}
 	a.Key = ""
