@@ -122,6 +122,7 @@ var hints = map[string]string{
 	"processes that lack removed events were not woken":                                             "they stay suspended until their next event; use 'cairn process wake' or 'cairn process end' to resolve them",
 	"timers are late: their appends could not be proposed, and are tried again":                     triedAgain,
 	"a timer's append was refused":                                                                  "the $timers stream records the reason",
+	"workflow start ignored because its tag was already used":                                       "each tag runs once; use a new tag for each run",
 
 	// The archive.
 	"cannot update the archive; retrying":                                        "'cairn cluster status' shows the cause, such as missing permissions",

@@ -110,6 +110,8 @@ type Group struct {
 	Within []string
 	// Names returns the names that an event type has had across schema versions. It may be nil if no type was renamed.
 	Names func(typ string) []string
+	// IgnoredStart, if set, is called for a start event that starts nothing because its tag already has an instance.
+	IgnoredStart func(position uint64)
 }
 
 // HearsIn reports whether the workflows receive events from stream.
@@ -200,11 +202,27 @@ func (t *turn) checkOpen() error {
 // read brings the history up to date. It returns an error if the workflow function cannot continue.
 func (t *turn) read() error {
 	err := t.catchUp(t.ctx, t.log, t.delivered, t.report.Begins)
+	if t.IgnoredStart != nil && t.isSecondStart(err) {
+		t.IgnoredStart(t.delivered.Position)
+	}
 	if err != nil {
 		t.history = nil // do not cache a partially read history
 		return cmp.Or(t.checkOpen(), err)
 	}
 	return nil
+}
+
+// isSecondStart reports whether the delivered event would start an instance if its tag did not have one. caughtUp is the
+// result of catchUp.
+func (t *turn) isSecondStart(caughtUp error) bool {
+	r := t.report
+	if !r.Opens || t.delivered.Type != r.Begins {
+		return false
+	}
+	if caughtUp != nil {
+		return errors.Is(caughtUp, done) // the instance has ended
+	}
+	return t.delivered.Position > t.after && !slices.Contains(r.Hears, r.Begins)
 }
 
 // owner returns the tag of the workflow that the delivered event belongs to.
