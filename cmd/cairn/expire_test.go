@@ -20,7 +20,7 @@ func TestExpire(t *testing.T) {
 	}
 	f.ok(t, "", "group", "put", "mailer", "--category", "session", "--start", "beginning")
 	const due = "2 streams of category session had no event for 1m, and would expire immediately\nof these, some wait: 2 for group mailer\n"
-	if out := f.ok(t, "", "expire", "session", "--after", "60s", "--dry-run", "-o", "text"); out != due {
+	if out := f.ok(t, "", "expire", "session", "--after", "60s", "--dry-run", "-o", "text"); !strings.HasSuffix(out, due) {
 		t.Errorf("a dry run: %s", out)
 	}
 	if out := f.ok(t, "", "expire", "session", "--after", "30d", "--dry-run", "-o", "json"); out != `{"category":"session","after":"30d","streams":0}`+"\n" {
@@ -32,7 +32,7 @@ func TestExpire(t *testing.T) {
 	if out := f.ok(t, "", "expire", "-o", "json"); !strings.Contains(out, `"rules":[]`) {
 		t.Errorf("after a refusal: %s", out)
 	}
-	if code, out, errs := f.run(t, "", "expire", "session", "--after", "1m", "--yes", "-o", "text"); code != 0 || !strings.Contains(out, "ends 1m after its last event") {
+	if code, out, errs := f.run(t, "", "expire", "session", "--after", "1m", "--yes", "-o", "text"); code != 0 || !strings.Contains(out, "expires 1m after its last event") {
 		t.Errorf("a rule: %d %s %s", code, out, errs)
 	}
 	if out := f.ok(t, "", "expire", "-o", "text"); !strings.Contains(out, "2 streams") || !strings.Contains(out, "2 for group mailer") {

@@ -80,11 +80,12 @@ func checkUTF8(text []byte) error {
 }
 
 // confirm asks the user whether to continue.
-func (a *app) confirm(question string) error {
+// where names the cluster or the directory that would change.
+func (a *app) confirm(where, question string) error {
 	if !isTerminal(a.stdin) {
 		return errors.New("nothing was changed: confirmation requires a terminal; use --yes to continue")
 	}
-	fmt.Fprint(a.stderr, question+" [yes/no] ")
+	fmt.Fprintf(a.stderr, "On %s: %s [yes/no] ", where, question)
 	answer, err := bufio.NewReader(a.stdin).ReadString('\n')
 	if errors.Is(err, io.EOF) { // the user pressed Ctrl-D
 		err = nil
@@ -110,9 +111,13 @@ func agreeTo[P any](ctx context.Context, a *app, f removalFlags, question string
 	case f.dryRun && !a.text():
 		err = a.printJSON(plan)
 	case f.dryRun:
+		fmt.Fprintf(a.stdout, "On %s:\n", a.chosen.label())
 		show(a.stdout, &plan)
-	case show(a.stderr, &plan) && !f.yes:
-		err = a.confirm(question)
+	default:
+		fmt.Fprintf(a.stderr, "On %s:\n", a.chosen.label())
+		if show(a.stderr, &plan) && !f.yes {
+			err = a.confirm(a.chosen.label(), question)
+		}
 	}
 	return plan, err == nil && !f.dryRun, err
 }

@@ -34,7 +34,7 @@ func (a *app) previewSchema(ctx context.Context, c *client.Client, typ string, n
 	if yes || !isTerminal(a.stdin) || !a.text() || t.Refusal != "" && !stopRows {
 		return &t, nil
 	}
-	return &t, a.confirm("permanently register this schema?")
+	return &t, a.confirm(a.chosen.label(), "permanently register this schema?")
 }
 
 // printSchemaTrial prints what a schema would change.

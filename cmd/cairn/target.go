@@ -25,6 +25,15 @@ type target struct {
 	pin     bool                   // the context restricts the client to its listed nodes
 }
 
+// label names the cluster in prompts and plans, so that a user notices the wrong environment before data is removed.
+func (t *target) label() string {
+	addresses := strings.Join(t.nodes, ", ")
+	if t.context == "" {
+		return printable(addresses)
+	}
+	return printable(t.context + " (" + addresses + ")")
+}
+
 // targetFlags are the flags that choose a target.
 type targetFlags struct {
 	nodes, from []string // from replaces nodes for commands with a --from flag
