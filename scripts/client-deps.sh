@@ -6,7 +6,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-public=(./client ./client/process ./event)
+public=(./client ./client/cairntest ./client/process ./event)
 allowed=(
   github.com/go-json-experiment/json
   github.com/google/uuid

@@ -1,0 +1,58 @@
+package cairntest
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"cairn/client"
+)
+
+// script keeps the node running until its input closes, so a killed test leaves no node behind.
+const script = `echo "$CAIRN_NODE"; exec cat`
+
+// Start calls [StartNode], and returns a client for the node. The client is closed when the test ends.
+func Start(t testing.TB) *client.Client {
+	t.Helper()
+	c, err := client.New(client.Config{Nodes: []string{StartNode(t)}, Fixed: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}
+
+// StartNode starts an empty node on a free port, and returns its address. When the test ends, the node stops and its data is
+// deleted.
+//
+// It runs the binary in CAIRN_BIN, or cairn from the PATH, and requires sh. Other CAIRN_ variables are ignored, so a test
+// cannot reach another cluster.
+func StartNode(t testing.TB) string {
+	t.Helper()
+	node := exec.Command(cmp.Or(os.Getenv("CAIRN_BIN"), "cairn"), "dev", "--single", "--", "sh", "-c", script)
+	node.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "CAIRN_") })
+	node.Stderr = t.Output()
+	stdin, inErr := node.StdinPipe()
+	stdout, outErr := node.StdoutPipe()
+	if err := errors.Join(inErr, outErr); err != nil {
+		t.Fatal(err)
+	}
+	if err := node.Start(); err != nil {
+		t.Fatalf("start the node: %v; install cairn on the PATH, or set CAIRN_BIN", err)
+	}
+	t.Cleanup(func() {
+		if err := errors.Join(stdin.Close(), node.Wait()); err != nil {
+			t.Errorf("stop the node: %v", err)
+		}
+	})
+	url, err := bufio.NewReader(stdout).ReadString('\n')
+	if err != nil {
+		t.Fatalf("read the address of the node: %v", err)
+	}
+	return strings.TrimSpace(url)
+}
