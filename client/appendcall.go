@@ -30,7 +30,7 @@ type appendCall struct {
 // append performs the append. If it acknowledges a delivery whose handler is still running, append retries until the
 // cluster accepts or rejects it or the handler must stop, because giving up would discard the handler's work.
 func (c *Client) append(ctx context.Context, a *appendCall) (Result, error) {
-	a.Events = c.underWay.tagged(&a.Append)
+	a.Events = c.cfg.Tracing.traced(ctx, c.underWay.tagged(&a.Append))
 	for pause := c.cfg.MinBackoff; ; pause = min(2*pause, c.cfg.MaxBackoff) {
 		r, err := c.appendOnce(ctx, a)
 		if err == nil {

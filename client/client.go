@@ -63,6 +63,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net/http"
 	"slices"
@@ -120,6 +121,13 @@ type Config struct {
 	// Transport sends ordinary requests. Streaming sends the bidirectional streams used by AppendStream, concurrent
 	// appends and frequent reads, and must support HTTP/2. If either is nil, the client creates its own.
 	Transport, Streaming http.RoundTripper
+
+	// Logger receives warnings about outages of subscriptions and workers that have no Interrupted callback: after 10 s
+	// (for workers and FollowRows, after RetryFor), then every minute, and on recovery. Nil means slog.Default().
+	Logger *slog.Logger
+
+	// Tracing propagates trace context from appends to the handlers of their events.
+	Tracing Tracing
 }
 
 const defaultRetryFor = 30 * time.Second

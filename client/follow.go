@@ -44,7 +44,8 @@ type FollowOptions struct {
 	// Progress, if set, is called whenever the subscription advances; all matching events up to position have then been
 	// delivered. To resume later, store position and log and pass them as After and Log.
 	Progress func(position uint64, log string)
-	// Interrupted, if set, is called when the connection is lost, before Follow connects again.
+	// Interrupted, if set, is called when the connection is lost, before Follow connects again. If it is nil,
+	// outages are logged to Config.Logger.
 	Interrupted func(err error)
 
 	Local bool // start from the node's local state, without a quorum check
@@ -77,6 +78,7 @@ type subscription struct {
 	yield    func(event.Event, error) bool
 	stopped  bool // yield returned false
 	events   eventParser
+	outage   outage
 }
 
 func (f *subscription) run(ctx context.Context) error {
@@ -84,6 +86,7 @@ func (f *subscription) run(ctx context.Context) error {
 		return err
 	}
 	f.c.learnIfDue(ctx)
+	f.outage = f.c.newOutage("events", f.o.Interrupted)
 	t := f.c.newRetries(false)
 	for {
 		before := f.position
@@ -99,9 +102,7 @@ func (f *subscription) run(ctx context.Context) error {
 		if f.position != before { // the connection made progress, so reset the backoff
 			t = f.c.newRetries(false)
 		}
-		if f.o.Interrupted != nil {
-			f.o.Interrupted(err)
-		}
+		f.outage.failed(err)
 		if t.pause(ctx, err) != nil {
 			return context.Cause(ctx)
 		}
@@ -236,6 +237,9 @@ func (f *subscription) handle(node string, m *message) error {
 	}
 	if log != "" && log != f.log {
 		return logChanged(node, log, f.log, 0)
+	}
+	if m.event != "problem" && (len(m.data) > 0 || position > 0) {
+		f.outage.recovered()
 	}
 	switch {
 	case m.event == "problem": // nodes report errors in-band to clients that look like browsers

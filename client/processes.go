@@ -25,6 +25,7 @@ func (c *Client) DefineProcesses(ctx context.Context, name string, d api.Process
 // If the report may have been recorded, the error satisfies [IsUnknown], and it is safe to send the report again.
 func (c *Client) ReportProcess(ctx context.Context, d *Delivery, report *api.ProcessReport) (api.ProcessReply, error) {
 	r := change(http.MethodPost, withQuery(processesPath(d.Group)+"/report", c.cfg.readAs(nil, false)), report)
+	r.header = traceCarrier(c.cfg.Tracing.current(ctx))
 	r.log, r.position = d.Log, max(d.Fence, report.Last)
 	reply, err := fetch[api.ProcessReply](ctx, c, r)
 	if reply.Leave != nil && reply.Leave.How == api.LeaveSettled {

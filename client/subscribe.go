@@ -85,6 +85,9 @@ type SubscribeOptions struct {
 	// Interrupted, if set, is called from a background goroutine when the connection is lost, before Subscribe
 	// reconnects. If it panics, Subscribe returns an error.
 	Interrupted func(err error)
+	// FromNow makes a subscriber without a checkpoint skip the existing events. It first receives an empty batch with the
+	// current position, so that a restart does not skip the events appended in between.
+	FromNow bool
 }
 
 const defaultMaxEvents = 100
@@ -105,6 +108,14 @@ func (c *Client) Subscribe(ctx context.Context, s Subscriber, o SubscribeOptions
 	from, err := s.Load(ctx)
 	if err != nil {
 		return fmt.Errorf("load checkpoint: %w", err)
+	}
+	if o.FromNow && from == (Checkpoint{}) {
+		if from.Position, from.Log, err = c.Position(ctx); err == nil {
+			err = s.Take(ctx, Batch{Checkpoint: from})
+		}
+		if err != nil {
+			return fmt.Errorf("store the start position: %w", err)
+		}
 	}
 	b := &batcher{o: o, at: from, arrived: make(chan arrival, o.MaxEvents)}
 	following, stop := context.WithCancel(ctx)

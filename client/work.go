@@ -31,7 +31,7 @@ type WorkOptions struct {
 	// error that satisfies [IsLeaseLost] if the handler finished too late.
 	Failed func(d *Delivery, err error)
 	// Interrupted, if set, is called when no node has responded for Config.RetryFor, before Work tries
-	// again.
+	// again. If it is nil, outages are logged to Config.Logger.
 	Interrupted func(err error)
 	// Reconnected, if set, is called when a node responds again after Interrupted.
 	Reconnected func()
@@ -81,6 +81,7 @@ func (c *Client) Work(ctx context.Context, group string, handle func(ctx context
 	}
 	w := &work{c: c, group: group, handle: handle, o: o, key: event.NewID(), busy: map[runKey]*run{}, unsettled: map[*run]bool{},
 		leased: make(chan leased), handled: make(chan handled), settled: make(chan settled)}
+	w.outage = c.newOutage("group "+group, o.Interrupted)
 	w.calls, w.endCalls = context.WithCancel(context.WithoutCancel(ctx))
 	defer w.endCalls()
 	w.handlers, w.endHandlers = context.WithCancel(w.calls)
@@ -108,9 +109,10 @@ type work struct {
 	average   time.Duration   // moving average of handler duration; zero until the first handler returns
 
 	key         string // idempotency key of the next lease request; reused until a response arrives
-	interrupted bool   // the cluster has been unreachable since the last successful lease request
-	asking      bool   // a lease request is in flight
-	sending     bool   // a settle request is in flight
+	outage      outage
+	interrupted bool // the cluster has been unreachable since the last successful lease request
+	asking      bool // a lease request is in flight
+	sending     bool // a settle request is in flight
 	leased      chan leased
 	handled     chan handled
 	settled     chan settled
@@ -258,6 +260,7 @@ func (w *work) add(l leased) {
 		w.o.Reconnected()
 	}
 	w.interrupted = false
+	w.outage.recovered()
 	w.key = event.NewID()
 	runs := map[runKey]*run{}
 	for _, d := range l.deliveries {
@@ -288,8 +291,6 @@ func (w *work) failed(err error) {
 		w.stop(err)
 	default:
 		w.interrupted = true
-		if w.o.Interrupted != nil {
-			w.o.Interrupted(err)
-		}
+		w.outage.failed(err)
 	}
 }

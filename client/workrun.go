@@ -77,7 +77,7 @@ func (w *work) begin() {
 			if w.skips(d) {
 				return nil
 			}
-			return w.handle(ctx, d)
+			return w.handle(w.c.cfg.Tracing.handlerContext(ctx, &d.Event), d)
 		}, func(err error) {
 			cancel(nil)
 			w.handled <- handled{r, err}

@@ -43,7 +43,8 @@ type run struct {
 	came int      // number of entries in way that this replay has reached
 
 	// These fields are synchronized, because a workflow function may mistakenly use several goroutines.
-	busy    atomic.Bool // a step or wait is in progress
+	busy    atomic.Bool            // a step or wait is in progress
+	inStep  atomic.Pointer[string] // the type of the running step, or nil
 	calls   sync.WaitGroup
 	mu      sync.Mutex
 	name    string // name for the next wait; guarded by mu

@@ -48,7 +48,13 @@ func DoOnce[T any](p *Process, typ string, do func(ctx context.Context, s *Step)
 // OnFailure registers a compensation for an earlier step. If the workflow function returns a [Failure], the
 // compensations run as steps, in reverse order of registration. If one fails permanently, the instance is parked for
 // manual intervention.
+//
+// Calling OnFailure inside a step parks the instance, because a replay skips completed steps and would lose the
+// registration.
 func OnFailure[T any](p *Process, typ string, do func(ctx context.Context, s *Step) (T, error)) {
+	if step := p.inStep.Load(); step != nil {
+		p.park("compensation %s was registered inside step %s and would be lost on replay: register it after the step", typ, *step)
+	}
 	p.undo = append(p.undo, undoStep{typ, untyped(do)})
 }
 
@@ -94,6 +100,8 @@ func (p *Process) step(typ string, once bool, do func(context.Context, *Step) (a
 	if once {
 		p.unsure = &form
 	}
+	p.inStep.Store(&typ)
+	defer p.inStep.Store(nil)
 	made, err := do(p.ctx, s)
 	p.unsure = nil
 	did := form

@@ -70,7 +70,7 @@ type step struct {
 	Read        *arguments
 	Query       *arguments
 	Row         *arguments
-	Rows        *arguments
+	Rows        *rowArguments
 	StreamState *arguments `json:"stream_state"`
 	Decide      *arguments
 	Delete      *arguments
@@ -90,7 +90,11 @@ type step struct {
 		Stream, ID, Name string
 		N                int
 	} `json:"reaction_id"`
-	Do *action
+	RescheduleTimer  *arguments    `json:"reschedule_timer"`
+	DefineProjection *projection   `json:"define_projection"`
+	FollowRows       *rowArguments `json:"follow_rows"`
+	Erase            *client.ErasureRequest
+	Do               *action
 
 	See       any
 	Error     string
@@ -111,9 +115,10 @@ type arguments struct {
 	From, After, Before  uint64
 	Limit                int
 	Descending           bool
-	Items                []event.QueryItem
+	Items, Query         []event.QueryItem
 	Projection, Row      string
-	Prefix               string
+	Local                bool
+	MinPosition          uint64 `json:"min_position"`
 	AtVersion            uint64 `json:"at_version"`
 	AtPosition           uint64 `json:"at_position"`
 	Streams              []string
@@ -125,7 +130,9 @@ type arguments struct {
 	Throw                bool
 	Checkpoint           string
 	Group                string
-	In                   string
+	In, ID               string
+	At                   time.Time
+	FromNow              bool `json:"from_now"`
 }
 
 // deed is what a handler does with an event.
@@ -294,15 +301,15 @@ func (p *program) call(ctx context.Context, s *step) (any, error) {
 	case s.Append != nil:
 		return p.append(ctx, s.Append)
 	case s.AppendAt != nil:
-		a := s.AppendAt
-		events, err := newEvents(a)
-		if err != nil {
-			return nil, err
-		}
-		for i := range events {
-			events[i].Stream = cmp.Or(events[i].Stream, *a.Stream)
-		}
-		return p.client.AppendIn(ctx, duration(a.In), event.Append{Events: events, Key: a.Key})
+		return p.setTimer(ctx, s.AppendAt)
+	case s.RescheduleTimer != nil:
+		return p.setTimer(ctx, s.RescheduleTimer)
+	case s.DefineProjection != nil:
+		return p.defineProjection(ctx, s.DefineProjection)
+	case s.FollowRows != nil:
+		return p.followRows(ctx, s.FollowRows, s.Meanwhile)
+	case s.Erase != nil:
+		return p.client.Erase(ctx, *s.Erase)
 	case s.Read != nil:
 		return p.read(ctx, s.Read)
 	case s.Query != nil:
@@ -313,17 +320,10 @@ func (p *program) call(ctx context.Context, s *step) (any, error) {
 		return p.client.StreamState(ctx, *a.Stream, client.StateOptions{AtVersion: a.AtVersion, AtPosition: a.AtPosition})
 	case s.Row != nil:
 		a := s.Row
-		row, err := p.client.Row(ctx, a.Projection, a.Key, client.StateOptions{AtVersion: a.AtVersion, AtPosition: a.AtPosition})
+		row, err := p.client.Row(ctx, a.Projection, a.Key, client.StateOptions{Local: a.Local, MinPosition: a.MinPosition, AtVersion: a.AtVersion, AtPosition: a.AtPosition})
 		return rowForm(&row), err
 	case s.Rows != nil:
-		rows := []any{}
-		for row, err := range p.client.Rows(ctx, s.Rows.Projection, client.RowsOptions{Prefix: s.Rows.Prefix}) {
-			if err != nil {
-				return nil, err
-			}
-			rows = append(rows, rowForm(&row))
-		}
-		return rows, nil
+		return p.rows(ctx, s.Rows)
 	case s.Decide != nil:
 		return p.decide(ctx, s.Decide)
 	case s.Delete != nil:
@@ -360,8 +360,22 @@ func (p *program) call(ctx context.Context, s *step) (any, error) {
 	return nil, errors.New("the runner does not know this step")
 }
 
-func rowForm(r *client.Row) map[string]any {
-	return map[string]any{"key": r.Key, "state": json.RawMessage(cmp.Or(string(r.State), "null")), "events": r.Events, "position": r.Position}
+func (p *program) setTimer(ctx context.Context, a *arguments) (any, error) {
+	events, err := newEvents(a)
+	if err != nil {
+		return nil, err
+	}
+	for i := range events {
+		events[i].Stream = cmp.Or(events[i].Stream, *a.Stream)
+	}
+	scheduled := event.Append{Events: events, Key: a.Key}
+	switch {
+	case a.ID != "":
+		return p.client.RescheduleTimer(ctx, a.ID, a.At, scheduled)
+	case a.In == "":
+		return p.client.AppendAt(ctx, a.At, scheduled)
+	}
+	return p.client.AppendIn(ctx, duration(a.In), scheduled)
 }
 
 func newEvents(a *arguments) (events []event.Event, err error) {
@@ -429,7 +443,7 @@ func (p *program) read(ctx context.Context, a *arguments) (any, error) {
 }
 
 func filter(a *arguments) event.Filter {
-	f := event.Filter{Category: a.Category}
+	f := event.Filter{Category: a.Category, Query: event.Query{Items: a.Query}}
 	if a.Stream != nil {
 		f.Stream = *a.Stream
 	}
@@ -493,7 +507,7 @@ func (p *program) follow(ctx context.Context, a *arguments, meanwhile []step) (a
 	if a.Checkpoint != "" {
 		store := client.CheckpointFile(filepath.Join(p.folder, a.Checkpoint))
 		err = p.client.Subscribe(ctx, client.AtLeastOnce(store, func(_ context.Context, events []event.Event) error { return handle(events[0]) }),
-			client.SubscribeOptions{Filter: filter(a), MaxEvents: 1})
+			client.SubscribeOptions{Filter: filter(a), MaxEvents: 1, FromNow: a.FromNow})
 	} else {
 		for e, failed := range p.client.Follow(ctx, client.FollowOptions{Filter: filter(a), After: a.After}) {
 			if err = failed; err == nil {

@@ -23,15 +23,16 @@ type processes struct {
 
 // act is one thing that a function does: the first of Do, Undo, Wait, Fail and Restart that it has.
 type act struct {
-	Do, Undo string
-	Returns  json.RawMessage
-	Fails    string
-	Throws   string
-	Busy     string
-	Parks    string
-	Also     []json.RawMessage
-	Once     bool
-	Catch    bool
+	Do, Undo  string
+	Returns   json.RawMessage
+	Fails     string
+	Throws    string
+	Busy      string
+	Parks     string
+	Registers string
+	Also      []json.RawMessage
+	Once      bool
+	Catch     bool
 
 	Wait   []string
 	Within string
@@ -109,6 +110,11 @@ func (f *function) run(p *process.Process) error {
 			start, last = p.Now(), fmt.Append(nil, p.Now().Unix())
 		case a.Row != nil:
 			last = waitRow(p, a)
+		case a.Registers != "":
+			_, err = process.Do(p, a.Do, func(context.Context, *process.Step) (any, error) {
+				process.OnFailure(p, a.Registers, f.step(a.Registers, a, last))
+				return nil, nil
+			})
 		case a.Do != "":
 			do := process.Do[json.RawMessage]
 			if a.Once {
