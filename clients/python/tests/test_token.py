@@ -89,7 +89,7 @@ class Token(unittest.TestCase):
         with self.assertRaisesRegex(errors.Unauthenticated, "token callback.*FileNotFoundError") as raised:
             client.append("a-1", Event("A"))
         self.assertIsInstance(raised.exception.__cause__, FileNotFoundError)
-        for content, reason in (("two words", "no token has"), ("cairn_1_unknown", "the token is not valid")):
+        for content, reason in (("two words", "invalid characters"), ("cairn_1_unknown", "the token is not valid")):
             self.file.write_text(content)
             with self.assertRaisesRegex(errors.Unauthenticated, reason):
                 next(client.follow())

@@ -1,6 +1,7 @@
 // Mistakes of applications that must not lose data or go unnoticed.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { Cairn, type Erasable, InvalidRequest } from "cairn-events";
 import { copyState } from "../dist/copy.js";
 import { Outage } from "../dist/outage.js";
@@ -97,4 +98,31 @@ test("Erasable makes the compiler require a check for erased data", async () => 
     assert.equal(event.data.name, "Ada");
     if (!event.erased) assert.equal(event.data.name, "Ada");
   }
+});
+
+test("a subscription saves its start before the first event, in case the application is killed", async () => {
+  using cairn = new Cairn(await faulty.begin("{}"));
+  const start = await cairn.position();
+  await cairn.append("a-1", { type: "Booked" });
+  for (const after of [start, Number.parseInt(start, 10)]) {
+    const saved: string[] = [];
+    const events = cairn.follow({ after, checkpoint: { load: () => undefined, save: (at) => void saved.push(at) } });
+    const first = events.next();
+    await setImmediate(); // too short for a response
+    const beforeResponse = [...saved];
+    await first;
+    const beforeEvent = [...saved];
+    await events.return(undefined as never);
+    assert.deepEqual(after === start ? beforeResponse : beforeEvent, [start]);
+  }
+});
+
+test("a subscription without a callback logs an outage and its end", async (t) => {
+  using cairn = new Cairn(await faulty.begin('{"faults":[{"on":"follow","do":"refuse","times":2}]}'));
+  await cairn.append("a-1", { type: "Booked" });
+  let now = Date.now();
+  t.mock.method(Date, "now", () => (now += 10_000));
+  const warn = t.mock.method(console, "warn", () => undefined);
+  for await (const _ of cairn.follow()) break;
+  assert.equal(warn.mock.callCount(), 2);
 });

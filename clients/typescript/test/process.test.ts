@@ -111,7 +111,7 @@ test("mistakes of a process are named", async () => {
     [(p) => p.doOnce("A", () => nothing), /type cairn process retry fulfil order:7 with a --result that can be stored/],
     [(p) => p.do("fulfil.Ended", nothing), /can't have the type fulfil.Ended/],
     [(p) => p.wait("PaymentRecieved"), /waits for PaymentRecieved, which is not among the types that fulfil hears/],
-    [(p) => p.wait("PaymentReceived", "soon"), /takes a duration such as "15m" time zone, not soon/],
+    [(p) => p.wait("PaymentReceived", "soon"), /takes a duration such as "15m", .* time zone, not soon/],
   ];
   for (const [run, want] of mistakes) {
     const orders = new ProcessTest("fulfil", run, order);
