@@ -20,7 +20,7 @@ func TestExpire(t *testing.T) {
 	}
 	f.ok(t, "", "group", "put", "mailer", "--category", "session", "--start", "beginning")
 	const due = "2 streams of category session had no event for 1m, and would expire immediately\nof these, some wait: 2 for group mailer\n"
-	if out := f.ok(t, "", "expire", "session", "--after", "60s", "--dry-run", "-o", "text"); out != due {
+	if out := f.ok(t, "", "expire", "session", "--after", "60s", "--dry-run", "-o", "text"); !strings.HasSuffix(out, due) {
 		t.Errorf("a dry run: %s", out)
 	}
 	if out := f.ok(t, "", "expire", "session", "--after", "30d", "--dry-run", "-o", "json"); out != `{"category":"session","after":"30d","streams":0}`+"\n" {

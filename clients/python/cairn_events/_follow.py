@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import AsyncGenerator, Iterable
+from collections.abc import AsyncGenerator, Callable, Iterable
 from contextlib import aclosing
 from typing import Any
 
@@ -11,9 +11,12 @@ from ._calls import Caller, Retries
 from ._checkpoint import AsyncCheckpoint, Checkpoint, CheckpointFile
 from ._event import Event
 from ._http import Exchange, Response
-from ._reads import Reads, choosing, place, read_event
+from ._json import encode
+from ._outage import Outage
+from ._reads import Reads, choosing, place, query_of, read_event
 from ._requests import Refusal, Request, path, with_query
 from .errors import Closed, Problem
+from .types import Query, QueryItem
 
 # Nodes send something every 10 s.
 _SILENCE = 25.0
@@ -26,36 +29,44 @@ class Follows(Reads):
         self, stream: str | None = None, *, category: str | None = None, prefix: str = "", type: str | Iterable[str] = (),
         tag: str | Iterable[str] = (), correlation_id: str | None = None, after: int | str | None = None,
         checkpoint: str | os.PathLike[str] | Checkpoint | AsyncCheckpoint | None = None, raw: bool = False,
+        query: Iterable[QueryItem] | Query | None = None, interrupted: Callable[[Exception], object] | None = None,
     ) -> AsyncGenerator[Event, None]:
         """Iterate over events without an end: first those that there are, then new ones as they are appended.
 
-        The arguments choose events as in read. When a connection breaks, the next node continues it. The loop ends
+        The arguments choose events as in read, or query does as in the method query.
+        When a connection breaks, the next node continues it. The loop ends
         only with an error: of the program, or a Problem if the cluster refuses.
 
         checkpoint is the name of a file that remembers which events were processed. It is written when the loop asks
         for the next event. After a break, an exception or a crash, the last event comes again. after is where to begin
         without one: a position, or what position() returns.
 
+        interrupted is called with the error whenever the connection is lost. By default, outages over 10 s are logged.
+
         An event whose data were erased has erased set, and None as its data.
         """
         store = CheckpointFile(checkpoint) if isinstance(checkpoint, (str, os.PathLike)) else checkpoint
-        io, begin = self._caller.io, after
+        io, saved = self._caller.io, None
         if store is not None:
-            io.check_callable("save of the checkpoint", store.save)
-            begin = await io.result("load of the checkpoint", store.load()) or after
+            io.check_callable("checkpoint.save", store.save)
+            saved = await io.result("checkpoint.load", store.load())
         target = "/v1/events" if stream is None else path("streams", stream, "events")
+        body = None
+        if query is not None:
+            if any((stream, category, prefix, type, tag, correlation_id)):
+                raise ValueError("a query cannot be combined with another filter")
+            target, body = "/v1/query", encode({"query": query_of(query)}).encode()
         parameters = choosing(category, type, tag, correlation_id) | {
             "stream_prefix": prefix, "follow": True, "raw": raw, "schema": self._caller.schemas(raw)}
-        following = _Subscription(self._caller, with_query(target, parameters), *place(begin))
-        saved = begin
+        following = _Subscription(self._caller, with_query(target, parameters), *place(saved or after), body, interrupted)
         try:
             async with aclosing(following.events()) as events:
                 async for event in events:
                     if event:
                         yield event
                     at = f"{following.position}@{following.log}"
-                    if store is not None and following.position and at != saved:
-                        await io.result("save of the checkpoint", store.save(at))
+                    if store is not None and following.position and following.log and at != saved:
+                        await io.result("checkpoint.save", store.save(at))
                         saved = at
         finally:
             if isinstance(store, CheckpointFile):
@@ -65,15 +76,20 @@ class Follows(Reads):
 class _Subscription:
     """One call of follow."""
 
-    def __init__(self, caller: Caller, target: str, position: int, log: str) -> None:
+    def __init__(self, caller: Caller, target: str, position: int, log: str, body: bytes | None = None,
+                 interrupted: Callable[[Exception], object] | None = None) -> None:
+        self._outage = Outage(caller.io, "a subscription", interrupted)
         self._caller = caller
         self._target = target
+        self._body = body
         self.position = position
         """All chosen events up to here were processed."""
         self.log = log
 
     async def events(self) -> AsyncGenerator[Event | None, None]:
         """Yield events, and None when only the position has changed."""
+        # The start is saved first. Otherwise a subscriber that starts from the current position would skip events after a restart.
+        yield None
         self._caller.learn_if_due()
         retries = Retries(self._caller, leader=False, endless=True)
         while True:
@@ -82,7 +98,7 @@ class _Subscription:
                 async with aclosing(self._connect(retries)) as items:
                     async for item in items:
                         yield item
-                error: Exception = ConnectionResetError("the node ended the stream")
+                error: Exception = ConnectionResetError("the node closed the stream")
             except (Refusal, OSError) as broken:
                 error = broken
             if self._caller.closed:
@@ -91,13 +107,14 @@ class _Subscription:
                 retries.restart()
             retries.note(error, write=False)
             await retries.again(error)
+            await self._outage.failed(error.problem if isinstance(error, Refusal) else error)
             self._caller.learn_if_due()
 
     async def _connect(self, retries: Retries) -> AsyncGenerator[Event | None, None]:
         """Yield what comes over one connection."""
         caller = self._caller
         node = retries.next()
-        request = Request(self._target, log=caller.history.log_for(self.log, self.position, False))
+        request = Request(self._target, "POST" if self._body else "GET", self._body, log=caller.history.log_for(self.log, self.position, False))
         request.header = {"Accept": "application/x-ndjson"}
         if self.position:
             request.header["Last-Event-ID"] = f"{self.position}@{self.log}" if self.log else str(self.position)
@@ -106,7 +123,7 @@ class _Subscription:
         with caller.lasting(connection):
             x = Exchange(connection, node, limit)
             await connection.send(await caller.message(x, request), limit)
-            response = await x.response("GET")
+            response = await x.response(request.method)
             if response.status != 200:
                 response.body = await x.read()
                 refusal = caller.refusal(response)
@@ -118,6 +135,8 @@ class _Subscription:
             caller.note(response)
             retries.token_refused = False
             self.log = response.log
+            self._outage.recovered()
+            yield None  # a start without a log id can be saved only now
             x.limit = _SILENCE
             rest = b""
             while part := await x.some():

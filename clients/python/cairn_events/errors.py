@@ -48,7 +48,7 @@ class OutcomeUnknown(CairnError):
     code = "outcome-unknown"
 
     def __init__(self, cause: BaseException, ids: Sequence[str] = ()) -> None:
-        super().__init__(f"it is not known whether this happened: {cause}")
+        super().__init__(f"the outcome of the write is unknown: {cause}")
         self.ids = ids
         """Of the events, in their order."""
 
@@ -63,6 +63,12 @@ class Erased(CairnError):
         self.stream = stream
         self.version = version
         self.position = position
+
+
+class NotLive(CairnError):
+    """The awaited generation of a projection will never be live: it was replaced, or an event blocks it."""
+
+    code = "not-live"
 
 
 class Problem(CairnError):

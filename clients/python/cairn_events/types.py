@@ -27,6 +27,70 @@ class Appended(_Appended, total=False):
     receipts cannot be created in time."""
 
 
+class RowFailure(TypedDict):
+    """A projection row that is no longer updated because an event could not be applied to it."""
+    key: str
+    """The key of the row, empty if the event has none."""
+    position: int
+    reason: str
+    """Why the event at `position` could not be applied."""
+
+
+class AttemptRefusals(TypedDict):
+    """An existing event that a guard would reject if it were appended again."""
+    stream: str
+    position: int
+    reason: str
+
+
+class Failure(TypedDict):
+    """The event that could not be applied to the row. The row is not updated past it."""
+    position: int
+    reason: str
+
+
+class _Row(TypedDict):
+    key: str
+    state: Any
+    """The row's state, as a JSON object in canonical form."""
+    events: int
+    """Number of events applied to the row."""
+    position: int
+    """Position of the last event applied to the row."""
+
+
+class Row(_Row, total=False):
+    failed: Failure
+
+
+class _Attempt(TypedDict):
+    more: bool
+    """The dry run produced more rows than were returned."""
+    tried: int
+    """Number of matching events that were tested."""
+    failed: int
+    """Number of tested events that could not be applied or checked by guards."""
+    through: int
+    """Position that the dry run reached, and as of which the rows are valid."""
+    complete: bool
+    """The dry run reached the end of the log."""
+    rows: list[Row]
+
+
+class Attempt(_Attempt, total=False):
+    """The result of a dry run of a projection definition against existing events."""
+    failures: list[RowFailure]
+    """The first failures, at most one per row."""
+    examples: list[str]
+    """Schema examples that cannot be applied, so events like them would fail too."""
+    deleted: int
+    """Upper bound on the number of deleted events that the rows would not reflect."""
+    refusal: str
+    """Why the definition would be rejected without `force`."""
+    refusals: list[AttemptRefusals]
+    """The newest events that its guards would reject."""
+
+
 class ClusterAncestors(TypedDict):
     log: str
     """ID of an earlier log that this log continues."""
@@ -228,6 +292,76 @@ class ConditionQuery(_ConditionQuery, total=False):
 Condition: TypeAlias = ConditionVersion | ConditionExists | ConditionQuery
 
 
+class CountsParts(TypedDict):
+    time: str
+    """Start of the interval."""
+    after: int
+    """The interval's events come after this position."""
+    events: int
+    """Number of matching events in the interval."""
+
+
+class _Counts(TypedDict):
+    parts: list[CountsParts]
+    events: int
+    """Total number of matching events."""
+
+
+class Counts(_Counts, total=False):
+    """A histogram of event counts over time. `parts` is empty if the log has no events in the time range."""
+    until: str
+    """End of the last interval. Omitted if `parts` is empty."""
+
+
+class _Trial(TypedDict):
+    tried: int
+    """Number of matching events that were tested."""
+    failed: int
+    """Number of tested events that could not be applied or checked by guards."""
+
+
+class Trial(_Trial, total=False):
+    """The result of testing a new projection definition against existing events."""
+    failures: list[RowFailure]
+    """The first failures, at most one per row."""
+    examples: list[str]
+    """Schema examples that cannot be applied, so events like them would fail too."""
+    deleted: int
+    """Upper bound on the number of deleted events that the rows would not reflect."""
+
+
+class _Defined(TypedDict):
+    generation: int
+    state: Literal["building", "live"]
+    name: str
+
+
+class Defined(_Defined, total=False):
+    trial: Trial
+    warnings: list[str]
+    """Warnings about the definition, as in the projection's status."""
+
+
+class _DelayedEvent(TypedDict):
+    position: int
+    """Position of the event."""
+    stream: str
+    type: str
+    """Event type."""
+    attempts: int
+    """Number of attempts that count toward the group's limit."""
+    until: str
+    """When the event is redelivered. `POST /v1/groups/{name}/parked/retry` skips the delay."""
+
+
+class DelayedEvent(_DelayedEvent, total=False):
+    """An event that a worker has returned for redelivery at a later time."""
+    key: str
+    """Ordering key. Omitted if the event is unordered."""
+    reason: str
+    """Most recent reason given by a worker. Omitted if there is none or it was erased."""
+
+
 class _Deletion(TypedDict):
     stream: str
     events: int
@@ -238,6 +372,228 @@ class Deletion(_Deletion, total=False):
     """The result of deleting or truncating a stream."""
     first: int
     """Oldest remaining version of the stream. Omitted if no events remain."""
+
+
+class _NeedingProcess(TypedDict):
+    name: str
+    """Name of the workflow definition."""
+    process: str
+    """Tag that identifies the instance."""
+
+
+class NeedingProcess(_NeedingProcess, total=False):
+    """A workflow instance that depends on data that a deletion or erasure would remove."""
+    events: bool
+    """The instance would lose events of its own stream, its starting event, or events that it subscribes to.
+    It is then woken, and parked if it cannot continue without them. Deleting its whole stream ends it."""
+    timer: bool
+    """The instance would lose the timer of its current wait, which would then never time out."""
+
+
+class _NeedingProcesses(TypedDict):
+    count: int
+
+
+class NeedingProcesses(_NeedingProcesses, total=False):
+    """A summary of the unfinished workflow instances (processes) that depend on data that a deletion or
+    erasure would remove."""
+    first: list[NeedingProcess]
+    """Up to 20 of the instances. Omitted if the caller may not read the events."""
+
+
+class _DeletionPlan(TypedDict):
+    stream: str
+    version: int
+    """Current stream version. 0 if the whole stream is already deleted."""
+    events: int
+    """Number of events that would be deleted."""
+    bytes: int
+    """Total size of the events' data and metadata."""
+
+
+class DeletionPlan(_DeletionPlan, total=False):
+    """The result of a dry run of a stream deletion."""
+    keeping: list[str]
+    """Projections whose rows keep the effects of the deleted events."""
+    ending: list[str]
+    """Projections in which the stream's row would be deleted."""
+    groups: list[str]
+    """Consumer groups that have yet to process some of the events, which would not be delivered."""
+    processes: NeedingProcesses
+    """Workflows that depend on the events. Omitted if there are none."""
+
+
+class _ErasureNodeArchiveEarlier(TypedDict):
+    place: str
+    """Location of the archive."""
+    gone: bool
+    """No archived file, including older object versions, contains the payloads."""
+    common: int
+    last: int
+
+
+class ErasureNodeArchiveEarlier(_ErasureNodeArchiveEarlier, total=False):
+    """The progress of an erasure in the archive of a log that predates a restore or recovery."""
+    kept_until: str
+    """A retention lock protects older object versions until this time."""
+    reason: str
+    """Why the payloads have not been removed yet."""
+
+
+class _ErasureNodeArchive(TypedDict):
+    place: str
+    """Location of the archive."""
+    gone: bool
+    """No archived file, including older object versions, contains the payloads."""
+
+
+class ErasureNodeArchive(_ErasureNodeArchive, total=False):
+    """Progress in the log archive, to which this node may have uploaded the payloads. Omitted if there is no
+    archive."""
+    kept_until: str
+    """A retention lock protects older object versions until this time."""
+    reason: str
+    """Why the payloads have not been removed yet."""
+    earlier: list[ErasureNodeArchiveEarlier]
+    """Progress in the archives of ancestor logs and of copies at the same location, which also contain the
+    events from before the restore. `common` is the last position shared with this log, and `last` is the last
+    position in that archive. This log never contained the events in between, so the erasure does not cover
+    them."""
+
+
+class _ErasureNode(TypedDict):
+    node: str
+    """Node ID."""
+    hidden: bool
+    """Reads no longer return the payloads."""
+    projections: bool
+    """All projections that used the payloads have been rebuilt."""
+    released: bool
+    """No node needs the payloads any more, so they may be overwritten."""
+    segments: bool
+    """The payloads have been overwritten in the log's segment files."""
+    gone: bool
+    """The payloads are also gone from state files, the Raft log and snapshots."""
+
+
+class ErasureNode(_ErasureNode, total=False):
+    """One node's progress with an erasure. The stages complete in the order listed."""
+    snapshot: int
+    error: str
+    """Why the node could not be queried."""
+    archive: ErasureNodeArchive
+    """Progress in the log archive, to which this node may have uploaded the payloads. Omitted if there is no
+    archive."""
+
+
+class _Erasure(TypedDict):
+    id: str
+    """A UUID."""
+    position: int
+    time: str
+    events: int
+    """Number of events whose payloads it erases."""
+    reason: str
+    """Reason given in the request."""
+    nodes: list[ErasureNode]
+
+
+class Erasure(_Erasure, total=False):
+    """An erasure of event payloads and its progress."""
+    by: str
+    """Requester, as stated in the request."""
+    caller: str
+    """Name of the caller's token, if authentication was enabled."""
+    stream: str
+    """Stream selected in the request, if any."""
+    tag: str
+    """Tag selected in the request, if any."""
+    streams: list[str]
+    """Additional streams selected in the request."""
+    tags: list[str]
+    """Additional tags selected in the request."""
+    gone: bool
+    """The payloads have been removed from the files of every node and from the archive. Not determined when
+    listing erasures."""
+    statement: str
+    """The erasure's status as a C2SP signed note, signed by the responding node."""
+    identifying: list[str]
+    """For a new erasure, remaining stream names, tags and IDs that appear to identify a person."""
+    mixed: list[str]
+    """Affected streams with data that was not erased. Only in the response that creates the erasure."""
+    related: list[str]
+    """Other streams that share a correlation ID with an erased event. Only on creation."""
+    tagged: list[str]
+    """Tags of the erased events that also occur on other events. Only on creation."""
+    more_left: bool
+    """`mixed`, `related` and `tagged` may be incomplete. Only on creation."""
+
+
+class StoppedRow(TypedDict):
+    """A read model row that can no longer be computed because of an erasure."""
+    projection: str
+    guarding: bool
+    """The projection has guards, so appends that affect the row would be rejected."""
+    position: int
+    reason: str
+    """Why the event at `position` could not be applied."""
+    key: str
+
+
+class ErasurePlanChanged(TypedDict):
+    """An example of a row that would change, with its state before and after. Rows are rebuilt as if the
+    erased events had never existed."""
+    projection: str
+    key: str
+    before: Any
+    after: Any
+
+
+class _ErasurePlan(TypedDict):
+    events: int
+    """Number of events whose payloads would be erased."""
+    erased: int
+    """Number of selected events that are already erased."""
+    bytes: int
+    """Total size of the data and metadata that would be erased."""
+    streams: int
+    """Number of affected streams, capped at 1,000."""
+
+
+class ErasurePlan(_ErasurePlan, total=False):
+    """The result of a dry run of an erasure."""
+    first: int
+    last: int
+    projections: list[str]
+    """Projections that would be rebuilt without the events."""
+    groups: list[str]
+    """Consumer groups in which some of the events are still waiting, leased or parked. After the erasure,
+    their workers receive those events without data."""
+    stops: list[StoppedRow]
+    """Projection rows that would fail, because a remaining event cannot be applied without the erased ones.
+    Lists up to 10 of the rows that could be checked in one second."""
+    changed: ErasurePlanChanged
+    """An example of a row that would change, with its state before and after. Rows are rebuilt as if the
+    erased events had never existed."""
+    whole: list[str]
+    """Up to 1,000 streams from which `whole_streams` adds events."""
+    mixed: list[str]
+    """Up to 20 affected streams that also have events or timers that would not be erased."""
+    related: list[str]
+    """Up to 20 unaffected streams that share a correlation ID with a selected event. They may contain derived
+    data, such as an agent's replies, which would not be erased."""
+    tagged: list[str]
+    """Up to 20 tags of the selected events that also occur on events that would not be erased."""
+    more_left: bool
+    """`mixed`, `related` and `tagged` may be incomplete, because a list reached its limit or the search timed
+    out."""
+    identifying: list[str]
+    """Up to 20 stream names, tags and IDs that appear to identify a person. An erasure does not remove
+    them."""
+    log: str
+    """ID of the log that `first` and `last` refer to."""
+    processes: NeedingProcesses
+    """Workflows that depend on the events. Omitted if there are none."""
 
 
 class _ExpiryWaiting(TypedDict):
@@ -271,6 +627,23 @@ class ExpiryRule(_ExpiryRule, total=False):
     """Why streams that are due are not deleted yet."""
 
 
+class ExpirySpace(TypedDict):
+    """A projection for which the data of deleted events is retained, because its rows include those events
+    and may have to be rebuilt."""
+    projection: str
+    deletions: int
+    """Number of deletions whose data is retained for the projection."""
+
+
+class Expiry(TypedDict):
+    """The list of all stream expiry (retention) rules."""
+    rules: list[ExpiryRule]
+    held: bool
+    """Expiry is suspended after a restore or recovery, until `POST /v1/cluster/resume`."""
+    space: list[ExpirySpace]
+    """Projections that keep the disk space of deleted events from being reclaimed."""
+
+
 class GroupMatch(TypedDict, total=False):
     """Selects the events to deliver. All given criteria must match, and `{}` matches every event. Events of
     system (`$`) streams never match."""
@@ -292,26 +665,6 @@ class GroupLastWorker(TypedDict):
     """The worker that last leased or settled an event. Omitted if there is none or it gave no name."""
     name: str
     time: str
-
-
-class _DelayedEvent(TypedDict):
-    position: int
-    """Position of the event."""
-    stream: str
-    type: str
-    """Event type."""
-    attempts: int
-    """Number of attempts that count toward the group's limit."""
-    until: str
-    """When the event is redelivered. `POST /v1/groups/{name}/parked/retry` skips the delay."""
-
-
-class DelayedEvent(_DelayedEvent, total=False):
-    """An event that a worker has returned for redelivery at a later time."""
-    key: str
-    """Ordering key. Omitted if the event is unordered."""
-    reason: str
-    """Most recent reason given by a worker. Omitted if there is none or it was erased."""
 
 
 class _Group(TypedDict):
@@ -412,6 +765,107 @@ class GroupDefinition(TypedDict, total=False):
     name: str
 
 
+class _Identity(TypedDict):
+    required: bool
+    """The cluster requires authentication. If false, every caller has full access."""
+
+
+class Identity(_Identity, total=False):
+    """The caller's identity. If the request has no token, only `required` is set."""
+    number: int
+    read: list[str]
+    """Streams that the token may read. A trailing `*` matches any suffix, and `order-*` also matches the
+    stream `order`. `*` excludes system streams, which must be listed explicitly."""
+    append: list[str]
+    """Streams that the token may append to and use in expected-version conditions. `order-*:OrderPlaced`
+    allows only that event type, and requires cluster version 5."""
+    projections: list[str]
+    """Projections whose rows the token may read, or `*` for all. A token that may read all streams (`*`) may
+    also read all projections."""
+    condition: bool
+    """The token may use queries as append conditions. Unless it may read all streams (`*`), it learns only
+    that a condition failed, not which event matched."""
+    work: list[str]
+    """Consumer groups whose events the token may lease and settle, or `*` for all. Appending results also
+    requires the `append` permission. Requires cluster version 4."""
+    delete: list[str]
+    """Streams that the token may delete. Only `admin` implies this permission. Requires cluster version 5."""
+    backup: bool
+    """The token may copy the whole log, including system streams. Requires cluster version 4."""
+    admin: bool
+    """The token has all permissions."""
+    define: list[str]
+    """Name patterns, such as `billing-*`, under which the token may define projections, consumer groups,
+    processes and schemas. Requires cluster version 7."""
+    metrics: bool
+    """The token may read metrics. Requires cluster version 7."""
+    rate: int
+    """Maximum requests per second on each node; 0 means no limit. An append counts as one request per event.
+    Requires cluster version 7."""
+    paused: bool
+    """All requests are rejected until the token is resumed. Requires cluster version 7."""
+    provider: str
+    """Makes the token a role, without a secret, for users of this provider. Requires cluster version 7."""
+    claims: list[str]
+    """Claims that a user's JWT must all satisfy, such as `groups=billing`. Use dots for nested claims. An
+    array claim must contain the value."""
+    user: bool
+    """The entry is a user or service that signed in through OpenID Connect. It has the permissions of the
+    roles that its JWT matches."""
+    roles: list[str]
+    """Names of the user's roles. Returned only to that user."""
+    made_by: str
+    """Name of the token that created this one, or `operator`."""
+    created: str
+    expires: str
+    warnings: list[str]
+    """One warning for each permission with a name that can never match. Only tokens created by earlier
+    releases can have such permissions."""
+    name: str
+
+
+class NamesNames(TypedDict):
+    name: str
+    events: int
+    """Number of events with this type, tag or category."""
+    position: int
+    """Position of the latest such event."""
+
+
+class _Names(TypedDict):
+    names: list[NamesNames]
+
+
+class Names(_Names, total=False):
+    """A page of names, in byte order unless `order` specifies otherwise. Only categories that the caller may
+    read are listed. A page may have `next` even if it is empty or shorter than `limit`."""
+    next: str
+    """URL of the next page, which reflects the same log position."""
+
+
+class _ParkedEvent(TypedDict):
+    position: int
+    """Position of the event."""
+    stream: str
+    type: str
+    """Event type."""
+    attempts: int
+    """Number of delivery attempts."""
+    time: str
+    """When the event was parked."""
+
+
+class ParkedEvent(_ParkedEvent, total=False):
+    """An event that was parked (dead-lettered) because no worker could handle it."""
+    key: str
+    """Ordering key. Omitted if the event is unordered."""
+    holds: bool
+    """The event blocks later events with the same ordering key."""
+    reason: str
+    """The worker's reason, or a note that the worker did not respond. Omitted if the worker gave no reason,
+    or if the event in `$group-<name>` that stores the reason was erased."""
+
+
 class ProcessAnswer(TypedDict):
     """The response to a workflow command."""
     process: str
@@ -422,24 +876,308 @@ class ProcessAnswer(TypedDict):
     """Human-readable description of the command's effect, worded to follow the tag in a sentence."""
 
 
-class Failure(TypedDict):
-    """The event that could not be applied to the row. The row is not updated past it."""
+class ProcessCancellation(TypedDict):
+    """The cancellation of a workflow instance that has not finished yet."""
+    process: str
+    """Tag that identifies the instance."""
+    state: Literal["not-begun", "running", "retrying", "sleeping", "needs-person", "undoing"]
+    """Current state of the instance."""
+    reason: str
+    time: str
+    """When the instance was cancelled."""
+
+
+class _ProjectionRows(TypedDict):
+    failed: int
+    """Number of failed rows plus events that could not be assigned to a row. Capped at 1,000."""
+
+
+class ProjectionRows(_ProjectionRows, total=False):
+    unkeyed: int
+    """The part of `failed` that counts events whose row key or `parts` could not be computed."""
+
+
+class DefinitionMatch(TypedDict, total=False):
+    """Selects the events that satisfy all given filters. `{}` matches every event. System events (`$`
+    streams) never match."""
+    streams: list[str]
+    """Matches events in any of these streams."""
+    stream_prefix: str
+    category: str
+    """The part of a stream name before the first `-`."""
+    types: list[str]
+    """Matches events of any of these types."""
+    tags: list[str]
+    """Matches events that have all of these tags."""
+    within: list[str]
+    """Matches streams by any of these names or patterns, such as `order-*`, with the syntax of token
+    permissions. Requires cluster version 7."""
+
+
+class _DefinitionGuards(TypedDict):
+    rule: str
+
+
+class DefinitionGuards(_DefinitionGuards, total=False):
+    message: str
+
+
+class Definition(TypedDict, total=False):
+    """Defines how a projection builds read model rows from events. Up to 64 KiB. Expressions are written in
+    CEL and can use `event` and `state`."""
+    name: str
+    match: DefinitionMatch
+    """Selects the events that satisfy all given filters. `{}` matches every event. System events (`$`
+    streams) never match."""
+    parts: dict[str, str]
+    """Maps an event type, or `*` for all others, to an expression that splits the event into a list of up to
+    1,000 parts. `key`, `when`, `ends` and `guards` are evaluated for each part in order, and can read it as
+    `part`. For types without an entry, `part` is `event.data`. Requires cluster version 4."""
+    key: str
+    """An expression that returns the row key, or null to skip the event. Defaults to `event.stream`."""
+    init: dict[str, Any]
+    """The initial state of a row, before its first event."""
+    when: dict[str, str]
+    """Maps an event type, or `*` for all others, to an expression that returns a JSON Merge Patch (RFC 7396)
+    for the state. Defaults to `{"*":"event.data"}`."""
+    ends: dict[str, str | bool]
+    """Maps an event type, or `*` for all others, to a condition under which the event removes the row.
+    `state` is the row after `when`. A removed row is no longer listed, and the next event for its key starts
+    a new row. Requires cluster version 4."""
+    guards: dict[str, list[DefinitionGuards]]
+    """Invariants enforced at append time, by event type or `*` for all types. The append is rejected unless
+    every rule is true for the state before the event."""
+
+
+class ProjectionBlocked(TypedDict):
+    """The event that prevents this generation from going live. Its key cannot be computed, so it could belong
+    to any row and the guards would have to reject every append. Change the definition so that the event's key
+    is valid or null."""
     position: int
     reason: str
 
 
-class _Row(TypedDict):
-    key: str
-    state: Any
-    """The row's state, as a JSON object in canonical form."""
-    events: int
-    """Number of events applied to the row."""
+class ProjectionWithdrawn(TypedDict):
+    """A newer definition that was withdrawn, because it was blocked and an erasure or schema change could not
+    wait for it. Correct and reapply it, or reapply the active definition to clear this field."""
+    generation: int
+    blocked_by: int
+
+
+class _Projection(TypedDict):
+    name: str
+    generation: int
+    state: Literal["building", "live"]
+    """`live`: rows can be read and guards are enforced."""
+    guarding: bool
+    """The projection has guards (invariants enforced at append time)."""
     position: int
-    """Position of the last event applied to the row."""
+    """Position up to which the projection has processed events on this node."""
+    head: int
+    """Position up to which this node has applied the log."""
+    progress: float
+    """Build progress, from 0 to 1."""
+    definition: Definition
 
 
-class Row(_Row, total=False):
-    failed: Failure
+class Projection(_Projection, total=False):
+    """The status of one generation (build) of a projection on the responding node: the live generation, or
+    the first one while it is still being built."""
+    since: int
+    """Position at which this generation went live. Omitted until then."""
+    rows: ProjectionRows
+    failures: list[RowFailure]
+    """Some of the failed rows."""
+    engine: int
+    """Version of the expression engine: 1 calculates in doubles, 2 in decimals, and 3 also treats optional
+    access to a field of null as a missing field. Reapplying an unchanged definition upgrades it to the latest
+    engine."""
+    next: "Projection"
+    blocked: ProjectionBlocked
+    """The event that prevents this generation from going live. Its key cannot be computed, so it could belong
+    to any row and the guards would have to reject every append. Change the definition so that the event's key
+    is valid or null."""
+    withdrawn: ProjectionWithdrawn
+    """A newer definition that was withdrawn, because it was blocked and an erasure or schema change could not
+    wait for it. Correct and reapply it, or reapply the active definition to clear this field."""
+    warnings: list[str]
+    """One warning for each name in the definition that can never match or that looks like a pattern. Omitted
+    if there are none."""
+
+
+class _Registered(TypedDict):
+    type: str
+    number: int
+    created: bool
+    """False if an identical schema was already registered."""
+
+
+class Registered(_Registered, total=False):
+    pending: bool
+    """The schema is not active yet."""
+
+
+class _RowChanges(TypedDict):
+    checkpoint: str
+    """The `after` value for the next request."""
+    as_of: int
+    generation: int
+
+
+class RowChanges(_RowChanges, total=False):
+    rows: list[Row]
+    """The changed rows, each listed once. Omitted if `compare` is set."""
+    ended: list[str]
+    """Keys of removed rows, possibly including rows that the client never received. Omitted if `compare` is
+    set."""
+    compare: Literal["beginning", "definition", "erasure", "history", "absence"]
+    """If set, the client must resynchronize all rows. The value gives the reason: `after` was omitted, the
+    definition changed, payloads were erased, the checkpoint belongs to another log, or so much has changed
+    that a full read is faster."""
+    more: Literal[True]
+    """More rows have changed. Request them immediately and apply the responses together, because the rows are
+    consistent only after the last one."""
+
+
+class _SettledBy(TypedDict):
+    group: str
+    """Name of the consumer group, or `$timers`."""
+    position: int
+    """Position of the delivered event or the timer."""
+
+
+class SettledBy(_SettledBy, total=False):
+    """A consumer group delivery that an append acknowledged, or the timer that triggered the append."""
+    fence: int
+    """Fencing token of the delivery."""
+    due: str
+    """When the timer was due."""
+
+
+class _Event(TypedDict):
+    position: int
+    stream: str
+    version: int
+    time: str
+    type: str
+    """The event type, such as `OrderPlaced`."""
+    id: str
+    """The event ID, unique within its stream. A retry with the same ID and equivalent content is
+    deduplicated. If the client supplies no ID, the server generates a UUIDv7."""
+
+
+class Event(_Event, total=False):
+    """A stored event, as returned by reads."""
+    data: Any
+    """Any JSON value, up to 1 MiB. It is stored as sent, except for insignificant whitespace. Defaults to
+    `null`."""
+    content_type: str
+    """Media type of `data_base64`, for content that is not JSON."""
+    data_base64: str
+    """Content that is not JSON, up to 1 MiB, in base64."""
+    tags: list[str]
+    """Tags that queries and append conditions can match."""
+    correlation_id: str
+    """An ID shared by related events. Reads can filter by it."""
+    causation_id: str
+    """An ID shared by related events. Reads can filter by it."""
+    traceparent: str
+    """W3C trace context of the request that appended the event. Defaults to the `traceparent` header. It is
+    ignored when detecting duplicates."""
+    tracestate: str
+    """The `tracestate` part of the W3C trace context."""
+    compensates: str
+    """The ID of an event in the same stream that this event compensates."""
+    meta: dict[str, Any]
+    """Metadata: any JSON object, up to 64 KiB."""
+    schema: int
+    """The schema version of the data. It is 0 or omitted if the event has none."""
+    erased: bool
+    """If `true`, the payload has been erased: `data` is `null` or `data_base64` is empty, and `meta` is
+    omitted."""
+    settles: list[SettledBy]
+    """The consumer group deliveries that the append acknowledged, or the timer that triggered it. Set only on
+    the first event of an append."""
+    by: str
+    """Name of the token that appended the event, or `operator`. Only the server can set it. Omitted if
+    authentication was off or the cluster appended the event itself."""
+    upcast_error: str
+    """Why upcasting to the latest schema version failed. If this is set, the type, data and schema are
+    returned as stored."""
+    data_preview: str
+    """With `preview`, the start of the truncated data, in place of `data`. It is not valid JSON."""
+    data_size: int
+    """With `preview`, the full size of truncated data in bytes."""
+    meta_size: int
+    """With `preview`, the size of omitted metadata in bytes."""
+
+
+class _RowHistoryHistory(TypedDict):
+    position: int
+    version: int
+    type: str
+    stream: str
+    time: str
+
+
+class RowHistoryHistory(_RowHistoryHistory, total=False):
+    by: str
+    """Name of the token that appended the event, or `operator`. Only the server can set it. Omitted if
+    authentication was off or the cluster appended the event itself."""
+    before: Any
+    """The row before this event. Omitted if it equals the previous entry's `state`."""
+    state: Any
+    """The row after this event. Omitted if the event removed the row."""
+    ended: bool
+    """The event removed the row."""
+    event: Event
+
+
+class _RowHistory(TypedDict):
+    history: list[RowHistoryHistory]
+    as_of: int
+    generation: int
+
+
+class RowHistory(_RowHistory, total=False):
+    next: int
+    """The `after` value for the next page. Omitted on the last page."""
+
+
+class RowPageDeleted(TypedDict):
+    """Streams that were deleted after the requested point in time, whose rows are therefore missing from the
+    list. Reported on the first page only."""
+    streams: int
+    """Number of deleted streams, capped at 1,000."""
+    stream: str
+    """The first stream that was deleted."""
+
+
+class RowPageFailed(TypedDict):
+    """Rows omitted from this page because `where` could not be evaluated, for example due to a missing field.
+    `key` and `reason` describe the first one."""
+    rows: int
+    """Number of rows for which evaluation failed."""
+    key: str
+    reason: str
+
+
+class _RowPage(TypedDict):
+    rows: list[Row]
+    as_of: int
+    generation: int
+
+
+class RowPage(_RowPage, total=False):
+    next: str
+    """The `after` value for the next page. Set `at_position` to `as_of` for a consistent listing. Omitted on
+    the last page."""
+    deleted: RowPageDeleted
+    """Streams that were deleted after the requested point in time, whose rows are therefore missing from the
+    list. Reported on the first page only."""
+    failed: RowPageFailed
+    """Rows omitted from this page because `where` could not be evaluated, for example due to a missing field.
+    `key` and `reason` describe the first one."""
 
 
 class _ValueOriginsEvents(TypedDict):
@@ -489,6 +1227,120 @@ class RowState(_RowState, total=False):
     origins: ValueOrigins
 
 
+class SchemaTrialUnreadable(TypedDict):
+    """An event that cannot be upcast to a new schema version."""
+    stream: str
+    position: int
+    reason: str
+
+
+class SchemaTrialExamples(TypedDict):
+    """A projection that cannot apply one of a schema's examples, and so would fail for events like it."""
+    projection: str
+    reason: str
+
+
+class SchemaTrialRefused(TypedDict):
+    """An event that a guard accepts now, but would reject under a new schema version."""
+    projection: str
+    stream: str
+    position: int
+    reason: str
+
+
+class SchemaTrialChanged(TypedDict):
+    """A projection that would compute different values from existing events under a new schema version."""
+    projection: str
+    position: int
+    reason: str
+    """The row's state after that event, under the current and the new schema."""
+
+
+class _SchemaTrialWriters(TypedDict):
+    by: str
+    """Name of the caller. Empty if authentication was disabled."""
+    schema: int
+    """Schema version of the events."""
+    events: int
+    """Number of tested events that this caller appended."""
+    last: int
+    refused: int
+    """Number of events that would be rejected."""
+    changed: int
+    """Number of events that would be interpreted differently."""
+
+
+class SchemaTrialWriters(_SchemaTrialWriters, total=False):
+    """A caller that appended events of a type with one schema version. `refused` and `changed` describe what
+    would happen if it resent those events without specifying a version."""
+    reason: str
+    """Explanation for the first affected event."""
+
+
+class _SchemaTrialUnnamed(TypedDict):
+    stream: str
+    position: int
+    type: str
+    before: Any
+    """The data that such clients read now."""
+
+
+class SchemaTrialUnnamed(_SchemaTrialUnnamed, total=False):
+    """An example of an event that would look different to clients that do not specify a schema version.
+    Omitted if none was found."""
+    after: Any
+    """The data that such clients would read. Omitted if their reads would fail."""
+    reason: str
+    """Why their reads would fail."""
+
+
+class SchemaTrialReaders(TypedDict):
+    """A caller that read events of a type."""
+    by: str
+    """Name of the caller. Empty if authentication was disabled."""
+    schema: int
+    """Schema version that the caller requested, or 0 if it specified none."""
+    all_types: bool
+    """The caller read events without filtering by type."""
+    last: str
+
+
+class _SchemaTrial(TypedDict):
+    type: str
+    number: int
+    """Schema version."""
+    tried: int
+    """Number of events that were tested."""
+
+
+class SchemaTrial(_SchemaTrial, total=False):
+    """The result of a dry run of a schema registration. It tests up to 1,000 of the newest events of the
+    type, for at most half a second. Each list has up to 20 findings."""
+    refusal: str
+    """Why the schema would be rejected without `stop_rows`. Omitted if it would be accepted."""
+    unreadable: list[SchemaTrialUnreadable]
+    """Events that could not be upcast to the new version."""
+    stops: list[StoppedRow]
+    """Rows that would fail, including those of projections without guards."""
+    examples: list[SchemaTrialExamples]
+    """Projections that cannot apply one of the schema's examples, and so would fail for events like it, or
+    whose guards would reject the example but not the old data."""
+    refused: list[SchemaTrialRefused]
+    """Events that guards accept now, but would reject if they were appended again under the new schema."""
+    changed: list[SchemaTrialChanged]
+    """Projections that would compute different values from existing events, each with the first such
+    event."""
+    writers: list[SchemaTrialWriters]
+    """Callers that appended the tested events, most recent first, and what would happen if they resent them
+    without a schema version."""
+    unnamed: SchemaTrialUnnamed
+    """An example of an event that would look different to clients that do not specify a schema version.
+    Omitted if none was found."""
+    readers: list[SchemaTrialReaders]
+    """Callers that have read events of this type from this node in the last day, or since it started. Reads
+    with `raw=true` are not counted."""
+
+
 class Settlement(TypedDict):
     """A consumer group delivery to acknowledge."""
     group: str
@@ -496,6 +1348,21 @@ class Settlement(TypedDict):
     """Position of the delivered event."""
     fence: int
     """Fencing token of the delivery."""
+
+
+class StreamPageStreams(TypedDict):
+    stream: str
+    version: int
+
+
+class _StreamPage(TypedDict):
+    streams: list[StreamPageStreams]
+
+
+class StreamPage(_StreamPage, total=False):
+    """A page of streams, ordered by name."""
+    next: str
+    """URL of the next page, which reflects the same log position."""
 
 
 class _StreamState(TypedDict):
@@ -546,3 +1413,25 @@ class TimerSet(TypedDict):
     """ID of the timer."""
     at: str
     """When the append is due."""
+
+
+class _TypesTypes(TypedDict):
+    type: str
+    newest: int
+    """The latest active schema version, or 0 while the first one is pending."""
+    schemas: list[int]
+    """All active schema versions."""
+
+
+class TypesTypes(_TypesTypes, total=False):
+    renamed: str
+    """The new type name under which these events are read."""
+    unnamed: int
+    """The schema version for clients that specify none, if it is not the latest."""
+    pending: int
+    """A schema version that is registered but not yet active, because the projections that use the type are
+    being rebuilt."""
+
+
+class Types(TypedDict):
+    types: list[TypesTypes]

@@ -4,9 +4,11 @@ import { AlreadySettled, LeaseLost } from "./errors.js";
 import { schemasOf } from "./events.js";
 import { complete, newId } from "./ids.js";
 import { parse, stringify } from "./json.js";
+import { Outage } from "./outage.js";
 import { withQuery } from "./reading.js";
 import { answering, deliver, end, isSettled, milliseconds, reasonOf, resultOf, Settling, settling, } from "./settling.js";
 import { inTraceOf } from "./trace.js";
+export const workerOptionNames = ["parallel", "worker", "signal", "grace", "failed", "interrupted"];
 /** How often leases are checked, in milliseconds. */
 const checkEvery = 250;
 /** How long a node waits for events, in milliseconds. */
@@ -25,6 +27,7 @@ export class Work {
     #options;
     #parallel;
     #worker;
+    #outage;
     #settling;
     /** Ends requests for events, and then everything. */
     #asks = new AbortController();
@@ -49,6 +52,7 @@ export class Work {
         this.#group = group;
         this.#handle = handle;
         this.#options = options;
+        this.#outage = new Outage(`the worker of group ${group}`, options.interrupted);
         this.#parallel = Math.max(options.parallel ?? 1, 1);
         this.#worker = options.worker ?? newId().slice(-12);
         this.#settling = new Settling(cluster, group, this.#worker, this.#calls.signal);
@@ -114,6 +118,7 @@ export class Work {
                 const run = 1 + Math.floor(ahead / this.#parallel);
                 this.#take(await this.#lease(key, { worker: this.#worker, max: wanted, run, wait: `${leaseWait}ms` }, this.#asks.signal));
                 key = newId();
+                this.#outage.recovered();
             }
             catch (error) {
                 if (this.#asks.signal.aborted) {
@@ -125,7 +130,7 @@ export class Work {
                 }
                 if (!mayStillSucceed(error))
                     throw error;
-                this.#options.interrupted?.(error);
+                this.#outage.failed(error, this.#cluster.settings.retryFor);
                 await pause(1_000, this.#asks.signal);
             }
         }
@@ -251,7 +256,7 @@ export class Work {
         // request, or in an append of its handler.
         if (inTime && refusal instanceof AlreadySettled) {
             if (handled.length > 0)
-                this.#tell(event, "the events that the handler returned were not appended, because an append of its own had settled the event", "settled", refusal);
+                this.#tell(event, "the events that the handler returned were not appended, because an append in the handler had already acknowledged the event", "settled", refusal);
             return true;
         }
         this.#failed(event, refusal);
@@ -275,13 +280,13 @@ export class Work {
     /** Has the handler handle an event, and returns the events that it answers. */
     async #answer(event, delivery) {
         if (event.erased && !this.#options.erased) {
-            const what = "the data of the event were erased, so no handler got it; the option erased changes that";
+            const what = "the data of the event were erased, so the handler was skipped; set the option erased to receive such events";
             this.#tell(event, what, "erased");
             return [];
         }
         const { events, other } = await inTraceOf(event, async () => eventsIn(await this.#handle(event, delivery)));
         if (other !== undefined)
-            this.#warn(`a handler of group ${this.#group} returned ${nameOfValue(other)}, which is no event, so its event is done: return events such as [{ type: "MailSent" }], or nothing`, "returned");
+            this.#warn(`a handler of group ${this.#group} returned ${nameOfValue(other)}, which is not an event, so the value is ignored and the delivery is acknowledged: return events such as [{ type: "MailSent" }], or nothing`, "returned");
         return events;
     }
     /** Calls `failed`. Its exception ends the work: nobody awaits this call, so it would end the whole program otherwise. */
@@ -369,7 +374,7 @@ export class Work {
         run.lost.abort(why);
         if (run.blocked < run.lease / 3)
             return;
-        const what = `a handler of group ${this.#group} blocked the event loop for ${run.blocked} ms, and lost its event`;
+        const what = `a handler of group ${this.#group} blocked the event loop for ${run.blocked} ms, and its lease expired`;
         console.warn(`cairn: ${what}: move long computations to a worker thread`);
     }
 }

@@ -24,6 +24,35 @@ export type Appended = {
   receipts?: string[];
 };
 
+/** The result of a dry run of a projection definition against existing events. */
+export type Attempt = {
+  /** The dry run produced more rows than were returned. */
+  more: boolean;
+  /** Number of matching events that were tested. */
+  tried: number;
+  /** Number of tested events that could not be applied or checked by guards. */
+  failed: number;
+  /** The first failures, at most one per row. */
+  failures?: RowFailure[];
+  /** Schema examples that cannot be applied, so events like them would fail too. */
+  examples?: string[];
+  /** Upper bound on the number of deleted events that the rows would not reflect. */
+  deleted?: number;
+  /** Why the definition would be rejected without `force`. */
+  refusal?: string;
+  /** The newest events that its guards would reject. */
+  refusals?: Array<{
+    stream: StreamName;
+    position: Position;
+    reason: string;
+  }>;
+  /** Position that the dry run reached, and as of which the rows are valid. */
+  through: number;
+  /** The dry run reached the end of the log. */
+  complete: boolean;
+  rows: Row[];
+};
+
 /** The status of a cluster as seen by one node. */
 export type Cluster = {
   /** ID of the log. Empty until the log has been created. */
@@ -114,6 +143,105 @@ export type Condition = {
   after?: number;
 };
 
+/** A histogram of event counts over time. `parts` is empty if the log has no events in the time range. */
+export type Counts = {
+  parts: Array<{
+    /** Start of the interval. */
+    time: Time;
+    /** The interval's events come after this position. */
+    after: number;
+    /** Number of matching events in the interval. */
+    events: number;
+  }>;
+  /** End of the last interval. Omitted if `parts` is empty. */
+  until?: Time;
+  /** Total number of matching events. */
+  events: number;
+};
+
+export type Defined = {
+  generation: Generation;
+  state: "building" | "live";
+  name: ProjectionName;
+  trial?: Trial;
+  /** Warnings about the definition, as in the projection's status. */
+  warnings?: string[];
+};
+
+/**
+ * Defines how a projection builds read model rows from events. Up to 64 KiB. Expressions are written in CEL
+ * and can use `event` and `state`.
+ */
+export type Definition = {
+  name?: ProjectionName;
+  /**
+   * Selects the events that satisfy all given filters. `{}` matches every event. System events (`$` streams)
+   * never match.
+   */
+  match?: {
+    /** Matches events in any of these streams. */
+    streams?: StreamName[];
+    stream_prefix?: string;
+    /** The part of a stream name before the first `-`. */
+    category?: string;
+    /** Matches events of any of these types. */
+    types?: string[];
+    /** Matches events that have all of these tags. */
+    tags?: string[];
+    /**
+     * Matches streams by any of these names or patterns, such as `order-*`, with the syntax of token
+     * permissions. Requires cluster version 7.
+     */
+    within?: string[];
+  };
+  /**
+   * Maps an event type, or `*` for all others, to an expression that splits the event into a list of up to
+   * 1,000 parts. `key`, `when`, `ends` and `guards` are evaluated for each part in order, and can read it as
+   * `part`. For types without an entry, `part` is `event.data`. Requires cluster version 4.
+   */
+  parts?: Record<string, string>;
+  /** An expression that returns the row key, or null to skip the event. Defaults to `event.stream`. */
+  key?: string;
+  /** The initial state of a row, before its first event. */
+  init?: Record<string, unknown>;
+  /**
+   * Maps an event type, or `*` for all others, to an expression that returns a JSON Merge Patch (RFC 7396)
+   * for the state. Defaults to `{"*":"event.data"}`.
+   */
+  when?: Record<string, string>;
+  /**
+   * Maps an event type, or `*` for all others, to a condition under which the event removes the row. `state`
+   * is the row after `when`. A removed row is no longer listed, and the next event for its key starts a new
+   * row. Requires cluster version 4.
+   */
+  ends?: Record<string, string | boolean>;
+  /**
+   * Invariants enforced at append time, by event type or `*` for all types. The append is rejected unless
+   * every rule is true for the state before the event.
+   */
+  guards?: Record<string, Array<{
+    rule: string;
+    message?: string;
+  }>>;
+};
+
+/** An event that a worker has returned for redelivery at a later time. */
+export type DelayedEvent = {
+  /** Position of the event. */
+  position: number;
+  stream: StreamName;
+  /** Event type. */
+  type: string;
+  /** Ordering key. Omitted if the event is unordered. */
+  key?: string;
+  /** Number of attempts that count toward the group's limit. */
+  attempts: number;
+  /** When the event is redelivered. `POST /v1/groups/{name}/parked/retry` skips the delay. */
+  until: string;
+  /** Most recent reason given by a worker. Omitted if there is none or it was erased. */
+  reason?: string;
+};
+
 /** The result of deleting or truncating a stream. */
 export type Deletion = {
   stream: StreamName;
@@ -121,6 +249,169 @@ export type Deletion = {
   events: number;
   /** Oldest remaining version of the stream. Omitted if no events remain. */
   first?: number;
+};
+
+/** The result of a dry run of a stream deletion. */
+export type DeletionPlan = {
+  stream: StreamName;
+  /** Current stream version. 0 if the whole stream is already deleted. */
+  version: number;
+  /** Number of events that would be deleted. */
+  events: number;
+  /** Total size of the events' data and metadata. */
+  bytes: number;
+  /** Projections whose rows keep the effects of the deleted events. */
+  keeping?: string[];
+  /** Projections in which the stream's row would be deleted. */
+  ending?: string[];
+  /** Consumer groups that have yet to process some of the events, which would not be delivered. */
+  groups?: string[];
+  /** Workflows that depend on the events. Omitted if there are none. */
+  processes?: NeedingProcesses;
+};
+
+/** An erasure of event payloads and its progress. */
+export type Erasure = {
+  /** A UUID. */
+  id: string;
+  position: Position;
+  time: Time;
+  /** Number of events whose payloads it erases. */
+  events: number;
+  /** Reason given in the request. */
+  reason: string;
+  /** Requester, as stated in the request. */
+  by?: string;
+  /** Name of the caller's token, if authentication was enabled. */
+  caller?: string;
+  /** Stream selected in the request, if any. */
+  stream?: string;
+  /** Tag selected in the request, if any. */
+  tag?: string;
+  /** Additional streams selected in the request. */
+  streams?: string[];
+  /** Additional tags selected in the request. */
+  tags?: string[];
+  /**
+   * The payloads have been removed from the files of every node and from the archive. Not determined when
+   * listing erasures.
+   */
+  gone?: boolean;
+  nodes: ErasureNode[];
+  /** The erasure's status as a C2SP signed note, signed by the responding node. */
+  statement?: string;
+  /** For a new erasure, remaining stream names, tags and IDs that appear to identify a person. */
+  identifying?: string[];
+  /** Affected streams with data that was not erased. Only in the response that creates the erasure. */
+  mixed?: string[];
+  /** Other streams that share a correlation ID with an erased event. Only on creation. */
+  related?: string[];
+  /** Tags of the erased events that also occur on other events. Only on creation. */
+  tagged?: string[];
+  /** `mixed`, `related` and `tagged` may be incomplete. Only on creation. */
+  more_left?: boolean;
+};
+
+/** The result of a dry run of an erasure. */
+export type ErasurePlan = {
+  /** Number of events whose payloads would be erased. */
+  events: number;
+  /** Number of selected events that are already erased. */
+  erased: number;
+  first?: Position;
+  last?: Position;
+  /** Total size of the data and metadata that would be erased. */
+  bytes: number;
+  /** Number of affected streams, capped at 1,000. */
+  streams: number;
+  /** Projections that would be rebuilt without the events. */
+  projections?: string[];
+  /**
+   * Consumer groups in which some of the events are still waiting, leased or parked. After the erasure,
+   * their workers receive those events without data.
+   */
+  groups?: string[];
+  /**
+   * Projection rows that would fail, because a remaining event cannot be applied without the erased ones.
+   * Lists up to 10 of the rows that could be checked in one second.
+   */
+  stops?: StoppedRow[];
+  /**
+   * An example of a row that would change, with its state before and after. Rows are rebuilt as if the
+   * erased events had never existed.
+   */
+  changed?: {
+    projection: string;
+    key: string;
+    before: unknown;
+    after: unknown;
+  };
+  /** Up to 1,000 streams from which `whole_streams` adds events. */
+  whole?: string[];
+  /** Up to 20 affected streams that also have events or timers that would not be erased. */
+  mixed?: string[];
+  /**
+   * Up to 20 unaffected streams that share a correlation ID with a selected event. They may contain derived
+   * data, such as an agent's replies, which would not be erased.
+   */
+  related?: string[];
+  /** Up to 20 tags of the selected events that also occur on events that would not be erased. */
+  tagged?: string[];
+  /**
+   * `mixed`, `related` and `tagged` may be incomplete, because a list reached its limit or the search timed
+   * out.
+   */
+  more_left?: boolean;
+  /** Up to 20 stream names, tags and IDs that appear to identify a person. An erasure does not remove them. */
+  identifying?: string[];
+  /** ID of the log that `first` and `last` refer to. */
+  log?: string;
+  /** Workflows that depend on the events. Omitted if there are none. */
+  processes?: NeedingProcesses;
+};
+
+/**
+ * A request to erase event payloads. It selects the union of the events at `positions`, the events in
+ * `stream` and `streams`, the events in any stream that have `tag` or one of `tags`, and the events of a
+ * projection `row`. At least one selector is required.
+ */
+export type ErasureRequest = {
+  /**
+   * Positions of the events. Use `"123@<log id>"` to specify the log that a position was read from. If a
+   * position may refer to a different event in the current log, nothing is erased and the response is 409
+   * `log-changed`.
+   */
+  positions?: Position[];
+  /** Selects all events currently in this stream. */
+  stream?: string;
+  /** Selects all existing events with this tag. */
+  tag?: string;
+  /** Selects all events currently in any of these streams. */
+  streams?: string[];
+  /** Selects all existing events with any of these tags. */
+  tags?: string[];
+  /**
+   * Together with `row`, selects all events that were applied to one row of this projection, which must not
+   * be keyed by stream. Use it to find events by a value in their data; that value is not recorded in the
+   * log.
+   */
+  projection?: string;
+  /** Key of the row. */
+  row?: string;
+  /**
+   * Also erases all other events and the timers of the streams that contain the selected events, so that all
+   * data about a person found by one value is removed. Shared streams are excluded and listed in `mixed`. A
+   * stream is shared if it has events of another row of the projection, or with another tag of the same
+   * kind, such as `customer:8` when erasing `customer:7`.
+   */
+  whole_streams?: boolean;
+  /**
+   * Reason for the erasure. It is stored permanently in the log, so do not include personal data. Required
+   * except in a dry run.
+   */
+  reason?: string;
+  /** Identifies the requester. */
+  by?: string;
 };
 
 /** A stored event, as returned by reads. */
@@ -190,6 +481,15 @@ export type Event = {
   data_size?: number;
   /** With `preview`, the size of omitted metadata in bytes. */
   meta_size?: number;
+};
+
+/** The list of all stream expiry (retention) rules. */
+export type Expiry = {
+  rules: ExpiryRule[];
+  /** Expiry is suspended after a restore or recovery, until `POST /v1/cluster/resume`. */
+  held: boolean;
+  /** Projections that keep the disk space of deleted events from being reclaimed. */
+  space: ExpirySpace[];
 };
 
 /** A retention rule that deletes each stream of a category a fixed time after its last event. */
@@ -342,6 +642,93 @@ export type GroupDefinition = {
   name?: ProjectionName;
 };
 
+/** A request to reposition a consumer group. Set either `position` or `time`. */
+export type GroupSeek = {
+  /**
+   * Deliver the events after this position; 0 starts from the first event. To specify the log, use a string
+   * such as `7@<log id>`.
+   */
+  position?: number | string;
+  /** Deliver the events appended at or after this time. */
+  time?: string;
+};
+
+/** The caller's identity. If the request has no token, only `required` is set. */
+export type Identity = {
+  /** The cluster requires authentication. If false, every caller has full access. */
+  required: boolean;
+  number?: Position;
+  /**
+   * Streams that the token may read. A trailing `*` matches any suffix, and `order-*` also matches the
+   * stream `order`. `*` excludes system streams, which must be listed explicitly.
+   */
+  read?: string[];
+  /**
+   * Streams that the token may append to and use in expected-version conditions. `order-*:OrderPlaced`
+   * allows only that event type, and requires cluster version 5.
+   */
+  append?: string[];
+  /**
+   * Projections whose rows the token may read, or `*` for all. A token that may read all streams (`*`) may
+   * also read all projections.
+   */
+  projections?: string[];
+  /**
+   * The token may use queries as append conditions. Unless it may read all streams (`*`), it learns only
+   * that a condition failed, not which event matched.
+   */
+  condition?: boolean;
+  /**
+   * Consumer groups whose events the token may lease and settle, or `*` for all. Appending results also
+   * requires the `append` permission. Requires cluster version 4.
+   */
+  work?: string[];
+  /** Streams that the token may delete. Only `admin` implies this permission. Requires cluster version 5. */
+  delete?: string[];
+  /** The token may copy the whole log, including system streams. Requires cluster version 4. */
+  backup?: boolean;
+  /** The token has all permissions. */
+  admin?: boolean;
+  /**
+   * Name patterns, such as `billing-*`, under which the token may define projections, consumer groups,
+   * processes and schemas. Requires cluster version 7.
+   */
+  define?: string[];
+  /** The token may read metrics. Requires cluster version 7. */
+  metrics?: boolean;
+  /**
+   * Maximum requests per second on each node; 0 means no limit. An append counts as one request per event.
+   * Requires cluster version 7.
+   */
+  rate?: number;
+  /** All requests are rejected until the token is resumed. Requires cluster version 7. */
+  paused?: boolean;
+  /** Makes the token a role, without a secret, for users of this provider. Requires cluster version 7. */
+  provider?: string;
+  /**
+   * Claims that a user's JWT must all satisfy, such as `groups=billing`. Use dots for nested claims. An
+   * array claim must contain the value.
+   */
+  claims?: string[];
+  /**
+   * The entry is a user or service that signed in through OpenID Connect. It has the permissions of the
+   * roles that its JWT matches.
+   */
+  user?: boolean;
+  /** Names of the user's roles. Returned only to that user. */
+  roles?: string[];
+  /** Name of the token that created this one, or `operator`. */
+  made_by?: string;
+  created?: string;
+  expires?: string;
+  /**
+   * One warning for each permission with a name that can never match. Only tokens created by earlier
+   * releases can have such permissions.
+   */
+  warnings?: string[];
+  name?: string;
+};
+
 /** A worker's request to lease events from a consumer group. */
 export type LeaseRequest = {
   /** Human-readable worker name. */
@@ -414,6 +801,22 @@ export type Member = {
   certificate_expires?: string;
 };
 
+/**
+ * A page of names, in byte order unless `order` specifies otherwise. Only categories that the caller may
+ * read are listed. A page may have `next` even if it is empty or shorter than `limit`.
+ */
+export type Names = {
+  names: Array<{
+    name: string;
+    /** Number of events with this type, tag or category. */
+    events: number;
+    /** Position of the latest such event. */
+    position: Position;
+  }>;
+  /** URL of the next page, which reflects the same log position. */
+  next?: string;
+};
+
 /** An event to append, with the name of its stream. */
 export type NewStreamEvent = {
   stream: StreamName;
@@ -472,6 +875,34 @@ export type NewStreamEvent = {
    * it. Below cluster version 4 it is stored as an ordinary event.
    */
   erased?: boolean;
+};
+
+/** The response to retrying or dropping parked events. */
+export type ParkedDecided = {
+  /** Number of parked or delayed events affected. */
+  events: number;
+};
+
+/** An event that was parked (dead-lettered) because no worker could handle it. */
+export type ParkedEvent = {
+  /** Position of the event. */
+  position: number;
+  stream: StreamName;
+  /** Event type. */
+  type: string;
+  /** Ordering key. Omitted if the event is unordered. */
+  key?: string;
+  /** The event blocks later events with the same ordering key. */
+  holds?: boolean;
+  /** Number of delivery attempts. */
+  attempts: number;
+  /** When the event was parked. */
+  time: string;
+  /**
+   * The worker's reason, or a note that the worker did not respond. Omitted if the worker gave no reason, or
+   * if the event in `$group-<name>` that stores the reason was erased.
+   */
+  reason?: string;
 };
 
 /**
@@ -589,6 +1020,23 @@ export type ProcessAnswer = {
   state: "not-begun" | "running" | "retrying" | "sleeping" | "needs-person" | "undoing" | "ended";
   /** Human-readable description of the command's effect, worded to follow the tag in a sentence. */
   done: string;
+};
+
+/** The cancellation of a workflow instance that has not finished yet. */
+export type ProcessCancellation = {
+  /** Tag that identifies the instance. */
+  process: string;
+  /** Current state of the instance. */
+  state: "not-begun" | "running" | "retrying" | "sleeping" | "needs-person" | "undoing";
+  reason: string;
+  /** When the instance was cancelled. */
+  time: string;
+};
+
+/** The list of cancellations that workers have not completed yet. */
+export type ProcessCancellations = {
+  /** Ordered by tag. */
+  cancellations: ProcessCancellation[];
 };
 
 /** An operator's command to a workflow instance. */
@@ -722,6 +1170,70 @@ export type ProcessWait = {
 };
 
 /**
+ * The status of one generation (build) of a projection on the responding node: the live generation, or the
+ * first one while it is still being built.
+ */
+export type Projection = {
+  name: ProjectionName;
+  generation: Generation;
+  /** `live`: rows can be read and guards are enforced. */
+  state: "building" | "live";
+  /** The projection has guards (invariants enforced at append time). */
+  guarding: boolean;
+  /** Position at which this generation went live. Omitted until then. */
+  since?: number;
+  /** Position up to which the projection has processed events on this node. */
+  position: number;
+  /** Position up to which this node has applied the log. */
+  head: number;
+  /** Build progress, from 0 to 1. */
+  progress: number;
+  rows?: {
+    /** Number of failed rows plus events that could not be assigned to a row. Capped at 1,000. */
+    failed: number;
+    /** The part of `failed` that counts events whose row key or `parts` could not be computed. */
+    unkeyed?: number;
+  };
+  /** Some of the failed rows. */
+  failures?: RowFailure[];
+  /**
+   * Version of the expression engine: 1 calculates in doubles, 2 in decimals, and 3 also treats optional
+   * access to a field of null as a missing field. Reapplying an unchanged definition upgrades it to the
+   * latest engine.
+   */
+  engine?: number;
+  definition: Definition;
+  next?: Projection;
+  /**
+   * The event that prevents this generation from going live. Its key cannot be computed, so it could belong
+   * to any row and the guards would have to reject every append. Change the definition so that the event's
+   * key is valid or null.
+   */
+  blocked?: {
+    position: Position;
+    reason: string;
+  };
+  /**
+   * A newer definition that was withdrawn, because it was blocked and an erasure or schema change could not
+   * wait for it. Correct and reapply it, or reapply the active definition to clear this field.
+   */
+  withdrawn?: {
+    generation: Position;
+    blocked_by: Position;
+  };
+  /**
+   * One warning for each name in the definition that can never match or that looks like a pattern. Omitted
+   * if there are none.
+   */
+  warnings?: string[];
+};
+
+export type Projections = {
+  projections: Projection[];
+  as_of: AsOf;
+};
+
+/**
  * Selects events that match any of `items`, restricted to `category` and `streams` if those are set. An
  * empty query matches every event. System events (`$` streams) never match. The token needs read permission
  * for `category` or for each of `streams`, and otherwise for `*`. In append conditions, `category` and
@@ -743,6 +1255,60 @@ export type QueryItem = {
   tags?: string[];
 };
 
+export type Registered = {
+  type: TypeName;
+  number: SchemaNumber;
+  /** False if an identical schema was already registered. */
+  created: boolean;
+  /** The schema is not active yet. */
+  pending?: boolean;
+};
+
+/** A schema version of an event type, with the upcast from the previous version. */
+export type Registration = {
+  /**
+   * The JSON Schema (2020-12) for the event data, up to 32 KiB. External references are not allowed.
+   * Patterns use ECMA-262 syntax without lookaround or backreferences.
+   */
+  schema: Record<string, unknown>;
+  /** Validate the schema's `format` keywords. Otherwise they are only annotations. */
+  assert_format?: boolean;
+  /**
+   * A CEL expression that converts `data` from the previous version to this one. It can also read the stored
+   * `event`. Required except for version 1, where it converts events that predate all schemas.
+   */
+  upcast?: string;
+  /**
+   * The new name of the event type. The upcast then converts to the current latest schema of the new type,
+   * and later upcasts continue from there.
+   */
+  renamed?: string;
+  /** Test cases for the upcast, all of which must pass. At least one is required if there is an upcast. */
+  examples?: Array<{
+    /** The upcast's input, which must be valid under the previous schema. */
+    old: unknown;
+    /** The upcast's expected output, which must be valid under this schema. */
+    new: unknown;
+    /** The schema version of `old`, if the example tests an upcast in `from`. */
+    schema?: number;
+  }>;
+  /**
+   * A CEL expression that converts `data` from this version to the previous one (or to the oldest in
+   * `from`), for clients that support only an older version.
+   */
+  downcast?: string;
+  /**
+   * The schema version for clients that specify none, until a later registration changes it. If no
+   * registration sets it, such clients use the latest version.
+   */
+  unnamed?: number;
+  /**
+   * Direct upcasts that skip intermediate versions: CEL expressions keyed by the source version. Version 0
+   * means events that predate all schemas.
+   */
+  from?: Record<string, string>;
+};
+
 export type Row = {
   key: RowKey;
   /** The row's state, as a JSON object in canonical form. */
@@ -752,6 +1318,88 @@ export type Row = {
   /** Position of the last event applied to the row. */
   position: number;
   failed?: Failure;
+};
+
+export type RowChanges = {
+  /** The changed rows, each listed once. Omitted if `compare` is set. */
+  rows?: Row[];
+  /**
+   * Keys of removed rows, possibly including rows that the client never received. Omitted if `compare` is
+   * set.
+   */
+  ended?: RowKey[];
+  /**
+   * If set, the client must resynchronize all rows. The value gives the reason: `after` was omitted, the
+   * definition changed, payloads were erased, the checkpoint belongs to another log, or so much has changed
+   * that a full read is faster.
+   */
+  compare?: "beginning" | "definition" | "erasure" | "history" | "absence";
+  /**
+   * More rows have changed. Request them immediately and apply the responses together, because the rows are
+   * consistent only after the last one.
+   */
+  more?: true;
+  /** The `after` value for the next request. */
+  checkpoint: string;
+  as_of: AsOf;
+  generation: Generation;
+};
+
+export type RowHistory = {
+  history: Array<{
+    position: Position;
+    version: Version;
+    type: string;
+    stream: StreamName;
+    time: Time;
+    /**
+     * Name of the token that appended the event, or `operator`. Only the server can set it. Omitted if
+     * authentication was off or the cluster appended the event itself.
+     */
+    by?: string;
+    /** The row before this event. Omitted if it equals the previous entry's `state`. */
+    before?: unknown;
+    /** The row after this event. Omitted if the event removed the row. */
+    state?: unknown;
+    /** The event removed the row. */
+    ended?: boolean;
+    event?: Event;
+  }>;
+  /** The `after` value for the next page. Omitted on the last page. */
+  next?: number;
+  as_of: AsOf;
+  generation: Generation;
+};
+
+export type RowPage = {
+  rows: Row[];
+  /**
+   * The `after` value for the next page. Set `at_position` to `as_of` for a consistent listing. Omitted on
+   * the last page.
+   */
+  next?: string;
+  as_of: AsOf;
+  generation: Generation;
+  /**
+   * Streams that were deleted after the requested point in time, whose rows are therefore missing from the
+   * list. Reported on the first page only.
+   */
+  deleted?: {
+    /** Number of deleted streams, capped at 1,000. */
+    streams: number;
+    /** The first stream that was deleted. */
+    stream: StreamName;
+  };
+  /**
+   * Rows omitted from this page because `where` could not be evaluated, for example due to a missing field.
+   * `key` and `reason` describe the first one.
+   */
+  failed?: {
+    /** Number of rows for which evaluation failed. */
+    rows: number;
+    key: RowKey;
+    reason: string;
+  };
 };
 
 export type RowState = {
@@ -770,6 +1418,97 @@ export type RowState = {
   as_of: AsOf;
   generation: Generation;
   origins?: ValueOrigins;
+};
+
+/**
+ * The result of a dry run of a schema registration. It tests up to 1,000 of the newest events of the type,
+ * for at most half a second. Each list has up to 20 findings.
+ */
+export type SchemaTrial = {
+  type: string;
+  /** Schema version. */
+  number: number;
+  /** Number of events that were tested. */
+  tried: number;
+  /** Why the schema would be rejected without `stop_rows`. Omitted if it would be accepted. */
+  refusal?: string;
+  /** Events that could not be upcast to the new version. */
+  unreadable?: Array<{
+    stream: string;
+    position: Position;
+    reason: string;
+  }>;
+  /** Rows that would fail, including those of projections without guards. */
+  stops?: StoppedRow[];
+  /**
+   * Projections that cannot apply one of the schema's examples, and so would fail for events like it, or
+   * whose guards would reject the example but not the old data.
+   */
+  examples?: Array<{
+    projection: string;
+    reason: string;
+  }>;
+  /** Events that guards accept now, but would reject if they were appended again under the new schema. */
+  refused?: Array<{
+    projection: string;
+    stream: string;
+    position: Position;
+    reason: string;
+  }>;
+  /** Projections that would compute different values from existing events, each with the first such event. */
+  changed?: Array<{
+    projection: string;
+    position: Position;
+    /** The row's state after that event, under the current and the new schema. */
+    reason: string;
+  }>;
+  /**
+   * Callers that appended the tested events, most recent first, and what would happen if they resent them
+   * without a schema version.
+   */
+  writers?: Array<{
+    /** Name of the caller. Empty if authentication was disabled. */
+    by: string;
+    /** Schema version of the events. */
+    schema: number;
+    /** Number of tested events that this caller appended. */
+    events: number;
+    last: Position;
+    /** Number of events that would be rejected. */
+    refused: number;
+    /** Number of events that would be interpreted differently. */
+    changed: number;
+    /** Explanation for the first affected event. */
+    reason?: string;
+  }>;
+  /**
+   * An example of an event that would look different to clients that do not specify a schema version.
+   * Omitted if none was found.
+   */
+  unnamed?: {
+    stream: string;
+    position: Position;
+    type: TypeName;
+    /** The data that such clients read now. */
+    before: unknown;
+    /** The data that such clients would read. Omitted if their reads would fail. */
+    after?: unknown;
+    /** Why their reads would fail. */
+    reason?: string;
+  };
+  /**
+   * Callers that have read events of this type from this node in the last day, or since it started. Reads
+   * with `raw=true` are not counted.
+   */
+  readers?: Array<{
+    /** Name of the caller. Empty if authentication was disabled. */
+    by: string;
+    /** Schema version that the caller requested, or 0 if it specified none. */
+    schema: number;
+    /** The caller read events without filtering by type. */
+    all_types: boolean;
+    last: string;
+  }>;
 };
 
 /** A worker's report of the outcomes of leased events. */
@@ -829,6 +1568,16 @@ export type Settlement = {
   fence: number;
 };
 
+/** A page of streams, ordered by name. */
+export type StreamPage = {
+  streams: Array<{
+    stream: StreamName;
+    version: Version;
+  }>;
+  /** URL of the next page, which reflects the same log position. */
+  next?: string;
+};
+
 export type StreamState = {
   stream: StreamName;
   /** The data of the stream's events, merged (RFC 7396). */
@@ -873,6 +1622,25 @@ export type TimerSet = {
   at: string;
 };
 
+export type Types = {
+  types: Array<{
+    type: TypeName;
+    /** The latest active schema version, or 0 while the first one is pending. */
+    newest: number;
+    /** All active schema versions. */
+    schemas: SchemaNumber[];
+    /** The new type name under which these events are read. */
+    renamed?: string;
+    /** The schema version for clients that specify none, if it is not the latest. */
+    unnamed?: number;
+    /**
+     * A schema version that is registered but not yet active, because the projections that use the type are
+     * being rebuilt.
+     */
+    pending?: number;
+  }>;
+};
+
 /** An event's global position in the log. Positions start at 1, have no gaps and are the same on every node. */
 export type Position = number;
 
@@ -887,6 +1655,21 @@ export type Version = number;
  * next.
  */
 export type Time = string;
+
+/** A projection row that is no longer updated because an event could not be applied to it. */
+export type RowFailure = {
+  /** The key of the row, empty if the event has none. */
+  key: string;
+  position: Position;
+  /** Why the event at `position` could not be applied. */
+  reason: string;
+};
+
+/**
+ * Up to 512 bytes of UTF-8 without control characters, other than `.` and `..`. Names that begin with `$`
+ * are system streams, which are read-only.
+ */
+export type StreamName = string;
 
 /** The pending upgrade to a higher cluster version that at least one node supports. Omitted if there is none. */
 export type ClusterUpgrade = {
@@ -916,11 +1699,96 @@ export type ClusterSecret = {
   plain?: string[];
 };
 
+/** Identifies one build of a projection by the position of the event that defined it. */
+export type Generation = number;
+
+export type ProjectionName = string;
+
+/** The result of testing a new projection definition against existing events. */
+export type Trial = {
+  /** Number of matching events that were tested. */
+  tried: number;
+  /** Number of tested events that could not be applied or checked by guards. */
+  failed: number;
+  /** The first failures, at most one per row. */
+  failures?: RowFailure[];
+  /** Schema examples that cannot be applied, so events like them would fail too. */
+  examples?: string[];
+  /** Upper bound on the number of deleted events that the rows would not reflect. */
+  deleted?: number;
+};
+
 /**
- * Up to 512 bytes of UTF-8 without control characters, other than `.` and `..`. Names that begin with `$`
- * are system streams, which are read-only.
+ * A summary of the unfinished workflow instances (processes) that depend on data that a deletion or erasure
+ * would remove.
  */
-export type StreamName = string;
+export type NeedingProcesses = {
+  count: number;
+  /** Up to 20 of the instances. Omitted if the caller may not read the events. */
+  first?: NeedingProcess[];
+};
+
+/** One node's progress with an erasure. The stages complete in the order listed. */
+export type ErasureNode = {
+  /** Node ID. */
+  node: string;
+  /** Reads no longer return the payloads. */
+  hidden: boolean;
+  /** All projections that used the payloads have been rebuilt. */
+  projections: boolean;
+  /** No node needs the payloads any more, so they may be overwritten. */
+  released: boolean;
+  /** The payloads have been overwritten in the log's segment files. */
+  segments: boolean;
+  /** The payloads are also gone from state files, the Raft log and snapshots. */
+  gone: boolean;
+  snapshot?: Position;
+  /** Why the node could not be queried. */
+  error?: string;
+  /**
+   * Progress in the log archive, to which this node may have uploaded the payloads. Omitted if there is no
+   * archive.
+   */
+  archive?: {
+    /** Location of the archive. */
+    place: string;
+    /** No archived file, including older object versions, contains the payloads. */
+    gone: boolean;
+    /** A retention lock protects older object versions until this time. */
+    kept_until?: string;
+    /** Why the payloads have not been removed yet. */
+    reason?: string;
+    /**
+     * Progress in the archives of ancestor logs and of copies at the same location, which also contain the
+     * events from before the restore. `common` is the last position shared with this log, and `last` is the
+     * last position in that archive. This log never contained the events in between, so the erasure does not
+     * cover them.
+     */
+    earlier?: Array<{
+      /** Location of the archive. */
+      place: string;
+      /** No archived file, including older object versions, contains the payloads. */
+      gone: boolean;
+      /** A retention lock protects older object versions until this time. */
+      kept_until?: string;
+      /** Why the payloads have not been removed yet. */
+      reason?: string;
+      common: Position;
+      last: Position;
+    }>;
+  };
+};
+
+/** A read model row that can no longer be computed because of an erasure. */
+export type StoppedRow = {
+  projection: string;
+  /** The projection has guards, so appends that affect the row would be rejected. */
+  guarding: boolean;
+  position: Position;
+  /** Why the event at `position` could not be applied. */
+  reason: string;
+  key: string;
+};
 
 /** A consumer group delivery that an append acknowledged, or the timer that triggered the append. */
 export type SettledBy = {
@@ -934,31 +1802,22 @@ export type SettledBy = {
   due?: string;
 };
 
+/**
+ * A projection for which the data of deleted events is retained, because its rows include those events and
+ * may have to be rebuilt.
+ */
+export type ExpirySpace = {
+  projection: string;
+  /** Number of deletions whose data is retained for the projection. */
+  deletions: number;
+};
+
 /** A reason why expired streams have not been deleted yet. */
 export type ExpiryWaiting = {
   /** Consumer group that has yet to process their events. Omitted if pending timers are the reason. */
   group?: string;
   /** Number of streams that are waiting for this reason. */
   streams: number;
-};
-
-export type ProjectionName = string;
-
-/** An event that a worker has returned for redelivery at a later time. */
-export type DelayedEvent = {
-  /** Position of the event. */
-  position: number;
-  stream: StreamName;
-  /** Event type. */
-  type: string;
-  /** Ordering key. Omitted if the event is unordered. */
-  key?: string;
-  /** Number of attempts that count toward the group's limit. */
-  attempts: number;
-  /** When the event is redelivered. `POST /v1/groups/{name}/parked/retry` skips the delay. */
-  until: string;
-  /** Most recent reason given by a worker. Omitted if there is none or it was erased. */
-  reason?: string;
 };
 
 /**
@@ -1044,6 +1903,15 @@ export type ProcessRow = {
   where: string;
 };
 
+/** The log position that the response reflects. */
+export type AsOf = number;
+
+/** The name of an event type. */
+export type TypeName = string;
+
+/** The schema version of an event type. Versions are consecutive and start at 1. */
+export type SchemaNumber = number;
+
 /** The key of a read model row, as computed by the projection's `key` expression. */
 export type RowKey = string;
 
@@ -1052,12 +1920,6 @@ export type Failure = {
   position: Position;
   reason: string;
 };
-
-/** The log position that the response reflects. */
-export type AsOf = number;
-
-/** Identifies one build of a projection by the position of the event that defined it. */
-export type Generation = number;
 
 export type ValueOrigins = {
   /** The events that set the state's values, newest first. */
@@ -1082,4 +1944,19 @@ export type ValueOrigins = {
    * come from deleted or earlier events.
    */
   complete: boolean;
+};
+
+/** A workflow instance that depends on data that a deletion or erasure would remove. */
+export type NeedingProcess = {
+  /** Name of the workflow definition. */
+  name: string;
+  /** Tag that identifies the instance. */
+  process: string;
+  /**
+   * The instance would lose events of its own stream, its starting event, or events that it subscribes to.
+   * It is then woken, and parked if it cannot continue without them. Deleting its whole stream ends it.
+   */
+  events?: boolean;
+  /** The instance would lose the timer of its current wait, which would then never time out. */
+  timer?: boolean;
 };

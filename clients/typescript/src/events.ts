@@ -18,6 +18,14 @@ export interface AnyEvent {
  */
 export type Recorded<E extends AnyEvent = AnyEvent> = E extends AnyEvent ? Omit<api.Event, "type" | "data"> & E : never;
 
+/**
+ * Adds the erased variant to an event type. With `read<Erasable<Booked>>(…)`, and likewise `follow`, `decide`, `work` and
+ * `process`, the compiler requires a check of `event.erased` before `event.data` is used.
+ */
+export type Erasable<E extends AnyEvent> = E extends AnyEvent
+  ? (E & { erased?: false }) | { type: E["type"]; data: null; erased: true }
+  : never;
+
 /** An event to append. Only `type` is required. */
 export type NewEvent<E extends AnyEvent = AnyEvent> = E extends AnyEvent
   ? Omit<api.NewStreamEvent, "type" | "data" | "stream"> & { stream?: string } & E
@@ -59,6 +67,9 @@ export interface ReadOptions {
   raw?: boolean | undefined;
   signal?: AbortSignal | undefined;
 }
+
+export const filterNames = ["category", "streamPrefix", "type", "tag", "correlationId", "causationId"] as const;
+export const readOptionNames = ["limit", "descending", "atPosition", "minPosition", "local", "raw", "signal"] as const;
 
 type EventPage = { events: Recorded[]; version?: number; next?: string; head?: number };
 
@@ -120,16 +131,18 @@ export function streamPath(stream: string): string {
 
 /** Fetches pages of events. */
 export function eventPages(cluster: Cluster, first: Call): AsyncGenerator<Page<EventPage>, void, void> {
-  return pages<EventPage>(
-    cluster,
-    first,
-    ({ next, answer: { node, position, log } }: Page<EventPage>): Call | undefined => {
-      if (!next) return undefined;
-      // A proxy whose address has a path adds it to what its nodes say.
-      const prefix = node.startsWith("unix:") ? "" : new URL(node).pathname.replace(/\/$/, "");
-      return { ...first, path: next.startsWith(prefix) ? next.slice(prefix.length) : next, place: { position, log } };
-    },
-  );
+  return pages<EventPage>(cluster, first, (page) => nextPageCall(first, page));
+}
+
+/** Returns the call for the page that `next` links to, or undefined after the last page. */
+export function nextPageCall(
+  first: Call,
+  { next, answer: { node, position, log } }: Page<{ next?: string }>,
+): Call | undefined {
+  if (!next) return undefined;
+  // Behind a proxy with a path prefix, links already include that prefix.
+  const prefix = node.startsWith("unix:") ? "" : new URL(node).pathname.replace(/\/$/, "");
+  return { ...first, path: next.startsWith(prefix) ? next.slice(prefix.length) : next, place: { position, log } };
 }
 
 /** Yields events, at most `limit`. */

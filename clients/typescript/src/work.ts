@@ -7,6 +7,7 @@ import { AlreadySettled, LeaseLost } from "./errors.js";
 import { type AnyEvent, type NewEvent, type Recorded, schemasOf } from "./events.js";
 import { complete, newId } from "./ids.js";
 import { parse, stringify } from "./json.js";
+import { Outage } from "./outage.js";
 import { withQuery } from "./reading.js";
 import {
   answering,
@@ -63,6 +64,8 @@ export interface WorkOptions<E extends AnyEvent> {
   interrupted?: ((error: unknown) => void) | undefined;
 }
 
+export const workerOptionNames = ["parallel", "worker", "signal", "grace", "failed", "interrupted"] as const;
+
 /** How often leases are checked, in milliseconds. */
 const checkEvery = 250;
 /** How long a node waits for events, in milliseconds. */
@@ -95,6 +98,7 @@ export class Work<E extends AnyEvent> {
   readonly #options: WorkOptions<E>;
   readonly #parallel: number;
   readonly #worker: string;
+  readonly #outage: Outage;
   readonly #settling: Settling;
   /** Ends requests for events, and then everything. */
   readonly #asks = new AbortController();
@@ -120,6 +124,7 @@ export class Work<E extends AnyEvent> {
     this.#group = group;
     this.#handle = handle;
     this.#options = options;
+    this.#outage = new Outage(`the worker of group ${group}`, options.interrupted);
     this.#parallel = Math.max(options.parallel ?? 1, 1);
     this.#worker = options.worker ?? newId().slice(-12);
     this.#settling = new Settling(cluster, group, this.#worker, this.#calls.signal);
@@ -187,6 +192,7 @@ export class Work<E extends AnyEvent> {
           await this.#lease(key, { worker: this.#worker, max: wanted, run, wait: `${leaseWait}ms` }, this.#asks.signal),
         );
         key = newId();
+        this.#outage.recovered();
       } catch (error) {
         if (this.#asks.signal.aborted) {
           // A node may have handed out events when the request ended. They are given back.
@@ -196,7 +202,7 @@ export class Work<E extends AnyEvent> {
           throw this.#asks.signal.reason;
         }
         if (!mayStillSucceed(error)) throw error;
-        this.#options.interrupted?.(error);
+        this.#outage.failed(error, this.#cluster.settings.retryFor);
         await pause(1_000, this.#asks.signal);
       }
     }
@@ -324,7 +330,7 @@ export class Work<E extends AnyEvent> {
       if (handled.length > 0)
         this.#tell(
           event,
-          "the events that the handler returned were not appended, because an append of its own had settled the event",
+          "the events that the handler returned were not appended, because an append in the handler had already acknowledged the event",
           "settled",
           refusal,
         );
@@ -350,14 +356,15 @@ export class Work<E extends AnyEvent> {
   /** Has the handler handle an event, and returns the events that it answers. */
   async #answer(event: Recorded<E>, delivery: Delivery): Promise<readonly NewEvent[]> {
     if (event.erased && !this.#options.erased) {
-      const what = "the data of the event were erased, so no handler got it; the option erased changes that";
+      const what =
+        "the data of the event were erased, so the handler was skipped; set the option erased to receive such events";
       this.#tell(event, what, "erased");
       return [];
     }
     const { events, other } = await inTraceOf(event, async () => eventsIn(await this.#handle(event, delivery)));
     if (other !== undefined)
       this.#warn(
-        `a handler of group ${this.#group} returned ${nameOfValue(other)}, which is no event, so its event is done: return events such as [{ type: "MailSent" }], or nothing`,
+        `a handler of group ${this.#group} returned ${nameOfValue(other)}, which is not an event, so the value is ignored and the delivery is acknowledged: return events such as [{ type: "MailSent" }], or nothing`,
         "returned",
       );
     return events;
@@ -443,7 +450,7 @@ export class Work<E extends AnyEvent> {
     if (run.lost.signal.aborted) return;
     run.lost.abort(why);
     if (run.blocked < run.lease / 3) return;
-    const what = `a handler of group ${this.#group} blocked the event loop for ${run.blocked} ms, and lost its event`;
+    const what = `a handler of group ${this.#group} blocked the event loop for ${run.blocked} ms, and its lease expired`;
     console.warn(`cairn: ${what}: move long computations to a worker thread`);
   }
 }
