@@ -70,23 +70,27 @@ var (
 	ErrUndecided = errors.New("it may or may not have been committed")
 )
 
-// errorCodes maps wire codes to the sentinel errors that are preserved across RPCs.
-var errorCodes = map[string]error{
-	"unknown-member":  ErrUnknownMember,
-	"last-voter":      ErrLastVoter,
-	"several-servers": ErrSeveralServers,
-	"no-quorum":       ErrNoQuorum,
-	"not-possible":    ErrNotPossible,
-	"not-leader":      ErrNotLeader,
-	"unsettled":       ErrUndecided,
+// errorCodes lists the sentinel errors that are preserved across RPCs. An error that wraps several gets the first
+// matching code. ErrUndecided must come first, because every other code tells the caller that nothing was changed.
+var errorCodes = []struct {
+	code string
+	err  error
+}{
+	{"unsettled", ErrUndecided},
+	{"not-leader", ErrNotLeader},
+	{"unknown-member", ErrUnknownMember},
+	{"last-voter", ErrLastVoter},
+	{"several-servers", ErrSeveralServers},
+	{"no-quorum", ErrNoQuorum},
+	{"not-possible", ErrNotPossible},
 }
 
 // Coded converts an error that wraps a known sentinel into a *PeerError with its wire code. It returns other errors
 // unchanged.
 func Coded(err error) error {
-	for code, known := range errorCodes {
-		if errors.Is(err, known) {
-			return &PeerError{Code: code, Message: err.Error()}
+	for _, known := range errorCodes {
+		if errors.Is(err, known.err) {
+			return &PeerError{Code: known.code, Message: err.Error()}
 		}
 	}
 	return err
@@ -95,8 +99,12 @@ func Coded(err error) error {
 // Decoded reverses Coded. It converts a *PeerError with a known code into an error that wraps the sentinel and keeps
 // the peer's message.
 func Decoded(err error) error {
-	if refused, ok := errors.AsType[*PeerError](err); ok && errorCodes[refused.Code] != nil {
-		return &wordedError{known: errorCodes[refused.Code], message: refused.Message}
+	if refused, ok := errors.AsType[*PeerError](err); ok {
+		for _, known := range errorCodes {
+			if known.code == refused.Code {
+				return &wordedError{known: known.err, message: refused.Message}
+			}
+		}
 	}
 	return err
 }
