@@ -10,6 +10,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -197,12 +198,13 @@ func hashPrefix(fs vfs.FS, path string, size int64, sync bool) (string, error) {
 	return hex.EncodeToString(sum.Sum(nil)), nil
 }
 
-// list returns the sorted names in dir.
+// list returns the sorted names in dir. It omits hidden files, such as those that macOS adds to a copy.
 func list(fs vfs.FS, dir string) ([]string, error) {
 	names, err := fs.List(dir)
 	if err != nil {
 		return nil, fmt.Errorf("list %s: %w", dir, err)
 	}
+	names = slices.DeleteFunc(names, func(name string) bool { return strings.HasPrefix(name, ".") })
 	slices.Sort(names)
 	return names, nil
 }

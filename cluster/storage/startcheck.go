@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -154,6 +155,7 @@ func (o *Options) checkParts() error {
 		}
 		return fmt.Errorf("look for Raft's log: %w", err)
 	}
+	files = slices.DeleteFunc(files, func(e fs.DirEntry) bool { return isHidden(e.Name()) })
 	if len(files) > 0 && !hasStable {
 		return &StartError{o.StableDB + " is missing, so this node no longer knows its votes", remedyRejoin}
 	}

@@ -7,6 +7,8 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"slices"
+	"strings"
 	"time"
 
 	raftwal "github.com/hashicorp/raft-wal"
@@ -21,13 +23,25 @@ import (
 // and vote, needs two.
 func OpenWAL(dir string, vfs types.VFS, meta types.MetaStore, segmentSize int, logger *slog.Logger) (*WAL, error) {
 	known := new(files)
-	wal, err := raftwal.Open(dir, raftwal.WithMetaStore(&rotation{meta, vfs, known}), raftwal.WithSegmentFiler(rotatingFiler{segment.NewFiler(dir, vfs), known}),
+	wal, err := raftwal.Open(dir, raftwal.WithMetaStore(&rotation{meta, vfs, known}), raftwal.WithSegmentFiler(rotatingFiler{segment.NewFiler(dir, visibleFS{vfs}), known}),
 		raftwal.WithSegmentSize(segmentSize), raftwal.WithLogger(raftlogger.New(logger, "raft-wal")))
 	if err != nil {
 		return nil, errors.Join(err, meta.Close()) // close meta to release its file lock
 	}
 	return &WAL{wal, known}, nil
 }
+
+// visibleFS omits hidden files from listings, because raft-wal reports corruption for any unexpected name that ends in
+// .wal, such as the ._NAME files that macOS adds to a copy.
+type visibleFS struct{ types.VFS }
+
+// ListDir implements types.VFS.
+func (v visibleFS) ListDir(dir string) ([]string, error) {
+	names, err := v.VFS.ListDir(dir)
+	return slices.DeleteFunc(names, isHidden), err
+}
+
+func isHidden(name string) bool { return strings.HasPrefix(name, ".") }
 
 // rotation wraps raft-wal's metadata store, so that a crash during file rotation does not leave the log unwritable.
 //

@@ -225,6 +225,7 @@ func (f *Folder) List(_ context.Context, dir string) ([]File, error) {
 		case serr != nil:
 			return nil, serr
 		case strings.HasSuffix(name, tempSuffix): // another node is writing it, or was killed
+		case strings.HasPrefix(name, ".") && !info.IsDir(): // such as the ._NAME files of macOS
 		case info.IsDir():
 			files = append(files, File{Name: dir + name + "/"})
 		default:

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -113,7 +114,7 @@ func checkOwn(fs vfs.FS, dir string) error {
 	}
 	names, _ := fs.List(fs.PathJoin(dir, incomingName)) // incoming/ usually does not exist
 	for _, name := range names {
-		if uuid.Validate(name) != nil {
+		if fromMacOS := strings.HasPrefix(name, "._") || name == ".DS_Store"; uuid.Validate(name) != nil && !fromMacOS {
 			return fmt.Errorf("%s has files that do not belong to a backup, such as %s: use another directory", dir, fs.PathJoin(incomingName, name))
 		}
 	}

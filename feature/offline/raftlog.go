@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/go-hclog"
@@ -199,12 +200,14 @@ type readOnly struct{}
 
 var _ types.VFS = readOnly{}
 
-// ListDir lists a directory.
+// ListDir lists a directory without its hidden files, which raft-wal could mistake for corrupt segments.
 func (readOnly) ListDir(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	names := make([]string, 0, len(entries))
 	for _, e := range entries {
-		names = append(names, e.Name())
+		if !strings.HasPrefix(e.Name(), ".") {
+			names = append(names, e.Name())
+		}
 	}
 	return names, err
 }

@@ -118,6 +118,7 @@ func (s *store) outdated() (tables, others []string, err error) {
 	}
 	for _, name := range names {
 		switch {
+		case strings.HasPrefix(name, "."): // Pebble never deletes foreign files, such as the ._NAME files of macOS
 		case strings.HasSuffix(name, ".sst") && !live[name]:
 			tables = append(tables, name)
 		case strings.HasSuffix(name, ".log"), strings.HasPrefix(name, "MANIFEST-"):

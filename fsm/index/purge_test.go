@@ -166,3 +166,20 @@ func TestPurge_Again(t *testing.T) {
 	}
 	t.Logf("up to %d tables", most)
 }
+
+func TestPurge_IgnoresHiddenFiles(t *testing.T) {
+	fs := vfs.NewMem()
+	x, _ := purged(t, fs)
+	defer x.Close()
+	for _, name := range []string{"state/._000004.sst", "state/._000002.log"} {
+		f, err := fs.Create(name, vfs.WriteCategoryUnspecified)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+	}
+	tables, others, err := x.store.outdated()
+	if awaited := strings.Join(append(tables, others...), " "); err != nil || strings.Contains(awaited, "._") {
+		t.Errorf("a purge would wait for the deletion of %s, %v", awaited, err)
+	}
+}

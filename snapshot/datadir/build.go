@@ -95,7 +95,10 @@ func builtHere(fs vfs.FS, dir string) (bool, error) {
 		switch strings.TrimSuffix(name, ".tmp") {
 		case "raft", "logs", lockFile, nodeFile, runsFile, metFile, upgradeFile, signerFile, archiveFile, buildingName, restoringName, readyName, copiedName:
 		default:
-			return false, nil
+			// Other hidden files may be the user's, and the caller deletes this directory.
+			if !strings.HasPrefix(name, "._") && name != ".DS_Store" {
+				return false, nil
+			}
 		}
 	}
 	return err == nil, err
