@@ -6,6 +6,7 @@ import (
 	"html/template"
 	"io"
 	"math"
+	"slices"
 )
 
 //go:embed report.html
@@ -39,9 +40,10 @@ type bar struct {
 
 // label is a line across the chart.
 type label struct {
-	At    float64
-	Text  string // "" = it is too close to the one before
-	Title string
+	At     float64
+	Text   string  // "" = it is too close to the next one
+	TextAt float64 // where a leader's name begins
+	Title  string
 }
 
 // WriteHTML writes a page that needs no other file.
@@ -74,15 +76,24 @@ func (r *Result) chart() *chart {
 	for _, s := range r.Standstills {
 		c.Standstills = append(c.Standstills, c.bar(s.At, s.Seconds, s.Seconds))
 	}
-	free := 0.0 // where the last name ends
-	for _, l := range r.Leaders {
-		line := label{At: c.x(l.At), Title: l.Node + " leads from " + Clock(l.At)}
-		if end := line.At + 7*float64(len(l.Node)+1); line.At >= free && end < c.Right {
-			line.Text, free = l.Node, end
-		}
-		c.Leaders = append(c.Leaders, line)
-	}
+	c.addLeaders(r.Leaders)
 	return c
+}
+
+// addLeaders marks each leader change. If two names would overlap, the later one is shown, because a reader attributes
+// everything to the right of a name to that node.
+func (c *chart) addLeaders(leaders []Leader) {
+	c.Leaders = make([]label, len(leaders))
+	next := c.Right // where the following name begins
+	for i, l := range slices.Backward(leaders) {
+		line := label{At: c.x(l.At), Title: l.Node + " leads from " + Clock(l.At)}
+		width := 7 * float64(len(l.Node)+1)
+		if line.At+width <= next || i == len(leaders)-1 {
+			next = min(line.At, next-width)
+			line.Text, line.TextAt = l.Node, next
+		}
+		c.Leaders[i] = line
+	}
 }
 
 // addBars adds a bar for the longest delay in each column, standstills aside.

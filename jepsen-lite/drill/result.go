@@ -32,11 +32,12 @@ type Result struct {
 	Promises  []Promise `json:"promises"`
 	Notes     []string  `json:"notes,omitempty"`
 
-	Appends    int    `json:"appends"` // acknowledged appends
-	Reads      int    `json:"reads"`
-	Deliveries int    `json:"deliveries"`        // events delivered to subscribers
-	Failed     int    `json:"failed"`            // attempts that got an error or no response
-	Failure    string `json:"failure,omitempty"` // an example of the most frequent failure
+	Appends    int      `json:"appends"` // acknowledged appends
+	Reads      int      `json:"reads"`
+	Deliveries int      `json:"deliveries"`        // events delivered to subscribers
+	Failed     int      `json:"failed"`            // attempts that got an error or no response
+	Failure    string   `json:"failure,omitempty"` // an example of the most frequent failure
+	Outages    []Outage `json:"outages,omitempty"` // the failed attempts, by address and time
 
 	// The remaining fields describe a regular client that appends ten times per second.
 	UsualDelay   float64  `json:"usual_delay"` // median latency
@@ -91,6 +92,7 @@ const (
 // and logs contains every log ID seen in a response.
 func (r *Result) judge(h *history.History, last uint64, unread error, logs []string) {
 	r.count(h)
+	r.addOutages(h.Ops)
 	r.Promises = []Promise{oneLog(h, logs)}
 	var verdicts []check.Verdict
 	late := false
@@ -185,7 +187,7 @@ func (r *Result) count(h *history.History) {
 			r.Appends++
 		case op.Outcome == history.OK:
 			r.Reads++
-		case op.Code != client.CodeConditionFailed: // conflicts are expected, because the clients compete
+		case failed(op):
 			r.Failed++
 			if byCode[op.Code]++; byCode[op.Code] > most {
 				most, r.Failure = byCode[op.Code], op.Detail
