@@ -77,6 +77,7 @@ func (m *fixedMembers) Handshake(string)                                    {}
 func (m *fixedMembers) AcceptsLeader(string) bool                           { return true }
 func (m *fixedMembers) AcceptsEntries() bool                                { return true }
 func (m *fixedMembers) Established(context.Context) bool                    { return true }
+func (m *fixedMembers) Superseded() error                                   { return nil }
 func (m *fixedMembers) Unjoined() error                                     { return nil }
 func (m *fixedMembers) Emptied() bool                                       { return false }
 func (m *fixedMembers) HasSpace(raft.ServerID) bool                         { return true }

@@ -84,7 +84,7 @@ func refetch(data, node string, expect int) error {
 	beside, within := filepath.Clean(data)+divergedSuffix, filepath.Join(data, divergedSuffix)
 	for _, aside := range []string{beside, within} {
 		if _, err := os.Lstat(aside); err == nil {
-			return fmt.Errorf("%s exists already, so the node has diverged before and does not download its data again: find out why, remove it, and start the node with an empty data directory", aside)
+			return fmt.Errorf("%s exists already, so the node has diverged before and does not download its data again: find out why, move both directories elsewhere, and start the node with an empty data directory", aside)
 		}
 	}
 	err := os.Rename(data, beside)

@@ -56,12 +56,12 @@ const (
 var hints = map[string]string{
 	// Members.
 	"node not added: it does not support the cluster version":                   "upgrade Cairn on that node",
-	"node not added: its Raft log belongs to another cluster":                   "if it belongs here, start it with an empty directory: docs/recovery.md#lost-a-disk",
+	"node not added: its Raft log belongs to another cluster":                   "if it belongs here, export its events and move its data aside: docs/recovery.md#two-clusters-met",
 	"node not added: it does not answer at the Raft address that it advertises": "open the -raft port between the machines, or set -advertise-raft",
 	"node refused: its id belongs to another live node":                         "change the -id of one of them",
 	"member ignored: its profile is not that of a Cairn node":                   "another program uses the same address, so change one of them",
 
-	"the gossip connects two clusters: this node keeps its log; if it is meant to join the other cluster, start it with an empty data directory": "correct -join; if you have restored or recovered several nodes, keep one and empty the others: docs/recovery.md#two-clusters-met",
+	"the gossip connects two clusters: this node keeps its log; if it is meant to join the other cluster, start it with an empty data directory": "correct -join, and delete no data, because each log may have events that the other lacks: docs/recovery.md#two-clusters-met",
 
 	"another node has applied different events: votes and entries between the two nodes are blocked": "see docs/recovery.md#a-disk-was-rolled-back",
 

@@ -40,7 +40,7 @@ func (m *Membership) awaitedNodes() error {
 			return fmt.Errorf("check whether the log was just restored: %w", err)
 		}
 		if size := m.intendedSize(); just {
-			return unjoinedError(fmt.Sprintf("this restored log takes no appends until it has %d of its %d nodes: start the others with empty data directories%s. "+
+			return unjoinedError(fmt.Sprintf("this restored log takes no appends until it has %d of its %d nodes: start the others with empty data directories, and keep their old ones, which may have later events%s. "+
 				"To run %s alone, type 'cairn cluster size 1'", size/2+1, size, m.strangersText(), nodeid.Of(m.cfg.NodeID)))
 		}
 	}
@@ -67,5 +67,5 @@ func (m *Membership) strangersText() string {
 	if len(ids) == 0 {
 		return ""
 	}
-	return ". Other logs are on " + strings.Join(ids, ", ") + ": if you have restored there, too, keep one node and empty the others"
+	return ". Other logs are on " + strings.Join(ids, ", ") + ": if you have restored there, too, keep one node and move the data of the others aside"
 }

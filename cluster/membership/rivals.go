@@ -37,15 +37,30 @@ func (m *Membership) noteSuccession(seen poll) {
 	}
 }
 
+// rejoinAdvice tells the operator how a node of a superseded log joins the successor without losing events.
+const rejoinAdvice = "This node may have acknowledged events that the recovered log lacks: stop it, save them with 'cairn export --data', " +
+	"move its data directory aside, and start it to join that log"
+
+// Superseded returns an error if this node knows that a standby of its cluster was recovered as a new log. It does not
+// block.
+func (m *Membership) Superseded() error {
+	s := m.succeeded.Load()
+	if s == nil {
+		return nil
+	}
+	return unjoinedError(fmt.Sprintf("this log takes no appends or linearizable reads, because its standby %[1]s was recovered as log %[2]s. %[3]s "+
+		"(docs/recovery.md#lost-a-region). If no application has used the recovered log, 'cairn cluster remove %[1]s' keeps this one instead",
+		nodeid.Of(s.server), s.log, rejoinAdvice))
+}
+
 // rivalry returns an error if this node must reject appends because a recovery or restore created a competing log.
 func (m *Membership) rivalry() error {
-	if s := m.succeeded.Load(); s != nil {
-		return unjoinedError(fmt.Sprintf("this log takes no appends, because its standby %s was recovered as log %s: start these nodes with empty data directories, "+
-			"and they join that one. To keep this log instead, type 'cairn cluster remove %s'", nodeid.Of(s.server), s.log, nodeid.Of(s.server)))
+	if err := m.Superseded(); err != nil {
+		return err
 	}
 	if siblings := m.siblings(); len(siblings) > 0 && m.lacksMajority() {
-		return unjoinedError(fmt.Sprintf("this log takes no appends, because the old one was also recovered or restored on %s: keep the node that has most events, "+
-			"and start the others with empty data directories", strings.Join(siblings, ", ")))
+		return unjoinedError(fmt.Sprintf("this log takes no appends, because the old one was also recovered or restored on %s: each log may have events that "+
+			"the others lack, so keep one, and export the others before you move their data aside (docs/recovery.md#two-clusters-met)", strings.Join(siblings, ", ")))
 	}
 	return nil
 }

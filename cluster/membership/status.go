@@ -308,6 +308,9 @@ func (m *Membership) Status(ctx context.Context) Status {
 	if noMajority(all, missing) {
 		st.Reason = m.lostMajority(all, missing)
 	}
+	if m.Superseded() != nil {
+		st.Survives = 0
+	}
 	st.DiskFull = m.diskFull.Load() != nil
 	st.TimeAhead = notable(m.TimeAhead())
 	st.Secret = m.secretStatus()

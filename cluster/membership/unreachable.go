@@ -26,7 +26,7 @@ func (m *Membership) warnUnreachable(seen poll) {
 	if noMajority(all, missing) {
 		slices.Sort(missing)
 		missing = slices.Compact(missing) // a node whose disk was wiped counts as several servers
-		hint := cmp.Or(m.lostMajority(all, missing), "start the missing nodes; if their disks are lost: cairn recover")
+		hint := cmp.Or(m.lostMajority(all, missing), "start the missing nodes, or repair the network to them; only if their disks are lost: cairn recover")
 		m.log.Warn("no majority: appends and linearizable reads are blocked",
 			"voters", len(all), "missing", strings.Join(missing, ", "), "hint", hint)
 		return
@@ -59,7 +59,7 @@ func (m *Membership) lostMajority(voters, missing []string) string {
 		var past *wire.PastError
 		if errors.As(m.seen[id].why, &past) {
 			m.mu.Unlock()
-			return fmt.Sprintf("this node's log is superseded: %s was recovered as log %s; start this node with an empty directory, and it joins that cluster", nodeid.Of(id), past.Log)
+			return fmt.Sprintf("this node's log is superseded: %s was recovered as log %s. %s", nodeid.Of(id), past.Log, rejoinAdvice)
 		}
 	}
 	m.mu.Unlock()

@@ -259,3 +259,37 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS', eval_time: 25m, exp_samples: []}
       - {expr: 'count by (alertname, token) (ALERTS{alertstate="firing"})', eval_time: 35m, exp_samples: [{labels: '{alertname="CairnTokenExpires",token="long"}', value: 1}]}
+
+  - name: uploads by a standby do not hide that the voters' archive is behind
+    interval: 1m
+    input_series:
+      - {series: 'cairn_archive_age_seconds{job="both",instance="1"}', values: '60+60x10'}
+      - {series: 'cairn_archive_age_seconds{job="both",instance="far"}', values: '5x10'}
+      - {series: 'cairn_standby{job="both",instance="far"}', values: '1x10'}
+      - {series: 'cairn_archive_age_seconds{job="healthy",instance="1"}', values: '5x10'}
+      - {series: 'cairn_archive_age_seconds{job="healthy",instance="far"}', values: '60+60x10'}
+      - {series: 'cairn_standby{job="healthy",instance="far"}', values: '1x10'}
+      - {series: 'cairn_archive_age_seconds{job="only",instance="far"}', values: '60+60x10'}
+      - {series: 'cairn_standby{job="only",instance="far"}', values: '1x10'}
+    promql_expr_test:
+      - expr: 'count by (job) (ALERTS{alertname="CairnArchiveBehind",alertstate="firing"})'
+        eval_time: 9m
+        exp_samples: [{labels: '{job="both"}', value: 1}, {labels: '{job="only"}', value: 1}]
+
+  - name: the old region returns after a failover, and the new log is not archived
+    interval: 1m
+    input_series:
+      - {series: 'cairn_leader{job="a",instance="old"}', values: '1x10'}
+      - {series: 'cairn_leader{job="a",instance="far"}', values: '1x10'}
+      - {series: 'cairn_standby{job="a",instance="old"}', values: '0x10'}
+      - {series: 'cairn_log_superseded{job="a",instance="old"}', values: '1x10'}
+      - {series: 'cairn_log_superseded{job="a",instance="far"}', values: '0x10'}
+      - {series: 'cairn_archive_age_seconds{job="a",instance="old"}', values: '5x10'}
+      - {series: 'cairn_archive_age_seconds{job="a",instance="far"}', values: '60+60x10'}
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{alertname="CairnLogSuperseded",instance="old"}', value: 1}
+          - {labels: '{alertname="CairnTwoLeaders"}', value: 1}
+          - {labels: '{alertname="CairnArchiveBehind"}', value: 1}

@@ -19,10 +19,11 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The cluster has no leader, so appends fail. Start the nodes that are down."
+          summary: "Prometheus finds no leader, so appends probably fail. Check the nodes and the network."
           description: >-
-            A majority of the voters is down or partitioned, or Prometheus cannot reach any node. Start the nodes that `cairn
-            cluster status` reports as dead. If their disks are permanently lost, see docs/recovery.md#lost-the-majority.
+            A majority of the voters is down or partitioned, or Prometheus cannot reach any node. Run `cairn cluster status` on
+            each machine, because a node also reports running peers as dead if it cannot reach them. Start the nodes or repair the
+            network. Only if their disks are permanently lost, see docs/recovery.md#lost-the-majority.
           runbook: docs/watch.md#cairnnoleader
 
       - alert: CairnTwoLeaders
@@ -30,12 +31,24 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Job {{ $labels.job }} has two leaders. Either it scrapes two clusters, or nodes that lost their data have formed a new cluster."
+          summary: "Job {{ $labels.job }} has two leaders. Delete no data: each log may have events that the other lacks."
           description: >-
-            If these are two clusters, scrape each as a separate job. Otherwise nodes that lost their data have created a new log.
-            `cairn cluster status --pin --node ADDRESS` shows each node's log ID. Restart the nodes of the new log with empty data
-            directories, as in docs/recovery.md#lost-a-disk.
+            If these are unrelated clusters, scrape each as a separate job. Otherwise a failover, a restore or lost disks have
+            created a second log, and either log may have the only copy of acknowledged events. After a failover, the new log has
+            the latest appends. `cairn cluster status --pin --node ADDRESS` shows each node's log and its origin. Choose the log
+            to keep and export the other one, as in docs/recovery.md#two-clusters-met.
           runbook: docs/watch.md#cairntwoleaders
+
+      - alert: CairnLogSuperseded
+        expr: cairn_log_superseded == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has the log from before a failover, and rejects appends and linearizable reads."
+          description: >-
+            A standby was recovered as a new log. Keep that log, because it has every append since the failover. Export this
+            node's events before it joins the new log, as in step 4 of docs/recovery.md#lost-a-region.
+          runbook: docs/watch.md#cairnlogsuperseded
 
       - alert: CairnNextFailureStops
         expr: cairn:survivable_failures == 0 and cairn:wanted_voters > 2
@@ -53,9 +66,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.member }} is unreachable. Restart it, or remove it if it is permanently gone."
+          summary: "{{ $labels.member }} is unreachable. 'cairn cluster status' shows the cause."
           description: >-
-            Restart the node. If its disk is lost, see docs/recovery.md#lost-a-disk.
+            Restart the node, or repair the network to it. If its disk is lost, see docs/recovery.md#lost-a-disk. If it is a
+            standby that was recovered in a failover, neither empty nor remove it: it has the latest events, and removing it lets
+            the old log accept appends again. See docs/recovery.md#lost-a-region.
           runbook: docs/watch.md#cairnmemberaway
 
       - alert: CairnMemberBehind
@@ -88,8 +103,8 @@ groups:
         annotations:
           summary: "Appends are failing with a server-side error: {{ $labels.outcome }}."
           description: >-
-            For `disk-full`, free some space. For `no-leader`, `timeout` and `outcome-unknown`, check the nodes and the network
-            between them. For `overloaded`, use fewer concurrent clients, larger batches or faster disks. For `corrupt` and
+            For `disk-full`, free some space. For `no-leader`, `timeout` and `outcome-unknown`, `cairn cluster status` shows
+            the cause. For `overloaded`, use fewer concurrent clients, larger batches or faster disks. For `corrupt` and
             `internal`, read the node's log output.
           runbook: docs/watch.md#cairnappendsrefused
 
@@ -161,10 +176,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Consumer groups and timers have been paused since a restore or recovery. Run 'cairn resume' to restart them."
+          summary: "Consumer groups and timers have been paused since a restore or recovery. Resume them only if this is the production cluster."
           description: >-
-            After a restore or recovery, consumer groups and timers are paused, so that a test copy causes no external side
-            effects. If this is your production cluster, run `cairn resume`.
+            After a restore or recovery, consumer groups, timers and stream expiry are paused, so that a test copy causes no
+            external side effects. If this is your production cluster, review `cairn resume --dry-run`, and run `cairn resume`. If
+            you restored to undo an expiry rule, remove that rule first.
           runbook: docs/watch.md#cairnworkheld
 
       # Alerts that use last_over_time keep firing while a node cannot be scraped, for a day or longer.
@@ -186,17 +202,20 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is full. Free some space: appends are rejected unless a quorum of voters has space."
           description: >-
-            Free some space, or enlarge the disk. See docs/recovery.md#a-disk-is-full.
+            Enlarge the disk, or free space outside the data directory. Do not delete log segments or Raft files. See
+            docs/recovery.md#a-disk-is-full.
           runbook: docs/watch.md#cairndiskfull
 
       - alert: CairnDamage
         expr: increase(cairn_scrub_damaged_segments_total[1d]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} found corrupt data on its disk. Replace the disk."
+          summary: "{{ $labels.instance }} found corrupt data on its disk. Repair the data before you replace the disk."
           description: >-
             If `cairn_scrub_repaired_segments_total` also increased, the node has replaced the corrupt file. Otherwise its log
-            output names the file, and `cairn repair` fetches it. Then replace the disk, as in docs/recovery.md#lost-a-disk.
+            output names the file, and `cairn repair` fetches it. Replace one disk at a time, as in docs/recovery.md#lost-a-disk,
+            and only while `cairn cluster status` reports that the cluster survives a failure. Otherwise this node may have the
+            only copy, so copy its data directory to the new disk.
           runbook: docs/watch.md#cairndamage
 
       - alert: CairnNodesDiffer
@@ -220,15 +239,20 @@ groups:
             stopped nodes are not counted.
           runbook: docs/watch.md#cairnbackupold
 
+      # A standby may have a separate archive, and a superseded node archives another log. They count only if no other
+      # node has an archive.
       - alert: CairnArchiveBehind
-        expr: min by (job) (cairn_archive_age_seconds > 0) > 120
+        expr: >-
+          (min by (job) (cairn_archive_age_seconds > 0 unless on (job, instance) (cairn_standby == 1 or cairn_log_superseded == 1))
+          or min by (job) (cairn_archive_age_seconds > 0)) > 120
         for: 3m
         labels: {severity: critical}
         annotations:
           summary: "The archive is missing the events of the last few minutes. 'cairn cluster status' shows the cause."
           description: >-
-            No node has updated the archive for five minutes, so newer events exist only on the nodes. `cairn cluster status`
-            shows the cause. The alert also fires during the initial upload to a new archive.
+            The voters have not updated their archive for five minutes, so newer events may exist only on the nodes. Uploads by a
+            standby do not count, because it may use a separate archive. `cairn cluster status` shows the cause. The alert also
+            fires during the initial upload to a new archive.
           runbook: docs/watch.md#cairnarchivebehind
 
       - alert: CairnArchiveFails
@@ -239,7 +263,8 @@ groups:
           summary: "{{ $labels.instance }} cannot write to the archive. 'cairn cluster status' shows the cause."
           description: >-
             `cairn cluster status` shows why the node cannot write to the archive. The missing events are uploaded once it can. If
-            `cairn_backup_timestamp_seconds` is recent on another node, that node has taken over.
+            `cairn_backup_timestamp_seconds` is recent on another node, that node has taken over, but a standby may use a separate
+            archive.
           runbook: docs/watch.md#cairnarchivefails
 
       - alert: CairnClockOff
@@ -269,7 +294,7 @@ groups:
           < clamp_max(max by (job, token) (cairn_token_expiry_timestamp_seconds - cairn_token_created_timestamp_seconds) / 5, 14 * 86400)
         labels: {severity: warning}
         annotations:
-          summary: "Token {{ $labels.token }} expires soon, or has just expired. Give its application a new token, and revoke the old one."
+          summary: "Token {{ $labels.token }} expires soon, or has just expired. Give its application a new token."
           description: >-
             The alert fires two weeks before expiry, or in the last fifth of a short-lived token's lifetime. It ignores tokens
             valid for less than a day. `cairn token list` shows the expiry times. Prometheus sees tokens only if its own token has

@@ -295,7 +295,8 @@ func (a *Archiver) Doubt(ctx context.Context) (string, error) {
 		return "", nil
 	}
 	return fmt.Sprintf("the archive has another log that may be mistaken for this cluster's, %s: a restore of this one needs '--log %s'. "+
-		"If the other one is a copy, give it a different -archive; delete its files if they are no longer needed", strings.Join(others, " and "), a.dir()), nil
+		"Keep the other log's files: they may be the only copy of acknowledged events, such as those after a restore point, and this log may borrow segments from them. "+
+		"If a copy of the cluster writes them, give it a different -archive", strings.Join(others, " and "), a.dir()), nil
 }
 
 // Neighbours returns a fingerprint that changes when another log appears in the store or writes a heartbeat. It is

@@ -27,7 +27,7 @@ type Earlier struct {
 
 // ErrInUse means that another cluster still uses a log, so this cluster does not modify the events in that log's
 // archive.
-var ErrInUse = errors.New("another cluster still uses that log: erase there, too, or delete the directory if it is no longer needed")
+var ErrInUse = errors.New("another cluster still uses that log: erase there, too; delete the directory only if that cluster is a disposable copy, because it is that cluster's backup")
 
 // errLater wraps ErrInUse for a log that started after this one. That log may be a copy or a replacement, so it is
 // never considered defunct.
@@ -167,7 +167,7 @@ func (a *Archiver) wipe(ctx context.Context, f File, p part, erased *positions.S
 		return err == nil && bytes.Equal(own, header) // a different header means a different event, appended after the logs diverged
 	})
 	if damage := (*eventlog.CorruptError)(nil); errors.As(err, &damage) {
-		err = fmt.Errorf("%w; it may still have erased data: delete the file", err)
+		err = fmt.Errorf("%w; it may still have erased data: delete the file, unless you still need to restore its other events", err)
 	}
 	switch {
 	case err != nil || failed != nil:

@@ -11,6 +11,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/cluster"
+	"cairn/cluster/membership"
 	"cairn/event"
 	"cairn/httpapi/request"
 	"cairn/internal/nodeid"
@@ -111,10 +112,11 @@ func statusOf(s cluster.Status) api.Cluster {
 
 // archiveOf returns the archive's status, or nil if no node has an archive. Only the progress of a live node that is
 // currently archiving counts, because the other nodes would not notice if the archive had lost data since their last
-// upload.
+// upload. A standby may have a separate archive, so its progress counts only if no other node has one.
 func archiveOf(s *cluster.Status) *api.Archive {
 	var newest *api.Archive
 	var notices []string
+	votersArchive := slices.ContainsFunc(s.Members, func(m membership.Member) bool { return m.Archive != nil && !m.Standby })
 	for _, m := range s.Members {
 		if m.Archive == nil {
 			continue
@@ -125,6 +127,12 @@ func archiveOf(s *cluster.Status) *api.Archive {
 		a := api.Archive{Node: nodeid.Of(m.ID)}
 		if m.Alive && m.Archive.Active && m.Archive.Moment > 0 {
 			a.Position, a.Restorable = m.Archive.Position, time.Unix(0, m.Archive.Moment).UTC()
+		}
+		if m.Standby && votersArchive {
+			if !a.Restorable.IsZero() {
+				notices = append(notices, fmt.Sprintf("only the standby %s is archiving, and has reached position %d: if it uses a separate location, the voters' archive is out of date", a.Node, a.Position))
+			}
+			continue
 		}
 		if newest == nil || a.Position > newest.Position || a.Position == newest.Position && a.Restorable.After(newest.Restorable) {
 			newest = &a

@@ -37,3 +37,15 @@ func TestArchiveOf_OnlyWhoWouldNotice(t *testing.T) {
 		t.Errorf("afterwards: %+v", got)
 	}
 }
+
+func TestArchiveOf_Standby(t *testing.T) {
+	voter := membership.Member{ID: "n1", Alive: true, Archive: &membership.Archive{Failure: "denied"}}
+	standby := membership.Member{ID: "far", Alive: true, Standby: true, Archive: &membership.Archive{Active: true, Position: 9, Moment: 1}}
+	if got := archiveOf(&cluster.Status{Members: []membership.Member{standby, voter}}); !got.Restorable.IsZero() || got.Notice == "" {
+		t.Errorf("with a failed voter: got %+v, want a notice and no restore point", got)
+	}
+	voter.Archive = nil
+	if got := archiveOf(&cluster.Status{Members: []membership.Member{standby, voter}}); got.Position != 9 {
+		t.Errorf("with only the standby's archive: got %+v, want position 9", got)
+	}
+}

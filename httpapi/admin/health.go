@@ -22,7 +22,7 @@ func (s *Service) ready(x *request.Exchange) error {
 		return request.Problemf(api.CodeOverloaded, "the node is stopping")
 	}
 	if err := s.Cluster.Established(); err != nil {
-		if _, leader := s.Cluster.Leader(); leader == "" {
+		if _, leader := s.Cluster.Leader(); leader == "" || s.Cluster.Superseded() != nil {
 			return request.Problemf(api.CodeNoLeader, "%v", err)
 		}
 		return request.Problemf(api.CodeTimeout, "%v", err)

@@ -364,6 +364,7 @@ func (n *Node) Chains() bool                    { return true }
 func (n *Node) LogTime() int64                  { return n.Now() }
 func (n *Node) ReadIndex(context.Context) error { return nil }
 func (n *Node) Ready() error                    { return nil }
+func (n *Node) Superseded() error               { return nil }
 func (n *Node) Established() error              { return nil }
 func (n *Node) Alone() bool                     { return false }
 func (n *Node) Leaderless() time.Duration       { return 0 }

@@ -12,10 +12,6 @@ import (
 	"cairn/fsm/access"
 )
 
-// leaderlessTokens is how long a node keeps accepting known tokens after it loses contact with the leader. The time is
-// limited because such a node does not learn of revocations.
-const leaderlessTokens = time.Minute
-
 // authorize authenticates the caller and checks its permission for route m. Requests from other nodes are always
 // allowed.
 func (x *Exchange) authorize(m *Route) error {
@@ -119,10 +115,11 @@ func (n *Node) CallerOf(ctx context.Context, token string) (*access.Caller, erro
 // checkLeaderless returns an error if this node has been without a leader too long to know whether c's token was
 // revoked. Operator tokens are exempt because validating them does not depend on the log.
 func (n *Node) checkLeaderless(c *access.Caller) error {
-	if c.Number == event.ByOperator || n.Cluster.Leaderless() < leaderlessTokens {
+	if c.Number == event.ByOperator || n.Cluster.Leaderless() < n.LeaderlessTokens {
 		return nil
 	}
-	return Problemf(api.CodeNoLeader, "this node has had no leader for %s and cannot check whether the token is still valid", leaderlessTokens)
+	return Problemf(api.CodeNoLeader, "this node has had no leader for %s and cannot check whether the token is still valid; "+
+		"use another node, or raise -leaderless-tokens on this one", n.LeaderlessTokens)
 }
 
 // CallerChanged is called after the state machine has rejected a command's caller. It returns a retryable problem if a

@@ -33,6 +33,7 @@ type Cluster interface {
 	Proposer
 	Leadership
 	Members
+	Superseded() error
 }
 
 // Proposer proposes appends and system commands through Raft and returns their outcomes.
@@ -97,6 +98,9 @@ type Options struct {
 	Logger   *slog.Logger
 
 	Auth bool // require tokens on this node even before authentication is enabled cluster-wide
+	// LeaderlessTokens is how long the node accepts known tokens without a leader; 0 = one minute. It is limited because
+	// such a node does not learn of revocations.
+	LeaderlessTokens time.Duration
 	// OnCorrupt is called once, with the first error that indicates data corruption. The node is expected to stop
 	// serving.
 	OnCorrupt  func(error)
@@ -133,6 +137,7 @@ func (o *Options) Validate() error {
 }
 
 func (o *Options) setDefaults() {
+	o.LeaderlessTokens = cmp.Or(o.LeaderlessTokens, time.Minute)
 	o.BodyTimeout = cmp.Or(o.BodyTimeout, 30*time.Second)
 	o.StallTimeout = cmp.Or(o.StallTimeout, 30*time.Second)
 	o.Heartbeat = cmp.Or(o.Heartbeat, DefaultHeartbeat)

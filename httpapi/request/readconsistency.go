@@ -120,6 +120,9 @@ func (n *Node) awaitRecent(ctx context.Context, q ReadOptions) error {
 	case q.Local:
 		return n.AwaitStart(ctx)
 	}
+	if err := n.Cluster.Superseded(); err != nil { // the latest appends are in another log
+		return err
+	}
 	return n.Cluster.ReadIndex(ctx)
 }
 

@@ -388,3 +388,13 @@ func TestAccess_Blind(t *testing.T) {
 	ts.Get("/v1/cluster", token).Check(t, 200)
 	ts.Get("/v1/events?consistency=local", ts.Operator()).Check(t, 200)
 }
+
+func TestAccess_LeaderlessTokens(t *testing.T) {
+	ts := apitest.Serve(t, apitest.Filled(5), func(o *httpapi.Options) { o.LeaderlessTokens = time.Hour })
+	token := ts.Token(t, "a", event.Rights{Admin: true})
+	ts.Require()
+	ts.Store.Set(func() { ts.Store.LeaderlessFor = 59 * time.Minute })
+	ts.Get("/v1/events?consistency=local", token).Check(t, 200)
+	ts.Store.Set(func() { ts.Store.LeaderlessFor = time.Hour })
+	ts.Get("/v1/events?consistency=local", token).Check(t, 503, "no-leader")
+}

@@ -251,7 +251,7 @@ func TestRestore_OnSeveralMachines(t *testing.T) {
 	}
 	both := []*nodetest.Node{first, start("n2", first.Gossip)}
 	for _, w := range both {
-		if w.AwaitStatus("keep one node and empty the others", nodetest.ReasonOf); takes(w) {
+		if w.AwaitStatus("keep one node and move the data of the others aside", nodetest.ReasonOf); takes(w) {
 			t.Errorf("%s takes appends", w.Options.ID)
 		}
 	}

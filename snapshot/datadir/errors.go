@@ -19,7 +19,7 @@ type MissingPartError struct {
 }
 
 func (e *MissingPartError) Error() string {
-	return fmt.Sprintf("data directory %s is incomplete: %s is missing; put it back, or empty the directory "+
+	return fmt.Sprintf("data directory %s is incomplete: %s is missing; put it back or, if other nodes have the log, move the directory aside "+
 		"and let the node join again under a new node id", e.Dir, e.Part)
 }
 
@@ -31,7 +31,7 @@ type VanishedError struct {
 
 func (e *VanishedError) Error() string {
 	if e.Part != "" {
-		return fmt.Sprintf("%s has vanished while the node ran: if it was moved, put it back. Otherwise empty the data directory %s, "+
+		return fmt.Sprintf("%s has vanished while the node ran: if it was moved, put it back. Otherwise move the data directory %s aside, "+
 			"and let the node join again, or restore a backup", e.Part, e.Dir)
 	}
 	return fmt.Sprintf("data directory %s has vanished while the node ran: put it back, or mount its disk, and start the node again", e.Dir)
@@ -56,7 +56,7 @@ func (e *ForeignError) Error() string {
 type DamageError struct{ File, Reason string }
 
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("%s is damaged: %s; put back a good copy, or empty the directory and let the node join "+
+	return fmt.Sprintf("%s is damaged: %s; put back a good copy or, if other nodes have the log, move the directory aside and let the node join "+
 		"again under a new node id", e.File, e.Reason)
 }
 
