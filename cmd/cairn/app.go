@@ -209,7 +209,7 @@ func (a *app) connect(ctx context.Context) (*client.Client, client.Cluster, erro
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
-	begun, warned, nobody := time.Now(), false, &unreachableError{nodes: t.nodes, chosen: t.chosen, context: t.context}
+	begun, warned, nobody := time.Now(), false, &unreachableError{nodes: t.nodes, chosen: t.chosen, context: t.context, needsSudo: t.needsSudo}
 	for {
 		s, err := c.Discover(ctx)
 		if err == nil {
@@ -301,12 +301,15 @@ func (a *app) clientFor(all context.Context, limit time.Duration, f func(context
 	noResponse := errors.Is(err, context.DeadlineExceeded) || client.IsUnknown(err) || client.IsUnavailable(err)
 	// Check the elapsed time instead of ctx: an attempt with the same timeout may expire just before ctx does.
 	if noResponse && all.Err() == nil && time.Since(begun) >= a.timeout {
-		s, asked := c.Discover(all) // check for a missing leader: nodes wait for one longer than this command does
+		outage := ""
+		if s, err := c.Discover(all); err == nil { // nodes wait for a leader longer than this command does
+			outage = outageOf(&s)
+		}
 		after := a.timeout
 		if time.Since(begun) >= limit {
 			after = limit
 		}
-		return &timeoutError{after: after, leaderless: asked == nil && s.Leader == "", err: err}
+		return &timeoutError{after: after, outage: outage, err: err}
 	}
 	return err
 }

@@ -26,7 +26,7 @@ func (a *app) newCluster() *cobra.Command {
   cairn cluster remove node-3`,
 	}
 	group(cmd)
-	cmd.AddCommand(a.newPrepare(), a.newUpgrade(), &cobra.Command{
+	cmd.AddCommand(a.newUpgrade(), &cobra.Command{
 		Use:   "status",
 		Short: "Show the members and their progress",
 		Long: `Show the members, the leader and each member's applied position, as seen by the node that
@@ -64,7 +64,11 @@ failures than the odd number below it.`,
 			return nil
 		},
 		RunE: a.request(a.clusterTransfer),
-	}, a.newRemove(), a.newDrill(), a.newClusterReport())
+	}, a.newRemove(), a.newClusterReport())
+	for _, sub := range cmd.Commands() {
+		a.acceptSecret(sub)
+	}
+	cmd.AddCommand(a.newPrepare(), a.newDrill())
 	return cmd
 }
 
@@ -120,6 +124,15 @@ func (a *app) clusterUpgrade(ctx context.Context, c *client.Client, hold bool) e
 		ClusterVersion uint32 `json:"cluster_version,omitzero"`
 		Held           bool   `json:"held"`
 	}{s.ClusterVersion, hold}, "cluster version%s %s\n", number, text)
+}
+
+// originText names the log from which this one was restored or recovered. It returns "" if there is none.
+func originText(s *client.Cluster) string {
+	if len(s.Ancestors) == 0 {
+		return ""
+	}
+	parent := s.Ancestors[len(s.Ancestors)-1]
+	return fmt.Sprintf("this log was restored or recovered from log %s at position %d\n", printable(parent.Log), parent.Position)
 }
 
 // pausedWork returns a notice if consumer groups and timers are paused after a restore or recovery, and "" otherwise.
@@ -286,7 +299,7 @@ func (a *app) clusterStatus(ctx context.Context) error {
 		return a.printJSON(s)
 	}
 	fmt.Fprintf(a.stdout, "log %s, term %d, leader %s\n%s\n%s%s%s%s%s%s%s%s%s\n", printable(cmp.Or(s.Log, "none")), s.Term, printable(cmp.Or(s.Leader, "none")), healthText(&s),
-		silentText(&s), standbyText(&s), certificateText(&s), pausedWork(&s), upgradeText(&s), secretText(&s), clockText(&s), diskText(&s), archiveText(&s))
+		originText(&s)+silentText(&s), standbyText(&s), certificateText(&s), pausedWork(&s), upgradeText(&s), secretText(&s), clockText(&s), diskText(&s), archiveText(&s))
 	t := newTable(a.stdout, "NODE", "ROLE", "ALIVE", "APPLIED", "LAG", "VERSION", "HTTP")
 	for _, m := range s.Members {
 		alive, role := cell{"yes", green}, cell{m.Role, plain}
@@ -398,8 +411,8 @@ func (a *app) clusterRemove(ctx context.Context, c *client.Client, args []string
 func explainChange(what, member string, err error) error {
 	if client.IsNotFound(err) && member == "" {
 		err = errors.New("the nodes run an older release that does not support this: upgrade them first")
-	} else if client.IsNotFound(err) {
-		err = fmt.Errorf("there is no member %q; 'cairn cluster status' lists them", member)
+	} else if p, ok := errors.AsType[*client.Problem](err); ok && client.IsNotFound(err) {
+		err = fmt.Errorf("%s; 'cairn cluster status' lists them", detail(p))
 	}
 	return fmt.Errorf("%s: %w", what, err)
 }

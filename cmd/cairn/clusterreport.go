@@ -56,7 +56,8 @@ func (a *app) newClusterReport() *cobra.Command {
 		Use:   "report [FILE]",
 		Short: "Collect diagnostics from all nodes for a bug report",
 		Long: `Write a zip file with the status, settings, metrics, stacks and profiles of all nodes. Run
-it while the problem is occurring. It requires an admin token and never overwrites a file.
+it while the problem is occurring. It never overwrites a file. It requires an admin token, or
+--secret-file if the nodes have had no leader for a minute and therefore reject tokens.
 Nodes that do not respond within five seconds after the CPU profile are listed as missing.
 
 ` + reportPrivacy + `
@@ -185,9 +186,12 @@ func (n *nodeReport) collect(ctx context.Context, c *client.Client, log string, 
 	n.files = map[string][]byte{}
 	for i, r := range responses {
 		n.name = cmp.Or(n.name, r.from)
+		refusal, _ := errors.AsType[*client.Problem](r.err)
 		switch {
 		case client.IsNotFound(r.err):
 			lacks(", "+parts[i].name, errors.New("the node runs an older release, which does not provide it"))
+		case refusal != nil && refusal.Code == client.CodeNoLeader:
+			lacks(", "+parts[i].name, fmt.Errorf("%w; --secret-file works without a leader", r.err))
 		case r.err != nil:
 			lacks(", "+parts[i].name, r.err)
 		case r.from != "" && nodeid.Of(r.from) != nodeid.Of(n.name):

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/client"
+	"cairn/cluster/wire"
 	"cairn/cmd/cairn/mirror"
 	eventlog "cairn/log"
 )
@@ -40,10 +41,11 @@ func usagef(cmd *cobra.Command, format string, args ...any) error {
 
 // unreachableError reports that no node responded.
 type unreachableError struct {
-	nodes   []string
-	chosen  bool   // true if the user specified the nodes, false for the defaults
-	context string // name of the context that supplied the nodes, if any
-	err     error
+	nodes     []string
+	chosen    bool   // true if the user specified the nodes, false for the defaults
+	context   string // name of the context that supplied the nodes, if any
+	needsSudo bool   // as in target
+	err       error
 }
 
 func (e *unreachableError) Error() string {
@@ -65,6 +67,9 @@ func (e *unreachableError) Error() string {
 	if e.chosen {
 		return fmt.Sprintf("no node responds at %s (%s); check that it is running and that the address is right", strings.Join(e.nodes, ", "), lastLine(e.err))
 	}
+	if e.needsSudo {
+		return "only root can read the address of this machine's node in " + serviceSettings + "; use sudo, or name a node with --context, --node or CAIRN_NODE"
+	}
 	return "no node responds on 127.0.0.1, ports 7070, 7010, 7020, 7030; start a cluster with 'cairn dev', or name a node with --node or CAIRN_NODE"
 }
 
@@ -72,21 +77,26 @@ func (e *unreachableError) Unwrap() error { return e.err }
 
 // timeoutError reports that a command timed out.
 type timeoutError struct {
-	after      time.Duration
-	leaderless bool // true if the cluster had no leader when the command timed out
-	err        error
+	after  time.Duration
+	outage string // result of outageOf after the command timed out
+	err    error
 }
 
-// mostMustRun is the advice printed when the cluster has no leader.
-const mostMustRun = "more than half of its voters must run: see 'cairn cluster status', or 'cairn recover' if their disks are lost"
+// noLeader explains that a node knows no leader. It does not suggest a recovery, because the other nodes may be serving
+// on the far side of a partition.
+const noLeader = "the node knows no leader: more than half of the voters must run and be reachable from it; see 'cairn cluster status'"
 
-// restoredLog is the prefix of the problem detail that a node returns when it has a leader but is waiting for other
-// nodes after a restore.
-const restoredLog = "this restored log"
+// outageOf returns why the node that reported s cannot serve requests, or "" if s shows no cause.
+func outageOf(s *client.Cluster) string {
+	if s.Reason == "" && s.Leader == "" {
+		return noLeader
+	}
+	return s.Reason
+}
 
 func (e *timeoutError) Error() string {
-	if e.leaderless {
-		return "the cluster has no leader; " + mostMustRun
+	if e.outage != "" {
+		return e.outage
 	}
 	return fmt.Sprintf("no response within %s; allow more time with --timeout, or see 'cairn cluster status'", e.after)
 }
@@ -157,6 +167,10 @@ func explain(err error) string {
 	var unknown *client.UnknownError
 	var unavailable *client.UnavailableError
 	timeout, timedOut := errors.AsType[*timeoutError](err)
+	outage := ""
+	if timedOut {
+		outage = timeout.outage
+	}
 	p, hasProblem := errors.AsType[*client.Problem](err)
 	if pending, ok := errors.AsType[*client.SchemaPendingError](err); ok {
 		return fmt.Sprintf("schema %d of %s is registered; it takes effect when the projections that use the type are rebuilt. 'cairn schema list' shows whether they are",
@@ -167,13 +181,13 @@ func explain(err error) string {
 	}
 	switch {
 	case errors.As(err, &unknown):
-		return explainUnknown(unknown, timedOut && timeout.leaderless)
+		return explainUnknown(unknown, outage)
 	case is[*unreachableError](err), timedOut && !hasProblem:
 		return err.Error()
 	case errors.Is(err, context.Canceled):
 		return "interrupted"
 	case errors.As(err, &unavailable):
-		return explainUnavailable(unavailable)
+		return explainUnavailable(unavailable, outage)
 	case hasProblem:
 		return explainProblem(err, p)
 	case errors.Is(err, eventlog.ErrFormat):
@@ -184,14 +198,14 @@ func explain(err error) string {
 	return err.Error()
 }
 
-func explainUnknown(e *client.UnknownError, leaderless bool) string {
+func explainUnknown(e *client.UnknownError, outage string) string {
 	why := lastLine(e.Err)
 	var p *client.Problem
 	switch {
 	case errors.Is(e.Err, context.Canceled):
 		why = "interrupted"
-	case leaderless:
-		why = "the cluster has no leader; " + mostMustRun
+	case outage != "":
+		why = outage
 	case errors.Is(e.Err, context.DeadlineExceeded):
 		why = "no response in time"
 	case errors.As(e.Err, &p) && p.Code != "":
@@ -204,22 +218,23 @@ func explainUnknown(e *client.UnknownError, leaderless bool) string {
 	return fmt.Sprintf("it is unknown whether this was written (%s); %s", why, next)
 }
 
-func explainUnavailable(e *client.UnavailableError) string {
+// explainUnavailable returns the node's reason. The cause of an outage, if known, replaces only a generic reason.
+func explainUnavailable(e *client.UnavailableError, outage string) string {
 	if p, ok := errors.AsType[*client.Problem](e.Err); ok && p.Code != "" {
 		switch p.Code {
 		case client.CodeNoLeader:
-			if strings.HasPrefix(p.Detail, restoredLog) {
-				return "nothing was written: " + p.Detail
+			if p.Detail == "" || strings.HasPrefix(p.Detail, wire.ErrNoLeader.Error()) {
+				return "nothing was written: " + cmp.Or(outage, noLeader)
 			}
-			return "nothing was written: the cluster has no leader; " + mostMustRun
+			return "nothing was written: " + p.Detail
 		case client.CodeOverloaded:
-			return "nothing was written: the cluster is overloaded; try again later"
+			return "nothing was written: " + detail(p) + "; try again later"
 		case client.CodeRateLimited:
 			return "nothing was written: " + p.Detail
 		case client.CodeDiskFull:
 			return explainProblem(p, p)
 		}
-		return fmt.Sprintf("node %s can't serve this request: %s; see 'cairn cluster status'", p.Node, detail(p))
+		return fmt.Sprintf("node %s can't serve this request: %s; %s", p.Node, detail(p), cmp.Or(outage, "see 'cairn cluster status'"))
 	}
 	return fmt.Sprintf("no node could serve this request (%s); see 'cairn cluster status'", lastLine(e.Err))
 }

@@ -15,7 +15,7 @@ const memberTimeout = 2 * time.Second
 
 // memberClient returns a client that uses only one address.
 func (a *app) memberClient(t *target, address string, retryFor time.Duration) (*client.Client, error) {
-	return client.New(client.Config{Nodes: []string{address}, Fixed: true, RetryFor: retryFor, CA: t.ca, Token: t.token})
+	return client.New(t.withTLS(client.Config{Nodes: []string{address}, Fixed: true, RetryFor: retryFor, Token: t.token}))
 }
 
 // checkLog returns an error if c's node has a different log ID. From this host, a member's advertised address may reach

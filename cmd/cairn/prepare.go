@@ -13,9 +13,9 @@ import (
 
 // prepareFlags are the flags of 'cairn cluster prepare'.
 type prepareFlags struct {
-	name, archive, proxy string
-	env                  []string
-	renew, standby       bool
+	name, archive, proxy   string
+	env                    []string
+	renew, standby, change bool
 }
 
 func (a *app) newPrepare() *cobra.Command {
@@ -32,12 +32,16 @@ db1=10.0.0.1 the node listens on that address, and only clients use the name.
 
 The folder 'prod' stores the cluster's configuration. To add a machine, run the command again
 from the same directory. It overwrites nothing, except certificates with --renew. Keep the
-folder secret: anyone who can read it has full control of the cluster.`,
+folder secret: anyone who can read it has full control of the cluster.
+
+With --change, the given --archive, --proxy and --env replace the saved values, and 'none'
+removes the archive or the proxy. Machines that are already prepared keep their settings.`,
 		Example: `  cairn cluster prepare db1 db2 db3 --archive /mnt/archive
   cairn cluster prepare db1 db2 db3 --proxy cairn.example --archive s3://backups/cairn \
     --env AWS_REGION=eu-west-1 --env AWS_ACCESS_KEY_ID --env AWS_SECRET_ACCESS_KEY
   cairn cluster prepare db4
   cairn cluster prepare far1 --standby
+  cairn cluster prepare far2 far3 --change --archive s3://far/cairn --proxy none
   cairn cluster prepare --renew`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			asked, err := newPlan(args, &f)
@@ -55,6 +59,7 @@ folder secret: anyone who can read it has full control of the cluster.`,
 	flags.StringVar(&f.name, "name", "prod", "name of the folder and of the context")
 	flags.BoolVar(&f.standby, "standby", false, "add these machines as standbys, which never vote, and which the context doesn't use")
 	flags.BoolVar(&f.renew, "renew", false, "replace the certificates in the folders of these machines, or of all")
+	flags.BoolVar(&f.change, "change", false, "replace the saved --archive, --proxy or --env, for machines prepared from now on")
 	requireValues(flags, "archive", "proxy", "env", "name")
 	return cmd
 }
@@ -74,16 +79,17 @@ func (a *app) prepare(cmd *cobra.Command, asked *plan, f *prepareFlags) error {
 	if err != nil {
 		return err
 	}
-	founding := p == nil
+	founding, formerProxy := p == nil, ""
 	switch {
-	case founding && (len(asked.Machines) == 0 || f.renew):
+	case founding && (len(asked.Machines) == 0 || f.renew || f.change):
 		return usagef(cmd, "there is no prepared cluster in %s: go to the directory that has it, or name the machines of a new one, such as db1 db2 db3", dir)
 	case founding && f.standby:
 		return usagef(cmd, "a standby joins a cluster: prepare the voters first, and then the standby with a second command")
 	case founding:
 		p, err = asked, asked.found()
 	default:
-		err = p.extend(asked)
+		formerProxy = p.proxyURL()
+		err = p.extend(asked, f.change)
 	}
 	if err != nil {
 		return usagef(cmd, "%v", err)
@@ -94,7 +100,7 @@ func (a *app) prepare(cmd *cobra.Command, asked *plan, f *prepareFlags) error {
 	}
 	saved, there := known.Contexts[f.name]
 	ours := dir.hasAuthority(saved.CA) || !founding && p.isAt(saved.Nodes) // matching by address covers users who supply their own CA
-	if there && !ours {
+	if there && !ours && !slices.Contains(saved.Nodes, formerProxy) {
 		return usagef(cmd, "the context %s belongs to a cluster that is not in the folder %s here: go to the directory that has its folder, or choose another --name", f.name, dir)
 	}
 	if err := dir.writeShared(p, founding); err != nil {
@@ -110,21 +116,32 @@ func (a *app) prepare(cmd *cobra.Command, asked *plan, f *prepareFlags) error {
 			return err
 		}
 	}
+	newProxy := f.change && asked.Proxy != ""
 	if p.Proxy != "" {
-		if err := dir.writeProxy(p, f.renew && len(asked.Machines) == 0, done); err != nil {
+		renew := f.renew && len(asked.Machines) == 0 || newProxy && !dir.certifiesProxy(p)
+		if err := dir.writeProxy(p, renew, done); err != nil {
 			return err
 		}
 	}
-	if err := dir.saveContext(known, p, asked.Machines); err != nil {
+	if err := changeContexts(func(known *contexts) error { return dir.updateContext(known, p, asked.Machines, newProxy) }); err != nil {
 		return err
 	}
 	text := done.describe(dir, p, machines, saved.Token != "")
+	if f.change {
+		text += changeNotice
+	}
 	return a.printDone(done, "%s", printableLines(text))
 }
 
-// saveContext creates the cluster's context if it does not exist. Unless the cluster is behind a proxy, it also adds
-// the given machines to an existing context.
-func (dir clusterFolder) saveContext(known *contexts, p *plan, machines []machine) error {
+// changeNotice describes what --change leaves to the operator.
+const changeNotice = `
+machines that were prepared earlier keep their old settings: edit node.env in their folders and in /etc/cairn, and restart them
+(CAIRN_ARCHIVE is the archive, and CAIRN_ADVERTISE_HTTP the proxy). For a new proxy, also --renew their certificates
+`
+
+// updateContext creates the cluster's context if it does not exist. Unless the cluster is behind a proxy, it also adds
+// the given machines to an existing context. If newProxy is set, it replaces the context's addresses.
+func (dir clusterFolder) updateContext(known *contexts, p *plan, machines []machine, newProxy bool) error {
 	saved, there := known.Contexts[string(dir)]
 	if !there {
 		ca, err := os.ReadFile(dir.path("ca.crt"))
@@ -133,21 +150,20 @@ func (dir clusterFolder) saveContext(known *contexts, p *plan, machines []machin
 		}
 		saved.CA, machines = string(ca), p.Machines
 	}
-	before := len(saved.Nodes)
+	if newProxy {
+		saved.Nodes, saved.Pin, machines = nil, false, p.Machines
+	}
 	if p.Proxy == "" {
 		for _, m := range machines {
 			if !p.find(m.Name).Standby && !slices.Contains(saved.Nodes, m.url()) {
 				saved.Nodes = append(saved.Nodes, m.url())
 			}
 		}
-	} else if !there {
+	} else if !there || newProxy {
 		saved.Nodes, saved.Pin = []string{p.proxyURL()}, true
 	}
-	if len(saved.Nodes) == before {
-		return nil
-	}
 	known.Contexts[string(dir)] = saved
-	return known.write()
+	return nil
 }
 
 // describe returns a human-readable summary with the next steps, and records their commands in d.Next.

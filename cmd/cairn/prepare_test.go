@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"crypto/tls"
+	"errors"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -13,6 +15,7 @@ import (
 	"time"
 
 	"cairn/client"
+	"cairn/internal/parallel"
 )
 
 // preparing gives a test an empty working directory, in which the contexts are, too.
@@ -201,5 +204,43 @@ func TestCertificateText(t *testing.T) {
 	}})
 	if strings.Count(text, "\n") != 2 || !strings.Contains(text, "of soon expires at 2030-06-28") || !strings.Contains(text, "of over has expired at 2030-06-15") {
 		t.Error(text)
+	}
+}
+
+func TestPrepare_Change(t *testing.T) {
+	preparing(t)
+	must(t, "cluster", "prepare", "db1", "--archive", "/old", "--proxy", "old.example")
+	before := preparedFiles(t)
+	for _, c := range []struct{ machine, flags, archive, advertised, context string }{
+		{"db2", "--archive /new --proxy new.example --env A=b", "/new", "https://new.example", "https://new.example"},
+		{"db3", "--archive none --proxy none", "", "https://db3:7070", "https://db1:7070 https://db2:7070 https://db3:7070"},
+	} {
+		must(t, strings.Fields("cluster prepare --change "+c.machine+" "+c.flags)...)
+		got := readSettings([]byte(readText(t, "prod/"+c.machine+"/node.env")))
+		if got["CAIRN_ARCHIVE"] != c.archive || got["CAIRN_ADVERTISE_HTTP"] != c.advertised || got["A"] != "b" {
+			t.Errorf("%s: the settings are %v", c.flags, got)
+		}
+		if known, err := readContexts(); err != nil || strings.Join(known.Contexts["prod"].Nodes, " ") != c.context {
+			t.Errorf("%s: the contexts are %+v, %v", c.flags, known, err)
+		}
+	}
+	want := "config/cairn/contexts.json prod/cluster.json prod/proxy/cairn.crt prod/proxy/cairn.key prod/proxy/cairn.pem"
+	if got := rewritten(before, preparedFiles(t)); got != want {
+		t.Errorf("changed %s, want %s", got, want)
+	}
+}
+
+func TestPrepare_ConcurrentContexts(t *testing.T) {
+	preparing(t)
+	names := []string{"a", "b", "c", "d"}
+	errs := parallel.Map(names, func(name string) error {
+		return run(t.Context(), []string{"cluster", "prepare", "db1", "--name", name}, strings.NewReader(""), io.Discard, io.Discard)
+	})
+	known, err := readContexts()
+	if err := errors.Join(append(errs, err)...); err != nil {
+		t.Fatal(err)
+	}
+	if got := known.names(); !slices.Equal(got, names) {
+		t.Errorf("got the contexts %q, want %q", got, names)
 	}
 }

@@ -151,6 +151,13 @@ func (dir clusterFolder) writeProxy(p *plan, renew bool, done *prepared) error {
 	return replacePrivate(base+".pem", append(crt, key...)) // HAProxy expects the certificate and key in one file
 }
 
+// certifiesProxy reports whether the proxy's folder has a certificate for the proxy in p.
+func (dir clusterFolder) certifiesProxy(p *plan) bool {
+	file := filepath.Join(dir.path(proxyFolder), "cairn.pem")
+	pair, err := tls.LoadX509KeyPair(file, file)
+	return err == nil && pair.Leaf.VerifyHostname(p.proxyHost()) == nil
+}
+
 // writeFolder creates a subfolder containing files, ca.crt, and a certificate for hosts in base.crt and base.key. An
 // existing folder is left unchanged, except that renew replaces its certificate.
 func (dir clusterFolder) writeFolder(name, base string, hosts []string, files map[string]string, renew bool, done *prepared) (err error) {

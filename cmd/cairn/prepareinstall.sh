@@ -62,6 +62,11 @@ elif ! cmp -s "$folder/ca.crt" /etc/cairn/ca.crt; then
   done
 fi
 
+# Either secret may be the newer one, and installing an old one could undo a rotation.
+if [ -e /etc/cairn/secret ] && [ "$(cat "$folder/secret")" != "$(cat /etc/cairn/secret)" ]; then
+  fail "$folder/secret differs from /etc/cairn/secret; nothing was changed. Copy the newer one over the other, and run this again"
+fi
+
 [ $# = 0 ] || apt-get install -y "$(realpath "$1")"
 command -v cairn-node >/dev/null || fail "Cairn is not installed here: name its package after install.sh"
 

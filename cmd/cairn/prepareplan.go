@@ -21,6 +21,9 @@ import (
 // Prepared nodes use the default ports.
 const httpPort, raftPort, gossipPort = "7070", "7071", "7072"
 
+// noSetting is the value of --archive or --proxy with which --change removes the setting.
+const noSetting = "none"
+
 // plan is the saved configuration of a prepared cluster, so that machines added later get the same settings.
 type plan struct {
 	Machines []machine         `json:"machines"`
@@ -73,13 +76,20 @@ func newPlan(args []string, f *prepareFlags) (p *plan, err error) {
 	}
 	bucket, s3 := strings.CutPrefix(p.Archive, "s3://")
 	switch {
-	case p.Archive == "":
+	case p.Archive == "", p.Archive == noSetting && f.change:
 	case s3 && (bucket == "" || bucket[0] == '/'), !s3 && !path.IsAbs(p.Archive):
 		return nil, fmt.Errorf("--archive: %q is neither s3://BUCKET/PREFIX nor a full path such as /mnt/archive", p.Archive)
 	case !plainWord.MatchString(p.Archive):
 		return nil, fmt.Errorf("--archive: %q may have only letters, digits and /._,:=@+-", p.Archive)
 	}
-	if f.proxy != "" {
+	switch {
+	case f.change && f.archive+f.proxy == "" && len(f.env) == 0:
+		return nil, errors.New("--change needs --archive, --proxy or --env")
+	case f.proxy == noSetting && !f.change:
+		return nil, errors.New("--proxy none needs --change")
+	case f.proxy == noSetting:
+		p.Proxy = noSetting
+	case f.proxy != "":
 		if p.Proxy, err = parseProxy(f.proxy); err != nil {
 			return nil, fmt.Errorf("--proxy: %w", err)
 		}
@@ -192,23 +202,33 @@ func (p *plan) found() error {
 	return nil
 }
 
-// extend adds the machines in asked to p. Any other settings in asked must match p, because all nodes need the same
-// settings.
-func (p *plan) extend(asked *plan) error {
-	differs := func(what string) error {
-		return fmt.Errorf("the cluster was prepared with another %s, which is never overwritten: omit it; "+
-			"if no machine is installed yet, you can delete the folder and the context, and begin again", what)
+// adopt copies the settings in asked to p. Unless change is set, they must match the saved ones.
+func (p *plan) adopt(asked *plan, change bool) (err error) {
+	choose := func(flag, saved, given string) string {
+		if given != "" && given != saved && !change {
+			err = fmt.Errorf("the cluster was prepared with another %s: omit it, or add --change to replace it", flag)
+		}
+		return cmp.Or(given, saved)
 	}
-	if asked.Archive != "" && asked.Archive != p.Archive {
-		return differs("--archive")
+	if p.Archive = choose("--archive", p.Archive, asked.Archive); p.Archive == noSetting {
+		p.Archive = ""
 	}
-	if asked.Proxy != "" && asked.Proxy != p.Proxy {
-		return differs("--proxy")
+	if p.Proxy = choose("--proxy", p.Proxy, asked.Proxy); p.Proxy == noSetting {
+		p.Proxy = ""
+	}
+	if p.Env == nil {
+		p.Env = map[string]string{}
 	}
 	for _, name := range slices.Sorted(maps.Keys(asked.Env)) {
-		if asked.Env[name] != p.Env[name] {
-			return differs("--env " + name)
-		}
+		p.Env[name] = choose("--env "+name, p.Env[name], asked.Env[name])
+	}
+	return err
+}
+
+// extend adopts the settings in asked and adds its machines. After an error, p must not be saved.
+func (p *plan) extend(asked *plan, change bool) error {
+	if err := p.adopt(asked, change); err != nil {
+		return err
 	}
 	for _, m := range asked.Machines {
 		switch known := p.find(m.Name); {
@@ -217,7 +237,7 @@ func (p *plan) extend(asked *plan) error {
 				return err
 			}
 		case m.Address != "" && m.Address != known.Address:
-			return differs("address of " + m.Name)
+			return fmt.Errorf("the cluster was prepared with another address of %s: omit the address, or give the new machine another name", m.Name)
 		case m.Standby && !known.Standby:
 			return fmt.Errorf("%s was prepared as an ordinary node, and nothing is overwritten: add CAIRN_STANDBY=true to /etc/cairn/node.env there", m.Name)
 		}

@@ -26,6 +26,7 @@ that will resume immediately, with their latest steps. --dry-run only lists them
 		Args: noArgs,
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show which processes would resume")
+	a.acceptSecret(cmd)
 	resume := a.request(func(ctx context.Context, c *client.Client, _ []string) error {
 		listing, cancel := context.WithTimeout(ctx, a.timeout/2) // a slow listing must leave time for the resume request
 		defer cancel()

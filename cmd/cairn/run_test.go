@@ -236,10 +236,12 @@ func TestReport(t *testing.T) {
 			"cairn: details; continue with --after 12 if you can undo everything after that position, or start again with --from-start"},
 		{problem("", 418), 1, "cairn: node-1 responded with status 418: details; it may not be a Cairn node"},
 		{&client.UnavailableError{Err: problem(client.CodeNoLeader, 503)}, 1,
-			"cairn: nothing was written: the cluster has no leader; " + mostMustRun},
+			"cairn: nothing was written: details"},
+		{&client.UnavailableError{Err: &client.Problem{Code: client.CodeNoLeader, Detail: "no leader: context deadline exceeded"}}, 1, "cairn: nothing was written: " + noLeader},
+		{&timeoutError{outage: outageOf(&client.Cluster{Leader: "a", Reason: "superseded"}), err: context.DeadlineExceeded}, 1, "cairn: superseded"},
 		{&unreachableError{context: "shop", err: &client.UnavailableError{Err: problem(client.CodeNoLeader, 503)}}, 1, "cairn: node node-1 can't serve requests: details"},
-		{&client.UnavailableError{Err: &client.Problem{Code: client.CodeNoLeader, Detail: restoredLog + " waits"}}, 1, "cairn: nothing was written: this restored log waits"},
-		{&client.UnavailableError{Err: problem(client.CodeOverloaded, 503)}, 1, "cairn: nothing was written: the cluster is overloaded; try again later"},
+		{&client.UnavailableError{Err: &client.Problem{Code: client.CodeNoLeader, Detail: "this restored log waits"}}, 1, "cairn: nothing was written: this restored log waits"},
+		{&client.UnavailableError{Err: problem(client.CodeOverloaded, 503)}, 1, "cairn: nothing was written: details; try again later"},
 		{problem(client.CodeDiskFull, 507), 1, "cairn: disk full: details"},
 		{&client.UnavailableError{Err: problem(client.CodeDiskFull, 507)}, 1, "cairn: disk full: details"},
 		{&client.UnavailableError{Err: errors.New("EOF")}, 1, "cairn: no node could serve this request (EOF); see 'cairn cluster status'"},
@@ -250,7 +252,7 @@ func TestReport(t *testing.T) {
 		{&client.UnavailableError{Err: context.Canceled}, 1, "cairn: interrupted"},
 		{&timeoutError{after: time.Second, err: context.DeadlineExceeded}, 1, "cairn: no response within 1s; allow more time with --timeout, or see 'cairn cluster status'"},
 		{&timeoutError{after: time.Second, err: &client.UnavailableError{Err: fmt.Errorf("%w, while: %w", context.DeadlineExceeded, problem(client.CodeNoLeader, 503))}}, 1,
-			"cairn: nothing was written: the cluster has no leader; " + mostMustRun},
+			"cairn: nothing was written: details"},
 		{fmt.Errorf("segment version 2: %w", eventlog.ErrFormat), 1,
 			"cairn: segment version 2: written by a newer version of Cairn; use that version"},
 		{fmt.Errorf("write /dev/stdout: %w", syscall.ENOSPC), 1, "cairn: write /dev/stdout: no space left on device; free some space, and start again"},
@@ -581,7 +583,7 @@ func TestRun_NoLeader(t *testing.T) {
 	f.hang()
 	for _, args := range []string{"cluster size 4", "cluster remove node-2", "cluster upgrade", "cluster transfer", "append a --type T"} {
 		code, _, errs := f.run(t, "", append(strings.Fields(args), "--timeout", "1s")...)
-		if code != 1 || !strings.Contains(errs, "the cluster has no leader") || !strings.Contains(errs, mostMustRun) {
+		if code != 1 || !strings.Contains(errs, noLeader) {
 			t.Errorf("%s: exit %d, %s", args, code, errs)
 		}
 	}

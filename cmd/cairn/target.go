@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -23,6 +24,11 @@ type target struct {
 	source  func() (string, error) // returns the current token; nil if the token cannot change
 	login   *login                 // the session behind source, if the context uses 'cairn login'
 	pin     bool                   // the context restricts the client to its listed nodes
+
+	// useInstalledNode sets the remaining fields.
+	secretFile string            // the cluster secret on this machine
+	transport  http.RoundTripper // nil means the client's own
+	needsSudo  bool              // a node is installed, but this user cannot read its settings
 }
 
 // targetFlags are the flags that choose a target.
@@ -69,8 +75,8 @@ func (a *app) warnOfUnused(cmd *cobra.Command) {
 }
 
 // target returns the cluster to use. The order of precedence is flags, the context named by --context, the environment,
-// and the current context. The current context applies only if it also supplies the nodes, so that its token is never
-// sent to a node specified in another way.
+// the current context, and this machine's node. The last two apply only if they also supply the nodes, so that their
+// credentials are never sent to a node specified in another way.
 func (a *app) target() (*target, error) {
 	if a.chosen == nil { // resolve only once, because a token on stdin cannot be read twice
 		t, err := a.choose()
@@ -135,8 +141,13 @@ func (a *app) choose() (*target, error) {
 			t.complete(known.Current, known.Contexts[known.Current])
 		}
 	}
-	if t.chosen = len(t.nodes) > 0; !t.chosen {
+	if len(t.nodes) == 0 {
 		a.warnOfVariables(os.Environ())
+		if err := a.useInstalledNode(t); err != nil {
+			return nil, fmt.Errorf("find this machine's node: %w; name a node with --context, --node or CAIRN_NODE", err)
+		}
+	}
+	if t.chosen = len(t.nodes) > 0; !t.chosen {
 		t.nodes = defaultNodes
 	}
 	return t, nil
@@ -209,13 +220,23 @@ func readAuthority(origin, file string) ([]byte, error) {
 	return b, nil
 }
 
+// withTLS returns c with t's CA, or with t's transport, which includes the CA.
+func (t *target) withTLS(c client.Config) client.Config {
+	if t.transport == nil {
+		c.CA = t.ca
+	} else {
+		c.Transport, c.Streaming = t.transport, t.transport
+	}
+	return c
+}
+
 // client returns a client for t without sending a request.
 func (a *app) client(t *target, c client.Config) (*client.Client, error) {
-	c.Nodes, c.CA, c.Token, c.Fixed = t.nodes, t.ca, t.token, a.pin
+	c.Nodes, c.Token, c.Fixed = t.nodes, t.token, a.pin
 	if t.source != nil {
 		c.Token, c.TokenSource = "", t.source
 	}
-	made, err := client.New(c)
+	made, err := client.New(t.withTLS(c))
 	if err != nil {
 		return nil, &usageError{path: "cairn", msg: strings.TrimPrefix(err.Error(), "client: ")}
 	}

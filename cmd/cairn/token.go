@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -73,19 +74,30 @@ tokens except those signed with --secret-file.`,
 		if sub == provider {
 			continue
 		}
-		sub.PreRunE = func(cmd *cobra.Command, _ []string) error { return a.becomeOperator(cmd, secret) }
+		sub.PreRunE = func(cmd *cobra.Command, _ []string) error {
+			return a.becomeOperator(cmd, secret, os.Getenv("CAIRN_SECRET_FILE"))
+		}
 	}
 	return cmd
 }
 
+// acceptSecret lets cmd authenticate with the cluster secret, which nodes can verify without a leader. It ignores
+// CAIRN_SECRET_FILE, which a node's container sets even if the cluster requires no tokens.
+func (a *app) acceptSecret(cmd *cobra.Command) {
+	file := cmd.Flags().String("secret-file", "", "file with the cluster's secret, to use instead of a token")
+	requireValues(cmd.Flags(), "secret-file")
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error { return a.becomeOperator(cmd, *file, "") }
+}
+
 // becomeOperator replaces the caller's token with a short-lived operator token if the cluster secret is provided.
-func (a *app) becomeOperator(cmd *cobra.Command, file string) error {
+// If there is neither a file nor a token, it reads fallback, or else the secret of this machine's node.
+func (a *app) becomeOperator(cmd *cobra.Command, file, fallback string) error {
 	t, err := a.target()
 	if err != nil {
 		return err
 	}
 	if file == "" && t.token == "" {
-		file = os.Getenv("CAIRN_SECRET_FILE")
+		file = cmp.Or(fallback, t.secretFile)
 	}
 	if file == "" {
 		return nil
@@ -98,7 +110,8 @@ func (a *app) becomeOperator(cmd *cobra.Command, file string) error {
 	if err != nil {
 		return err
 	}
-	t.token, t.source = o.Token(time.Now()), nil
+	t.token = o.Token(time.Now())
+	t.source = func() (string, error) { return o.Token(time.Now()), nil } // a command may outlast one token
 	return nil
 }
 

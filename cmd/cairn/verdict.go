@@ -29,6 +29,7 @@ type verdict struct {
 	Unproved []string      `json:"unproved,omitempty"`  // checks that could not be completed
 	Notes    []string      `json:"notes,omitempty"`     // further information
 	Nodes    []nodeVerdict `json:"nodes,omitempty"`     // results by node
+	Skipped  []string      `json:"skipped,omitempty"`   // members whose logs were not compared
 	Since    []uint64      `json:"goes_on_from"`        // sizes of the earlier tree heads that the log provably extends
 	Events   uint64        `json:"events"`              // number of events proved to be in the log as appended
 	Headers  uint64        `json:"headers,omitzero"`    // number of event headers used to recompute the tree
@@ -314,6 +315,9 @@ func (v *verdict) text() string {
 		b.WriteString("verdict: CHANGED\n")
 	case len(v.Unproved) > 0:
 		b.WriteString("verdict: NOT PROVED\n")
+	case len(v.Skipped) > 0:
+		fmt.Fprintf(&b, "verdict: no change was found, but these nodes were NOT CHECKED: %s\n", listed(v.Skipped))
+		b.WriteString("  they must be running; with --pin, give each node's direct address with --node\n")
 	case len(v.Since) == 0:
 		b.WriteString("verdict: all nodes have the same log; the next run will find changes\n")
 	default:

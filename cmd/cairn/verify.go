@@ -36,7 +36,8 @@ and compare it with the saved heads, the backup's own head and --head. --receipt
 receipt of a single event.
 
 The exit code is 0 if everything is proved, 1 if the log was modified, and 2 if the check could
-not run or there is no head to compare with.
+not run or there is no head to compare with. Nodes that are down, or that --pin excludes, do not
+change the exit code: the verdict names them, and JSON output lists them as "skipped".
 
 A new key is trusted only if a known key has signed the same head. After a restore that lost
 events, one run reports a change, and later runs use the restored log as their baseline. Any

@@ -78,6 +78,11 @@ func (a *app) verifyCluster(ctx context.Context, v *verdict, f *verifyFlags) err
 	if err := v.compareNodes(ctx, members, all, agreed); err != nil {
 		return err
 	}
+	for _, m := range cluster.Members {
+		if !slices.ContainsFunc(all, func(w *nodeHead) bool { return w.err == nil && w.Server == m.Server }) {
+			v.Skipped = append(v.Skipped, nameOf(&cluster, m))
+		}
+	}
 	keys := v.trust(agreed)
 	if err := v.checkEarlierHeads(ctx, agreed[0]); err != nil {
 		return err

@@ -69,6 +69,15 @@ cmp prod/db1/node.crt machines/db1/etc/cairn/node.crt
 [ "$(stat -c %a machines/db1/etc/cairn/{node.env,secret,node.key} | xargs)" = '600 640 640' ]
 sees '"archive":{' cairn cluster status
 
+cairn cluster report --token invalid --secret-file prod/secret --seconds 0 | grep '"missing":\[\]'
+cairn token create expiring --read 'a-*' --expires 2d
+sees cairn_token_expiry curl -s --cacert prod/ca.crt -H "Authorization: Bearer $(cairn token create prometheus --metrics)" https://db1:7070/metrics
+
+echo 'another secret, long enough to be valid' >machines/db1/home/db1/secret
+if ssh -t db1 sudo sh db1/install.sh 2>refused; then exit 1; fi
+grep 'secret differs from' refused
+cmp prod/secret machines/db1/etc/cairn/secret
+
 scp -r prod/db2 db1:
 if ssh -t db1 sudo sh db2/install.sh 2>refused; then exit 1; fi
 grep 'has the settings of another node' refused

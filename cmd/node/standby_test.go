@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cairn/internal/eventually"
 )
 
 // The only voter is lost with an event that the standby lacks. The standby goes on, and the voter returns.
@@ -24,6 +26,10 @@ func TestStandby_LostRegion(t *testing.T) {
 	if got := near.mustGet("/v1/cluster").String(); strings.Contains(got, `"http":"http://`+far.http) || !strings.Contains(got, `"standby_http":"http://`+far.http) {
 		t.Errorf("clients would find the standby by themselves, or tools would not: %s", got)
 	}
+	cli := &auditor{t, filepath.Join(dir, "known.json")}
+	cli.wants(1, "only a voter can lead", "cluster", "transfer", "far1", "--node", near.http)
+	cli.wants(0, "NOT CHECKED: far1\n", "verify", "--pin", "--node", near.http, "-o", "text")
+	cli.wants(0, "nothing was changed", "verify", "--node", near.http, "-o", "text")
 	far.kill()
 	appendUntil(t, []*process{near}, "a-1", "only-the-voter-has-it")
 	near.kill()
@@ -38,7 +44,18 @@ func TestStandby_LostRegion(t *testing.T) {
 
 	near.start()
 	o.sees(near, "cairn cluster status --pin", "this log takes no appends")
-	near.waitReady()
+	const reason = "its standby far1 was recovered"
+	eventually.True(t, "/readyz to name the failover", func() bool {
+		a, err := near.get("/readyz")
+		return err == nil && a.status == 503 && strings.Contains(a.String(), reason)
+	})
+	near.mustGet("/v1/streams/a-1/events?consistency=local")
+	cli.wants(1, reason, "read", "a-1", "--pin", "--node", near.http, "--timeout", "1s")
+	cli.wants(1, reason, "append", "a-1", "--type", "T", "--pin", "--node", near.http, "--timeout", "1s")
+	cli.wants(0, "recovered from log", "cluster", "status", "--node", far.http, "-o", "text")
+	if old, recovered := near.metrics()["cairn_log_superseded"], far.metrics()["cairn_log_superseded"]; old != 1 || recovered != 0 {
+		t.Errorf("cairn_log_superseded is %v on the old voter and %v on the recovered node", old, recovered)
+	}
 	if a, ok := near.appendOnce("a-1", "too-late", 300*time.Millisecond); ok {
 		t.Errorf("the old log takes appends: %s", a)
 	}
