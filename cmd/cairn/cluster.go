@@ -403,7 +403,7 @@ func (a *app) clusterRemove(ctx context.Context, c *client.Client, args []string
 	if err != nil {
 		return explainChange("remove", args[0], err)
 	}
-	return a.printDone(map[string]string{"removed": args[0], "server": server}, "removed %s; its data directory can be deleted\n", printable(server))
+	return a.printDone(map[string]string{"removed": args[0], "server": server}, "removed %s; keep its data directory if it was restored or recovered, because it may have other events\n", printable(server))
 }
 
 // explainChange adds context to the error of a cluster or membership change. If member is empty, a 404 means that the

@@ -560,7 +560,7 @@ func TestCluster(t *testing.T) {
 		"cluster transfer":               `{"leader":"node-1"}` + "\n",
 		"cluster transfer node-1 -otext": "node-1 is the leader\n",
 		"cluster remove node-2":          `{"removed":"node-2","server":"node-2~5f3a01bc"}` + "\n",
-		"cluster remove node-2 -o text":  "removed node-2~5f3a01bc; its data directory can be deleted\n",
+		"cluster remove node-2 -o text":  "removed node-2~5f3a01bc; keep its data directory if it was restored or recovered, because it may have other events\n",
 	} {
 		got := strings.ReplaceAll(f.ok(t, "", strings.Fields(args)...), f.url, "NODE")
 		if got = regexp.MustCompile(`"time":"[^"]+"`).ReplaceAllString(got, `"time":"NOW"`); got != want {
