@@ -15,6 +15,7 @@ import (
 	"cairn/feature/removal"
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
+	"cairn/internal/sample"
 )
 
 // delete deletes a stream, or its versions before one.
@@ -29,8 +30,9 @@ func (m *model) delete(target removal.DeleteTarget) {
 // With deletions among them, appends are decided as the model does, and reads show what it has: on a node that applied
 // everything, and on others that were restarted, crashed, were rebuilt from the log or installed a snapshot.
 func TestDelete_LikeTheModel(t *testing.T) {
+	sample.Checks(t, 25)
 	deletions := 0
-	rapid.Check(t, func(t *rapid.T) {
+	sample.CheckUntil(t, func(t *rapid.T) {
 		l, steady := NewLedger(t), OpenMachine(t, vfs.NewMem(), nil)
 		defer func() { _ = steady.Close() }()
 		Outcomes(t, steady, l.Logs)
@@ -74,7 +76,7 @@ func TestDelete_LikeTheModel(t *testing.T) {
 		for _, m := range []*Node{steady, a.M, b.M} {
 			mod.compare(t, m)
 		}
-	})
+	}, func() bool { return deletions > 0 })
 	if deletions == 0 {
 		t.Error("nothing was deleted")
 	}

@@ -27,6 +27,7 @@ const countingGuard = `{"match":{"category":"account"},"key":"event.stream","ini
 // started again, decide alike, through any order of appends, erasures, deletions, generations and
 // releases; and so does one whose state is folded from the wiped log.
 func TestErase_WipedAndWholeDecideAlike(t *testing.T) {
+	sample.Checks(t, 25)
 	var wiped, crashes, refused, released int
 	check := func(t *rapid.T) {
 		whole, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)

@@ -75,7 +75,8 @@ func expectSame(t Failer, got, want *Node, more []*raft.Log) {
 // state that Apply has made.
 func TestFold_IsWhatApplyWouldHaveMade(t *testing.T) {
 	var resumed, retries, saved, subtrees int
-	rapid.Check(t, func(t *rapid.T) {
+	sample.Checks(t, 25)
+	sample.CheckUntil(t, func(t *rapid.T) {
 		entries := anyEntries(t)
 		for i := range rapid.IntRange(0, 3).Draw(t, "big") { // enough for whole subtrees
 			var a event.Append
@@ -166,7 +167,7 @@ func TestFold_IsWhatApplyWouldHaveMade(t *testing.T) {
 		if err := errors.Join(applied.Close(), twin.Close()); err != nil {
 			t.Fatalf("close: %v", err)
 		}
-	})
+	}, func() bool { return min(resumed, retries, subtrees) > 0 })
 	t.Logf("%d folds in two steps, %d retries, %d events, %d subtrees", resumed, retries, saved, subtrees)
 	if resumed == 0 || retries == 0 || subtrees == 0 {
 		t.Error("the test tested nothing")

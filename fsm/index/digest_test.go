@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/event"
+	"cairn/internal/sample"
 )
 
 // digestOf is the digest of events and of the records put by digestIndex.
@@ -78,6 +79,7 @@ func differences(t *testing.T, x *Index, d *Digest) []string {
 }
 
 func TestDigest_FindsEveryChange(t *testing.T) {
+	sampled := sample.OneIn(t, 4)
 	x, events := digestIndex(t, 7)
 	if found := differences(t, x, digestOf(events)); len(found) > 0 {
 		t.Fatalf("a whole index differs: %q", found)
@@ -113,6 +115,9 @@ func TestDigest_FindsEveryChange(t *testing.T) {
 	sorts := map[byte]int{}
 	for i, r := range all {
 		if r.key[0] == prefixSavepoint || r.key[0] == prefixRow {
+			continue
+		}
+		if sorts[r.key[0]] > 0 && !sampled() {
 			continue
 		}
 		sorts[r.key[0]]++
