@@ -85,7 +85,7 @@ func (a *app) applyFolder(cmd *cobra.Command, f *releaseFlags) error {
 	}
 	fmt.Fprint(a.stderr, releaseText(plan))
 	if !f.yes {
-		if err := a.confirm("apply " + counted(plan.Pending(), "step") + "?"); err != nil {
+		if err := a.confirm(a.chosen.label(), "apply "+counted(plan.Pending(), "step")+"?"); err != nil {
 			return err
 		}
 	}
@@ -121,7 +121,7 @@ func (a *app) runRelease(ctx context.Context, c *client.Client, plan *release.Pl
 		fmt.Fprintf(a.stderr, "applying %s\n", printable(s.String()))
 		if unseen {
 			fmt.Fprint(a.stderr, releaseDetails(s))
-			if !yes && a.confirm("continue despite these findings?") != nil {
+			if !yes && a.confirm(a.chosen.label(), "continue despite these findings?") != nil {
 				return errors.New("not confirmed")
 			}
 		}

@@ -486,6 +486,24 @@ class ErasureNode(_ErasureNode, total=False):
     archive."""
 
 
+class StartedProcess(TypedDict):
+    """A workflow instance that an event of an erasure started."""
+    name: str
+    """Name of the workflow definition."""
+    process: str
+    """Tag that identifies the instance."""
+
+
+class _StartedProcesses(TypedDict):
+    count: int
+
+
+class StartedProcesses(_StartedProcesses, total=False):
+    """A summary of the workflow instances (processes) that the events of an erasure started."""
+    first: list[StartedProcess]
+    """Up to 20 of the instances."""
+
+
 class _Erasure(TypedDict):
     id: str
     """A UUID."""
@@ -527,6 +545,14 @@ class Erasure(_Erasure, total=False):
     """Tags of the erased events that also occur on other events. Only on creation."""
     more_left: bool
     """`mixed`, `related` and `tagged` may be incomplete. Only on creation."""
+    whole: list[str]
+    """Up to 1,000 streams that `whole_streams` erased completely. Only on creation."""
+    ended: StartedProcesses
+    """Workflows that `end_processes` ended. Only on creation."""
+    started: StartedProcesses
+    """Unfinished workflows that the events started, if any. Only on creation."""
+    processes: NeedingProcesses
+    """Workflows that depend on the events and were not ended. Only on creation."""
 
 
 class StoppedRow(TypedDict):
@@ -593,7 +619,10 @@ class ErasurePlan(_ErasurePlan, total=False):
     log: str
     """ID of the log that `first` and `last` refer to."""
     processes: NeedingProcesses
-    """Workflows that depend on the events. Omitted if there are none."""
+    """Workflows that depend on the events and would not be ended. Omitted if there are none."""
+    started: StartedProcesses
+    """Unfinished workflows that a selected event started, which `end_processes` ends. Omitted only by nodes
+    up to release 0.5."""
 
 
 class _ExpiryWaiting(TypedDict):
@@ -864,6 +893,8 @@ class ParkedEvent(_ParkedEvent, total=False):
     reason: str
     """The worker's reason, or a note that the worker did not respond. Omitted if the worker gave no reason,
     or if the event in `$group-<name>` that stores the reason was erased."""
+    erasure: str
+    """ID of the erasure that removed the event's payload, and any reason given before it."""
 
 
 class ProcessAnswer(TypedDict):

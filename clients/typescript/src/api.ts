@@ -310,6 +310,14 @@ export type Erasure = {
   tagged?: string[];
   /** `mixed`, `related` and `tagged` may be incomplete. Only on creation. */
   more_left?: boolean;
+  /** Up to 1,000 streams that `whole_streams` erased completely. Only on creation. */
+  whole?: string[];
+  /** Workflows that `end_processes` ended. Only on creation. */
+  ended?: StartedProcesses;
+  /** Unfinished workflows that the events started, if any. Only on creation. */
+  started?: StartedProcesses;
+  /** Workflows that depend on the events and were not ended. Only on creation. */
+  processes?: NeedingProcesses;
 };
 
 /** The result of a dry run of an erasure. */
@@ -366,8 +374,13 @@ export type ErasurePlan = {
   identifying?: string[];
   /** ID of the log that `first` and `last` refer to. */
   log?: string;
-  /** Workflows that depend on the events. Omitted if there are none. */
+  /** Workflows that depend on the events and would not be ended. Omitted if there are none. */
   processes?: NeedingProcesses;
+  /**
+   * Unfinished workflows that a selected event started, which `end_processes` ends. Omitted only by nodes up
+   * to release 0.5.
+   */
+  started?: StartedProcesses;
 };
 
 /**
@@ -405,6 +418,12 @@ export type ErasureRequest = {
    * kind, such as `customer:8` when erasing `customer:7`.
    */
   whole_streams?: boolean;
+  /**
+   * First ends every unfinished workflow that a selected event started, without compensation. Also erases
+   * the streams and timers of those workflows, and of finished ones that a selected event started. Nodes up
+   * to release 0.5 reject this field.
+   */
+  end_processes?: boolean;
   /**
    * Reason for the erasure. It is stored permanently in the log, so do not include personal data. Required
    * except in a dry run.
@@ -903,6 +922,8 @@ export type ParkedEvent = {
    * if the event in `$group-<name>` that stores the reason was erased.
    */
   reason?: string;
+  /** ID of the erasure that removed the event's payload, and any reason given before it. */
+  erasure?: string;
 };
 
 /**
@@ -1779,6 +1800,13 @@ export type ErasureNode = {
   };
 };
 
+/** A summary of the workflow instances (processes) that the events of an erasure started. */
+export type StartedProcesses = {
+  count: number;
+  /** Up to 20 of the instances. */
+  first?: StartedProcess[];
+};
+
 /** A read model row that can no longer be computed because of an erasure. */
 export type StoppedRow = {
   projection: string;
@@ -1959,4 +1987,12 @@ export type NeedingProcess = {
   events?: boolean;
   /** The instance would lose the timer of its current wait, which would then never time out. */
   timer?: boolean;
+};
+
+/** A workflow instance that an event of an erasure started. */
+export type StartedProcess = {
+  /** Name of the workflow definition. */
+  name: string;
+  /** Tag that identifies the instance. */
+  process: string;
 };
