@@ -172,6 +172,9 @@ func runsElsewhere(t *testing.T, name, text, block string) string {
 	if name == "deploy.md" { // its lines are for several machines
 		return "TestDeploy, and in part scripts/systemd.sh"
 	}
+	if name == "web-app.md" { // its commands need the running example
+		return "scripts/booking.sh"
+	}
 	if name == "recovery.md" { // its lines are for broken clusters
 		heading := text[:strings.Index(text, block)]
 		heading = heading[strings.LastIndex(heading, "\n## ")+4:]

@@ -1,0 +1,4 @@
+name: reminders
+match: {category: booking, types: [AppointmentBooked, AppointmentMoved]}
+start: beginning
+lease: 5s
