@@ -335,7 +335,7 @@ func TestFold_GoesOnAfterACrash(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		for _, percent := range []int{0, 10, 50, 100} {
-			if !sampled() {
+			if at != "the end" && !sampled() {
 				continue
 			}
 			crashes++

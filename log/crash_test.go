@@ -214,7 +214,7 @@ func TestCrash_EveryOperation(t *testing.T) {
 		}
 		n++
 		for _, percent := range []int{0, 10, 50, 100} {
-			if (n+percent)%stride != 0 || !sampled() {
+			if (n+percent)%stride != 0 || op.Path != "the end" && !sampled() {
 				continue
 			}
 			rng := rand.New(rand.NewPCG(*seed, uint64(n*101+percent)))

@@ -58,7 +58,8 @@ func TestDamage_EveryBit(t *testing.T) {
 		if through < uint64(len(events)) {
 			step *= 5
 		}
-		for name, b := range all {
+		for _, name := range names {
+			b := all[name]
 			keep := promised(t, all, name, through)
 			for bit := 0; bit < len(b)*8; bit += step {
 				if !sampled() {
