@@ -10,7 +10,7 @@ start_nodes 74
 
 cd examples/booking
 rm -rf build
-npm ci --no-audit --no-fund
+npm ci --prefer-offline --no-audit --no-fund
 npm run lint
 env -u CAIRN_BIN npm test # startCairn would interpret the folder as an executable
 cairn projection test definitions

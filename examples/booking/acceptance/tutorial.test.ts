@@ -41,7 +41,7 @@ test("an erasure removes the row and the timer, and frees the slot", async (t) =
 
   assert.equal((await send("DELETE", `${service}/patients/9`)).status, 202);
   await until("the timer is gone", async () => !(await hasTimer()));
-  assert.equal((await send("GET", `${service}/bookings/cleo`)).status, 404);
+  await until("the row is gone", async () => (await send("GET", `${service}/bookings/cleo`)).status === 404);
   assert.equal((await send("PUT", `${service}/bookings/cleo`, details)).status, 410);
   assert.equal((await send("PUT", `${service}/bookings/dan`, { ...details, patient: "10", name: "Dan" })).status, 201);
 });

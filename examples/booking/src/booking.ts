@@ -8,7 +8,7 @@ export type Details = { patient: string; name: string; slot: string };
 export type Booked = { type: "AppointmentBooked"; data: Details };
 export type Moved = { type: "AppointmentMoved"; data: { slot: string } };
 export type ReminderDue = { type: "ReminderDue"; data: { slot: string } };
-type BookingEvent = Erasable<Booked | Moved | ReminderDue>;
+export type BookingEvent = Erasable<Booked | Moved | ReminderDue>;
 
 interface State {
   /** The request that created this booking. */

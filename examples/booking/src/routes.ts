@@ -11,7 +11,7 @@ import {
   Unavailable,
 } from "cairn-events";
 import { book, boundary, move, streamOf } from "./booking.js";
-import { parseId, parseName, parseSlot, readBody } from "./input.js";
+import { parseId, parseName, parsePosition, parseSlot, readBody } from "./input.js";
 import { Refusal } from "./refusal.js";
 
 /** A row of the projection in definitions/projections/bookings.yaml. */
@@ -56,7 +56,7 @@ async function acknowledge(cairn: Cairn, { appended }: Decision<unknown>): Promi
 }
 
 async function getBooking(cairn: Cairn, id: string, position: string | null): Promise<Reply> {
-  const consistency = position ? { local: true, minPosition: position } : {};
+  const consistency = position ? { local: true, minPosition: parsePosition(position) } : {};
   const row = await cairn.row<BookingRow>("bookings", streamOf(id), consistency);
   if (row.failed) throw new Error(`the row of booking ${id} is out of date: ${row.failed.reason}`);
   return { status: 200, body: row.state };

@@ -1,19 +1,19 @@
 import { test } from "node:test";
 import type { NewEvent } from "cairn-events";
 import { erased, given } from "cairn-events/testing";
-import { type Booked, book, boundary, type Moved, move } from "../src/booking.js";
+import { type BookingEvent, book, boundary, type Details, move } from "../src/booking.js";
 
 const nine = "2035-03-05T09:00Z";
 const ten = "2035-03-05T10:00Z";
 const ada = { patient: "7", name: "Ada", slot: nine };
 const ben = { patient: "8", name: "Ben", slot: nine };
 
-function booked(id: string, data: Booked["data"]): NewEvent<Booked> {
+function booked(id: string, data: Details): NewEvent<BookingEvent> {
   const tags = [`patient:${data.patient}`, `slot:${data.slot}`];
   return { stream: `booking-${id}`, type: "AppointmentBooked", data, tags };
 }
 
-function adaMoved(key: string, from: string, slot: string): NewEvent<Moved> {
+function adaMoved(key: string, from: string, slot: string): NewEvent<BookingEvent> {
   const tags = ["patient:7", `slot:${from}`, `slot:${slot}`];
   return { stream: "booking-1", type: "AppointmentMoved", id: key, data: { slot }, tags };
 }
