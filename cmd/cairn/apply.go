@@ -83,9 +83,9 @@ func (a *app) applyFolder(cmd *cobra.Command, f *releaseFlags) error {
 	if f.dryRun || plan.Err() != nil || plan.Pending() == 0 {
 		return a.printReleasePlan(plan, f.exitCode)
 	}
-	fmt.Fprint(a.stderr, releaseText(plan))
+	fmt.Fprint(a.stderr, releaseText(a.chosen.label(), plan))
 	if !f.yes {
-		if err := a.confirm("apply " + counted(plan.Pending(), "step") + "?"); err != nil {
+		if err := a.confirm(a.chosen.label(), "apply " + counted(plan.Pending(), "step") + "?"); err != nil {
 			return err
 		}
 	}
@@ -104,7 +104,7 @@ type releaseForm struct {
 
 // printReleasePlan prints a plan that will not be applied, and returns the error that determines the exit code.
 func (a *app) printReleasePlan(plan *release.Plan, exitCode bool) error {
-	if err := errors.Join(plan.Err(), a.print(releaseForm{plan.Steps}, "%s", releaseText(plan))); err != nil {
+	if err := errors.Join(plan.Err(), a.print(releaseForm{plan.Steps}, "%s", releaseText(a.chosen.label(), plan))); err != nil {
 		return err
 	}
 	if exitCode && plan.Pending() > 0 {
@@ -121,7 +121,7 @@ func (a *app) runRelease(ctx context.Context, c *client.Client, plan *release.Pl
 		fmt.Fprintf(a.stderr, "applying %s\n", printable(s.String()))
 		if unseen {
 			fmt.Fprint(a.stderr, releaseDetails(s))
-			if !yes && a.confirm("continue despite these findings?") != nil {
+			if !yes && a.confirm(a.chosen.label(), "continue despite these findings?") != nil {
 				return errors.New("not confirmed")
 			}
 		}
@@ -142,8 +142,9 @@ func (a *app) runRelease(ctx context.Context, c *client.Client, plan *release.Pl
 	return fmt.Errorf("applied %d of %s (%s); run the command again to resume", done, counted(total, "step"), explain(err))
 }
 
-func releaseText(plan *release.Plan) string {
+func releaseText(cluster string, plan *release.Plan) string {
 	var b strings.Builder
+	fmt.Fprintf(&b, "On %s:\n", cluster)
 	for _, s := range plan.Steps {
 		fmt.Fprintf(&b, "%-9s  %s\n%s", s.Action, printable(s.String()), releaseDetails(s))
 	}

@@ -181,3 +181,10 @@ func TestApply_ConcurrentChange(t *testing.T) {
 		n.apply(t, shopFolder(t), "--yes", 1, want)
 	}
 }
+
+func TestApply_NamesCluster(t *testing.T) {
+	n, dir := newTestNode(t), shopFolder(t)
+	for _, flags := range []string{"--dry-run", "--yes", "--yes"} { // the last run has nothing to apply
+		n.apply(t, dir, flags, 0, "On "+n.url+":")
+	}
+}
