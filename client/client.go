@@ -123,7 +123,8 @@ type Config struct {
 	Transport, Streaming http.RoundTripper
 
 	// Logger receives warnings about outages of subscriptions and workers that have no Interrupted callback: after 10 s
-	// (for workers and FollowRows, after RetryFor), then every minute, and on recovery. Nil means slog.Default().
+	// (for workers and FollowRows, after RetryFor), then every minute, and on recovery. It also receives a warning if a
+	// worker changes a workflow definition. Nil means slog.Default().
 	Logger *slog.Logger
 
 	// Tracing propagates trace context from appends to the handlers of their events.

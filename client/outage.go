@@ -24,7 +24,7 @@ type outage struct {
 
 // newOutage returns the reporter for a loop that reads from source. interrupted may be nil.
 func (c *Client) newOutage(source string, interrupted func(error)) outage {
-	return outage{logger: cmp.Or(c.cfg.Logger, slog.Default()), source: source, interrupted: interrupted}
+	return outage{logger: c.Logger(), source: source, interrupted: interrupted}
 }
 
 // failed records a failure.
@@ -53,3 +53,6 @@ func (o *outage) recovered() {
 	}
 	o.since, o.warned = time.Time{}, false
 }
+
+// Logger returns the logger for the client's warnings: Config.Logger, or the default logger if that is nil.
+func (c *Client) Logger() *slog.Logger { return cmp.Or(c.cfg.Logger, slog.Default()) }

@@ -17,6 +17,9 @@ var methods = map[string][3]string{
 	"readEvent":                {"Event", "event", "event"},
 	"readVersion":              {"EventAt", "eventAt", "event_at"},
 	"readID":                   {"EventByID", "eventById", "event_by_id"},
+	"readEventChanges":         {"EventChanges", "eventChanges", "event_changes"},
+	"readEventGroups":          {"EventGroups", "eventGroups", "event_groups"},
+	"readReceipt":              {"Receipt", "receipt", "receipt"},
 	"headStream":               {"Head", "head", "head"},
 	"deleteStream":             {"Delete", "delete", "delete"},
 	"query":                    {"Query", "query", "query"},
@@ -72,12 +75,13 @@ var methods = map[string][3]string{
 // omitted lists the operations that clients need not provide, with the reason. The Go client has many of them for the CLI.
 var omitted = []struct{ reason, operations string }{
 	{"cluster administration is done with the CLI", "transfer resumeWork upgradeCluster resizeCluster removeMember"},
-	{"access control is managed with the CLI", "listTokens createToken revokeToken limitToken admitUser listProviders setProvider removeProvider"},
+	{"a known gap: TypeScript and Python manage access only through request()", "listTokens createToken revokeToken limitToken admitUser listProviders setProvider removeProvider"},
 	{"only the CLI and the web UI sign users in", "howToSignIn signIn"},
 	{"only backup and repair tools transfer files", "logFiles readSegment readSegmentHead takeSnapshot noteBackup readState readStateHead"},
 	{"monitoring systems call these directly", "ready readyHead healthy healthyHead metrics"},
-	{"these are diagnostics for the CLI and the web UI", "readEventChanges readEventGroups readAttention readRefusals readUsage readSettings readProfile getLimits"},
-	{"proofs need a verifier, which exists only in Go", "readRecord treeHead treeInclusion treeConsistency treeCheckpoint treeTile readReceipt readKeys"},
+	{"these diagnose a whole node or cluster for its operator", "readAttention readRefusals readUsage readSettings readProfile"},
+	{"clients use it at most internally; applications get an error if they exceed a limit", "getLimits"},
+	{"these are inputs of the proof verifier, which only Go has; other clients fetch a receipt for the CLI to verify", "readRecord treeHead treeInclusion treeConsistency treeCheckpoint treeTile readKeys"},
 	{"it multiplexes ordinary reads, and adds no capability", "readLines"},
 	{"package managers, code generators and MCP hosts call these", "clientPackage openapi callTool"},
 }

@@ -17,9 +17,9 @@ import (
 const script = `echo "$CAIRN_NODE"; exec cat`
 
 // Start calls [StartNode], and returns a client for the node. The client is closed when the test ends.
-func Start(t testing.TB) *client.Client {
+func Start(t testing.TB, definitions ...string) *client.Client {
 	t.Helper()
-	c, err := client.New(client.Config{Nodes: []string{StartNode(t)}, Fixed: true})
+	c, err := client.New(client.Config{Nodes: []string{StartNode(t, definitions...)}, Fixed: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,11 +28,11 @@ func Start(t testing.TB) *client.Client {
 }
 
 // StartNode starts an empty node on a free port, and returns its address. When the test ends, the node stops and its data is
-// deleted.
+// deleted. Each folder in definitions is first applied to the node with 'cairn apply'.
 //
 // It runs the binary in CAIRN_BIN, or cairn from the PATH, and requires sh. Other CAIRN_ variables are ignored, so a test
 // cannot reach another cluster.
-func StartNode(t testing.TB) string {
+func StartNode(t testing.TB, definitions ...string) string {
 	t.Helper()
 	node := exec.Command(cmp.Or(os.Getenv("CAIRN_BIN"), "cairn"), "dev", "--single", "--", "sh", "-c", script)
 	node.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "CAIRN_") })
@@ -54,5 +54,13 @@ func StartNode(t testing.TB) string {
 	if err != nil {
 		t.Fatalf("read the address of the node: %v", err)
 	}
-	return strings.TrimSpace(url)
+	url = strings.TrimSpace(url)
+	for _, dir := range definitions {
+		apply := exec.CommandContext(t.Context(), node.Path, "apply", "--node", url, "--file", dir, "--yes", "-o", "text")
+		apply.Env = node.Env
+		if output, err := apply.CombinedOutput(); err != nil {
+			t.Fatalf("apply %s: %v\n%s", dir, err, output)
+		}
+	}
+	return url
 }

@@ -30,6 +30,7 @@ func TestProcess_Panic(t *testing.T) {
 			err := test.Append(clienttest.OrderEvent("OrderPlaced"))
 			clienttest.ErrorContains(t, err, "panic_test.go:")
 			clienttest.ErrorContains(t, err, "no address")
+			clienttest.ErrorContains(t, err, map[string]string{"step": "Reserved: ", "undoing": "Released: "}[where]+"panic at")
 			broken = false
 			clienttest.NoError(t, test.Advance(time.Hour))
 			want(t, test, "Begun Reserved Released Ended")

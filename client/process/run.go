@@ -37,7 +37,7 @@ type run struct {
 	asked   map[string]uint32 // number of calls to FromNowOn, by name
 	undo    []undoStep
 	undoing bool             // the workflow has failed and is running its compensations
-	unsure  *api.ProcessStep // the DoOnce step that has been called but has not returned, if any
+	unsure  *api.ProcessStep // the step that has been called but has not returned, if any
 
 	way  []string // steps and waits reached in this and earlier replays on this worker; nil once the instance ends
 	came int      // number of entries in way that this replay has reached
@@ -80,7 +80,11 @@ func (p *Process) handle() error {
 		p.over, p.way = false, slices.Clip(p.way[:p.came])
 		err = p.beside(func() { p.end(cancelled) })
 	}
-	if did := p.unsure; did != nil && p.broke { // a DoOnce step panicked; report why, for the operator who must resolve it
+	switch did := p.unsure; {
+	case did == nil || !p.broke: // no step panicked
+	case !did.Once:
+		err = fmt.Errorf("%s: %w", did.Type, err)
+	default: // report why the DoOnce step panicked, for the operator who must resolve it
 		p.over, did.Error = false, text(err)
 		err = p.beside(func() {
 			p.tell(api.ProcessReport{Did: did})

@@ -97,9 +97,7 @@ func (p *Process) step(typ string, once bool, do func(context.Context, *Step) (a
 		p.leave(context.Cause(p.ctx))
 	}
 	s := &Step{Key: client.ReactionID(&p.Begun, p.w.def.Name+"/"+typ, int(form.N)), Attempt: p.delivery.Attempt}
-	if once {
-		p.unsure = &form
-	}
+	p.unsure = &form
 	p.inStep.Store(&typ)
 	defer p.inStep.Store(nil)
 	made, err := do(p.ctx, s)

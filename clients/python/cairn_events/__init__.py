@@ -8,12 +8,13 @@ from ._follow_rows import RowBatch
 from ._process import AsyncProcess, Process
 from ._process_failure import Failure
 from ._process_run import Step
+from ._process_status import ProcessStatus
 from ._process_test import AsyncProcessTest, ProcessTest
 from ._verdicts import Park, RetryIn
 from .errors import CairnError, Closed, Conflict, OutcomeUnknown, Problem, Unavailable
 
 __all__ = [
     "AsyncCairn", "AsyncCheckpoint", "AsyncProcess", "AsyncProcessTest", "Cairn", "CairnError", "Checkpoint", "CheckpointFile", "Closed", "Conflict",
-    "Decision", "Delivery", "Event", "Failure", "OutcomeUnknown", "Park", "Problem", "Process", "ProcessTest", "RetryIn", "RowBatch", "Step",
-    "Unavailable", "reaction_id",
+    "Decision", "Delivery", "Event", "Failure", "OutcomeUnknown", "Park", "Problem", "Process", "ProcessStatus", "ProcessTest", "RetryIn",
+    "RowBatch", "Step", "Unavailable", "reaction_id",
 ]

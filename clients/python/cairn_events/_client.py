@@ -25,6 +25,7 @@ from ._io import IO
 from ._lookups import Lookups
 from ._process import AsyncProcess, Process, Processes
 from ._process_commands import ProcessCommands
+from ._process_status import ProcessStatuses
 from ._projections import Projections
 from ._requests import Options, checked_token
 from ._schemas import Schemas
@@ -37,7 +38,7 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 
-class Client(Decides, Deletions, Erases, Follows, FollowsRows, Groups, Lookups, Processes, ProcessCommands, Projections, Schemas, Timers):
+class Client(Decides, Deletions, Erases, Follows, FollowsRows, ProcessStatuses, Groups, Lookups, Processes, ProcessCommands, Projections, Schemas, Timers):
     def __init__(self, io: IO, options: Options) -> None:
         super().__init__(Caller(io, options))
         self._sharing = Sharing(self._caller)
@@ -137,6 +138,7 @@ class Cairn:
     define_group = _blocking(Client.define_group)
     define_process = _blocking(Client.define_process)
     process_cancellations = _blocking(Client.process_cancellations)
+    process_status = _blocking(Client.process_status)
     plan_deletion = _blocking(Client.plan_deletion)
     plan_expiry = _blocking(Client.plan_expiry)
     expiry = _blocking(Client.expiry)
@@ -147,6 +149,9 @@ class Cairn:
     event = _blocking(Client.event)
     event_at = _blocking(Client.event_at)
     event_by_id = _blocking(Client.event_by_id)
+    event_changes = _blocking(Client.event_changes)
+    event_groups = _blocking(Client.event_groups)
+    receipt = _blocking(Client.receipt)
     head = _blocking(Client.head)
     count = _blocking(Client.count)
     who_am_i = _blocking(Client.who_am_i)

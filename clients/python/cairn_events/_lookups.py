@@ -11,7 +11,7 @@ from ._event import Event, rfc3339
 from ._reads import choosing, read_event
 from ._requests import Request, path, with_query
 from .errors import NotFound
-from .types import Counts, Identity, NamesNames, StreamPageStreams
+from .types import Counts, Effects, Handlings, Identity, NamesNames, StreamPageStreams
 
 _PAGE = 1000
 
@@ -34,6 +34,25 @@ class Lookups(Endpoints):
     async def _event(self, target: str, raw: bool, position: int = 0) -> Event:
         response = await self._caller.do(Request(with_query(target, {"raw": raw, "schema": self._caller.schemas(raw)}), position=position))
         return read_event(self._caller.decode(response.body), response.log, Event)
+
+    async def event_changes(self, position: int) -> Effects:
+        """Return all row changes that the event at a position caused."""
+        target = path("events", str(position), "changes")
+        result: Effects = await self._caller.fetch(Request(target, position=position))
+        while after := result.get("next"):
+            earlier = result["changes"]
+            result = await self._caller.fetch(Request(with_query(target, {"after": after}), position=position))
+            result["changes"] = earlier + result["changes"]
+        return result
+
+    async def event_groups(self, position: int) -> Handlings:
+        """Return the delivery status of the event at a position in each consumer group."""
+        result: Handlings = await self._caller.fetch(Request(path("events", str(position), "groups"), position=position))
+        return result
+
+    async def receipt(self, position: int) -> str:
+        """Return a signed proof that the event at a position is in the log. The client does not verify it; the CLI can."""
+        return (await self._caller.do(Request(path("receipts", str(position)), position=position))).body.decode()
 
     async def head(self, stream: str) -> int:
         """Return the current version of a stream, or 0 if the stream does not exist."""

@@ -17,8 +17,8 @@ from ._requests import CHANGE_LIMIT, Request, path, with_query
 from ._times import When, parse_time
 from ._trace import current_trace
 from ._verdicts import RetryIn
-from ._work import Stop, Works
-from .errors import AlreadySettled, InvalidRequest, LeaseLost, LogChanged, NotFound
+from ._work import Stop, Works, log
+from .errors import AlreadySettled, Forbidden, InvalidRequest, LeaseLost, LogChanged, NotFound
 
 T = TypeVar("T")
 
@@ -183,7 +183,12 @@ class Processes(Works):
 
         process does that too, but it doesn't return, and earlier events begin nothing. So call this before the program takes
         requests, if it runs process in a task or a thread. The arguments are those of process."""
-        body = encode({"key": key, "begins": begins, "hears": texts(hears)}).encode()
+        hears = texts(hears)
+        body = encode({"key": key, "begins": begins, "hears": hears}).encode()
+        try:
+            known = (await self._caller.fetch(Request(path("groups", name))))["match"].get("types", [])
+        except (NotFound, Forbidden, InvalidRequest):  # the definition request reports a missing permission or an invalid name
+            known = None
         try:
             await self._caller.fetch(Request(path("processes", name), "PUT", body, leader=True, write=True, limit=CHANGE_LIMIT))
         except InvalidRequest as refused:
@@ -191,6 +196,8 @@ class Processes(Works):
         except NotFound as refused:
             detail = f"node {refused.node} is too old to run the processes of this client: upgrade the nodes first"
             raise NotFound({**refused.document, "detail": detail}, refused.node, refused.as_of) from None
+        if known and (added := sorted({begins, f"{name}.Woken", *hears}.difference(known))):
+            log.warning("this worker added %s to the definition of process %s; update your definitions folder, if any", ", ".join(added), name)
 
     async def process(
         self, name: str, function: Callable[[AsyncProcess], Awaitable[None]], *, key: str, begins: str, hears: str | Iterable[str] = (),

@@ -14,8 +14,9 @@ _SCRIPT = 'echo "$CAIRN_NODE"; exec cat'
 
 
 @contextmanager
-def start_node() -> Generator[str, None, None]:
+def start_node(definitions: str | os.PathLike[str] | None = None) -> Generator[str, None, None]:
     """Start an empty node on a free port, and yield its address. On exit, stop it and delete its data.
+    definitions is a folder that is first applied to the node with `cairn apply`.
 
     This runs CAIRN_BIN, or cairn from the PATH. Other CAIRN_ variables are ignored, so a test cannot reach another cluster."""
     binary = os.environ.get("CAIRN_BIN") or "cairn"
@@ -29,12 +30,19 @@ def start_node() -> Generator[str, None, None]:
         assert node.stdout
         if not (url := node.stdout.readline().strip()):
             raise RuntimeError(f"cannot start {binary}: exit status {node.wait()}")
+        if definitions is not None:
+            command = [binary, "apply", "--node", url, "--file", os.fspath(definitions), "--yes", "-o", "text"]
+            applied = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=environment, text=True, check=False)
+            if applied.returncode:
+                raise RuntimeError(f"cannot apply {definitions}:\n{applied.stdout}")
         yield url
 
 
-def cairn_fixture() -> Generator[Cairn, None, None]:
-    """Yield a client with a node of its own. For pytest, add `cairn = pytest.fixture(cairn_fixture, name="cairn")` to conftest.py."""
-    with start_node() as url, Cairn(url, token="") as cairn:
+def cairn_fixture(definitions: str | os.PathLike[str] | None = None) -> Generator[Cairn, None, None]:
+    """Yield a client with a node of its own. For pytest, add `cairn = pytest.fixture(cairn_fixture, name="cairn")` to conftest.py.
+
+    To apply a folder first, write a fixture whose body is `yield from cairn_fixture("definitions")`."""
+    with start_node(definitions) as url, Cairn(url, token="") as cairn:
         yield cairn
 
 

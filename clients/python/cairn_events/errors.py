@@ -6,6 +6,8 @@ import copyreg
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
+from .types import Erasure
+
 _PREFIX = "urn:cairn:error:"
 
 
@@ -51,6 +53,16 @@ class OutcomeUnknown(CairnError):
         super().__init__(f"the outcome of the write is unknown: {cause}")
         self.ids = ids
         """Of the events, in their order."""
+
+
+class ErasureIncomplete(CairnError):
+    """An erasure was recorded, but data or processes remain, or the nodes are too old to verify that none do."""
+
+    code = "erasure-incomplete"
+
+    def __init__(self, erasure: Erasure, reason: str) -> None:
+        super().__init__(f"erasure {erasure['id']} was recorded, but {reason}")
+        self.erasure = erasure
 
 
 class Erased(CairnError):

@@ -423,6 +423,34 @@ class DeletionPlan(_DeletionPlan, total=False):
     """Workflows that depend on the events. Omitted if there are none."""
 
 
+class _Effect(TypedDict):
+    projection: str
+
+
+class Effect(_Effect, total=False):
+    """The change that an event made to a read model row."""
+    key: str
+    """Omitted if the event failed before its row key was known."""
+    before: Any
+    """The row's state before the event. Omitted if the row did not exist."""
+    after: Any
+    """The row's state after the event. Omitted if the row does not exist afterwards."""
+    failed: str
+    """Why the event could not be applied, which stopped updates to the row."""
+
+
+class _Effects(TypedDict):
+    changes: list[Effect]
+    """The changes, ordered by projection name."""
+
+
+class Effects(_Effects, total=False):
+    building: list[str]
+    """Projections whose changes are unavailable because they are still being built."""
+    next: int
+    """The `after` value for the next page. Omitted on the last page."""
+
+
 class _ErasureNodeArchiveEarlier(TypedDict):
     place: str
     """Location of the archive."""
@@ -486,6 +514,24 @@ class ErasureNode(_ErasureNode, total=False):
     archive."""
 
 
+class StartedProcess(TypedDict):
+    """A workflow instance that an event of an erasure started."""
+    name: str
+    """Name of the workflow definition."""
+    process: str
+    """Tag that identifies the instance."""
+
+
+class _StartedProcesses(TypedDict):
+    count: int
+
+
+class StartedProcesses(_StartedProcesses, total=False):
+    """A summary of the workflow instances (processes) that the events of an erasure started."""
+    first: list[StartedProcess]
+    """Up to 20 of the instances."""
+
+
 class _Erasure(TypedDict):
     id: str
     """A UUID."""
@@ -527,6 +573,14 @@ class Erasure(_Erasure, total=False):
     """Tags of the erased events that also occur on other events. Only on creation."""
     more_left: bool
     """`mixed`, `related` and `tagged` may be incomplete. Only on creation."""
+    whole: list[str]
+    """Up to 1,000 streams that `whole_streams` erased completely. Only on creation."""
+    ended: StartedProcesses
+    """Workflows that `end_processes` ended. Only on creation."""
+    started: StartedProcesses
+    """Unfinished workflows that the events started, if any. Only on creation."""
+    processes: NeedingProcesses
+    """Workflows that depend on the events and were not ended. Only on creation."""
 
 
 class StoppedRow(TypedDict):
@@ -593,7 +647,10 @@ class ErasurePlan(_ErasurePlan, total=False):
     log: str
     """ID of the log that `first` and `last` refer to."""
     processes: NeedingProcesses
-    """Workflows that depend on the events. Omitted if there are none."""
+    """Workflows that depend on the events and would not be ended. Omitted if there are none."""
+    started: StartedProcesses
+    """Unfinished workflows that a selected event started, which `end_processes` ends. Omitted only by nodes
+    up to release 0.5."""
 
 
 class _ExpiryWaiting(TypedDict):
@@ -765,6 +822,41 @@ class GroupDefinition(TypedDict, total=False):
     name: str
 
 
+class _Handling(TypedDict):
+    group: str
+    state: Literal["waiting", "under-way", "delayed", "parked", "done", "dropped"]
+    """`under-way`: leased to a worker. `delayed`: waiting for a delayed retry. `parked`: dead-lettered.
+    `dropped`: acknowledged by an operator without being handled."""
+
+
+class Handling(_Handling, total=False):
+    """The processing status of an event in one consumer group."""
+    worker: str
+    """Name of the current or most recent worker, if it gave one."""
+    time: str
+    """When the event entered this state. Omitted if the log does not record it."""
+    until: str
+    """For `delayed`: when the event is redelivered."""
+    attempts: int
+    reason: str
+    """For `parked` and `delayed`: the reason given by the worker."""
+    answer: int
+    """Position of the event whose append acknowledged this one."""
+    before: "Handling"
+    """Status of the event before the group was rewound."""
+
+
+class _Handlings(TypedDict):
+    groups: list[Handling]
+    """Sorted by group name."""
+
+
+class Handlings(_Handlings, total=False):
+    """The processing status of one event in each consumer group."""
+    more: bool
+    """The list is incomplete, because the search timed out."""
+
+
 class _Identity(TypedDict):
     required: bool
     """The cluster requires authentication. If false, every caller has full access."""
@@ -864,6 +956,8 @@ class ParkedEvent(_ParkedEvent, total=False):
     reason: str
     """The worker's reason, or a note that the worker did not respond. Omitted if the worker gave no reason,
     or if the event in `$group-<name>` that stores the reason was erased."""
+    erasure: str
+    """ID of the erasure that removed the event's payload, and any reason given before it."""
 
 
 class ProcessAnswer(TypedDict):

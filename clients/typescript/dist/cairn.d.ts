@@ -9,6 +9,7 @@ import { GroupEndpoints } from "./groups.js";
 import { type Place } from "./history.js";
 import { type Process, type ProcessOptions } from "./process.js";
 import { type StepVerdict } from "./processcommands.js";
+import { type ProcessStatus } from "./processstatus.js";
 import { type RequestOptions } from "./rawcall.js";
 import { Found, FoundInStream } from "./reading.js";
 import { type Delivery } from "./settling.js";
@@ -126,6 +127,11 @@ export declare abstract class Client extends GroupEndpoints {
     wakeProcess(name: string, tag: string): Promise<api.ProcessAnswer>;
     /** Has a process go on that needs a person, or waits after a failure. */
     retryProcess(name: string, tag: string, step?: StepVerdict): Promise<api.ProcessAnswer>;
+    /**
+     * Returns the status of the process with a tag such as `order:7`, scanning its group's parked and delayed events. It throws
+     * `NotFound` if the process has ended or has not recorded anything yet.
+     */
+    processStatus(name: string, tag: string, options?: CallOptions): Promise<ProcessStatus>;
     /** Lists the processes that were cancelled and have not finished their compensations. */
     processCancellations(name: string, options?: CallOptions): Promise<api.ProcessCancellation[]>;
     /**

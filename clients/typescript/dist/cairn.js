@@ -15,6 +15,7 @@ import { address } from "./nodes.js";
 import { checkOptions, checkSettings } from "./options.js";
 import { define, work } from "./process.js";
 import { processCommand } from "./processcommands.js";
+import { processStatus } from "./processstatus.js";
 import { rawCall } from "./rawcall.js";
 import { Found, FoundInStream, pageSize, withQuery } from "./reading.js";
 import { answering, latest, settling, tagged } from "./settling.js";
@@ -141,6 +142,13 @@ export class Client extends GroupEndpoints {
     /** Has a process go on that needs a person, or waits after a failure. */
     retryProcess(name, tag, step) {
         return send(this, processCommand(name, "retry", { process: tag, ...step }));
+    }
+    /**
+     * Returns the status of the process with a tag such as `order:7`, scanning its group's parked and delayed events. It throws
+     * `NotFound` if the process has ended or has not recorded anything yet.
+     */
+    async processStatus(name, tag, options) {
+        return processStatus(this, name, tag, { signal: signalOf("processStatus", options) });
     }
     /** Lists the processes that were cancelled and have not finished their compensations. */
     async processCancellations(name, options) {

@@ -16,6 +16,11 @@ export declare class OutcomeUnknown extends CairnError {
     readonly ids: readonly string[];
     constructor(message: string, ids: readonly string[], options?: ErrorOptions);
 }
+/** An erasure was recorded, but data or processes remain, or the nodes are too old to verify that none do. */
+export declare class ErasureIncomplete extends CairnError {
+    readonly erasure: api.Erasure;
+    constructor(erasure: api.Erasure, reason: string);
+}
 /** A decision with `failOnErased` depends on an event whose data were erased. Nothing was written. */
 export declare class Erased extends CairnError {
     readonly stream: string;

@@ -24,6 +24,14 @@ export class OutcomeUnknown extends CairnError {
         this.ids = ids;
     }
 }
+/** An erasure was recorded, but data or processes remain, or the nodes are too old to verify that none do. */
+export class ErasureIncomplete extends CairnError {
+    erasure;
+    constructor(erasure, reason) {
+        super("erasure-incomplete", `erasure ${erasure.id} was recorded, but ${reason}`);
+        this.erasure = erasure;
+    }
+}
 /** A decision with `failOnErased` depends on an event whose data were erased. Nothing was written. */
 export class Erased extends CairnError {
     stream;

@@ -25,6 +25,12 @@ export declare abstract class LookupEndpoints extends Endpoints {
     eventAt<E extends AnyEvent = AnyEvent>(stream: string, version: number, options?: LookupOptions): Promise<Recorded<E>>;
     /** Returns the event with an id in a stream, or throws `NotFound`. */
     eventById<E extends AnyEvent = AnyEvent>(stream: string, id: string, options?: LookupOptions): Promise<Recorded<E>>;
+    /** Returns all row changes that the event at a position caused. */
+    eventChanges(position: number, options?: CallOptions): Promise<Omit<api.Effects, "next">>;
+    /** Returns the delivery status of the event at a position in each consumer group. */
+    eventGroups(position: number, options?: CallOptions): Promise<api.Handlings>;
+    /** Returns a signed proof that the event at a position is in the log. The client does not verify it; the CLI can. */
+    receipt(position: number, options?: CallOptions): Promise<string>;
     /** Returns the current version of a stream, or 0 if the stream does not exist. */
     head(stream: string, options?: CallOptions): Promise<number>;
     /** Lists streams and their versions, ordered by name. */

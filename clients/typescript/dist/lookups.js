@@ -23,6 +23,26 @@ export class LookupEndpoints extends Endpoints {
         const call = readCall(cluster, path, options, { schema: schemasOf(cluster, options.raw) });
         return send(this, position > (call.place?.position ?? 0) ? { ...call, place: { position, log: "" } } : call);
     }
+    /** Returns all row changes that the event at a position caused. */
+    async eventChanges(position, options) {
+        const call = eventCall(apiPath("events", position, "changes"), position, signalOf("eventChanges", options));
+        let page = await send(this, call);
+        const { changes } = page;
+        while (page.next) {
+            page = await send(this, { ...call, path: withQuery(call.path, { after: page.next }) });
+            changes.push(...page.changes);
+        }
+        return { ...page, changes };
+    }
+    /** Returns the delivery status of the event at a position in each consumer group. */
+    async eventGroups(position, options) {
+        return send(this, eventCall(apiPath("events", position, "groups"), position, signalOf("eventGroups", options)));
+    }
+    /** Returns a signed proof that the event at a position is in the log. The client does not verify it; the CLI can. */
+    async receipt(position, options) {
+        const call = eventCall(apiPath("receipts", position), position, signalOf("receipt", options));
+        return (await clusterOf(this).request(call)).text;
+    }
     /** Returns the current version of a stream, or 0 if the stream does not exist. */
     async head(stream, options) {
         // A HEAD request would be cheaper, but its error responses have no problem document.
@@ -61,4 +81,7 @@ export class LookupEndpoints extends Endpoints {
     async whoAmI(options) {
         return send(this, { path: "/v1/whoami", signal: signalOf("whoAmI", options) });
     }
+}
+function eventCall(path, position, signal) {
+    return { path, place: { position, log: "" }, signal };
 }

@@ -1,6 +1,6 @@
 import { mayStillSucceed } from "./answers.js";
 import { pause } from "./attempt.js";
-import { NotFound } from "./errors.js";
+import { Forbidden, NotFound } from "./errors.js";
 import { schemasOf } from "./events.js";
 import { complete, newId } from "./ids.js";
 import { parse, stringify } from "./json.js";
@@ -14,11 +14,22 @@ import { workerOptionNames } from "./work.js";
 const pathOf = (name) => `/v1/processes/${encodeURIComponent(name)}`;
 /** Makes sure that the group hands out what the processes hear. */
 export async function define(cairn, name, options) {
-    await cairn.request("PUT", pathOf(name), definitionOf(name, options)).catch((cause) => {
+    const definition = definitionOf(name, options);
+    const before = await cairn.group(name).catch((error) => {
+        // The definition request reports any permission that it lacks.
+        if (error instanceof NotFound || error instanceof Forbidden)
+            return undefined;
+        throw error;
+    });
+    await cairn.request("PUT", pathOf(name), definition).catch((cause) => {
         if (!(cause instanceof NotFound))
             throw cause;
         throw new Error(`process ${name}: the nodes are older than this client: upgrade them first`, { cause });
     });
+    const needed = new Set([definition.begins, `${name}.Woken`, ...(definition.hears ?? [])]);
+    const added = [...needed].filter((type) => !before?.match.types?.includes(type));
+    if (before && added.length > 0)
+        console.warn(`cairn: this worker added ${added.join(", ")} to the definition of process ${name}; update your definitions folder, if any`);
 }
 /** Defines processes, and runs them. */
 export async function work(cairn, cluster, name, run, options) {

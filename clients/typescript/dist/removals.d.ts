@@ -8,9 +8,17 @@ export interface DeleteOptions extends CallOptions {
     /** The expected version of the stream. If it differs, the call throws `ConditionFailed`. */
     version?: number | undefined;
 }
+/** Options of `planErasure` and `erase`. */
+export interface PlanErasureOptions extends CallOptions {
+    /** Also ends the processes that the selected events started, without compensation, and erases their streams. */
+    endProcesses?: boolean | undefined;
+}
 /** Options of `erase`. */
-export interface EraseOptions extends CallOptions {
-    /** Waits until the payloads are gone from the files of all nodes and the archive. That requires every node to be up. */
+export interface EraseOptions extends PlanErasureOptions {
+    /**
+     * Waits until the payloads are gone from the files of all nodes and the archive, which requires every node to be up. The
+     * call then throws `ErasureIncomplete` if selected events, timers or processes remain, or if a retention lock keeps the data.
+     */
     wait?: boolean | undefined;
     /** An idempotency key, for repeating the call after a restart. Default: a random one. */
     key?: string | undefined;
@@ -37,7 +45,7 @@ export declare abstract class RemovalEndpoints extends SchemaEndpoints {
      */
     erase(request: api.ErasureRequest, options?: EraseOptions): Promise<api.Erasure>;
     /** Reports what `erase` would erase, and the affected projections, groups and processes. It changes nothing. */
-    planErasure(request: api.ErasureRequest, options?: CallOptions): Promise<api.ErasurePlan>;
+    planErasure(request: api.ErasureRequest, options?: PlanErasureOptions): Promise<api.ErasurePlan>;
     /** Returns an erasure with the progress of each node. */
     erasure(id: string, options?: CallOptions): Promise<api.Erasure>;
     /** Returns all erasures, oldest first, without their progress. */

@@ -1,4 +1,6 @@
-import { apiPath, poll, send, signalOf, slowWriteCall } from "./endpoints.js";
+import { apiPath, send, signalOf, slowWriteCall } from "./endpoints.js";
+import { awaitErasure } from "./erasurewait.js";
+import { InvalidRequest } from "./errors.js";
 import { highest } from "./history.js";
 import { newId } from "./ids.js";
 import { invalid } from "./names.js";
@@ -33,26 +35,22 @@ export class RemovalEndpoints extends SchemaEndpoints {
      * the log, so they must not contain personal data.
      */
     async erase(request, options = {}) {
-        checkOptions("erase", options, ["wait", "key", "signal"]);
+        checkOptions("erase", options, ["endProcesses", "wait", "key", "signal"]);
         const { wait, key = newId(), signal } = options;
-        const call = slowWriteCall("POST", "/v1/erasures", request, signal);
+        const body = erasureBody(request, options);
+        const call = slowWriteCall("POST", "/v1/erasures", body, signal);
         const erasure = await send(this, {
             ...call,
             headers: { "idempotency-key": key },
             place: highest(request.positions),
-        });
-        if (!wait)
-            return erasure;
-        // Only the first response lists what the erasure leaves behind.
-        return {
-            ...erasure,
-            ...(await poll(() => this.erasure(erasure.id, { signal }), ({ gone }) => gone === true, signal)),
-        };
+        }).catch(explainEndProcesses);
+        return wait ? awaitErasure(this, body, erasure, signal) : erasure;
     }
     /** Reports what `erase` would erase, and the affected projections, groups and processes. It changes nothing. */
-    async planErasure(request, options) {
-        const call = slowWriteCall("POST", "/v1/erasures?dry_run=true", request, signalOf("planErasure", options));
-        return send(this, { ...call, write: false, place: highest(request.positions) });
+    async planErasure(request, options = {}) {
+        checkOptions("planErasure", options, ["endProcesses", "signal"]);
+        const call = slowWriteCall("POST", "/v1/erasures?dry_run=true", erasureBody(request, options), options.signal);
+        return send(this, { ...call, write: false, place: highest(request.positions) }).catch(explainEndProcesses);
     }
     /** Returns an erasure with the progress of each node. */
     async erasure(id, options) {
@@ -63,6 +61,18 @@ export class RemovalEndpoints extends SchemaEndpoints {
         const call = { path: "/v1/erasures", signal: signalOf("erasures", options) };
         return (await send(this, call)).erasures;
     }
+}
+/** Omits `end_processes` unless it is set, because nodes up to release 0.5 reject the field. */
+function erasureBody({ end_processes, ...rest }, options) {
+    const ends = options.endProcesses ?? end_processes;
+    return ends ? { ...rest, end_processes: ends } : rest;
+}
+/** Adds the next step to an older node's rejection of `end_processes`. */
+function explainEndProcesses(error) {
+    if (error instanceof InvalidRequest && error.message.includes("end_processes"))
+        error.message +=
+            "; nodes up to release 0.5 cannot end processes in an erasure, so upgrade all nodes, or end the processes first";
+    throw error;
 }
 function deleteCall(stream, options, dryRun) {
     checkOptions(dryRun ? "planDeletion" : "delete", options, ["before", "version", "signal"]);

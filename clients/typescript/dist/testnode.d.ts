@@ -8,6 +8,9 @@ export interface TestCairn extends Cairn, AsyncDisposable {
 }
 /**
  * Starts an empty node on a free port and returns a client for it. It runs `CAIRN_BIN`, or `cairn` from the PATH. It ignores
- * `CAIRN_NODE` and `CAIRN_TOKEN`, so a test cannot reach another cluster.
+ * `CAIRN_NODE` and `CAIRN_TOKEN`, so a test cannot reach another cluster. `definitions` is a folder that is first applied to
+ * the node with `cairn apply`.
  */
-export declare function startCairn(options?: Pick<Options, "schemas" | "attemptTimeout" | "retryFor">): Promise<TestCairn>;
+export declare function startCairn({ definitions, ...options }?: Pick<Options, "schemas" | "attemptTimeout" | "retryFor"> & {
+    definitions?: string | undefined;
+}): Promise<TestCairn>;

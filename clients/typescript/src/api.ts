@@ -270,6 +270,15 @@ export type DeletionPlan = {
   processes?: NeedingProcesses;
 };
 
+export type Effects = {
+  /** The changes, ordered by projection name. */
+  changes: Effect[];
+  /** Projections whose changes are unavailable because they are still being built. */
+  building?: ProjectionName[];
+  /** The `after` value for the next page. Omitted on the last page. */
+  next?: number;
+};
+
 /** An erasure of event payloads and its progress. */
 export type Erasure = {
   /** A UUID. */
@@ -310,6 +319,14 @@ export type Erasure = {
   tagged?: string[];
   /** `mixed`, `related` and `tagged` may be incomplete. Only on creation. */
   more_left?: boolean;
+  /** Up to 1,000 streams that `whole_streams` erased completely. Only on creation. */
+  whole?: string[];
+  /** Workflows that `end_processes` ended. Only on creation. */
+  ended?: StartedProcesses;
+  /** Unfinished workflows that the events started, if any. Only on creation. */
+  started?: StartedProcesses;
+  /** Workflows that depend on the events and were not ended. Only on creation. */
+  processes?: NeedingProcesses;
 };
 
 /** The result of a dry run of an erasure. */
@@ -366,8 +383,13 @@ export type ErasurePlan = {
   identifying?: string[];
   /** ID of the log that `first` and `last` refer to. */
   log?: string;
-  /** Workflows that depend on the events. Omitted if there are none. */
+  /** Workflows that depend on the events and would not be ended. Omitted if there are none. */
   processes?: NeedingProcesses;
+  /**
+   * Unfinished workflows that a selected event started, which `end_processes` ends. Omitted only by nodes up
+   * to release 0.5.
+   */
+  started?: StartedProcesses;
 };
 
 /**
@@ -405,6 +427,12 @@ export type ErasureRequest = {
    * kind, such as `customer:8` when erasing `customer:7`.
    */
   whole_streams?: boolean;
+  /**
+   * First ends every unfinished workflow that a selected event started, without compensation. Also erases
+   * the streams and timers of those workflows, and of finished ones that a selected event started. Nodes up
+   * to release 0.5 reject this field.
+   */
+  end_processes?: boolean;
   /**
    * Reason for the erasure. It is stored permanently in the log, so do not include personal data. Required
    * except in a dry run.
@@ -651,6 +679,14 @@ export type GroupSeek = {
   position?: number | string;
   /** Deliver the events appended at or after this time. */
   time?: string;
+};
+
+/** The processing status of one event in each consumer group. */
+export type Handlings = {
+  /** Sorted by group name. */
+  groups: Handling[];
+  /** The list is incomplete, because the search timed out. */
+  more?: boolean;
 };
 
 /** The caller's identity. If the request has no token, only `required` is set. */
@@ -903,6 +939,8 @@ export type ParkedEvent = {
    * if the event in `$group-<name>` that stores the reason was erased.
    */
   reason?: string;
+  /** ID of the erasure that removed the event's payload, and any reason given before it. */
+  erasure?: string;
 };
 
 /**
@@ -1728,6 +1766,19 @@ export type NeedingProcesses = {
   first?: NeedingProcess[];
 };
 
+/** The change that an event made to a read model row. */
+export type Effect = {
+  projection: ProjectionName;
+  /** Omitted if the event failed before its row key was known. */
+  key?: RowKey;
+  /** The row's state before the event. Omitted if the row did not exist. */
+  before?: unknown;
+  /** The row's state after the event. Omitted if the row does not exist afterwards. */
+  after?: unknown;
+  /** Why the event could not be applied, which stopped updates to the row. */
+  failed?: string;
+};
+
 /** One node's progress with an erasure. The stages complete in the order listed. */
 export type ErasureNode = {
   /** Node ID. */
@@ -1779,6 +1830,13 @@ export type ErasureNode = {
   };
 };
 
+/** A summary of the workflow instances (processes) that the events of an erasure started. */
+export type StartedProcesses = {
+  count: number;
+  /** Up to 20 of the instances. */
+  first?: StartedProcess[];
+};
+
 /** A read model row that can no longer be computed because of an erasure. */
 export type StoppedRow = {
   projection: string;
@@ -1818,6 +1876,29 @@ export type ExpiryWaiting = {
   group?: string;
   /** Number of streams that are waiting for this reason. */
   streams: number;
+};
+
+/** The processing status of an event in one consumer group. */
+export type Handling = {
+  group: ProjectionName;
+  /**
+   * `under-way`: leased to a worker. `delayed`: waiting for a delayed retry. `parked`: dead-lettered.
+   * `dropped`: acknowledged by an operator without being handled.
+   */
+  state: "waiting" | "under-way" | "delayed" | "parked" | "done" | "dropped";
+  /** Name of the current or most recent worker, if it gave one. */
+  worker?: string;
+  /** When the event entered this state. Omitted if the log does not record it. */
+  time?: string;
+  /** For `delayed`: when the event is redelivered. */
+  until?: string;
+  attempts?: number;
+  /** For `parked` and `delayed`: the reason given by the worker. */
+  reason?: string;
+  /** Position of the event whose append acknowledged this one. */
+  answer?: Position;
+  /** Status of the event before the group was rewound. */
+  before?: Handling;
 };
 
 /**
@@ -1959,4 +2040,12 @@ export type NeedingProcess = {
   events?: boolean;
   /** The instance would lose the timer of its current wait, which would then never time out. */
   timer?: boolean;
+};
+
+/** A workflow instance that an event of an erasure started. */
+export type StartedProcess = {
+  /** Name of the workflow definition. */
+  name: string;
+  /** Tag that identifies the instance. */
+  process: string;
 };

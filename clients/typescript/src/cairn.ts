@@ -33,6 +33,7 @@ import { address } from "./nodes.js";
 import { checkOptions, checkSettings } from "./options.js";
 import { define, type Process, type ProcessOptions, work } from "./process.js";
 import { processCommand, type StepVerdict } from "./processcommands.js";
+import { type ProcessStatus, processStatus } from "./processstatus.js";
 import { type RequestOptions, rawCall } from "./rawcall.js";
 import { Found, FoundInStream, type Note, pageSize, withQuery } from "./reading.js";
 import { answering, type Delivery, latest, settling, tagged } from "./settling.js";
@@ -285,6 +286,14 @@ export abstract class Client extends GroupEndpoints {
   /** Has a process go on that needs a person, or waits after a failure. */
   retryProcess(name: string, tag: string, step?: StepVerdict): Promise<api.ProcessAnswer> {
     return send(this, processCommand(name, "retry", { process: tag, ...step }));
+  }
+
+  /**
+   * Returns the status of the process with a tag such as `order:7`, scanning its group's parked and delayed events. It throws
+   * `NotFound` if the process has ended or has not recorded anything yet.
+   */
+  async processStatus(name: string, tag: string, options?: CallOptions): Promise<ProcessStatus> {
+    return processStatus(this, name, tag, { signal: signalOf("processStatus", options) });
   }
 
   /** Lists the processes that were cancelled and have not finished their compensations. */

@@ -31,6 +31,16 @@ export class OutcomeUnknown extends CairnError {
   }
 }
 
+/** An erasure was recorded, but data or processes remain, or the nodes are too old to verify that none do. */
+export class ErasureIncomplete extends CairnError {
+  readonly erasure: api.Erasure;
+
+  constructor(erasure: api.Erasure, reason: string) {
+    super("erasure-incomplete", `erasure ${erasure.id} was recorded, but ${reason}`);
+    this.erasure = erasure;
+  }
+}
+
 /** A decision with `failOnErased` depends on an event whose data were erased. Nothing was written. */
 export class Erased extends CairnError {
   readonly stream: string;

@@ -1,4 +1,5 @@
 import type * as api from "./api.js";
+import type { Call } from "./cluster.js";
 import { apiPath, type CallOptions, clusterOf, Endpoints, list, send, signalOf } from "./endpoints.js";
 import { NotFound } from "./errors.js";
 import {
@@ -59,6 +60,29 @@ export abstract class LookupEndpoints extends Endpoints {
     return send(this, position > (call.place?.position ?? 0) ? { ...call, place: { position, log: "" } } : call);
   }
 
+  /** Returns all row changes that the event at a position caused. */
+  async eventChanges(position: number, options?: CallOptions): Promise<Omit<api.Effects, "next">> {
+    const call = eventCall(apiPath("events", position, "changes"), position, signalOf("eventChanges", options));
+    let page = await send<api.Effects>(this, call);
+    const { changes } = page;
+    while (page.next) {
+      page = await send<api.Effects>(this, { ...call, path: withQuery(call.path, { after: page.next }) });
+      changes.push(...page.changes);
+    }
+    return { ...page, changes };
+  }
+
+  /** Returns the delivery status of the event at a position in each consumer group. */
+  async eventGroups(position: number, options?: CallOptions): Promise<api.Handlings> {
+    return send(this, eventCall(apiPath("events", position, "groups"), position, signalOf("eventGroups", options)));
+  }
+
+  /** Returns a signed proof that the event at a position is in the log. The client does not verify it; the CLI can. */
+  async receipt(position: number, options?: CallOptions): Promise<string> {
+    const call = eventCall(apiPath("receipts", position), position, signalOf("receipt", options));
+    return (await clusterOf(this).request(call)).text;
+  }
+
   /** Returns the current version of a stream, or 0 if the stream does not exist. */
   async head(stream: string, options?: CallOptions): Promise<number> {
     // A HEAD request would be cheaper, but its error responses have no problem document.
@@ -99,4 +123,8 @@ export abstract class LookupEndpoints extends Endpoints {
   async whoAmI(options?: CallOptions): Promise<api.Identity> {
     return send(this, { path: "/v1/whoami", signal: signalOf("whoAmI", options) });
   }
+}
+
+function eventCall(path: string, position: number, signal: AbortSignal | undefined): Call {
+  return { path, place: { position, log: "" }, signal };
 }

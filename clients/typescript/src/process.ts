@@ -3,7 +3,7 @@ import type * as api from "./api.js";
 import { pause } from "./attempt.js";
 import type { Client } from "./cairn.js";
 import type { Cluster } from "./cluster.js";
-import { NotFound } from "./errors.js";
+import { Forbidden, NotFound } from "./errors.js";
 import { type AnyEvent, type NewEvent, type Recorded, schemasOf } from "./events.js";
 import { complete, newId } from "./ids.js";
 import { type IfJsonChanges, type Json, parse, stringify } from "./json.js";
@@ -121,10 +121,22 @@ export async function define<B extends AnyEvent, H extends AnyEvent>(
   name: string,
   options: ProcessOptions<B, H>,
 ): Promise<void> {
-  await cairn.request("PUT", pathOf(name), definitionOf(name, options)).catch((cause: unknown) => {
+  const definition = definitionOf(name, options);
+  const before = await cairn.group(name).catch((error: unknown) => {
+    // The definition request reports any permission that it lacks.
+    if (error instanceof NotFound || error instanceof Forbidden) return undefined;
+    throw error;
+  });
+  await cairn.request("PUT", pathOf(name), definition).catch((cause: unknown) => {
     if (!(cause instanceof NotFound)) throw cause;
     throw new Error(`process ${name}: the nodes are older than this client: upgrade them first`, { cause });
   });
+  const needed = new Set([definition.begins, `${name}.Woken`, ...(definition.hears ?? [])]);
+  const added = [...needed].filter((type) => !before?.match.types?.includes(type));
+  if (before && added.length > 0)
+    console.warn(
+      `cairn: this worker added ${added.join(", ")} to the definition of process ${name}; update your definitions folder, if any`,
+    );
 }
 
 /** Defines processes, and runs them. */

@@ -1,6 +1,8 @@
 import type * as api from "./api.js";
 import type { Call } from "./cluster.js";
-import { apiPath, type CallOptions, poll, send, signalOf, slowWriteCall } from "./endpoints.js";
+import { apiPath, type CallOptions, send, signalOf, slowWriteCall } from "./endpoints.js";
+import { awaitErasure } from "./erasurewait.js";
+import { InvalidRequest } from "./errors.js";
 import { highest } from "./history.js";
 import { newId } from "./ids.js";
 import { invalid } from "./names.js";
@@ -16,9 +18,18 @@ export interface DeleteOptions extends CallOptions {
   version?: number | undefined;
 }
 
+/** Options of `planErasure` and `erase`. */
+export interface PlanErasureOptions extends CallOptions {
+  /** Also ends the processes that the selected events started, without compensation, and erases their streams. */
+  endProcesses?: boolean | undefined;
+}
+
 /** Options of `erase`. */
-export interface EraseOptions extends CallOptions {
-  /** Waits until the payloads are gone from the files of all nodes and the archive. That requires every node to be up. */
+export interface EraseOptions extends PlanErasureOptions {
+  /**
+   * Waits until the payloads are gone from the files of all nodes and the archive, which requires every node to be up. The
+   * call then throws `ErasureIncomplete` if selected events, timers or processes remain, or if a retention lock keeps the data.
+   */
   wait?: boolean | undefined;
   /** An idempotency key, for repeating the call after a restart. Default: a random one. */
   key?: string | undefined;
@@ -66,30 +77,25 @@ export abstract class RemovalEndpoints extends SchemaEndpoints {
    * the log, so they must not contain personal data.
    */
   async erase(request: api.ErasureRequest, options: EraseOptions = {}): Promise<api.Erasure> {
-    checkOptions("erase", options, ["wait", "key", "signal"]);
+    checkOptions("erase", options, ["endProcesses", "wait", "key", "signal"]);
     const { wait, key = newId(), signal } = options;
-    const call = slowWriteCall("POST", "/v1/erasures", request, signal);
+    const body = erasureBody(request, options);
+    const call = slowWriteCall("POST", "/v1/erasures", body, signal);
     const erasure = await send<api.Erasure>(this, {
       ...call,
       headers: { "idempotency-key": key },
       place: highest(request.positions),
-    });
-    if (!wait) return erasure;
-    // Only the first response lists what the erasure leaves behind.
-    return {
-      ...erasure,
-      ...(await poll(
-        () => this.erasure(erasure.id, { signal }),
-        ({ gone }) => gone === true,
-        signal,
-      )),
-    };
+    }).catch(explainEndProcesses);
+    return wait ? awaitErasure(this, body, erasure, signal) : erasure;
   }
 
   /** Reports what `erase` would erase, and the affected projections, groups and processes. It changes nothing. */
-  async planErasure(request: api.ErasureRequest, options?: CallOptions): Promise<api.ErasurePlan> {
-    const call = slowWriteCall("POST", "/v1/erasures?dry_run=true", request, signalOf("planErasure", options));
-    return send(this, { ...call, write: false, place: highest(request.positions) });
+  async planErasure(request: api.ErasureRequest, options: PlanErasureOptions = {}): Promise<api.ErasurePlan> {
+    checkOptions("planErasure", options, ["endProcesses", "signal"]);
+    const call = slowWriteCall("POST", "/v1/erasures?dry_run=true", erasureBody(request, options), options.signal);
+    return send<api.ErasurePlan>(this, { ...call, write: false, place: highest(request.positions) }).catch(
+      explainEndProcesses,
+    );
   }
 
   /** Returns an erasure with the progress of each node. */
@@ -102,6 +108,20 @@ export abstract class RemovalEndpoints extends SchemaEndpoints {
     const call = { path: "/v1/erasures", signal: signalOf("erasures", options) };
     return (await send<{ erasures: api.Erasure[] }>(this, call)).erasures;
   }
+}
+
+/** Omits `end_processes` unless it is set, because nodes up to release 0.5 reject the field. */
+function erasureBody({ end_processes, ...rest }: api.ErasureRequest, options: PlanErasureOptions): api.ErasureRequest {
+  const ends = options.endProcesses ?? end_processes;
+  return ends ? { ...rest, end_processes: ends } : rest;
+}
+
+/** Adds the next step to an older node's rejection of `end_processes`. */
+function explainEndProcesses(error: unknown): never {
+  if (error instanceof InvalidRequest && error.message.includes("end_processes"))
+    error.message +=
+      "; nodes up to release 0.5 cannot end processes in an erasure, so upgrade all nodes, or end the processes first";
+  throw error;
 }
 
 function deleteCall(stream: string, options: DeleteOptions, dryRun: boolean): Call {

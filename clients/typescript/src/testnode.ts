@@ -1,6 +1,7 @@
 // A temporary node for integration tests.
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
+import { promisify } from "node:util";
 import { Cairn, type Options } from "./index.js";
 
 /** A client with a node of its own. */
@@ -16,11 +17,15 @@ const script = 'echo "$CAIRN_NODE"; exec cat';
 
 /**
  * Starts an empty node on a free port and returns a client for it. It runs `CAIRN_BIN`, or `cairn` from the PATH. It ignores
- * `CAIRN_NODE` and `CAIRN_TOKEN`, so a test cannot reach another cluster.
+ * `CAIRN_NODE` and `CAIRN_TOKEN`, so a test cannot reach another cluster. `definitions` is a folder that is first applied to
+ * the node with `cairn apply`.
  */
-export async function startCairn(
-  options: Pick<Options, "schemas" | "attemptTimeout" | "retryFor"> = {},
-): Promise<TestCairn> {
+export async function startCairn({
+  definitions,
+  ...options
+}: Pick<Options, "schemas" | "attemptTimeout" | "retryFor"> & {
+  definitions?: string | undefined;
+} = {}): Promise<TestCairn> {
   const binary = process.env["CAIRN_BIN"] || "cairn";
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("CAIRN_")));
   const node = spawn(binary, ["dev", "--single", "--", "sh", "-c", script], {
@@ -39,6 +44,10 @@ export async function startCairn(
       cause: url,
     });
   try {
+    if (definitions !== undefined)
+      await promisify(execFile)(binary, ["apply", "--node", url, "--file", definitions, "--yes", "-o", "text"], {
+        env,
+      });
     const cairn = new Cairn({ ...options, nodes: url, token: "", fixed: true });
     const stop = async () => {
       cairn.close();
@@ -48,6 +57,7 @@ export async function startCairn(
     return Object.assign(cairn, { url, stop, [Symbol.asyncDispose]: stop });
   } catch (error) {
     node.stdin.end();
+    await exited;
     throw error;
   }
 }

@@ -1,0 +1,3 @@
+name: remind
+key: patient
+begins: Booked

@@ -1,0 +1,3 @@
+name: mail
+match: {types: [Booked]}
+key: event.data.mail

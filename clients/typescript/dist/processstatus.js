@@ -1,0 +1,16 @@
+/** Derives the status from the consumer group first, because the projection does not show failures. */
+export async function processStatus(client, name, tag, options) {
+    const group = await client.group(name, options);
+    const prefix = `${group.key.replace(/^tag:/, "")}:`;
+    if (!tag.startsWith(prefix))
+        throw new TypeError(`processes of ${name} have tags such as ${prefix}7, not "${tag}"`);
+    const paused = Boolean(group.paused || group.held);
+    for await (const { key, reason = "" } of client.parked(name, options))
+        if (key === tag)
+            return { state: "parked", reason, paused };
+    for await (const { key, reason = "" } of client.delayed(name, options))
+        if (key === tag)
+            return { state: "retrying", reason, paused };
+    const row = await client.row(name, `${name}-${tag.slice(prefix.length)}`, options);
+    return { state: row.state.waiting ? "sleeping" : "running", reason: "", paused };
+}

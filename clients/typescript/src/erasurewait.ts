@@ -1,0 +1,58 @@
+// Waiting for an erasure, and verifying its result.
+import type * as api from "./api.js";
+import { poll } from "./endpoints.js";
+import { ErasureIncomplete } from "./errors.js";
+import type { RemovalEndpoints } from "./removals.js";
+
+/** The maximum number of streams that nodes accept in one erasure request. */
+const maxStreams = 100;
+
+/** Waits until the payloads are gone from all files, and plans the request again to verify that nothing remains. */
+export async function awaitErasure(
+  client: RemovalEndpoints,
+  request: api.ErasureRequest,
+  first: api.Erasure,
+  signal: AbortSignal | undefined,
+): Promise<api.Erasure> {
+  const last = await poll(
+    () => client.erasure(first.id, { signal }),
+    (now) => now.gone === true || lockedUntil(now) !== undefined,
+    signal,
+  );
+  const erasure = { ...first, ...last }; // only the first response lists what the erasure leaves behind
+  const selections = [request];
+  let running = 0;
+  if (request.row) {
+    // An erased row no longer leads to its streams or its processes.
+    const { whole = [], started } = first;
+    for (let i = 0; i < whole.length; i += maxStreams) selections.push({ streams: whole.slice(i, i + maxStreams) });
+    running = started?.count ?? 0;
+  }
+  const remains: string[] = [];
+  for (const selection of selections) {
+    const plan = await client.planErasure(selection, { signal });
+    if (!plan.started)
+      throw new ErasureIncomplete(erasure, "nodes up to release 0.5 cannot verify an erasure, so upgrade all nodes");
+    running = Math.max(running, plan.started.count);
+    if (plan.events > 0) {
+      remains.push(
+        `events or timers still have data (${plan.events}, from position ${plan.first}), so stop their writer and erase them`,
+      );
+      break;
+    }
+  }
+  if (running > 0) remains.push(`processes that the events started are unfinished (${running}), so end them`);
+  if (!last.gone) remains.push(`a retention lock keeps the data in the archive until ${lockedUntil(last)}`);
+  if (remains.length > 0) throw new ErasureIncomplete(erasure, remains.join("; "));
+  return erasure;
+}
+
+/** Returns when the archive's last retention lock expires, unless a node still has the payloads in its own files. */
+function lockedUntil({ nodes }: api.Erasure): string | undefined {
+  if (!nodes.every((node) => node.gone)) return undefined;
+  const archives = nodes.flatMap(({ archive }) => (archive ? [archive, ...(archive.earlier ?? [])] : []));
+  return archives
+    .flatMap((archive) => archive.kept_until ?? [])
+    .sort()
+    .at(-1);
+}

@@ -1,0 +1,31 @@
+import type { CallOptions } from "./endpoints.js";
+import type { GroupEndpoints } from "./groups.js";
+
+/** The status of an unfinished process. */
+export interface ProcessStatus {
+  /** A process is `sleeping` in any wait. */
+  state: "parked" | "retrying" | "sleeping" | "running";
+  /** Why the process is parked or retrying. */
+  reason: string;
+  /** Its consumer group delivers no events until it is resumed. */
+  paused: boolean;
+}
+
+/** Derives the status from the consumer group first, because the projection does not show failures. */
+export async function processStatus(
+  client: GroupEndpoints,
+  name: string,
+  tag: string,
+  options: CallOptions,
+): Promise<ProcessStatus> {
+  const group = await client.group(name, options);
+  const prefix = `${group.key.replace(/^tag:/, "")}:`;
+  if (!tag.startsWith(prefix)) throw new TypeError(`processes of ${name} have tags such as ${prefix}7, not "${tag}"`);
+  const paused = Boolean(group.paused || group.held);
+  for await (const { key, reason = "" } of client.parked(name, options))
+    if (key === tag) return { state: "parked", reason, paused };
+  for await (const { key, reason = "" } of client.delayed(name, options))
+    if (key === tag) return { state: "retrying", reason, paused };
+  const row = await client.row<{ waiting?: unknown }>(name, `${name}-${tag.slice(prefix.length)}`, options);
+  return { state: row.state.waiting ? "sleeping" : "running", reason: "", paused };
+}
