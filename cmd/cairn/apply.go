@@ -85,7 +85,7 @@ func (a *app) applyFolder(cmd *cobra.Command, f *releaseFlags) error {
 	}
 	fmt.Fprint(a.stderr, releaseText(a.chosen.label(), plan))
 	if !f.yes {
-		if err := a.confirm(a.chosen.label(), "apply " + counted(plan.Pending(), "step") + "?"); err != nil {
+		if err := a.confirm(a.chosen.label(), "apply "+counted(plan.Pending(), "step")+"?"); err != nil {
 			return err
 		}
 	}
