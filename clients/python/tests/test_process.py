@@ -569,7 +569,8 @@ class Workers(unittest.TestCase):
         async def main() -> None:
             stop = asyncio.Event()
             async with AsyncCairn(**self.proxy.begin()) as client:
-                await client.define_group("fulfil", {"match": {"types": ["OrderPlaced", "fulfil.Woken"]}, "key": "tag:order", "start": "beginning"})
+                await client.define_group("fulfil", {"match": {"types": ["OrderPlaced", "PaymentReceived", "fulfil.Woken"]},
+                                                     "key": "tag:order", "start": "beginning"})
                 await client.append("order-7", about("OrderPlaced"))
                 worker = asyncio.create_task(client.process("fulfil", function, key="order", begins="OrderPlaced", hears="PaymentReceived", stop=stop))
                 async with contextlib.aclosing(client.follow("fulfil-7")) as events:
