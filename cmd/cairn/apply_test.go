@@ -184,7 +184,7 @@ func TestApply_ConcurrentChange(t *testing.T) {
 
 func TestApply_NamesCluster(t *testing.T) {
 	n, dir := newTestNode(t), shopFolder(t)
-	for _, flags := range []string{"--dry-run", "--yes", "--yes"} { // the last run has nothing to apply
-		n.apply(t, dir, flags, 0, "On "+n.url+":")
-	}
+	n.apply(t, dir, "--dry-run", 0, "On "+n.url+":")
+	n.apply(t, dir, "--yes", 0, "On NODE:") // run replaces the address on standard error
+	n.apply(t, dir, "--yes", 0, "On "+n.url+":", "0 steps to apply")
 }
