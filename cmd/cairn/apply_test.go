@@ -181,3 +181,10 @@ func TestApply_ConcurrentChange(t *testing.T) {
 		n.apply(t, shopFolder(t), "--yes", 1, want)
 	}
 }
+
+func TestApply_NamesCluster(t *testing.T) {
+	n, dir := newTestNode(t), shopFolder(t)
+	n.apply(t, dir, "--dry-run", 0, "On "+n.url+":")
+	n.apply(t, dir, "--yes", 0, "On NODE:") // run replaces the address on standard error
+	n.apply(t, dir, "--yes", 0, "On "+n.url+":", "0 steps to apply")
+}

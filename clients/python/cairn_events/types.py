@@ -423,6 +423,34 @@ class DeletionPlan(_DeletionPlan, total=False):
     """Workflows that depend on the events. Omitted if there are none."""
 
 
+class _Effect(TypedDict):
+    projection: str
+
+
+class Effect(_Effect, total=False):
+    """The change that an event made to a read model row."""
+    key: str
+    """Omitted if the event failed before its row key was known."""
+    before: Any
+    """The row's state before the event. Omitted if the row did not exist."""
+    after: Any
+    """The row's state after the event. Omitted if the row does not exist afterwards."""
+    failed: str
+    """Why the event could not be applied, which stopped updates to the row."""
+
+
+class _Effects(TypedDict):
+    changes: list[Effect]
+    """The changes, ordered by projection name."""
+
+
+class Effects(_Effects, total=False):
+    building: list[str]
+    """Projections whose changes are unavailable because they are still being built."""
+    next: int
+    """The `after` value for the next page. Omitted on the last page."""
+
+
 class _ErasureNodeArchiveEarlier(TypedDict):
     place: str
     """Location of the archive."""
@@ -792,6 +820,41 @@ class GroupDefinition(TypedDict, total=False):
     the group did not exist. Omitted settings then keep their values. If the group has since been redefined or
     deleted, the response is 409 `condition-failed`."""
     name: str
+
+
+class _Handling(TypedDict):
+    group: str
+    state: Literal["waiting", "under-way", "delayed", "parked", "done", "dropped"]
+    """`under-way`: leased to a worker. `delayed`: waiting for a delayed retry. `parked`: dead-lettered.
+    `dropped`: acknowledged by an operator without being handled."""
+
+
+class Handling(_Handling, total=False):
+    """The processing status of an event in one consumer group."""
+    worker: str
+    """Name of the current or most recent worker, if it gave one."""
+    time: str
+    """When the event entered this state. Omitted if the log does not record it."""
+    until: str
+    """For `delayed`: when the event is redelivered."""
+    attempts: int
+    reason: str
+    """For `parked` and `delayed`: the reason given by the worker."""
+    answer: int
+    """Position of the event whose append acknowledged this one."""
+    before: "Handling"
+    """Status of the event before the group was rewound."""
+
+
+class _Handlings(TypedDict):
+    groups: list[Handling]
+    """Sorted by group name."""
+
+
+class Handlings(_Handlings, total=False):
+    """The processing status of one event in each consumer group."""
+    more: bool
+    """The list is incomplete, because the search timed out."""
 
 
 class _Identity(TypedDict):
