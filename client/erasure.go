@@ -18,7 +18,8 @@ import (
 // If the cluster's log has been replaced, so that a position in r may refer to a different event, nothing is erased and
 // the error satisfies [IsLogChanged].
 //
-// Erase is idempotent, so call it again if the outcome is unknown. Set r.Key to resume under the same erasure ID.
+// Erase is idempotent, so call it again if the outcome is unknown. Set r.Key to resume under the same erasure ID. If
+// the key was used for another selection, the error satisfies [IsIDReused].
 func (c *Client) Erase(ctx context.Context, r ErasureRequest) (Erasure, error) {
 	e, err := fetch[Erasure](ctx, c, erasure("/v1/erasures", &r))
 	return e, explainUnknown(explainEndProcesses(err), "the payloads were erased; it is safe to retry")

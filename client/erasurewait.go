@@ -15,13 +15,25 @@ var ErrErasureIncomplete = errors.New("the erasure is incomplete")
 // maxErasureStreams is the maximum number of streams that nodes accept in one erasure request.
 const maxErasureStreams = 100
 
+// maxWholeStreams is the length at which nodes truncate Erasure.Whole.
+const maxWholeStreams = 1_000
+
+// errOldVerifier is the cause of a failed verification if an older node handled one of the requests.
+var errOldVerifier = fmt.Errorf("nodes up to release 0.5 cannot verify an erasure, so upgrade all nodes: %w", errors.ErrUnsupported)
+
+// unverified returns the error for an erasure whose result could not be checked.
+func unverified(cause error) error {
+	return fmt.Errorf("the erasure has committed, but was not verified: %w", cause)
+}
+
 // AwaitErasure waits until the payloads are gone from the files of every node and from the archive, and then verifies
 // the result by planning r again. e is what [Client.Erase] returned for r. AwaitErasure returns e with its latest known
 // progress, even after an error. It waits for nodes that are down, so give ctx a deadline.
 //
 // The error wraps [ErrErasureIncomplete] if r selects events or timers that have data, if a workflow that the events
 // started has not ended, or if a retention lock keeps the payloads in the archive. Nodes up to release 0.5 do not
-// report such workflows, so verification fails with [errors.ErrUnsupported].
+// report such workflows, so verification fails with [errors.ErrUnsupported] if one of them responds. It also does so
+// for a row with 1,000 or more whole streams.
 func (c *Client) AwaitErasure(ctx context.Context, r ErasureRequest, e Erasure) (Erasure, error) {
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		now, err := c.Erasure(ctx, e.ID)
@@ -72,10 +84,10 @@ func (c *Client) verifyErasure(ctx context.Context, r ErasureRequest, e *Erasure
 	for _, selection := range selections {
 		p, err := c.PlanErasure(ctx, selection)
 		if err != nil {
-			return err
+			return unverified(err)
 		}
 		if p.Started == nil {
-			return fmt.Errorf("nodes up to release 0.5 cannot verify an erasure, so upgrade all nodes: %w", errors.ErrUnsupported)
+			return unverified(errOldVerifier)
 		}
 		running = max(running, p.Started.Count)
 		if p.Events > 0 {
@@ -91,6 +103,12 @@ func (c *Client) verifyErasure(ctx context.Context, r ErasureRequest, e *Erasure
 	}
 	if len(remains) > 0 {
 		return fmt.Errorf("%w: %s", ErrErasureIncomplete, strings.Join(remains, "; "))
+	}
+	if r.Row != "" && e.Started == nil {
+		return unverified(errOldVerifier)
+	}
+	if r.Row != "" && len(e.Whole) >= maxWholeStreams {
+		return unverified(fmt.Errorf("nodes list only %d streams of a row, so check the others with a dry run by stream: %w", maxWholeStreams, errors.ErrUnsupported))
 	}
 	return nil
 }

@@ -114,7 +114,7 @@ func (a *app) erase(cmd *cobra.Command, f *eraseFlags, args []string) error {
 		return usagef(cmd, "select events with positions, --stream, --tag or --row, or use one of --status, --certificate and --list")
 	}
 	if inspects := f.list || f.status != "" || f.certificate != ""; inspects && (f.wait || f.EndProcesses) {
-		return usagef(cmd, "--wait and --end-processes need a selection of events; repeat the original command with them")
+		return usagef(cmd, "--wait and --end-processes need a selection of events; repeat the original command with them; %s", erasedRowAdvice)
 	}
 	if cmd.Flags().Changed("timeout") {
 		f.waitLimit = a.timeout
@@ -136,8 +136,8 @@ func (a *app) erase(cmd *cobra.Command, f *eraseFlags, args []string) error {
 func (a *app) eraseEvents(ctx context.Context, f *eraseFlags) error {
 	plan, agreed, err := agreeTo(ctx, a, f.removalFlags, "permanently erase these events?", func(ctx context.Context, c *client.Client) (client.ErasurePlan, error) {
 		p, err := c.PlanErasure(ctx, f.ErasureRequest)
-		if err == nil && f.wait && p.Started == nil {
-			err = errors.New("nothing was erased: nodes up to release 0.5 cannot verify an erasure; upgrade all nodes, or omit --wait and use --status")
+		if err == nil && f.wait {
+			err = checkVerifiable(f, &p)
 		}
 		return p, explainErasure(err)
 	}, func(w io.Writer, p *client.ErasurePlan) bool {
@@ -155,6 +155,9 @@ func (a *app) eraseEvents(ctx context.Context, f *eraseFlags) error {
 			fmt.Fprintf(w, "%s:\n", strings.Join(all, ", and "))
 		}
 		erases, ends := printPlan(w, p, f.WholeStreams), printStarted(w, p.Started, f.EndProcesses)
+		if f.Row != "" && p.Events+p.Erased == 0 {
+			fmt.Fprintln(w, erasedRowAdvice)
+		}
 		return erases || ends
 	})
 	if !agreed {
@@ -177,7 +180,7 @@ func (a *app) eraseEvents(ctx context.Context, f *eraseFlags) error {
 		return err
 	}
 	if f.wait {
-		return a.awaitErasure(ctx, f, &plan, e)
+		return a.awaitErasure(ctx, f, e)
 	}
 	return a.printDone(e, "%sto see when they are gone from all files: cairn erase --status %s\n", erasedText(&e, f.WholeStreams), printable(e.ID))
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"strings"
+	"time"
 
 	"cairn/client"
 )
@@ -55,23 +56,50 @@ func erasedText(e *client.Erasure, whole bool) string {
 	return b.String()
 }
 
-// awaitErasure implements --wait for the erasure e, which was made from plan. It prints e even if verification fails,
-// because the erasure has committed.
-func (a *app) awaitErasure(ctx context.Context, f *eraseFlags, plan *client.ErasurePlan, e client.Erasure) error {
-	if e.Whole == nil { // the response to a retried request omits these fields
-		e.Whole = plan.Whole
+// erasedRowAdvice explains how to complete or verify an erasure by row.
+const erasedRowAdvice = `an erased row cannot be selected again: instead of --row, pass the positions that "cairn read '$erasures' -o json" lists, without --whole-streams`
+
+// checkVerifiable returns an error if the plan shows that --wait would fail in a way that repeating the command cannot
+// repair.
+func checkVerifiable(f *eraseFlags, p *client.ErasurePlan) error {
+	if p.Started == nil {
+		return errors.New("nothing was erased: nodes up to release 0.5 cannot verify an erasure; upgrade all nodes, or omit --wait and use --status")
 	}
-	if !f.EndProcesses && plan.Started.Count > 0 {
-		e.Started = cmp.Or(e.Started, plan.Started)
+	if f.Row != "" && !f.EndProcesses && p.Started.Count > 0 {
+		return fmt.Errorf("nothing was erased: these events started %s, and an erased row cannot be selected again; add --end-processes, or let the processes finish first",
+			plural(p.Started.Count, "unfinished process", "unfinished processes"))
 	}
-	status := "cairn erase --status " + printable(e.ID)
-	fmt.Fprintf(a.stderr, "cairn: waiting until the data is gone from all files; to see the progress: %s\n", status)
+	return nil
+}
+
+// verifyWithin waits for the erasure e and verifies it, but gives up after limit.
+func verifyWithin(ctx context.Context, c *client.Client, limit time.Duration, r client.ErasureRequest, e client.Erasure) (client.Erasure, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	e, err := c.AwaitErasure(ctx, r, e)
+	if deadline, _ := ctx.Deadline(); err != nil && !time.Now().Before(deadline) { // a request may expire just before ctx does
+		err = fmt.Errorf("the erasure was not verified within %v; it continues, see 'cairn erase --status %s'", limit, printable(e.ID))
+	}
+	return e, err
+}
+
+// verifiedText states what --wait has verified.
+func verifiedText(e *client.Erasure) string {
+	const result = "the data is gone from all files, and no selected event, timer or process remains\n"
+	if len(e.Mixed)+len(e.Related)+len(e.Tagged) > 0 || e.MoreLeft || e.Processes != nil {
+		return "verified for the selection only: " + result + "  personal data may remain outside the selection: check what is listed above\n"
+	}
+	return "verified: " + result
+}
+
+// awaitErasure implements --wait for the erasure e. It prints e even if verification fails, because the erasure has
+// committed.
+func (a *app) awaitErasure(ctx context.Context, f *eraseFlags, e client.Erasure) error {
+	fmt.Fprintf(a.stderr, "cairn: waiting until the data is gone from all files; to see the progress: cairn erase --status %s\n", printable(e.ID))
 	limit := cmp.Or(f.waitLimit, math.MaxInt64/2)
 	var failed error
-	err := a.clientFor(ctx, limit, func(ctx context.Context, c *client.Client) error {
-		if e, failed = c.AwaitErasure(ctx, f.ErasureRequest, e); failed != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			failed = fmt.Errorf("the erasure was not verified within %v; it continues, see '%s'", limit, status)
-		}
+	err := a.clientFor(ctx, a.timeout+limit, func(ctx context.Context, c *client.Client) error {
+		e, failed = verifyWithin(ctx, c, limit, f.ErasureRequest, e)
 		return nil // clientFor would describe the timeout as an unresponsive cluster
 	})
 	err = cmp.Or(err, failed)
@@ -80,7 +108,7 @@ func (a *app) awaitErasure(ctx context.Context, f *eraseFlags, plan *client.Eras
 	if err != nil {
 		writeNodes(&b, &e)
 	} else {
-		b.WriteString("verified: the data is gone from all files, and no selected event, timer or process remains\n")
+		b.WriteString(verifiedText(&e))
 		printIdentifying(&b, e.Identifying)
 		fmt.Fprintf(&b, "an erasure does not cover:\n  %s\nfor a signed statement: cairn erase --certificate %s\n", strings.Join(notCovered, "\n  "), printable(e.ID))
 	}

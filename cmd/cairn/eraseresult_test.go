@@ -1,12 +1,15 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"cairn/client"
 	"cairn/event"
 )
 
@@ -60,14 +63,58 @@ func TestErase_WaitFindsDataWrittenBack(t *testing.T) {
 
 func TestErase_WaitGivesUp(t *testing.T) {
 	locked := fakeErasure[:strings.Index(fakeErasure, `"archive"`)] + `"archive":{"place":"/b","gone":false,"kept_until":"2099-01-01T00:00:00Z"}}]}`
-	for _, test := range []struct{ status, flags, want string }{
-		{fakeErasure, "--timeout 500ms", "not verified within"},
-		{locked, "", "in the archive until 2099"},
-	} {
+	serve := func(status string) *processNode {
 		n := newProcessNode(t)
 		n.add("user-1", "Registered")
-		n.Replace("GET /v1/erasures/{id}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, test.status) })
-		n.eraseFails(t, "--stream user-1 --yes --wait "+test.flags, test.want)
+		n.Replace("GET /v1/erasures/{id}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, status) })
+		return n
+	}
+	serve(locked).eraseFails(t, "--stream user-1 --yes --wait", "in the archive until 2099")
+	_, err := verifyWithin(t.Context(), serve(fakeErasure).client, 10*time.Millisecond, client.ErasureRequest{Stream: "user-1"}, client.Erasure{ID: "e"})
+	if err == nil || !strings.Contains(err.Error(), "not verified within 10ms") {
+		t.Errorf("got %v, want a timeout", err)
+	}
+}
+
+func TestErase_WaitByRow(t *testing.T) {
+	n := newProcessNode(t)
+	n.goneAfter(func() {})
+	stop := n.work(n.fulfil())
+	n.place(1)
+	stop()
+	n.ok(t, `{"name":"mail","match":{"types":["OrderPlaced"]},"key":"'ann'"}`, "projection", "apply", "-f", "-")
+	const row = "--projection mail --row ann --yes --wait"
+	n.eraseFails(t, row, "nothing was erased: these events started 1 unfinished process")
+	n.expect(n.says("erase --reason r --end-processes "+row), "ended 1 process")
+	n.eraseFails(t, row, "pass the positions")
+}
+
+func TestErase_WaitQualifiesResult(t *testing.T) {
+	n := newProcessNode(t)
+	n.goneAfter(func() {})
+	n.ok(t, "", "append", "user-1", "--type", "Registered", "--tag", "customer:1", "--data", "1")
+	n.ok(t, "", "append", "user-1", "--type", "Moved", "--data", "2")
+	n.expect(n.says("erase --tag customer:1 --reason r --yes --wait"), "verified for the selection only")
+	n.expect(n.says("erase --stream user-1 --reason r --yes --wait"), "verified: ")
+}
+
+func TestErase_WaitCannotVerify(t *testing.T) {
+	none := &client.StartedProcesses{}
+	for name, test := range map[string]struct {
+		plan    string
+		erasure client.Erasure
+	}{
+		"older node plans":  {`{}`, client.Erasure{ID: "e", Started: none}},
+		"older node erased": {`{"started":{"count":0}}`, client.Erasure{ID: "e"}},
+		"truncated streams": {`{"started":{"count":0}}`, client.Erasure{ID: "e", Started: none, Whole: make([]string, 1000)}},
+	} {
+		n := newProcessNode(t)
+		n.goneAfter(func() {})
+		n.Replace("POST /v1/erasures", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, test.plan) })
+		_, err := n.client.AwaitErasure(t.Context(), client.ErasureRequest{Projection: "mail", Row: "ann"}, test.erasure)
+		if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "has committed") {
+			t.Errorf("%s: got %v, want a committed but unverified erasure", name, err)
+		}
 	}
 }
 

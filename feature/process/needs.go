@@ -50,12 +50,15 @@ type Backward func(ctx context.Context, f event.Filter, visit func(*event.Event)
 // worker's permissions. It caches each workflow's state, so it must read an immutable view. It is not safe for
 // concurrent use.
 type Needs struct {
-	backward Backward
-	runs     map[string]*run // by stream; nil if the workflow has ended or never started
+	backward   Backward
+	runs       map[string]*run   // by stream; nil if the workflow has ended or never started
+	startTypes map[string]string // results of startType, by group name
 }
 
 // NewNeeds returns a Needs that reads one view of the log through b.
-func NewNeeds(b Backward) *Needs { return &Needs{backward: b, runs: map[string]*run{}} }
+func NewNeeds(b Backward) *Needs {
+	return &Needs{backward: b, runs: map[string]*run{}, startTypes: map[string]string{}}
+}
 
 // run summarizes a workflow since its start or last restart.
 type run struct {

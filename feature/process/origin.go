@@ -35,8 +35,9 @@ func (n *Needs) Origins(ctx context.Context, g *Group, tag string) (positions []
 
 // PendingStarts returns the positions of the events that may start the workflow identified by tag, which must not have
 // started. pending reports whether the consumer group has yet to handle an event. If the start type is known, the
-// result is the oldest pending event of that type. Otherwise it is every pending event.
-func (n *Needs) PendingStarts(ctx context.Context, g *Group, tag string, pending func(*event.Event) bool) (positions []uint64, err error) {
+// result is the oldest pending event of that type. Otherwise it is every pending event, and possibly none of them starts
+// the workflow.
+func (n *Needs) PendingStarts(ctx context.Context, g *Group, tag string, pending func(*event.Event) bool) (positions []uint64, known bool, err error) {
 	oldest := map[string][]uint64{} // by type
 	err = n.backward(ctx, g.heardBy(tag), func(e *event.Event) bool {
 		canStart := e.Type != g.Own(TypeWoken) && len(g.Tags(e)) == 1 && g.HearsIn(e.Stream)
@@ -46,13 +47,19 @@ func (n *Needs) PendingStarts(ctx context.Context, g *Group, tag string, pending
 		return true
 	})
 	if err != nil || len(positions) == 0 {
-		return nil, err
+		return nil, false, err
 	}
-	typ, err := n.startType(ctx, g)
-	if typ != "" {
-		positions = oldest[typ]
+	typ, cached := n.startTypes[g.Name]
+	if !cached {
+		if typ, err = n.startType(ctx, g); err != nil {
+			return nil, false, err
+		}
+		n.startTypes[g.Name] = typ
 	}
-	return positions, err
+	if typ == "" {
+		return positions, false, nil
+	}
+	return oldest[typ], true, nil
 }
 
 // recentBeginnings limits how many Begun events startType examines.

@@ -27,7 +27,8 @@ type EraseTarget struct {
 
 	After, Before uint64 // exclusive position bounds, not applied to Positions; 0 means unbounded
 
-	whole []string // streams that an earlier plan added for WholeStreams; they may have become shared since
+	whole  []string // streams that an earlier plan added for WholeStreams; they may have become shared since
+	erased []uint64 // positions that earlier attempts erased
 }
 
 // selects reports whether a target selects an event by its stream or tags.
@@ -47,9 +48,12 @@ type ErasePlan struct {
 	Tags        []string
 	IDs         []string // event, correlation and causation IDs
 	Projections []string // projections that may have applied one of the events
-	Whole       []string // streams from which WholeStreams adds events; at most planNames
+	Whole       []string // streams from which WholeStreams or Processes adds events; at most planNames
 
 	Started []StartedProcess // workflows that the selected events started
+
+	uncertain map[string]NeedingProcess // by stream: workflows with a pending selected event and an unknown start type
+	ofRow     []uint64                  // positions of the selected row's events that are not yet erased
 
 	found   []uint64          // directly selected positions, before WholeStreams or Processes expanded them
 	seen    map[uint64]bool   // positions of the selected events
@@ -123,7 +127,10 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 			return p.ErasePlan, err
 		}
 		defer row.Close()
-		selected = append(selected, fsm.Selection{Among: row})
+		if err := p.addAll(ctx, v, fsm.Selection{Among: row, After: target.After, Before: target.Before}); err != nil {
+			return p.ErasePlan, err
+		}
+		p.ofRow = slices.Clone(p.Positions)
 	}
 	for _, tag := range target.Tags {
 		selected = append(selected, fsm.Selection{Filter: withTag(tag)})
@@ -137,12 +144,8 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 			return p.ErasePlan, err
 		}
 	}
-	for _, position := range slices.Compact(slices.Sorted(slices.Values(target.Positions))) {
-		e, err := erasable(planner.m, v, position)
-		if err != nil {
-			return p.ErasePlan, err
-		}
-		p.add(&e)
+	if err := p.addPositions(planner.m, v); err != nil {
+		return p.ErasePlan, err
 	}
 	if target.WholeStreams || target.Processes {
 		p.found = slices.Sorted(slices.Values(p.Positions))
@@ -166,19 +169,23 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 	return p.ErasePlan, cmp.Or(p.err, ctx.Err())
 }
 
-// PlanOfErasure returns the plan for the events that the erasure at a position has erased.
-func (planner *Planner) PlanOfErasure(ctx context.Context, position uint64) (ErasePlan, error) {
-	v := planner.m.View(0)
-	e, err := v.Event(position)
-	v.Close()
-	if err != nil {
-		return ErasePlan{}, err
+// addPositions adds the events that the target selects by position.
+func (p *planning) addPositions(m *fsm.Machine, v *fsm.View) error {
+	for _, position := range slices.Compact(slices.Sorted(slices.Values(p.target.Positions))) {
+		e, err := erasable(m, v, position)
+		if err != nil {
+			return err
+		}
+		p.add(&e)
 	}
-	body, err := event.DecodeErasure(&e)
-	if err != nil {
-		return ErasePlan{}, err
+	for _, position := range p.target.erased {
+		e, err := v.Event(position)
+		if err != nil {
+			return err
+		}
+		p.add(&e)
 	}
-	return planner.PlanErasure(ctx, EraseTarget{Positions: body.Positions})
+	return nil
 }
 
 // withTag returns the filter for the events with a tag.

@@ -25,8 +25,16 @@ func (p *ErasePlan) Unfinished() []StartedProcess {
 	return slices.DeleteFunc(slices.Clone(p.Started), func(s StartedProcess) bool { return s.Ended })
 }
 
-// Continuing returns the workflows in needing that the erasure does not end.
+// Continuing returns the workflows in needing that the erasure does not end, followed by those that a selected
+// event may or may not start.
 func (p *ErasePlan) Continuing(needing []NeedingProcess) []NeedingProcess {
+	needing = slices.Clone(needing)
+	listed := len(needing)
+	for _, stream := range slices.Sorted(maps.Keys(p.uncertain)) {
+		if n := p.uncertain[stream]; !slices.Contains(needing[:listed], n) {
+			needing = append(needing, n)
+		}
+	}
 	if !p.target.Processes {
 		return needing
 	}
@@ -34,7 +42,7 @@ func (p *ErasePlan) Continuing(needing []NeedingProcess) []NeedingProcess {
 	for _, s := range p.Started {
 		ends[[2]string{s.Group.Name, s.Tag}] = true
 	}
-	return slices.DeleteFunc(slices.Clone(needing), func(n NeedingProcess) bool { return ends[[2]string{n.Name, n.Tag}] })
+	return slices.DeleteFunc(needing, func(n NeedingProcess) bool { return ends[[2]string{n.Name, n.Tag}] })
 }
 
 // EndProcess ends a workflow, drops its parked events, and returns once this node has applied the change. It reports
@@ -92,6 +100,8 @@ func (p *planning) noteProcesses(e *event.Event) {
 func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 	v := planner.m.View(p.Through) // hides deleted events, because their tag may since have started another person's workflow
 	defer v.Close()
+	needs := NeedsOfProcesses(v)
+	p.uncertain = map[string]NeedingProcess{}
 	started := map[string]bool{}
 	for again := true; again; { // a step's event may start another workflow
 		again = false
@@ -102,7 +112,7 @@ func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 				continue
 			}
 			s := concerned[stream]
-			selected, ended, err := p.startsProcess(ctx, v, planner, s.Group, s.Tag)
+			selected, ended, err := p.startsProcess(ctx, v, needs, planner, s.Group, s.Tag)
 			if err != nil {
 				return err
 			}
@@ -113,8 +123,12 @@ func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 			p.Started = append(p.Started, s)
 			if p.target.Processes {
 				again = true
+				before := len(p.Positions)
 				if err := p.addAll(ctx, v, fsm.Selection{Filter: event.Filter{Stream: stream}}); err != nil {
 					return err
+				}
+				if len(p.Positions) > before {
+					p.Whole = addName(p.Whole, stream)
 				}
 			}
 		}
@@ -126,9 +140,9 @@ func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 }
 
 // startsProcess reports whether a selected event has started a workflow or will start it, and whether it has ended.
-func (p *planning) startsProcess(ctx context.Context, v *fsm.View, planner *Planner, g *process.Group, tag string) (selected, ended bool, err error) {
+// If that is unknown, it adds the workflow to p.uncertain instead. needs must read from v.
+func (p *planning) startsProcess(ctx context.Context, v *fsm.View, needs *process.Needs, planner *Planner, g *process.Group, tag string) (selected, ended bool, err error) {
 	isSelected := func(position uint64) bool { return p.seen[position] }
-	needs := NeedsOfProcesses(v)
 	positions, err := needs.Origins(ctx, g, tag)
 	if err != nil {
 		return false, false, err
@@ -150,13 +164,20 @@ func (p *planning) startsProcess(ctx context.Context, v *fsm.View, planner *Plan
 		return false, false, err
 	}
 	var failed error
-	starts, err := needs.PendingStarts(ctx, g, tag, func(e *event.Event) bool {
+	starts, known, err := needs.PendingStarts(ctx, g, tag, func(e *event.Event) bool {
 		pending, err := isPending(v, consumers, e)
 		failed = cmp.Or(failed, err)
 		return pending
 	})
-	if err = cmp.Or(err, failed); err != nil || len(starts) > 0 { // ending is irreversible, so every candidate must be selected
-		return len(slices.DeleteFunc(starts, isSelected)) == 0, false, err
+	if err = cmp.Or(err, failed); err != nil {
+		return false, false, err
+	}
+	if len(starts) > 0 {
+		selected = slices.ContainsFunc(starts, isSelected)
+		if selected && !known { // ending it would permanently block the workflow that another person's event may start
+			p.uncertain[g.Stream(tag)] = NeedingProcess{Name: g.Name, Tag: tag, Events: true}
+		}
+		return selected && known, false, nil
 	}
 	// The group's state may be newer than v, so a worker may just have started the workflow and acknowledged its event.
 	now := planner.m.View(0)

@@ -89,6 +89,7 @@ func TestErase_ResumesAfterEndingSome(t *testing.T) {
 
 func TestErase_EndsProcessStartedMeanwhile(t *testing.T) {
 	s := serveShop(t)
+	s.sleeps(50, forPaid) // reveals the start type
 	s.byAnn("Registered", 1)
 	once := sync.OnceFunc(func() {
 		s.Store.AddEvents(event.Event{Stream: "ann", Type: "Placed", Tags: []string{"order:2"}, Data: []byte("{}")})
@@ -128,4 +129,29 @@ func TestErase_ParkedEventNamesErasure(t *testing.T) {
 	s.wantCount("/v1/groups/fulfil/parked", `"erasure"`, 0)
 	a := s.Post(erasures, `{"stream":"ann","reason":"r"}`)
 	s.wantCount("/v1/groups/fulfil/parked", `"erasure":"`+strings.TrimPrefix(a.Header.Get("Location"), erasures+"/"), 1)
+}
+
+func TestErase_UnknownStartTypeEndsNothing(t *testing.T) {
+	s := serveShop(t)
+	s.byAnn("Paid", 1)
+	const continues = `"processes":{"count":1,"first":[{"name":"fulfil","process":"order:1"`
+	s.Post(dryRun, forget).Check(t, 200, `"started":{"count":0}`, continues)
+	s.Post(erasures, forget).Check(t, 202, `"ended":{"count":0}`, continues)
+	s.wantCount("/v1/events?system=false", `"type":"fulfil.`, 0)
+}
+
+func TestErase_PlanNamesFinishedProcess(t *testing.T) {
+	s := serveShop(t)
+	s.annSleeps(1)
+	s.tell("end", "").Check(t, 200)
+	s.Post(dryRun, forget).Check(t, 200, `"whole":["fulfil-1"]`, `"started":{"count":0}`)
+}
+
+func TestErase_RetryByRowReportsProcesses(t *testing.T) {
+	s := serveShop(t)
+	s.annSleeps(1)
+	s.Do("PUT", "/v1/projections/by", `{"match":{"types":["Placed"]},"key":"event.data","when":{"*":"{}"}}`, "Content-Type: application/json").Check(t, 202)
+	for _, status := range []int{202, 200} {
+		s.Post(erasures, `{"projection":"by","row":"secret","reason":"r"}`, "Idempotency-Key: k").Check(t, status, `"started":{"count":1,`)
+	}
 }

@@ -36,3 +36,42 @@ func TestErase_Meanwhile(t *testing.T) {
 	ts.Store.AddEvents(said)
 	ts.Get("/v1/streams/talk-1/events").Check(t, http.StatusOK, "secret")
 }
+
+func TestErase_RetryByRowCoversAllParts(t *testing.T) {
+	ts := people(t)
+	moved := event.Event{Stream: "user-7", Type: "Moved", Data: []byte("1")}
+	ts.Store.AddEvents(event.Event{Stream: "guest-7", Type: "Registered", Data: []byte(`{"mail":"ann"}`)})
+	once := sync.OnceFunc(func() { ts.Store.AddEvents(moved) }) // is erased by a second part
+	ts.Store.Set(func() { ts.Store.Defining = once })
+	const body, whole = `{"projection":"email","row":"ann","whole_streams":true,"reason":"r"}`, `"whole":["guest-7","user-7"]`
+	ts.Post("/v1/erasures", body, "Idempotency-Key: k").Check(t, 202, whole, `"started":{"count":0}`)
+	ts.Store.AddEvents(moved)
+	ts.Post("/v1/erasures", body, "Idempotency-Key: k").Check(t, 200, whole, `"started":{"count":0}`, `"mixed":["letters","user-7"]`)
+}
+
+func TestErase_ReusedKey(t *testing.T) {
+	const row = `"projection":"email","row":`
+	for _, test := range []struct {
+		first, second, reason string
+		status                int
+	}{
+		{`"stream":"user-7"`, `"stream":"letters"`, "r", 409},
+		{`"stream":"user-7"`, `"stream":"mistyped"`, "r", 409},
+		{`"tag":"user:7"`, `"tag":"user:8"`, "r", 409},
+		{`"positions":[3]`, `"positions":[4]`, "r", 409},
+		{row + `"ann"`, row + `"bob"`, "r", 409},
+		{row + `"ann"`, row + `"mistyped"`, "other", 409},
+		{`"positions":[3]`, `"positions":[3]`, "r", 200},
+		{`"stream":"user-7","streams":["letters"]`, `"streams":["letters","user-7"]`, "other", 200},
+	} {
+		t.Run(test.second, func(t *testing.T) {
+			ts := people(t)
+			ts.Post("/v1/erasures", `{"reason":"r",`+test.first+`}`, "Idempotency-Key: k").Check(t, 202)
+			before := ts.Store.Count()
+			ts.Post("/v1/erasures", `{"reason":"`+test.reason+`",`+test.second+`}`, "Idempotency-Key: k").Check(t, test.status)
+			if n := ts.Store.Count() - before; n != 0 {
+				t.Errorf("the second request wrote %d events", n)
+			}
+		})
+	}
+}

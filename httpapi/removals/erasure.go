@@ -274,6 +274,10 @@ func (s *Service) erasePayloads(ctx context.Context, r api.ErasureRequest, id st
 	if err != nil {
 		return api.Erasure{}, false, err
 	}
+	earlier, err := s.resumed(id, r.Reason, &p)
+	if err != nil {
+		return api.Erasure{}, false, err
+	}
 	ended, err := s.Planner.EndProcesses(ctx, &p, end)
 	if err != nil {
 		return api.Erasure{}, false, err
@@ -283,7 +287,8 @@ func (s *Service) erasePayloads(ctx context.Context, r api.ErasureRequest, id st
 			e, err = s.erasureAt(p.Last)
 		}
 		if err == nil {
-			s.addLeftAgain(ctx, &e, &p)
+			e.Whole, e.Processes = p.WholeStreams(), named(p.Continuing(nil))
+			err = s.addRemaining(ctx, &e, &r, &p, earlier)
 		}
 		return e, false, err
 	}
@@ -309,39 +314,16 @@ func (s *Service) erasePayloads(ctx context.Context, r api.ErasureRequest, id st
 	if err != nil {
 		return api.Erasure{}, false, err
 	}
-	e, err = s.erasure(ctx, id, true)
-	e.Identifying = identifying(p.Streams, p.Tags, p.IDs)
-	e.Whole, e.Processes = meanwhile.WholeStreams(), named(needing)
-	if unfinished := p.Unfinished(); len(unfinished) > 0 {
-		e.Started = namedStarted(unfinished)
+	if e, err = s.erasure(ctx, id, true); err != nil {
+		return api.Erasure{}, false, err
 	}
+	e.Identifying = identifying(p.Streams, p.Tags, p.IDs)
+	e.Whole, e.Processes = meanwhile.WholeStreams(), named(meanwhile.Continuing(p.Continuing(needing)))
 	if r.EndProcesses {
 		e.Ended = namedStarted(append(ended, endedMeanwhile...))
 	}
-	s.addLeft(ctx, &e, &p)
+	err = s.addRemaining(ctx, &e, &r, &p, earlier)
 	return e, true, err
-}
-
-// addLeft records in e the related data that the erasure did not remove. The erasure has already committed, so an error
-// only marks the list as incomplete.
-func (s *Service) addLeft(ctx context.Context, e *api.Erasure, p *removal.ErasePlan) {
-	left, err := s.Planner.FindLeft(ctx, p)
-	e.Mixed, e.Related, e.Tagged, e.MoreLeft = left.Mixed, left.Related, left.Tagged, left.More || err != nil
-}
-
-// addLeftAgain is like addLeft for a repeated request. An erased row no longer leads to its events, so they are taken
-// from the erasure's last event instead.
-func (s *Service) addLeftAgain(ctx context.Context, e *api.Erasure, p *removal.ErasePlan) {
-	if p.Erased > 0 {
-		s.addLeft(ctx, e, p)
-		return
-	}
-	earlier, err := s.Planner.PlanOfErasure(ctx, e.Position)
-	if err != nil {
-		e.MoreLeft = true
-		return
-	}
-	s.addLeft(ctx, e, &earlier)
 }
 
 // eraseAll commits the planned erasure as one or more system events and returns the position of the last one.

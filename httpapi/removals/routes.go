@@ -27,7 +27,8 @@ func (s *Service) Routes() []request.Route {
 				"IDs, tags and proofs remain. Requires cluster version 3.",
 			Params: []request.Param{
 				{Name: "dry_run", Form: "Flag", Text: "If `true`, report the affected events without erasing anything."},
-				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "A retry with the same key resumes the erasure under the same ID. Needed to retry an erasure by row, because the first attempt removes the row."},
+				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "A retry with the same key resumes the erasure under the same ID. Needed to retry an erasure by row, because the first attempt removes the row. " +
+					"Reusing a key for another selection returns 409 `id-reused`."},
 			},
 			Body: "ErasureRequest",
 			Answers: []request.Given{
