@@ -163,6 +163,7 @@ func TestConfig_Faults(t *testing.T) {
 		{"file with dashes", nil, nil, "segment-size: 8192\n", []string{"node.yaml:1: segment-size: is not a setting (did you mean segment_size?)"}},
 		{"file set twice", nil, nil, "data: /a\ndata: /b\n", []string{"data"}},
 		{"file nested", nil, nil, "data:\n  a: b\n", []string{"node.yaml:1: data: needs a plain value"}},
+		{"file tag", nil, nil, "data: ! d\n", []string{"quote the whole value"}},
 		{"file null", nil, nil, "data:\n", []string{"node.yaml:1: data: needs a plain value"}},
 		{"file no mapping", nil, nil, "- a\n", []string{"is not a list of settings"}},
 		{"file bad yaml", nil, nil, "a: [\n", []string{"-config:", "yaml"}},

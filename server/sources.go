@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"cairn/internal/yamljson"
 )
 
 // command is the parsed command line.
@@ -148,6 +150,9 @@ func readFile(name string, set func(name, origin, value string)) error {
 	}
 	if root == nil {
 		return nil
+	}
+	if err := yamljson.NewSource(b).Check(root); err != nil {
+		return fmt.Errorf("-config: %s: %w", name, err)
 	}
 	if root.Kind != yaml.MappingNode {
 		return fmt.Errorf("-config: %s: is not a list of settings like \"http: 127.0.0.1:7070\"", name)

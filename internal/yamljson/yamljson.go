@@ -1,6 +1,6 @@
 // Package yamljson converts YAML documents to JSON. Numbers keep all their digits, dates stay as they
 // are written, and keys may look like numbers. A number with leading zeros, such as 0123, is an error,
-// because YAML would read it as another number.
+// because YAML would read it as another number. So is a value that a tag or a comment would change; see Source.
 package yamljson
 
 import (
@@ -25,13 +25,16 @@ func Split(b []byte, limit int) ([][]byte, error) {
 	var documents [][]byte
 	var all []byte // the documents, one after the other
 	b = withoutFence(b)
-	dec := yaml.NewDecoder(bytes.NewReader(b))
+	dec, source := yaml.NewDecoder(bytes.NewReader(b)), NewSource(b)
 	for {
 		var root yaml.Node
 		if err := dec.Decode(&root); errors.Is(err, io.EOF) {
 			return documents, nil
 		} else if err != nil {
 			return nil, explain(b, err)
+		}
+		if err := source.Check(&root); err != nil {
+			return nil, err
 		}
 		w := writer{limit: limit, scalars: map[*yaml.Node][]byte{}}
 		if err := w.addScalars(&root); err != nil {
@@ -66,6 +69,9 @@ func withoutFence(b []byte) []byte {
 // foreignLine matches a code fence or C-style comment, which users may expect YAML to ignore.
 var foreignLine = regexp.MustCompile("(?m)^(?:```|//|/\\*)")
 
+// negatedValue matches a line with an unquoted value that begins with one '!'.
+var negatedValue = regexp.MustCompile(`(?m)^[^#"'\n]*\S: +![^!]`)
+
 // explain adds hints about common causes to a syntax error, and the line number if the parser omitted it.
 func explain(b []byte, err error) error {
 	if !strings.HasPrefix(err.Error(), "yaml: line ") {
@@ -74,6 +80,8 @@ func explain(b []byte, err error) error {
 	switch at := foreignLine.FindIndex(b); {
 	case at != nil:
 		return fmt.Errorf("%w: remove line %d, or begin it with # if it is a comment", err, bytes.Count(b[:at[0]], []byte("\n"))+1)
+	case negatedValue.MatchString(decoded(b)):
+		return fmt.Errorf("%w: %s", err, tagAdvice)
 	case strings.Contains(err.Error(), "mapping values are not allowed"): // YAML parses "a ? b : c" as a key and a value
 		return fmt.Errorf("%w: quote a text that contains \": \"", err)
 	case strings.Contains(err.Error(), "expected <document start>"):
