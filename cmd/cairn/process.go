@@ -12,6 +12,7 @@ import (
 	"cairn/client"
 	"cairn/client/api"
 	"cairn/client/process"
+	"cairn/cmd/cairn/definitions"
 	"cairn/event"
 	rules "cairn/feature/process"
 )
@@ -49,6 +50,7 @@ their token permits it.`,
 	requireValues(flags, "key", "begins", "hears")
 	cmd.RunE = a.request(func(ctx context.Context, c *client.Client, args []string) error {
 		d.Name = args[0]
+		a.warnOf(d.Name, definitions.ProcessKeyWarnings(d.Key))
 		if err := d.Define(ctx, c); err != nil {
 			return err
 		}

@@ -96,7 +96,10 @@ func Parse(name string, b []byte, old *Definition) (*Definition, Start, error) {
 			start.Replaces = new(uint64)
 			return dec.Uint64(start.Replaces)
 		case "lease":
-			return dec.Text(&d.Lease)
+			if err := dec.Text(&d.Lease); err != nil {
+				return fmt.Errorf(`%w: write a duration such as "30s" or "5m"`, err)
+			}
+			return nil
 		case "attempts":
 			return dec.Uint32(&d.Attempts)
 		case "on_failure":

@@ -51,7 +51,24 @@ func Stem(file string) string { return strings.TrimSuffix(filepath.Base(file), f
 
 // Files returns the YAML and JSON files below dir in lexical order. It follows symbolic links, and skips hidden entries
 // and node_modules.
-func Files(dir string) ([]string, error) { return filesBelow(dir, nil) }
+func Files(dir string) ([]string, error) {
+	files, err := filesBelow(dir, nil)
+	return slices.DeleteFunc(files, hasOtherFormat), err
+}
+
+func hasOtherFormat(file string) bool {
+	return !slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(file)))
+}
+
+// isMisnamed reports whether a file is where dir keeps definitions, but is neither YAML, JSON nor Markdown.
+func isMisnamed(dir, file string) bool {
+	if !hasOtherFormat(file) || strings.EqualFold(filepath.Ext(file), ".md") {
+		return false
+	}
+	return slices.ContainsFunc([]string{"schemas", "projections", "groups", "processes"}, func(kind string) bool {
+		return strings.HasPrefix(file, filepath.Join(dir, kind)+string(filepath.Separator))
+	})
+}
 
 func filesBelow(path string, parents []fs.FileInfo) (files []string, err error) {
 	info, err := os.Stat(path)
@@ -59,10 +76,7 @@ func filesBelow(path string, parents []fs.FileInfo) (files []string, err error) 
 		return nil, err
 	}
 	if !info.IsDir() {
-		if slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(path))) {
-			files = []string{path}
-		}
-		return files, nil
+		return []string{path}, nil
 	}
 	if slices.ContainsFunc(parents, func(p fs.FileInfo) bool { return os.SameFile(p, info) }) {
 		return nil, nil // a link to a folder that is already being listed

@@ -28,6 +28,7 @@ type Set struct {
 	Projections []Projection
 	Groups      []Group
 	Processes   []Process
+	Ignored     []string // files that may be definitions with a wrong extension
 
 	sources map[string]string // Document.Source by kind and name
 }
@@ -93,12 +94,18 @@ func (s *Set) addPath(read Reader, path string) error {
 }
 
 func (s *Set) addFolder(read Reader, dir string) error {
-	files, err := Files(dir)
+	files, err := filesBelow(dir, nil)
 	if err != nil {
 		return err
 	}
+	for _, file := range files {
+		if isMisnamed(dir, file) {
+			s.Ignored = append(s.Ignored, file)
+		}
+	}
+	files = slices.DeleteFunc(files, hasOtherFormat)
 	if files = slices.DeleteFunc(files, IsTest); len(files) == 0 {
-		return fmt.Errorf("%s: contains no definitions; %s", dir, layout)
+		return fmt.Errorf("%s: contains no definitions in .yaml, .yml or .json files; %s", dir, layout)
 	}
 	for _, file := range files {
 		folder, err := filepath.Rel(dir, filepath.Dir(file))
@@ -217,6 +224,16 @@ func (s *Set) addProcess(d Document) error {
 	}
 	s.Processes = append(s.Processes, Process{d, p})
 	return cmp.Or(err, process.Check(d.Name, &p))
+}
+
+// ProcessKeyWarnings reports a process key that is legal but was probably written in the syntax of a tag or of a
+// consumer group's key. No event would start such a process, and its key cannot be changed.
+func ProcessKeyWarnings(key string) []string {
+	meant := strings.TrimSuffix(strings.TrimPrefix(key, "tag:"), ":")
+	if meant == key {
+		return nil
+	}
+	return []string{fmt.Sprintf("the key %s selects tags such as %[1]s:71; the key is %[2]s for tags such as %[2]s:71", key, meant)}
 }
 
 // checkProcessNames rejects definitions that would overwrite what a process defines.

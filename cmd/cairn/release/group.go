@@ -10,7 +10,6 @@ import (
 
 	"cairn/client"
 	"cairn/cmd/cairn/definitions"
-	"cairn/cmd/cairn/jsondiff"
 	"cairn/cmd/cairn/words"
 	"cairn/fsm/group"
 	"cairn/internal/jsonparts"
@@ -43,10 +42,10 @@ func parseGroup(name string, form *client.GroupDefinition, old *group.Definition
 }
 
 // compareGroups sets the action and the changes that turn old, which may be nil, into next.
-func (p *planner) compareGroups(s *Step, old, next *group.Definition) (err error) {
+func (p *planner) compareGroups(s *Step, old, next *group.Definition) error {
 	action := Create
 	if old != nil {
-		if s.Changes, err = jsondiff.Of(old.Canonical(), next.Canonical()); err != nil || len(s.Changes) == 0 {
+		if err := s.compare(old.Canonical(), next.Canonical()); err != nil || len(s.Changes) == 0 {
 			return err
 		}
 		if old.Key != next.Key {

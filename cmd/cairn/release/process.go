@@ -46,6 +46,9 @@ func (p *planner) processGroup(ctx context.Context, s *Step, d *definitions.Proc
 	if err != nil {
 		return err
 	}
+	if warnings := definitions.ProcessKeyWarnings(d.Definition.Key); old == nil && len(warnings) > 0 {
+		return refusal{fmt.Errorf("%s; if the key is intended, create the process with 'cairn process define'", warnings[0])}
+	}
 	var match projection.Match
 	if old != nil {
 		match = projection.Match{Types: old.Match.Types, Within: old.Match.Within}

@@ -34,7 +34,7 @@ func planProjection(d definitions.Projection) planFunc {
 		if err != nil {
 			return fmt.Errorf("this release of cairn can't read the cluster's definition: %w", err)
 		}
-		if s.Changes, err = jsondiff.Of(old.Canonical(), d.Definition.Canonical()); err != nil {
+		if err := s.compare(old.Canonical(), d.Definition.Canonical()); err != nil {
 			return err
 		}
 		if engine := projection.EngineAt(p.version); 0 < now.Engine && now.Engine < engine {

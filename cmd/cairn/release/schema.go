@@ -11,7 +11,6 @@ import (
 
 	"cairn/client"
 	"cairn/cmd/cairn/definitions"
-	"cairn/cmd/cairn/jsondiff"
 	"cairn/event"
 	"cairn/fsm/projection"
 	"cairn/fsm/projection/schema"
@@ -65,10 +64,18 @@ func planSchema(d definitions.Schema) planFunc {
 			}
 			p.coming = p.registered
 		}
-		r := d.Registration
+		r, body := d.Registration, d.JSON
+		if old := p.registered.Registration(r.Type, r.Number); old != nil {
+			if err := s.compare(old.Canonical(), r.Canonical()); err != nil {
+				return err
+			}
+			if len(s.Changes) == 0 { // the cluster accepts only the formatting that it has stored
+				r, body = *old, old.Canonical()
+			}
+		}
 		r.Engine, r.Version = projection.EngineAt(p.version), projection.SchemaVersionAt(p.version)
 		s.run = func(ctx context.Context) error {
-			_, err := p.c.RegisterSchema(ctx, r.Type, r.Number, d.JSON)
+			_, err := p.c.RegisterSchema(ctx, r.Type, r.Number, body)
 			return err
 		}
 		next, invalid := p.coming.With(&r)
@@ -79,11 +86,6 @@ func planSchema(d definitions.Schema) planFunc {
 			}
 			return err
 		}
-		if old := p.registered.Registration(r.Type, r.Number); old != nil {
-			if s.Changes, err = jsondiff.Of(old.Canonical(), r.Canonical()); err != nil {
-				return err
-			}
-		}
 		if invalid == nil {
 			invalid = cmp.Or(r.CheckFormats(), p.coming.CheckTotal(&r))
 		}
@@ -92,6 +94,9 @@ func planSchema(d definitions.Schema) planFunc {
 		}
 		s.Action, s.Provisional = Create, p.redefines || p.converts
 		p.coming, p.converts = next, p.converts || r.Converts()
+		for _, warning := range r.Warnings() {
+			s.notef("warning: %s", warning)
+		}
 		if r.Converts() {
 			s.notef("projections that use the type may be rebuilt")
 		}

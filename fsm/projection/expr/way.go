@@ -83,6 +83,20 @@ func wayToName(name string) string {
 }
 
 var (
+	// foreignOperator matches the syntax error for an operator of another language, such as SQL.
+	foreignOperator = regexp.MustCompile(`(?i)token recognition error at: '([=&|])|input '(and|or)'`)
+	otherOperators  = map[string]string{"=": "==", "&": "&&", "|": "||", "and": "&&", "or": "||"}
+)
+
+// wayToSpell suggests the CEL equivalent of the operator that caused a syntax error, or returns "".
+func wayToSpell(message string) string {
+	if found := foreignOperator.FindStringSubmatch(message); found != nil {
+		return "; write " + otherOperators[strings.ToLower(found[1]+found[2])]
+	}
+	return ""
+}
+
+var (
 	timeAndText = regexp.MustCompile(`does not take a (?:timestamp and a string|string and a timestamp): .*?([\w.]+) is a string`)
 	lacksMember = regexp.MustCompile(`(?:^|: )([\w.]+) has no member "([A-Za-z_]\w*)"`)
 )
