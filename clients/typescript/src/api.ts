@@ -270,6 +270,15 @@ export type DeletionPlan = {
   processes?: NeedingProcesses;
 };
 
+export type Effects = {
+  /** The changes, ordered by projection name. */
+  changes: Effect[];
+  /** Projections whose changes are unavailable because they are still being built. */
+  building?: ProjectionName[];
+  /** The `after` value for the next page. Omitted on the last page. */
+  next?: number;
+};
+
 /** An erasure of event payloads and its progress. */
 export type Erasure = {
   /** A UUID. */
@@ -670,6 +679,14 @@ export type GroupSeek = {
   position?: number | string;
   /** Deliver the events appended at or after this time. */
   time?: string;
+};
+
+/** The processing status of one event in each consumer group. */
+export type Handlings = {
+  /** Sorted by group name. */
+  groups: Handling[];
+  /** The list is incomplete, because the search timed out. */
+  more?: boolean;
 };
 
 /** The caller's identity. If the request has no token, only `required` is set. */
@@ -1749,6 +1766,19 @@ export type NeedingProcesses = {
   first?: NeedingProcess[];
 };
 
+/** The change that an event made to a read model row. */
+export type Effect = {
+  projection: ProjectionName;
+  /** Omitted if the event failed before its row key was known. */
+  key?: RowKey;
+  /** The row's state before the event. Omitted if the row did not exist. */
+  before?: unknown;
+  /** The row's state after the event. Omitted if the row does not exist afterwards. */
+  after?: unknown;
+  /** Why the event could not be applied, which stopped updates to the row. */
+  failed?: string;
+};
+
 /** One node's progress with an erasure. The stages complete in the order listed. */
 export type ErasureNode = {
   /** Node ID. */
@@ -1846,6 +1876,29 @@ export type ExpiryWaiting = {
   group?: string;
   /** Number of streams that are waiting for this reason. */
   streams: number;
+};
+
+/** The processing status of an event in one consumer group. */
+export type Handling = {
+  group: ProjectionName;
+  /**
+   * `under-way`: leased to a worker. `delayed`: waiting for a delayed retry. `parked`: dead-lettered.
+   * `dropped`: acknowledged by an operator without being handled.
+   */
+  state: "waiting" | "under-way" | "delayed" | "parked" | "done" | "dropped";
+  /** Name of the current or most recent worker, if it gave one. */
+  worker?: string;
+  /** When the event entered this state. Omitted if the log does not record it. */
+  time?: string;
+  /** For `delayed`: when the event is redelivered. */
+  until?: string;
+  attempts?: number;
+  /** For `parked` and `delayed`: the reason given by the worker. */
+  reason?: string;
+  /** Position of the event whose append acknowledged this one. */
+  answer?: Position;
+  /** Status of the event before the group was rewound. */
+  before?: Handling;
 };
 
 /**
