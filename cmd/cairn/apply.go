@@ -70,6 +70,9 @@ func (a *app) applyFolder(cmd *cobra.Command, f *releaseFlags) error {
 	if err != nil {
 		return err
 	}
+	for _, file := range set.Ignored {
+		a.warnOf(file, []string{"ignored, because its name does not end with .yaml, .yml or .json"})
+	}
 	ctx := cmd.Context()
 	c, cluster, err := a.connect(ctx)
 	if err != nil {

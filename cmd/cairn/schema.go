@@ -14,6 +14,7 @@ import (
 
 	"cairn/client"
 	"cairn/feature/offline"
+	"cairn/fsm/projection/schema"
 )
 
 func (a *app) newSchema() *cobra.Command {
@@ -80,7 +81,7 @@ A registered schema is immutable. Registering the same schema again is not an er
 			if err != nil {
 				return err
 			}
-			body, err := a.readRegistration(cmd, file)
+			body, err := a.readRegistration(cmd, args[0], file)
 			if err != nil {
 				return err
 			}
@@ -122,7 +123,7 @@ func schemaNumber(cmd *cobra.Command, text string) (uint32, error) {
 }
 
 // readRegistration reads a schema file, which must contain exactly one document, and returns it as JSON.
-func (a *app) readRegistration(cmd *cobra.Command, file string) ([]byte, error) {
+func (a *app) readRegistration(cmd *cobra.Command, typ, file string) ([]byte, error) {
 	if file == "" {
 		return nil, usagef(cmd, "name a file with --file")
 	}
@@ -132,6 +133,9 @@ func (a *app) readRegistration(cmd *cobra.Command, file string) ([]byte, error) 
 	}
 	if len(documents) != 1 {
 		return nil, fmt.Errorf("%s: must hold one schema, not %d documents", file, len(documents))
+	}
+	if r, err := schema.Parse(typ, 1, documents[0]); err == nil { // the caller reports an invalid schema
+		a.warnOf(nameOfFile(file), r.Warnings())
 	}
 	return documents[0], nil
 }

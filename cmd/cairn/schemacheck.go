@@ -43,7 +43,7 @@ The exit code is also 1 if 'cairn schema put' would reject the schema.`,
 			k := &schemaCheck{app: a, typ: append(args, "")[0]}
 			if file != "" {
 				var err error
-				if k.next, err = a.readRegistration(cmd, file); err != nil {
+				if k.next, err = a.readRegistration(cmd, k.typ, file); err != nil {
 					return err
 				}
 			}

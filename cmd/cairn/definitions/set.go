@@ -204,6 +204,16 @@ func (s *Set) addGroup(d Document) error {
 	return err
 }
 
+// ProcessKeyWarnings reports a process key that is legal but was probably written in the syntax of a tag or of a
+// consumer group's key. No event would start such a process, and its key cannot be changed.
+func ProcessKeyWarnings(key string) []string {
+	meant := strings.TrimSuffix(strings.TrimPrefix(key, "tag:"), ":")
+	if meant == key {
+		return nil
+	}
+	return []string{fmt.Sprintf("the key %s selects tags such as %[1]s:71; the key is %[2]s for tags such as %[2]s:71", key, meant)}
+}
+
 func (s *Set) addProcess(d Document) error {
 	var p api.ProcessDefinition
 	err := event.DecodeObject(d.JSON, func(field string, dec *event.Decoder) error {
@@ -224,16 +234,6 @@ func (s *Set) addProcess(d Document) error {
 	}
 	s.Processes = append(s.Processes, Process{d, p})
 	return cmp.Or(err, process.Check(d.Name, &p))
-}
-
-// ProcessKeyWarnings reports a process key that is legal but was probably written in the syntax of a tag or of a
-// consumer group's key. No event would start such a process, and its key cannot be changed.
-func ProcessKeyWarnings(key string) []string {
-	meant := strings.TrimSuffix(strings.TrimPrefix(key, "tag:"), ":")
-	if meant == key {
-		return nil
-	}
-	return []string{fmt.Sprintf("the key %s selects tags such as %[1]s:71; the key is %[2]s for tags such as %[2]s:71", key, meant)}
 }
 
 // checkProcessNames rejects definitions that would overwrite what a process defines.

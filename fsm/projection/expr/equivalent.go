@@ -2,7 +2,6 @@ package expr
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"cel.dev/cel-go/common/ast"
@@ -15,9 +14,6 @@ func Equivalent(a, b string) bool {
 	x := outline(a)
 	return x != "" && x == outline(b)
 }
-
-// fraction captures the digits of a number, after its sign and any comments.
-var fraction = regexp.MustCompile(`^(?:[-\s]|//.*)*([0-9.]+(?:[eE][-+]?[0-9]+)?)`)
 
 // outline returns the syntax tree of an expression in prefix notation, or "" if the expression is invalid.
 func outline(source string) string {
@@ -45,23 +41,13 @@ func outline(source string) string {
 		case ast.LiteralKind:
 			fmt.Fprintf(&b, "%T %#[1]v\n", e.AsLiteral().Value())
 			if _, rounded := e.AsLiteral().(types.Double); rounded {
-				fmt.Fprintf(&b, "%q\n", writtenDigits(source, tree, e))
+				// Decimal arithmetic uses the digits as written, which the parser has rounded to a float64.
+				from, _ := tree.SourceInfo().GetOffsetRange(e.ID())
+				fmt.Fprintln(&b, doubleText.FindStringSubmatch(string([]rune(source)[from.Start:]))[1])
 			}
 		default: // unsupported syntax is equivalent only to the same text
 			fmt.Fprintf(&b, "%q\n", source)
 		}
 	}))
 	return b.String()
-}
-
-// writtenDigits returns a number as written, because the parser rounds it to a float64 but decimal arithmetic does not.
-// If it cannot locate the number, it returns the whole source.
-func writtenDigits(source string, tree *ast.AST, e ast.Expr) string {
-	runes := []rune(source)
-	if at, ok := tree.SourceInfo().GetOffsetRange(e.ID()); ok && 0 <= at.Start && int(at.Start) < len(runes) {
-		if found := fraction.FindStringSubmatch(string(runes[at.Start:])); found != nil {
-			return found[1]
-		}
-	}
-	return source
 }
