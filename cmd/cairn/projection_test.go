@@ -123,7 +123,7 @@ func TestProjection_Docs(t *testing.T) {
 		}
 		names = append(names, named.Name)
 	}
-	if got := strings.Join(names, " "); got != "account rooms email invoices" {
+	if got := strings.Join(names, " "); got != "account due rooms email invoices" {
 		t.Errorf("got %s", got)
 	}
 }
