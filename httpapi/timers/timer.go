@@ -113,7 +113,7 @@ func (s *Service) Set(ctx context.Context, a *event.Append, when *Moment, at tim
 	if o.Code == event.Duplicate && t.Append != nil && !slices.EqualFunc(t.Append.Events, a.Events, sameWaiting) {
 		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "the same Idempotency-Key has set a timer with other events, %s: nothing was written", t.ID)
 	}
-	if o.Code == event.Duplicate && when.moves(&t, &e) && !wakesWorkflow(a) {
+	if o.Code == event.Duplicate && when.moves(&t, &e, s.Now()) && !wakesWorkflow(a) {
 		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "this Idempotency-Key belongs to timer %s, which is due at %s: nothing was written. "+
 			"To reschedule, set a timer with a new key and cancel this one", t.ID, time.Unix(0, t.Due).UTC().Format(time.RFC3339Nano))
 	}
@@ -138,14 +138,21 @@ func (m *Moment) form() []byte {
 
 // moves reports whether m asks for a different date than the pending timer t has. set is the event that created t. A
 // relative time never does, because clients recompute it for each retry.
-func (m *Moment) moves(t *work.Timer, set *event.Event) bool {
-	if t.Result != "" || m.At.IsZero() {
+func (m *Moment) moves(t *work.Timer, set *event.Event, now int64) bool {
+	if t.Result != "" || m.At.IsZero() || m.repeatsDelay(t, set, now) {
 		return false
 	}
 	due := time.Unix(0, t.Due)
 	// Due replaces a date in the past with the current time. Earlier releases did not record the requested date.
 	wasOverdue := len(set.Meta) == 0 && m.At.Before(due) && time.Duration(t.Due-set.Time) < time.Minute
 	return !m.At.Equal(due) && !bytes.Equal(set.Meta, m.form()) && !wasOverdue
+}
+
+// repeatsDelay reports whether m's date looks like a retry that computed "now + delay" again: it is no earlier than
+// t's, and as far ahead as t's was when the event set created it. The tolerance covers latency and clock skew.
+func (m *Moment) repeatsDelay(t *work.Timer, set *event.Event, now int64) bool {
+	recomputed := time.Unix(0, now).Add(time.Duration(t.Due - set.Time))
+	return !m.At.Before(time.Unix(0, t.Due)) && m.At.Sub(recomputed).Abs() <= time.Minute
 }
 
 // wakesWorkflow reports whether a is the timeout of a workflow's wait. Nodes, and workers of earlier releases, recompute its

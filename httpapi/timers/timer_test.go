@@ -3,6 +3,7 @@ package timers_test
 import (
 	"encoding/json"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -94,6 +95,44 @@ func TestSetTimer_DifferentDate(t *testing.T) {
 			rest, key := `","events":[{"stream":"fulfil","type":"`+c.typ+`"}]}`, "Idempotency-Key: "+c.typ
 			ts.Post("/v1/append", `{"at":"`+c.first+rest, key).Check(t, 202)
 			ts.Post("/v1/append", `{"at":"`+c.second+rest, key).Check(t, c.status)
+		})
+	}
+}
+
+func TestSetTimer_RecomputedDate(t *testing.T) {
+	for _, c := range []struct {
+		name           string
+		elapsed, delay time.Duration // of the second request; the first has a delay of one hour
+		status         int
+	}{
+		{"immediate retry", time.Millisecond, time.Hour, 202},
+		{"redelivery", 10 * time.Minute, time.Hour, 202},
+		{"overdue timer", 48 * time.Hour, time.Hour, 202},
+		{"same date", 10 * time.Minute, 50 * time.Minute, 202},
+		{"longest delay", 10 * time.Minute, 61 * time.Minute, 202},
+		{"shortest delay", 10 * time.Minute, 59 * time.Minute, 202},
+		{"delay too long", 10 * time.Minute, 61*time.Minute + 1, 409},
+		{"delay too short", 10 * time.Minute, 59*time.Minute - 1, 409},
+		{"earlier date", 0, time.Hour - 1, 409},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			var now atomic.Int64
+			n := apitest.NewNode()
+			now.Store(n.Now())
+			n.Now = now.Load
+			ts := apitest.Serve(t, n)
+			set := func(delay time.Duration) apitest.Answer {
+				at := time.Unix(0, now.Load()).Add(delay).Format(time.RFC3339Nano)
+				return ts.Post("/v1/append", `{"at":"`+at+`","events":[{"stream":"order-1","type":"TimedOut"}]}`, "Idempotency-Key: k")
+			}
+			first := set(time.Hour)
+			first.Check(t, 202)
+			now.Add(int64(c.elapsed))
+			want := first.Body
+			if c.status == 409 {
+				want = "id-reused"
+			}
+			set(c.delay).Check(t, c.status, want)
 		})
 	}
 }
