@@ -12,7 +12,8 @@ import (
 // collator makes a query compare times as instants wherever comparing them as strings could give another result.
 //
 // It does not parse SQL. It inserts a COLLATE clause after one token at a time, and keeps the clause if the bytecode
-// shows that it reached such a comparison. The clause changes no value, and no comparison of two other strings.
+// shows that it reached such a comparison. The clause changes no value, and affects only strings that begin with
+// a date.
 type collator struct {
 	conn    *sql.Conn // has the rows
 	empty   *sql.DB   // has the tables without rows

@@ -1,6 +1,7 @@
 package sqlplan
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -13,21 +14,39 @@ const instant = "instant"
 // The driver adds a collation only to connections that are opened after its registration.
 func init() { sqlite.MustRegisterCollationUtf8(instant, compareInstants) }
 
-// compareInstants compares two strings as if each time were written in UTC with nine fractional digits. This is a total
-// order even if some strings are not times, as SQLite requires, and a prefix such as '2026-03' works as a bound.
+// compareInstants orders strings by their sortKey. This is a total order even if some strings are not times, as SQLite
+// requires, and a prefix such as '2026-03' works as a bound.
 func compareInstants(a, b string) int {
-	const layout = "2006-01-02T15:04:05.000000000Z"
-	x, _, aIsTime := parseTime(a)
-	y, _, bIsTime := parseTime(b)
-	switch {
-	case aIsTime && bIsTime:
+	x, aIsTime := parseTruncated(a)
+	y, bIsTime := parseTruncated(b)
+	if aIsTime && bIsTime {
 		return x.Compare(y)
-	case aIsTime:
-		a = x.Format(layout)
-	case bIsTime:
-		b = y.Format(layout)
 	}
-	return strings.Compare(a, b)
+	return cmp.Or(strings.Compare(sortKey(a, x, aIsTime), sortKey(b, y, bIsTime)), strings.Compare(a, b))
+}
+
+// parseTruncated is like parseTime, but also completes a truncated time of day, such as '2026-03-05 08', with zeros.
+func parseTruncated(s string) (time.Time, bool) {
+	const zeros = "0000-00-00T00:00:00"
+	t, _, ok := parseTime(s)
+	if !ok && len(time.DateOnly) < len(s) && len(s) < len(zeros) {
+		t, _, ok = parseTime(s + zeros[len(s):])
+	}
+	return t, ok
+}
+
+// sortKey returns the string that s sorts as. If s is the time t, that is t in UTC without trailing zeros, so that it
+// precedes every string that only begins with that time, such as '2026-03-05/eu' or '2026-03-05 08:00 eu'.
+func sortKey(s string, t time.Time, isTime bool) string {
+	if isTime {
+		return t.Format(time.DateOnly) + strings.TrimRight(t.Format("T15:04:05.000000000"), "T:.0")
+	}
+	if date, rest, found := strings.Cut(s, " "); found && len(date) == len(time.DateOnly) {
+		if _, _, isDate := parseTime(date); isDate {
+			return date + "T" + rest
+		}
+	}
+	return s
 }
 
 // format describes how a time is written. Times with the same format have the same order as strings and as instants.

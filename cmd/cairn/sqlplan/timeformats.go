@@ -17,7 +17,7 @@ type times struct {
 }
 
 var (
-	timePrefix = regexp.MustCompile(`^\d{4}(-\d\d(-\d\dT(\d\d)?)?)?$`)
+	timePrefix = regexp.MustCompile(`^\d{4}(-\d\d(-\d\d[T ](\d\d)?)?)?$`)
 	timeLike   = regexp.MustCompile(`^\d{1,4}[-/.]\d\d?[-/.]\d`)
 )
 
