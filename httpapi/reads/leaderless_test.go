@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cairn/cluster"
 	"cairn/httpapi/memnode"
 	"cairn/httpapi/request"
 	"cairn/internal/sleep"
@@ -27,6 +28,8 @@ type laggingNode struct {
 	lag    atomic.Int64 // time.Duration
 	rounds atomic.Int64 // calls of ReadIndex
 	open   sync.WaitGroup
+
+	superseded atomic.Bool
 }
 
 func newLaggingNode(t *testing.T, leader string, patience time.Duration) *laggingNode {
@@ -50,6 +53,13 @@ func newLaggingNode(t *testing.T, leader string, patience time.Duration) *laggin
 }
 
 func (l *laggingNode) Leader() (server, url string) { return l.leader.Load().(string), "" }
+
+func (l *laggingNode) Superseded() error {
+	if l.superseded.Load() {
+		return cluster.ErrNoLeader
+	}
+	return nil
+}
 
 // ReadIndex gives up after 10 seconds, as that of a cluster does.
 func (l *laggingNode) ReadIndex(ctx context.Context) error {
@@ -134,4 +144,23 @@ func TestFollow_NotBehind(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestFollow_Superseded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLaggingNode(t, memnode.Server, 5*time.Second)
+		open, openLocal := l.follow(""), l.follow("&consistency=local")
+		l.superseded.Store(true)
+		late, lateLocal := l.follow(""), l.follow("&consistency=local")
+		time.Sleep(time.Minute)
+		for status, got := range map[string]string{"OK": open(), "Service Unavailable": late()} {
+			if !strings.HasPrefix(got, status) || !strings.Contains(got, "urn:cairn:error:no-leader") {
+				t.Errorf("got %q, want %s and a no-leader problem", got, status)
+			}
+		}
+		l.superseded.Store(false)
+		if got := openLocal() + lateLocal() + l.follow("")(); got != "" {
+			t.Errorf("a subscription that should stay open ended with %s", got)
+		}
+	})
 }

@@ -47,6 +47,9 @@ func (s *Service) follow(x *request.Exchange, q request.ReadOptions, from select
 	if err := x.BecomeSubscription(); err != nil {
 		return err
 	}
+	if err := s.checkSuperseded(q); err != nil {
+		return err
+	}
 	var lost <-chan struct{}
 	if !q.Local {
 		lost = s.leader.gone()
@@ -165,6 +168,15 @@ func (s *Service) checkSeen(ctx context.Context, local bool, after request.Posit
 	return s.CheckEndSoon(ctx, after.N)
 }
 
+// checkSuperseded returns an error if a failover has replaced this node's log, unless the subscriber accepts stale data.
+// The read barrier does not detect this, because the old voters may still have a quorum.
+func (s *Service) checkSuperseded(q request.ReadOptions) error {
+	if q.Local {
+		return nil
+	}
+	return s.Cluster.Superseded()
+}
+
 func (f *subscriber) run() error {
 	if err := f.catchUp(); err != nil {
 		return err
@@ -234,6 +246,9 @@ func (f *subscriber) wait(changed <-chan struct{}, moment <-chan time.Time, posi
 	case <-changed:
 	case <-moment:
 	case <-f.beat.C:
+		if err := f.s.checkSuperseded(f.options); err != nil {
+			return err
+		}
 		return f.sendNotice(f.heartbeat, position())
 	case <-f.lost:
 		return f.s.leader.problem()
