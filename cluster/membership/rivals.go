@@ -49,7 +49,8 @@ func (m *Membership) Superseded() error {
 		return nil
 	}
 	return unjoinedError(fmt.Sprintf("this log takes no appends or linearizable reads, because its standby %[1]s was recovered as log %[2]s. %[3]s "+
-		"(docs/recovery.md#lost-a-region). If no application has used the recovered log, 'cairn cluster remove %[1]s' keeps this one instead",
+		"(docs/recovery.md#lost-a-region). If no application has used the recovered log, 'cairn cluster remove %[1]s --pin --node ADDRESS' keeps "+
+		"this one instead; use this node's own address, because proxies skip nodes that fail /readyz",
 		nodeid.Of(s.server), s.log, rejoinAdvice))
 }
 

@@ -49,6 +49,9 @@ func TestStandby_LostRegion(t *testing.T) {
 		a, err := near.get("/readyz")
 		return err == nil && a.status == 503 && strings.Contains(a.String(), reason)
 	})
+	if a, err := near.get("/v1/events?follow=true"); err != nil || a.status != 503 || !strings.Contains(a.String(), "remove far1 --pin --node") {
+		t.Errorf("subscribe to the old log: got %s, %v; want 503 and a remedy that bypasses proxies", a, err)
+	}
 	near.mustGet("/v1/streams/a-1/events?consistency=local")
 	cli.wants(1, reason, "read", "a-1", "--pin", "--node", near.http, "--timeout", "1s")
 	cli.wants(1, reason, "append", "a-1", "--type", "T", "--pin", "--node", near.http, "--timeout", "1s")

@@ -47,7 +47,9 @@ groups:
           summary: "{{ $labels.instance }} has the log from before a failover, and rejects appends and linearizable reads."
           description: >-
             A standby was recovered as a new log. Keep that log, because it has every append since the failover. Export this
-            node's events before it joins the new log, as in step 4 of docs/recovery.md#lost-a-region.
+            node's events before it joins the new log, as in step 4 of docs/recovery.md#lost-a-region. If no application has
+            used the new log, 'cairn cluster remove STANDBY --pin --node ADDRESS' keeps the old one instead. Use this node's own
+            address, because proxies skip it.
           runbook: docs/watch.md#cairnlogsuperseded
 
       - alert: CairnNextFailureStops
