@@ -89,6 +89,7 @@ func benchServer(node string, t *target) (*measure.Server, error) {
 	if u.Port() == "" {
 		s.Address = net.JoinHostPort(u.Hostname(), u.Scheme)
 	}
+	s.Address = t.dialAddress(s.Address)
 	if u.Scheme == "https" {
 		s.TLS = &tls.Config{ServerName: u.Hostname()}
 		if t.ca != nil {

@@ -21,7 +21,7 @@ func (a *app) drillOptions(ctx context.Context, f drillFlags) (o drill.Options, 
 		return o, nil, err
 	}
 	t := a.chosen
-	o = drill.Options{Client: client.Config{Nodes: t.nodes, CA: t.ca, Token: t.token, Fixed: a.pin}, Rate: float64(f.rate)}
+	o = drill.Options{Client: t.withTLS(client.Config{Nodes: t.nodes, Token: t.token, Fixed: a.pin}), Rate: float64(f.rate)}
 	o.Say = func(at time.Duration, sentence string) {
 		fmt.Fprintf(a.stderr, "%6s  %s\n", drill.Clock(at.Seconds()), printable(sentence))
 	}

@@ -51,26 +51,27 @@ func (a *app) useInstalledNode(t *target) error {
 	// certificate lacks.
 	if pair.Leaf.VerifyHostname(host) != nil && len(pair.Leaf.DNSNames) > 0 {
 		address = net.JoinHostPort(pair.Leaf.DNSNames[0], port)
-		t.transport = redirectingTransport(address, listen, t.ca)
+		t.redirects = map[string]string{address: listen}
+		t.transport = t.redirectingTransport()
 	}
 	t.nodes, t.secretFile = []string{"https://" + address}, settings["CAIRN_SECRET_FILE"]
 	fmt.Fprintf(a.stderr, "cairn: using this machine's node at %s, from %s\n", printable(listen), file)
 	return nil
 }
 
-// redirectingTransport returns a transport that dials to instead of from, and still verifies the certificate for from.
-func redirectingTransport(from, to string, ca []byte) http.RoundTripper {
+// dialAddress returns the host and port to dial in order to reach address.
+func (t *target) dialAddress(address string) string { return cmp.Or(t.redirects[address], address) }
+
+// redirectingTransport returns a transport that applies t.redirects, and verifies certificates for the original address.
+func (t *target) redirectingTransport() http.RoundTripper {
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(ca) // with an invalid CA, every connection fails verification
+	roots.AppendCertsFromPEM(t.ca) // with an invalid CA, every connection fails verification
 	dialer := &net.Dialer{Timeout: 2 * time.Second}
 	return &http.Transport{
 		TLSClientConfig:   &tls.Config{RootCAs: roots},
 		ForceAttemptHTTP2: true,
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-			if address == from {
-				address = to
-			}
-			return dialer.DialContext(ctx, network, address)
+			return dialer.DialContext(ctx, network, t.dialAddress(address))
 		},
 	}
 }

@@ -2,11 +2,15 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
+	"encoding/pem"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -52,5 +56,45 @@ func TestInstalledNode(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// The drill and the benchmark open their own connections, which must also go to the node's listen address.
+func TestInstalledNode_Redirect(t *testing.T) {
+	n := newTestNode(t)
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	listening := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if len(n.events()) > 100 {
+			interrupt()
+		}
+		n.ServeHTTP(w, r)
+	}))
+	listening.EnableHTTP2 = true
+	listening.StartTLS()
+	defer listening.Close()
+	named := httptest.NewUnstartedServer(http.NotFoundHandler())
+	named.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		if state == http.StateNew {
+			t.Error("a connection was not redirected")
+			interrupt()
+		}
+	}
+	named.StartTLS()
+	defer named.Close()
+	to := &target{
+		nodes: []string{named.URL}, chosen: true,
+		ca:        pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: listening.Certificate().Raw}),
+		redirects: map[string]string{named.Listener.Addr().String(): listening.Listener.Addr().String()},
+	}
+	to.transport = to.redirectingTransport()
+
+	if s, err := benchServer(named.URL, to); err != nil || s.Address != listening.Listener.Addr().String() {
+		t.Errorf("bench: got %+v, %v; want the address of %s", s, err, listening.URL)
+	}
+	var out lockedText
+	args := []string{"cluster", "drill", "--pin", "--rate", "400", "--time", "1m", "--report", filepath.Join(t.TempDir(), "report.html")}
+	if err := (&app{chosen: to}).run(ctx, args, strings.NewReader(""), &out, &out); err != nil {
+		t.Errorf("drill: %v\n%s", err, &out.text)
 	}
 }

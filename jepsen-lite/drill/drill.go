@@ -29,7 +29,7 @@ const steadyPause = 100 * time.Millisecond
 // Options configures a drill.
 type Options struct {
 	// Client is the configuration with which applications reach the cluster. Its token needs permission to append to,
-	// read and delete the streams of Category.
+	// read and delete the streams of Category. Its Transport, if set, must be an *http.Transport.
 	Client client.Config
 	// Addresses are the URLs of nodes or proxies. Each workload step is sent to one of them, without retries.
 	Addresses []string
@@ -51,7 +51,7 @@ type Drill struct {
 
 // New prepares a drill. It writes nothing yet.
 func New(ctx context.Context, o Options) (*Drill, error) {
-	logs, err := newLogWatch(o.Client.CA)
+	logs, err := newLogWatch(o.Client)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func New(ctx context.Context, o Options) (*Drill, error) {
 		return nil, err
 	}
 	d := &Drill{options: o, client: c, logs: logs}
-	d.scope = &workload.Scope{Category: Category, Run: strings.ToLower(rand.Text()[:8]), CA: o.Client.CA, Transport: logs}
+	d.scope = &workload.Scope{Category: Category, Run: strings.ToLower(rand.Text()[:8]), Client: o.Client, Transport: logs}
 	position, log, err := c.Position(ctx)
 	if err != nil {
 		c.Close()

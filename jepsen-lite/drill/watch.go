@@ -31,11 +31,20 @@ type logWatch struct {
 	logs []string
 }
 
-func newLogWatch(ca []byte) (*logWatch, error) {
-	next := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSHandshakeTimeout: responseTime, ResponseHeaderTimeout: responseTime}
-	if ca != nil {
+// newLogWatch returns a logWatch that connects in the same way as a client with the configuration c.
+func newLogWatch(c client.Config) (*logWatch, error) {
+	next := &http.Transport{Proxy: http.ProxyFromEnvironment}
+	if c.Transport != nil {
+		given, ok := c.Transport.(*http.Transport)
+		if !ok {
+			return nil, errors.New("the client's transport must be an *http.Transport")
+		}
+		next = given.Clone()
+	}
+	next.DisableKeepAlives, next.TLSHandshakeTimeout, next.ResponseHeaderTimeout = true, responseTime, responseTime
+	if c.CA != nil {
 		next.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
-		if !next.TLSClientConfig.RootCAs.AppendCertsFromPEM(ca) {
+		if !next.TLSClientConfig.RootCAs.AppendCertsFromPEM(c.CA) {
 			return nil, errors.New("the CA has no certificate")
 		}
 	}

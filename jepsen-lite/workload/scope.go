@@ -19,7 +19,7 @@ type Scope struct {
 	Run      string // makes this run's streams, tags and IDs unique
 	After    uint64 // position of the log before the run
 
-	CA        []byte            // as in client.Config
+	Client    client.Config     // supplies the CA or the transports of the workloads' clients
 	Transport http.RoundTripper // used by subscribers
 }
 

@@ -132,8 +132,8 @@ func Start(ctx context.Context, o Options) (*Run, error) {
 		return nil, err
 	}
 	r, config := &Run{opts: o}, client.Config{AttemptTimeout: attempt, RetryFor: -1}
-	if o.Scope != nil {
-		config.CA = o.Scope.CA
+	if s := o.Scope; s != nil {
+		config.CA, config.Transport, config.Streaming = s.Client.CA, s.Client.Transport, s.Client.Streaming
 	}
 	for _, n := range o.Nodes {
 		c, err := o.Dial.Client(n, config)
