@@ -181,3 +181,21 @@ func TestApply_ConcurrentChange(t *testing.T) {
 		n.apply(t, shopFolder(t), "--yes", 1, want)
 	}
 }
+
+func TestApply_UnmanagedProcess(t *testing.T) {
+	n := newTestNode(t)
+	apply := func(file, content string, code int, wants ...string) {
+		t.Helper()
+		dir := t.TempDir()
+		putFiles(t, dir, file, content)
+		n.apply(t, dir, "--yes", code, wants...)
+	}
+	apply("processes/till.yaml", "name: till\nkey: order\nbegins: Placed", 0)
+	before := len(n.events())
+	apply("groups/till.yaml", "name: till\nmatch: {types: [Asked]}", 1, "a process in the cluster", `"match"`)
+	apply("projections/till.yaml", tillOfBoth, 1, "a process in the cluster", "its own projection")
+	if got := len(n.events()); got != before {
+		t.Errorf("got %d events after the rejections, want %d", got, before)
+	}
+	apply("groups/till.yaml", "name: till\nattempts: 3", 0, "applied 1 step")
+}

@@ -67,7 +67,7 @@ func Load(read Reader, paths ...string) (*Set, error) {
 			return nil, err
 		}
 	}
-	if err := s.checkProcessNames(); err != nil {
+	if err := s.CheckProcessNames(s.HasProcess); err != nil {
 		return nil, err
 	}
 	s.sortSchemas()
@@ -219,16 +219,17 @@ func (s *Set) addProcess(d Document) error {
 	return cmp.Or(err, process.Check(d.Name, &p))
 }
 
-// checkProcessNames rejects definitions that would overwrite what a process defines.
-func (s *Set) checkProcessNames() error {
+// CheckProcessNames rejects definitions that would overwrite what a process defines. isProcess reports whether a process
+// has the given name.
+func (s *Set) CheckProcessNames(isProcess func(name string) bool) error {
 	for _, p := range s.Projections {
-		if s.HasProcess(p.Name) {
+		if isProcess(p.Name) {
 			return fmt.Errorf("%s: the process of this name has its own projection; rename one of them", p.Source)
 		}
 	}
 	for _, g := range s.Groups {
 		for _, field := range []string{"match", "key", "start"} {
-			if s.HasProcess(g.Name) && slices.Contains(g.Fields, field) {
+			if isProcess(g.Name) && slices.Contains(g.Fields, field) {
 				return fmt.Errorf("%s: the process of this name determines the group's %q; omit it, or rename the group", g.Source, field)
 			}
 		}

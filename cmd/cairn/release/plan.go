@@ -117,6 +117,9 @@ func NewPlan(ctx context.Context, c *client.Client, version uint32, set *definit
 	if err != nil {
 		return nil, fmt.Errorf("list the cluster's definitions: %w", err)
 	}
+	if err := set.CheckProcessNames(func(name string) bool { return contains(existing, "process", name) }); err != nil {
+		return nil, fmt.Errorf("nothing was changed, because a file conflicts with a process in the cluster: %w", err)
+	}
 	plan, p := &Plan{c: c, version: version}, &planner{c: c, version: version}
 	for _, base := range order(set, existing) {
 		s, err := p.step(ctx, base)
