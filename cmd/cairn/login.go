@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/oauth2"
 
 	"cairn/client"
 	"cairn/client/api"
@@ -26,6 +27,7 @@ const loginTime = 15 * time.Minute
 type loginFlags struct {
 	provider          string
 	device, noBrowser bool
+	consent           bool
 	port              uint16
 }
 
@@ -48,6 +50,7 @@ On a machine without a browser, use --device and enter the code on another machi
 	flags.StringVar(&f.provider, "provider", "", "identity provider, if the cluster has several")
 	flags.BoolVar(&f.device, "device", false, "use the device flow: print a code to enter on another machine")
 	flags.BoolVar(&f.noBrowser, "no-browser", false, "print the sign-in URL instead of opening a browser")
+	flags.BoolVar(&f.consent, "consent", false, "ask for consent (prompt=consent), which some providers require for a refresh token")
 	flags.Uint16Var(&f.port, "port", 0, "port of the redirect URL, if the provider requires a fixed one (default any)")
 	requireValues(flags, "provider")
 	return cmd
@@ -98,6 +101,9 @@ func (a *app) loginTarget(cmd *cobra.Command) (*target, error) {
 }
 
 func (a *app) login(cmd *cobra.Command, f *loginFlags) error {
+	if f.consent && f.device {
+		return usagef(cmd, "--consent applies only to browser sign-in; omit it or --device")
+	}
 	t, err := a.loginTarget(cmd)
 	if err != nil {
 		return err
@@ -141,7 +147,7 @@ func (a *app) login(cmd *cobra.Command, f *loginFlags) error {
 	}
 	if session.Refresh == "" {
 		fmt.Fprintf(a.stderr, "cairn: the provider gave no refresh token, so you have to sign in again after %s; "+
-			"'cairn token provider set --help' explains how an administrator requests one\n", expiry(&who.Token))
+			"some providers require 'cairn login --consent', or a scope: see 'cairn token provider set --help'\n", expiry(&who.Token))
 	}
 	a.warnOfTokenVariable()
 	return a.printDone(&who, "signed in to %s as %s, permissions: %s\n", t.context, printable(who.Name), printable(rightsText(&who.Rights)))
@@ -209,7 +215,13 @@ func (a *app) askInBrowser(ctx context.Context, flow signin.Flow, f *loginFlags)
 	server := &http.Server{Handler: callback(state, came), ReadHeaderTimeout: 10 * time.Second}
 	go func() { _ = server.Serve(l) }() // Serve returns when the server is closed
 	defer server.Close()
-	address, verifier, err := flow.Address(redirect, state)
+	// OpenID Connect Core, section 11, ties offline_access to this prompt. It is opt-in, because many providers issue
+	// refresh tokens without it, and some organizations do not allow users to consent.
+	var options []oauth2.AuthCodeOption
+	if f.consent {
+		options = append(options, oauth2.SetAuthURLParam("prompt", "consent"))
+	}
+	address, verifier, err := flow.Address(redirect, state, options...)
 	if err != nil {
 		return api.Session{}, err
 	}

@@ -60,6 +60,16 @@ func TestLogin(t *testing.T) {
 	if err := login(); err != nil {
 		t.Fatal(err)
 	}
+	for line, want := range map[string]bool{"login --no-browser": false, "login --no-browser --consent": true} {
+		var out strings.Builder
+		err := run(t.Context(), strings.Fields(line), strings.NewReader(""), io.Discard, io.MultiWriter(&out, browser{t, p}))
+		if err != nil || strings.Contains(out.String(), "prompt=consent") != want {
+			t.Errorf("%s: got %s, %v; want a consent prompt: %t", line, &out, err, want)
+		}
+	}
+	if code, _, errs := try(t, "login", "--consent", "--device"); code != exitUsage {
+		t.Errorf("--consent with --device: got exit code %d, want a usage error: %s", code, errs)
+	}
 	// whoAmI asks when it is time to renew, and reports whether that happened.
 	whoAmI := func(change func(*savedLogin)) (renewed bool, said string) {
 		t.Helper()

@@ -52,7 +52,7 @@ are /ui/ at the cluster's public address and, for 'cairn login', http://127.0.0.
 with any port. Its ID tokens must contain the claims that roles use.
 
 If the provider issues no refresh token, list all scopes with --scope, including offline_access.
-Browser sign-in then asks for the user's consent (prompt=consent), unless the nodes run 0.5.
+Some providers also require each user to sign in with 'cairn login --consent'.
 
 For services that already have a JWT, specify the JWT's audience. If the nodes cannot fetch
 the provider's keys, pass them with --keys, and repeat that whenever they are rotated.`,

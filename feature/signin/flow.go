@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
-	"slices"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -35,22 +33,8 @@ func ForPeople(p *access.Provider) api.SignInProvider {
 	}
 	return api.SignInProvider{
 		Name: p.Name, Issuer: p.Issuer, ClientID: p.ClientID, Scopes: append([]string{oidc.ScopeOpenID}, scopes...), CA: p.CA,
-		AuthURL: authURL(p), TokenURL: p.Published.TokenURL, DeviceURL: p.Published.DeviceURL,
+		AuthURL: p.Published.AuthURL, TokenURL: p.Published.TokenURL, DeviceURL: p.Published.DeviceURL,
 	}
-}
-
-// authURL returns the authorization endpoint, with prompt=consent if the administrator has explicitly requested
-// offline_access (OpenID Connect Core, section 11). The default scopes omit the prompt, because many providers issue
-// refresh tokens without it, and some organizations do not allow users to consent.
-func authURL(p *access.Provider) string {
-	u, err := url.Parse(p.Published.AuthURL)
-	if err != nil || !slices.Contains(p.Scopes, oidc.ScopeOfflineAccess) {
-		return p.Published.AuthURL
-	}
-	query := u.Query()
-	query.Set("prompt", "consent")
-	u.RawQuery = query.Encode()
-	return u.String()
 }
 
 func (f Flow) config(redirect string) *oauth2.Config {
@@ -61,12 +45,13 @@ func (f Flow) config(redirect string) *oauth2.Config {
 
 // Address returns the authorization URL to open in a browser, and the PKCE verifier to pass to Exchange. The provider
 // sends the browser to redirect with state and an authorization code.
-func (f Flow) Address(redirect, state string) (address, verifier string, err error) {
+func (f Flow) Address(redirect, state string, options ...oauth2.AuthCodeOption) (address, verifier string, err error) {
 	if !isSafe(f.AuthURL) {
 		return "", "", fmt.Errorf("the provider %q has no address with https://", f.Name)
 	}
 	verifier = oauth2.GenerateVerifier()
-	return f.config(redirect).AuthCodeURL(state, oauth2.S256ChallengeOption(verifier)), verifier, nil
+	options = append([]oauth2.AuthCodeOption{oauth2.S256ChallengeOption(verifier)}, options...)
+	return f.config(redirect).AuthCodeURL(state, options...), verifier, nil
 }
 
 // Exchange returns the session for an authorization code.

@@ -71,16 +71,17 @@ func TestClaims_ExplainsRefusal(t *testing.T) {
 	})
 }
 
-func TestFlow_Consent(t *testing.T) {
+// Some organizations do not allow users to consent, so no scope may imply the prompt.
+func TestFlow_NoImplicitConsent(t *testing.T) {
 	inCompany(t, func(t *testing.T, c *company) {
-		for scopes, want := range map[string]string{"": "", "email": "", "email offline_access": "consent"} {
+		for _, scopes := range []string{"", "email", "email offline_access"} {
 			p := *c.log.known.Provider("co")
 			p.Scopes, p.Published.Scopes = strings.Fields(scopes), []string{"offline_access"}
 			p.Published.AuthURL += "?tenant=1"
 			address, _, err := signin.Flow(signin.ForPeople(&p)).Address(c.Issuer+"/back", "state")
 			checkError(t, err, "")
-			if u, err := url.Parse(address); err != nil || u.Query().Get("prompt") != want || u.Query().Get("tenant") != "1" {
-				t.Errorf("scopes %q: got %s, want the prompt %q", scopes, address, want)
+			if u, err := url.Parse(address); err != nil || u.Query().Has("prompt") || u.Query().Get("tenant") != "1" {
+				t.Errorf("scopes %q: got %s, want the tenant and no prompt", scopes, address)
 			}
 		}
 	})

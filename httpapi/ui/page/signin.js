@@ -25,15 +25,20 @@ export function providerButtons() {
   const place = h("div", { class: "providers", hidden: true });
   ask("/v1/sign-in").then(
     (/** @type {{ providers: Provider[] }} */ { providers }) => {
+      // Some providers issue a refresh token only after consent, but some organizations do not allow users to give it.
+      const consent = h("input", { type: "checkbox" });
+      const choice =
+        providers.some(({ scopes }) => scopes.includes("offline_access")) &&
+        h("label", { class: "note" }, consent, "Ask for consent to stay signed in");
       const buttons = providers.map((provider) =>
         h(
           "button",
-          { type: "button", disabled: !isSecureContext, click: () => leaveFor(provider) },
+          { type: "button", disabled: !isSecureContext, click: () => leaveFor(provider, consent.checked) },
           `Continue with ${provider.name}`,
         ),
       );
       const note = isSecureContext ? "Or use a token." : "Single sign-on requires HTTPS. Use a token instead.";
-      show(place, buttons, h("p", { class: "note" }, note));
+      show(place, buttons, choice, h("p", { class: "note" }, note));
       place.hidden = providers.length === 0;
     },
     () => {}, // signing in with a token still works
@@ -41,8 +46,8 @@ export function providerButtons() {
   return place;
 }
 
-/** Sends the browser to a provider. @param {Provider} provider */
-async function leaveFor({ name, issuer, client_id, scopes, auth_url }) {
+/** Sends the browser to a provider. @param {Provider} provider @param {boolean} asksConsent */
+async function leaveFor({ name, issuer, client_id, scopes, auth_url }, asksConsent) {
   const [state, verifier] = [random(), random()];
   const challenge = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(verifier));
   sessionStorage.setItem(key, JSON.stringify({ name, issuer, state, verifier, hash: location.hash }));
@@ -58,6 +63,7 @@ async function leaveFor({ name, issuer, client_id, scopes, auth_url }) {
   })) {
     address.searchParams.set(parameter, value);
   }
+  if (asksConsent) address.searchParams.set("prompt", "consent");
   location.assign(address);
 }
 

@@ -66,9 +66,7 @@ let answer = withNewKey();
 before(async () => {
   const operator = (/** @type {string[]} */ ...args) => ui.cairn("token", ...args, "--secret-file", secret);
   ui.token = await operator("create", "root", "--admin");
-  // This provider issues a refresh token only with prompt=consent, which an explicit offline_access adds.
-  const scopes = ["--scope=email", "--scope=groups", "--scope=offline_access"];
-  await operator("provider", "set", "company", "--issuer", issuer, "--client-id", "cairn", ...scopes);
+  await operator("provider", "set", "company", "--issuer", issuer, "--client-id", "cairn");
   await operator("create", "staff", "--read", "*", "--provider", "company", "--claim", "groups=staff");
   await operator("create", "billing", "--append", "invoice-*", "--provider", "company", "--claim", "groups=billing");
   await ui.append("order-7", "OrderPlaced", { total: 30 });
@@ -84,24 +82,28 @@ async function signIn(page, name) {
 }
 
 /** @param {string} name @param {string} [address] */
-async function lookAs(name, address) {
+async function lookAs(name, address, consent = false) {
   await ui.browser.clearCookies();
   const page = await ui.open(address);
+  // This provider issues a refresh token only with prompt=consent.
+  if (consent) await page.getByLabel("Ask for consent").check();
+  const request = page.waitForRequest((r) => r.url().startsWith(issuer));
   await page.getByRole("button", { name: "Continue with company" }).click();
+  assert.equal(new URL((await request).url()).searchParams.has("prompt"), consent);
   await signIn(page, name);
   return page;
 }
 
-/** Runs cairn login, and has ann sign in at the address that it prints. @param {string} how */
-async function login(how) {
+/** Runs cairn login, and has ann sign in at the address that it prints. @param {string[]} how */
+async function login(...how) {
   await ui.browser.clearCookies();
-  const command = spawn(process.env["CAIRN"] ?? "", ["login", "--context", "prod", how], { stdio: "pipe" });
+  const command = spawn(process.env["CAIRN"] ?? "", ["login", "--context", "prod", ...how], { stdio: "pipe" });
   after(() => command.kill());
   const ended = once(command, "exit");
   const [line] = await once(createInterface(command.stderr), "line");
   const page = await ui.browser.newPage();
   await page.goto(/http\S+/.exec(line)?.[0] ?? assert.fail(line));
-  if (how === "--device") await page.getByRole("button", { name: "Continue" }).click();
+  if (how.includes("--device")) await page.getByRole("button", { name: "Continue" }).click();
   await signIn(page, "ann");
   assert.deepEqual(await ended, [0, null]);
 }
@@ -112,7 +114,7 @@ test("who has no role learns why", async () => {
 });
 
 test("a person signs in, and stays signed in when the provider has another key", async () => {
-  const page = await lookAs("ann", "#/state");
+  const page = await lookAs("ann", "#/state", true);
   await page.getByRole("row", { name: "order-7" }).waitFor();
   assert.equal(page.url(), `${ui.node}/ui/#/state`, "the address was kept, without the code");
   const other = await ui.open("#/log");
@@ -141,7 +143,7 @@ test("a person signs in, and stays signed in when the provider has another key",
 });
 
 test("cairn login keeps a session in the context, and commands renew it", async () => {
-  await login("--no-browser");
+  await login("--no-browser", "--consent");
   await ui.cairn("append", "invoice-1", "--type", "Sent", "--context", "prod");
   assert.equal((await ui.ask("/v1/streams/invoice-1/events")).events[0].by, "company:ann@example.com");
 
