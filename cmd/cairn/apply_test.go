@@ -71,7 +71,7 @@ func TestApply_Releases(t *testing.T) {
 	putFiles(t, dir, "schemas/Paid/2.yaml", paidInCents, "projections/till.yaml", tillOfBoth,
 		"projections/last.yaml", `{"name":"last","match":{"category":"till"},"when":{"Paid":"{'cents': event.data.cents}"}}`,
 		"groups/mail.json", `{"name":"mail","attempts":5}`, "processes/ship.yaml", "name: ship\nkey: order\nbegins: Placed\nhears: [Sent]")
-	n.apply(t, dir, "--yes", 0, "/attempts 20 -> 5", "/when/Paid", "rows are rebuilt", "keeps hearing Paid", "applied 5 steps")
+	n.apply(t, dir, "--yes", 0, "/attempts 20 -> 5", "/when/Paid", "rows are rebuilt", "keeps hearing Paid", "refused only if", "applied 5 steps")
 	if got := n.ok(t, "", "projection", "rows", "last"); !strings.Contains(got, `"cents":200`) {
 		t.Errorf("got rows %s", got)
 	}
@@ -187,4 +187,22 @@ func TestApply_NamesCluster(t *testing.T) {
 	n.apply(t, dir, "--dry-run", 0, "On "+n.url+":")
 	n.apply(t, dir, "--yes", 0, "On NODE:") // run replaces the address on standard error
 	n.apply(t, dir, "--yes", 0, "On "+n.url+":", "0 steps to apply")
+}
+
+func TestApply_UnmanagedProcess(t *testing.T) {
+	n := newTestNode(t)
+	apply := func(file, content string, code int, wants ...string) {
+		t.Helper()
+		dir := t.TempDir()
+		putFiles(t, dir, file, content)
+		n.apply(t, dir, "--yes", code, wants...)
+	}
+	apply("processes/till.yaml", "name: till\nkey: order\nbegins: Placed", 0)
+	before := len(n.events())
+	apply("groups/till.yaml", "name: till\nmatch: {types: [Asked]}", 1, "a process in the cluster", `"match"`)
+	apply("projections/till.yaml", tillOfBoth, 1, "a process in the cluster", "its own projection")
+	if got := len(n.events()); got != before {
+		t.Errorf("got %d events after the rejections, want %d", got, before)
+	}
+	apply("groups/till.yaml", "name: till\nattempts: 3", 0, "applied 1 step")
 }
