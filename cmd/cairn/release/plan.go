@@ -73,7 +73,7 @@ func (s *Step) judge(reason string) error {
 	if !s.Provisional {
 		return refusal{errors.New(reason)}
 	}
-	s.notef("will be refused unless earlier steps resolve this: %s", reason)
+	s.notef("the trial ran without the earlier steps; this step is refused only if the following still holds after them: %s", reason)
 	return nil
 }
 
