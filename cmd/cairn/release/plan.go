@@ -73,7 +73,7 @@ func (s *Step) judge(reason string) error {
 	if !s.Provisional {
 		return refusal{errors.New(reason)}
 	}
-	s.notef("will be refused unless earlier steps resolve this: %s", reason)
+	s.notef("the trial ran without the earlier steps; this step is refused only if the following still holds after them: %s", reason)
 	return nil
 }
 
@@ -116,6 +116,9 @@ func NewPlan(ctx context.Context, c *client.Client, version uint32, set *definit
 	existing, err := inventory(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("list the cluster's definitions: %w", err)
+	}
+	if err := set.CheckProcessNames(func(name string) bool { return contains(existing, "process", name) }); err != nil {
+		return nil, fmt.Errorf("nothing was changed, because a file conflicts with a process in the cluster: %w", err)
 	}
 	plan, p := &Plan{c: c, version: version}, &planner{c: c, version: version}
 	for _, base := range order(set, existing) {
