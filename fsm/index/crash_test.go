@@ -429,3 +429,26 @@ func TestError_Commit(t *testing.T) {
 		t.Errorf("%d operations failed, %d times the script ended: too few to mean anything", failures, refused)
 	}
 }
+
+// A commit makes earlier WriteRows calls durable. In the script, the committed sstables overlap those rows, which makes
+// Pebble flush them anyway. Here they do not, so only the commit's own WAL sync protects the row.
+func TestCrash_CommitSyncsWrittenRows(t *testing.T) {
+	mem := vfs.NewCrashableMem()
+	x, _, err := open(Options{FS: mem, Dir: "state", CacheBytes: 1 << 20}, smallLimits)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer x.Close()
+	x.Freeze()
+	if err := errors.Join(x.WriteRows([]Pair{{[]byte("row"), []byte("value")}}), x.Commit(Savepoint{Index: 1})); err != nil {
+		t.Fatal(err)
+	}
+	recovered, _, err := open(Options{FS: crashClone(mem, 0, 1), Dir: "state", CacheBytes: 1 << 20}, smallLimits)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer recovered.Close()
+	if rows, _, _, err := recovered.Rows(nil, nil, 10, nil); err != nil || len(rows) != 1 || string(rows[0].Value) != "value" {
+		t.Errorf("rows after the crash: %q, %v; want the written row", rows, err)
+	}
+}
