@@ -574,11 +574,11 @@ class Erasure(_Erasure, total=False):
     more_left: bool
     """`mixed`, `related` and `tagged` may be incomplete. Only on creation."""
     whole: list[str]
-    """Up to 1,000 streams that `whole_streams` erased completely. Only on creation."""
+    """Up to 1,000 streams that were erased completely. Only on creation and its retries."""
     ended: StartedProcesses
     """Workflows that `end_processes` ended. Only on creation."""
     started: StartedProcesses
-    """Unfinished workflows that the events started, if any. Only on creation."""
+    """Unfinished workflows that the events started, if any. Only on creation and its retries."""
     processes: NeedingProcesses
     """Workflows that depend on the events and were not ended. Only on creation."""
 
@@ -630,7 +630,8 @@ class ErasurePlan(_ErasurePlan, total=False):
     """An example of a row that would change, with its state before and after. Rows are rebuilt as if the
     erased events had never existed."""
     whole: list[str]
-    """Up to 1,000 streams from which `whole_streams` adds events."""
+    """Up to 1,000 streams from which `whole_streams` adds events, and the workflow streams that
+    `end_processes` adds."""
     mixed: list[str]
     """Up to 20 affected streams that also have events or timers that would not be erased."""
     related: list[str]

@@ -319,11 +319,11 @@ export type Erasure = {
   tagged?: string[];
   /** `mixed`, `related` and `tagged` may be incomplete. Only on creation. */
   more_left?: boolean;
-  /** Up to 1,000 streams that `whole_streams` erased completely. Only on creation. */
+  /** Up to 1,000 streams that were erased completely. Only on creation and its retries. */
   whole?: string[];
   /** Workflows that `end_processes` ended. Only on creation. */
   ended?: StartedProcesses;
-  /** Unfinished workflows that the events started, if any. Only on creation. */
+  /** Unfinished workflows that the events started, if any. Only on creation and its retries. */
   started?: StartedProcesses;
   /** Workflows that depend on the events and were not ended. Only on creation. */
   processes?: NeedingProcesses;
@@ -363,7 +363,10 @@ export type ErasurePlan = {
     before: unknown;
     after: unknown;
   };
-  /** Up to 1,000 streams from which `whole_streams` adds events. */
+  /**
+   * Up to 1,000 streams from which `whole_streams` adds events, and the workflow streams that
+   * `end_processes` adds.
+   */
   whole?: string[];
   /** Up to 20 affected streams that also have events or timers that would not be erased. */
   mixed?: string[];
